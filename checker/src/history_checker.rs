@@ -2,6 +2,7 @@
 
 use partita_history::{History, OpId, Operation, Value};
 
+use crate::findings::Findings;
 use crate::input_error::InputError;
 use crate::specification::{Facts, Model, OpClass, Options, Specification};
 use crate::verdict::isolation::Isolation;
@@ -93,6 +94,22 @@ pub struct CheckContext<'a> {
     pub options: &'a Options,
     /// Returns true when time is up. A slow check calls it now and then, and gives up with [`Verdict::Unknown`].
     pub stop: &'a (dyn Fn() -> bool + Sync),
+    /// Whether anybody will look at [`CheckResult::findings`]. If not, a check may skip them; its verdict must be the same.
+    pub wants_findings: bool,
+    /// Why the system may not have settled before the final reads, as a clause.
+    pub(crate) unsettled: Option<&'a str>,
+}
+
+impl<'a> CheckContext<'a> {
+    /// For a check of which only the verdict and the anomalies are wanted.
+    pub(crate) fn new(options: &'a Options, stop: &'a (dyn Fn() -> bool + Sync)) -> Self {
+        CheckContext {
+            options,
+            stop,
+            wants_findings: false,
+            unsettled: None,
+        }
+    }
 }
 
 /// What a [`HistoryChecker`] found. Make one with [`CheckResult::new`] or [`CheckResult::invalid`], then set other fields.
@@ -113,6 +130,8 @@ pub struct CheckResult {
     pub order: Option<Vec<OpId>>,
     /// For transactions, which isolation levels hold.
     pub isolation: Option<Isolation>,
+    /// The data for tables and charts. A pass whose findings hold a loss or a violation counts as unknown.
+    pub findings: Findings,
 }
 
 impl CheckResult {

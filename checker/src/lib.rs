@@ -60,6 +60,7 @@
 //! |---|---|
 //! | assert in a test | [`assert_linearizable!`] |
 //! | get a verdict with explanations | [`check`]; [`judge`] returns the verdict first. The results are in [`verdict`] |
+//! | get the data for tables and charts | [`check_with_findings`], [`findings`] |
 //! | check a history while it is recorded | [`online`] |
 //! | check a history that another tool wrote | [`interpret`](mod@interpret) |
 //! | check a weaker level than linearizability | [`Model::at`] |
@@ -83,8 +84,8 @@
 //!
 //! | modules | what they hold |
 //! |---|---|
-//! | `verdict`, `specification`, `models`, `input_error`, `prose` | results, the trait of a model, and the built-in models; they know no algorithm |
-//! | `subhistory`, `per_key_specification`, `unreadable_results`, `brute_force`, `witness`, `history_checker` | the operations of a key, proofs of a pass, and the trait of a whole-history check |
+//! | `verdict`, `findings`, `specification`, `models`, `input_error`, `prose` | results, the trait of a model, and the built-in models; they know no algorithm |
+//! | `subhistory`, `per_key_specification`, `unreadable_results`, `brute_force`, `witness`, `history_checker`, `collector` | the operations of a key, proofs of a pass, the trait of a whole-history check, and the collector of its anomalies |
 //! | `search`, `monitor`, `contradiction`, `isolation`, `invariants`, `eventual`, `kafka_log`, `revisions` | the algorithms |
 //! | `engine` | runs the cheapest algorithm for each key, in parallel |
 //! | `minimise`, `severity`, `explain`, `lints` | what is said about a violation, and about the test |
@@ -100,11 +101,13 @@ struct Readme;
 pub mod assertion;
 mod brute_force;
 mod checking;
+mod collector;
 mod contradiction;
 mod deprecated;
 mod engine;
 pub mod eventual;
 mod explain;
+pub mod findings;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
 mod history_checker;
@@ -139,6 +142,7 @@ pub use partita_history as history;
 /// Isolation levels, and the checker of transactions that [`check`] calls.
 pub use partita_transactions as transactions;
 
+pub use checking::with_findings::{Check, JudgedCheck, check_with_findings, findings_of_old_run};
 pub use checking::{Judged, check, check_with, check_with_witness, judge, lint, verify};
 #[expect(deprecated, reason = "released names stay")]
 pub use deprecated::{Before, Rung, Told};

@@ -81,6 +81,11 @@ pub(crate) fn client(operation: Operation<'_>) -> String {
     format!("client {}", operation.process)
 }
 
+/// The node that answered, or the client if no node is known.
+pub(crate) fn node_or_client(operation: &Operation<'_>) -> String {
+    operation.node.map_or_else(|| client(*operation), str::to_owned)
+}
+
 /// `client 4 (via n1)`.
 pub(crate) fn client_via(operation: Operation<'_>) -> String {
     match operation.node {

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::process::ExitCode;
 
+use partita::checker::findings::{Fate, Findings, Item, Series};
 use partita::checker::{
     Anomaly, CheckContext, CheckResult, History, HistoryChecker, InputError, Outcome, Value, Verdict,
 };
@@ -21,23 +22,40 @@ impl HistoryChecker for MonotonicReads {
 
     fn check(&self, history: &History, _: &CheckContext<'_>) -> Result<CheckResult, InputError> {
         let mut last_reads = HashMap::new();
+        let (mut anomalies, mut findings) = (Vec::new(), Findings::default());
+        let mut counts = Series::new(
+            "The count at each node",
+            "Each bar stands for the reads at that time.",
+        );
         for (id, op) in history.operations().enumerate() {
             // Only a successful read has seen anything.
             let ("read", Outcome::Ok, &Value::Int(count)) = (op.f, op.outcome, op.output) else {
                 continue;
             };
+            counts.add(&op, op.invoked.time, count as f64);
             if let Some((earlier, before)) = last_reads.insert((op.process, op.key), (id, count))
                 && count < before
             {
-                let story = format!("Client {} read {before}, and then {count}.", op.process);
-                let anomaly = Anomaly::new(history, "count went down", vec![earlier, id], story);
-                return Ok(CheckResult::invalid("A count went down.", vec![anomaly]));
+                // A row in the table, and a mark in the chart.
+                let mut item = Item::new(op.key, before.into(), Fate::Lost).at(&op);
+                (item.seen, item.contradicted_by) = (Some(earlier), Some(id));
+                findings.items.push(item);
+                if anomalies.is_empty() {
+                    let story = format!("Client {} read {before}, and then {count}.", op.process);
+                    anomalies.push(Anomaly::new(history, "count went down", vec![earlier, id], story));
+                }
             }
         }
-        Ok(match last_reads.len() {
-            0 => CheckResult::new(Verdict::NotExercised, "No count was read."),
-            _ => CheckResult::new(Verdict::Valid, "No count went down."),
-        })
+        let mut result = match (last_reads.len(), anomalies.len()) {
+            (0, _) => CheckResult::new(Verdict::NotExercised, "No count was read."),
+            (_, 0) => CheckResult::new(Verdict::Valid, "No count went down."),
+            _ => CheckResult::invalid("A count went down.", anomalies),
+        };
+        let readers = Value::Int(last_reads.len() as i64);
+        findings.figures.insert("readers".to_owned(), readers);
+        findings.series.push(counts);
+        result.findings = findings;
+        Ok(result)
     }
 }
 

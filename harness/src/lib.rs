@@ -130,6 +130,7 @@ pub mod model {
 /// What a [`HistoryChecker`](checker::HistoryChecker) of your own is made of: a check of a whole history. The trait has a
 /// complete example.
 pub mod checker {
+    pub use partita_checker::findings;
     pub use partita_checker::{
         Anomaly, CheckContext, CheckResult, HistoryChecker, InputError, Options, Verdict, WitnessError,
         check_with,

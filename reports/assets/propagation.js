@@ -16,7 +16,7 @@ function propagationDrawing(data, faults, wide) {
     draw("title", {}, `${clock(bucket * data.to / data.buckets, 1)} s: ${tip}`));
   const lane = ({ name, bars, lost }, i) => {
     const base = top + tall * (i + 1);
-    const height = (value) => Math.max((tall - 8) * Math.sqrt(value / high), 1);
+    const height = (value) => Math.max((tall - 8) * Math.sqrt(Math.max(value, 0) / high), 1);
     return draw("g", {},
       draw("path", { class: "axis", d: `M${left} ${base}h${room}` }),
       draw("text", { x: left - 8, y: base - 4, "text-anchor": "end" }, fit(name, left - 10, 12)),
@@ -36,19 +36,19 @@ function propagationDrawing(data, faults, wide) {
     data.lanes.map(lane));
 }
 
-function propagationView(data, faults) {
+function propagationView(data, faults, id) {
   const holder = make("div", {});
   const key = (shape, text) => make("li", {}, draw("svg", { width: 12, height: 12, "aria-hidden": "true" }, shape), text);
   const box = (kind) => draw("rect", { class: kind, width: 12, height: 12 });
   const rows = data.losses.map((row) => make("tr", {}, number(row.count), make("td", {}, row.fault),
     make("td", {}, momentButton(row.from), row.to > row.from && ` to ${clock(row.to)} s`), make("td", {}, row.nodes), make("td", {}, row.examples)));
-  const view = make("section", { class: "propagation", "aria-labelledby": "propagation" },
-    make("h2", { id: "propagation" }, data.title),
+  const view = make("section", { class: "propagation", "aria-labelledby": id },
+    make("h2", { id }, data.title),
     make("p", { class: "lead" }, `${data.lead} Heights grow with the square root.`),
     holder,
     make("ul", { class: "legend" }, key(box("median"), "median"), key(box("greatest"), "greatest"), key(box("shade"), "fault"),
-      key(draw("path", { class: "lost", d: "M1 2h10l-5 9z" }), rows.length > 0 ? data.loss : `${data.loss} (none)`)),
+      data.loss && key(draw("path", { class: "lost", d: "M1 2h10l-5 9z" }), rows.length + data.losses_left_out > 0 ? data.loss : `${data.loss} (none)`)),
     rows.length > 0 && table("losses", "Losses by fault", [[data.loss, true], ["fault"], ["when"], ["nodes"], ["for example"]], rows),
-    data.losses_left_out > 0 && make("p", { class: "small soft" }, `${whole(data.losses_left_out)} more around other faults.`));
+    data.losses_left_out > 0 && make("p", { class: "small soft" }, `${whole(data.losses_left_out)} more are not in the table.`));
   return { view, render: () => holder.replaceChildren(propagationDrawing(data, faults, holder.clientWidth)) };
 }

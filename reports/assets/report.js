@@ -113,7 +113,8 @@ function start() {
   const views = { logs: logsView(page.logs), history: historyView(page.history), time: page.timeline && timelineView(page.timeline) };
   root.append(headView(page));
   if (page.anomalies.length > 0) root.append(figure(anomaliesView(page.anomalies, page.anomalies_left_out, page.timeline && page.timeline.nodes)));
-  if (page.propagation) root.append(figure(propagationView(page.propagation, page.timeline ? page.timeline.faults : [])));
+  const charts = page.propagation ? [page.propagation, ...(page.more_charts || [])] : [];
+  charts.forEach((chart, i) => root.append(figure(propagationView(chart, page.timeline ? page.timeline.faults : [], `propagation${i || ""}`))));
   if (page.isolation) root.append(ladderView(page.isolation));
   const orders = ordersView();
   if (orders) root.append(orders);

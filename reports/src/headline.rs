@@ -1,10 +1,10 @@
 //! The first sentences of a report: what happened, and how much of it.
 
-use partita_checker::{Analysis, Anomaly, Verdict, eventual};
+use partita_checker::{Analysis, Anomaly, Verdict};
 
 use crate::anomaly_context::{self, Evidence};
 use crate::display;
-use crate::load_run::Run;
+use crate::report::Report;
 
 /// The first lines of a report.
 #[derive(Debug, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub(crate) struct Headline {
 }
 
 impl Headline {
-    pub(crate) fn of(run: &Run) -> Headline {
+    pub(crate) fn of(run: &Report<'_>) -> Headline {
         let summary = &run.summary;
         // The check that gave the verdict its reason, or else the first that made it.
         let check = summary
@@ -25,7 +25,7 @@ impl Headline {
             .filter(|check| check.verdict == summary.verdict)
             .min_by_key(|check| check.reason != summary.reason)
             .filter(|check| check.verdict == Verdict::Invalid);
-        let extent = check.and_then(extent);
+        let extent = check.and_then(|check| extent(run, check));
         let text = match check.and_then(|check| check.anomalies.first()) {
             Some(anomaly) => {
                 display::printable(&of_anomaly(anomaly, &anomaly_context::evidence(run, anomaly)))
@@ -80,7 +80,7 @@ pub(crate) fn title(anomaly: &Anomaly) -> String {
 }
 
 /// `3 of 16 keys are not linearizable.`
-fn extent(check: &Analysis) -> Option<String> {
+fn extent(run: &Report<'_>, check: &Analysis) -> Option<String> {
     if let Some(isolation) = &check.isolation {
         let beside = isolation
             .beside()
@@ -99,7 +99,8 @@ fn extent(check: &Analysis) -> Option<String> {
         (Some(key), 1, of) => format!("1 of {of} keys is not linearizable: {}.", display::value(key)),
         (_, count, of) => format!("{count} of {of} keys are not linearizable."),
     };
-    Some(match eventual::loss_sentence(check) {
+    let loss = run.findings(check).and_then(|it| it.permanent_loss.as_deref());
+    Some(match loss.map(display::printable) {
         Some(loss) => format!("{keys} {loss}"),
         None => keys,
     })

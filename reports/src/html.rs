@@ -5,7 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
 use crate::load_run::Run;
-use crate::{markup, terminal_summary, view};
+use crate::report::Report;
+use crate::{markup, view};
 
 const STYLE: &str = concat!(
     include_str!("../assets/report.css"),
@@ -40,6 +41,17 @@ const SCRIPT: &[&str] = &[
 /// Everything from the run is put into the page as escaped JSON or escaped text, and the page's content
 /// security policy names the digests of its one script and one style, so that nothing else can run.
 pub fn html(run: &Run) -> String {
+    Report::of(run).html()
+}
+
+impl Report<'_> {
+    /// As [`html`](fn@html).
+    pub fn html(&self) -> String {
+        render(self)
+    }
+}
+
+fn render(run: &Report<'_>) -> String {
     let script = SCRIPT.concat();
     let contents = view::contents(run);
     // A struct of strings and numbers always has a JSON form.
@@ -57,7 +69,7 @@ pub fn html(run: &Run) -> String {
 "#,
         messages = messages.unwrap_or_default(),
         orders = run.orders.iter().map(|order| image(order)).collect::<String>(),
-        plain = markup::escape(&terminal_summary::text(run, 100, false)),
+        plain = markup::escape(&run.text(100, false)),
         operations = contents.operations,
         lines = contents.lines,
     );

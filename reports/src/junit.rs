@@ -6,6 +6,7 @@ use crate::display;
 use crate::headline::{self, Headline};
 use crate::junit_xml::{Outcome, Suite};
 use crate::load_run::Run;
+use crate::report::Report;
 
 /// `junit.xml`: one test case for each check, and one named `exercised` that says whether enough was tested.
 ///
@@ -13,6 +14,17 @@ use crate::load_run::Run;
 /// suite passes only if the exit code is 0. The path of the HTML report is a property, and is repeated in the text of
 /// each failure, which is what most CI systems show. Control characters are written as `\u{..}`: XML can't hold them.
 pub fn junit(run: &Run) -> String {
+    Report::of(run).junit()
+}
+
+impl Report<'_> {
+    /// As [`junit`](fn@junit).
+    pub fn junit(&self) -> String {
+        render(self)
+    }
+}
+
+fn render(run: &Report<'_>) -> String {
     let summary = &run.summary;
     let class = ["partita", &summary.target, &summary.workload].join(".");
     let class = class.trim_end_matches('.');

@@ -4,9 +4,9 @@
 //!
 //! - Files. [`run`]: the files of a run directory. [`compression`]: its JSONL files, plain or gzipped. [`load()`] reads a
 //!   directory, complete or not, into a [`Run`]; `old_run_formats` and `summary_from_history` fill in what old and killed runs lack.
-//!   [`write()`] puts the reports into it. Nothing else touches the disk.
+//!   [`write()`] puts the reports into it. A [`Report`] adds the findings of the run's checks. Nothing else touches the disk.
 //! - Analysis. `roles` and `leadership`: who led when. [`availability()`], `missing_failover`: how much a run shows.
-//!   `anomaly_context`: the state of the nodes during an anomaly. `lost_items`: the items of a set or queue.
+//!   `anomaly_context`: the state of the nodes during an anomaly. `item_table`: the items of a set or queue.
 //! - Text. `display`, `anomaly_op_labels`, `transaction_labels`, `headline`: wording that all formats share. [`markup`]: all escaping,
 //!   and the HTML document. [`junit_xml`]: the JUnit writer.
 //! - Formats. [`html()`], [`text()`], [`markdown()`], [`junit()`]; [`svg()`] draws the anomaly alone, and [`sequence`] a
@@ -15,7 +15,7 @@
 //! The HTML report has two halves. `view` and `columns` compute its data, so that a million operations make a small file,
 //! and the script in `assets/` draws it.
 //!
-//! No verdict is decided here.
+//! No verdict is decided here, and no fate of an item: both come from the checker.
 
 mod anomaly_context;
 mod anomaly_op_labels;
@@ -27,16 +27,17 @@ mod display;
 mod headline;
 mod history_queries;
 mod html;
+mod item_table;
 mod junit;
 pub mod junit_xml;
 mod leadership;
 mod load_run;
 mod log_timestamps;
-mod lost_items;
 mod markdown;
 pub mod markup;
 mod missing_failover;
 mod old_run_formats;
+mod report;
 mod roles;
 pub mod run;
 mod save_reports;
@@ -60,6 +61,7 @@ pub use markdown::markdown;
 pub use markup::escape as escaped;
 pub use missing_failover::no_failover;
 pub use old_run_formats::{FINAL_READS_BEGAN, TIME_ZERO};
-pub use save_reports::{write, write_loaded};
+pub use report::Report;
+pub use save_reports::{write, write_findings, write_loaded};
 pub use svg::{order, svg};
 pub use terminal_summary::{Part, text, text_part};

@@ -165,7 +165,7 @@ fn read_rest(
             .strength(&summary.checks, &history)
             .map(Into::into);
     }
-    let messages = read_messages(&at("messages.json"))?;
+    let messages = read_json(&at("messages.json"))?;
     check_references(&summary, &history, &mut notes);
     check_explained(directory, &summary, &mut notes);
     let logs = read_logs(&at("nodes"), &summary.nodes, &mut notes)?;
@@ -277,7 +277,7 @@ fn read_metrics(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Metric>, Loa
     Ok(metrics)
 }
 
-fn read_messages(path: &Path) -> Result<Option<Diagram>, LoadError> {
+pub(crate) fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, LoadError> {
     let parse = |text: String| serde_json::from_str(&text).map_err(|error| json_error(path, &error));
     read_text(path)?.map(parse).transpose()
 }

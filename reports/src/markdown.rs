@@ -7,10 +7,11 @@ use partita_checker::{Analysis, Anomaly, Severity, Verdict};
 use crate::anomaly_context;
 use crate::display;
 use crate::headline::{self, Headline};
+use crate::item_table::{self, ItemTable, Line};
 use crate::load_run::Run;
-use crate::lost_items::{self, ItemTable, Line};
 use crate::markup::{escape_markdown as plain, fence};
 use crate::missing_failover::no_failover;
+use crate::report::Report;
 use crate::run::Summary;
 
 /// How many violations are shown in full.
@@ -21,6 +22,17 @@ const ITEMS_MAX: usize = 10;
 /// The summary of a run in GitHub's Markdown: the verdict and its reason, the explanation of each violation, the
 /// command that repeats the run, and counts of operations and faults.
 pub fn markdown(run: &Run) -> String {
+    Report::of(run).markdown()
+}
+
+impl Report<'_> {
+    /// As [`markdown`](fn@markdown).
+    pub fn markdown(&self) -> String {
+        render(self)
+    }
+}
+
+fn render(run: &Report<'_>) -> String {
     let summary = &run.summary;
     let sign = match run.verdict() {
         Verdict::Valid if summary.weakness().is_some() => "⚠️",
@@ -35,7 +47,7 @@ pub fn markdown(run: &Run) -> String {
         paragraph(&mut out, &run.sentence(&why));
     }
     paragraph(&mut out, &Headline::of(run).whole());
-    for note in no_failover(run).iter().chain(&run.notes) {
+    for note in no_failover(run).iter().chain(&run.all_notes()) {
         paragraph(&mut out, note);
     }
     for (check, anomaly) in run.anomalies().take(ANOMALIES_MAX) {
@@ -53,6 +65,9 @@ pub fn markdown(run: &Run) -> String {
     for (name, text) in summary.figures() {
         paragraph(&mut out, &format!("{}: {text}.", display::capitalized(name)));
     }
+    for (name, text) in run.check_figures() {
+        paragraph(&mut out, &format!("{name}: {text}."));
+    }
     if !summary.not_exercised.is_empty() {
         out.push_str("**Not tested:**\n\n");
         for missing in &summary.not_exercised {
@@ -63,7 +78,7 @@ pub fn markdown(run: &Run) -> String {
     out
 }
 
-fn describe(out: &mut String, run: &Run, check: &Analysis, anomaly: &Anomaly) {
+fn describe(out: &mut String, run: &Report<'_>, check: &Analysis, anomaly: &Anomaly) {
     let title = headline::title(anomaly);
     let _ = write!(out, "### {}\n\n", plain(&title));
     paragraph(out, &display::story(&anomaly.story));
@@ -75,14 +90,14 @@ fn describe(out: &mut String, run: &Run, check: &Analysis, anomaly: &Anomaly) {
     if anomaly.severity.is_some() {
         out.push('\n');
     }
-    if let Some(ledger) = lost_items::item_table(run, check, anomaly, ITEMS_MAX) {
-        items(out, &ledger);
+    if let Some(table) = item_table::of(run, check, anomaly, ITEMS_MAX) {
+        items(out, &table);
     }
 }
 
 /// What became of the items of a set or queue.
 fn items(out: &mut String, items: &ItemTable) {
-    let row = |it: &Line| [&it.item, it.fate, &it.added, &it.missed, &it.seen].map(str::to_owned);
+    let row = |it: &Line| [&it.item, &it.fate, &it.added, &it.missed, &it.seen].map(String::clone);
     let head = "| item | problem | added | contradicted by | last seen |\n|---|---|---|---|---|";
     table(out, head, items.rows.iter().map(row));
     if !items.more.is_empty() {

@@ -1,6 +1,7 @@
 //! Converts runs of older builds to the current form on loading, so that no other module has to know the old forms.
 
-use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultPhase};
+use partita_checker::findings::Findings;
+use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultPhase, History};
 
 use crate::history_queries::{injected, phase_of};
 use crate::log_timestamps;
@@ -21,6 +22,14 @@ pub(crate) fn fill_in(summary: &mut Summary) {
             .and_then(|fact| log_timestamps::stamp(fact))
             .map(|stamp| stamp.at_us);
     }
+}
+
+/// Older runs have no stored findings, and neither has one that was killed just after its verdict.
+pub(crate) fn findings(summary: &Summary, history: &History) -> Vec<Findings> {
+    let checks = summary.checks.iter();
+    checks
+        .filter_map(|check| partita_checker::findings_of_old_run(history, check))
+        .collect()
 }
 
 /// Older fault events have no effect. It follows from their name, their links and the text of their plan.

@@ -6,6 +6,7 @@
 //! faults.jsonl     the fault events alone
 //! metrics.jsonl    one [`Metric`] a line
 //! verdict.json     one [`Summary`]
+//! findings.json    what the checks found besides their verdicts
 //! violation.json   if the run stopped at its first violation: its time, and the status of the nodes
 //! messages.json    the last messages of a simulated run: one [`crate::sequence::Diagram`]
 //! nodes/<name>/    the node's log (node.log) and files

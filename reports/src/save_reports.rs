@@ -4,7 +4,10 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
+use partita_checker::findings::Findings;
+
 use crate::load_run::{LoadError, Run, load};
+use crate::report::{FILE, Report, StoredFindings};
 
 /// Reads a run directory, and writes its reports into it: see [`write_loaded`].
 ///
@@ -20,14 +23,30 @@ pub fn write(directory: &Path) -> Result<PathBuf, LoadError> {
 /// # Errors
 /// When a file can't be written.
 pub fn write_loaded(run: &Run) -> Result<PathBuf, LoadError> {
-    let directory = &run.directory;
-    replace(&directory.join("junit.xml"), &crate::junit(run))?;
-    if let Some(picture) = crate::svg(run) {
-        replace(&directory.join("anomaly.svg"), &picture)?;
+    Report::of(run).write()
+}
+
+impl Report<'_> {
+    /// As [`write_loaded`].
+    #[doc(hidden)]
+    pub fn write(&self) -> Result<PathBuf, LoadError> {
+        let directory = &self.directory;
+        replace(&directory.join("junit.xml"), &self.junit())?;
+        if let Some(picture) = crate::svg(self) {
+            replace(&directory.join("anomaly.svg"), &picture)?;
+        }
+        let path = directory.join("report.html");
+        replace(&path, &self.html())?;
+        Ok(path)
     }
-    let path = directory.join("report.html");
-    replace(&path, &crate::html(run))?;
-    Ok(path)
+}
+
+/// Writes `findings.json`.
+#[doc(hidden)]
+pub fn write_findings(directory: &Path, findings: &[Findings]) -> Result<(), LoadError> {
+    let path = directory.join(FILE);
+    let text = serde_json::to_string(&StoredFindings::of(findings));
+    replace(&path, &text.map_err(|error| LoadError::io(&path)(error.into()))?)
 }
 
 /// Writes a file such that readers see either what was there before or all of the new text.

@@ -7,9 +7,10 @@ use partita_checker::{Model, Severity, Verdict};
 use crate::anomaly_context;
 use crate::display;
 use crate::headline::{self, Headline};
+use crate::item_table;
 use crate::load_run::Run;
-use crate::lost_items;
 use crate::missing_failover::no_failover;
+use crate::report::Report;
 use crate::run::times;
 
 /// The narrowest text that is still laid out, in columns.
@@ -24,8 +25,21 @@ const LABEL: usize = 16;
 ///
 /// Control characters from the run are made visible, so that they can't move the terminal's cursor.
 pub fn text(run: &Run, width: usize, color: bool) -> String {
-    let parts = [Part::Verdict, Part::Story, Part::Files];
-    parts.map(|part| text_part(run, part, width, color)).concat()
+    Report::of(run).text(width, color)
+}
+
+impl Report<'_> {
+    /// As [`text`].
+    pub fn text(&self, width: usize, color: bool) -> String {
+        let parts = [Part::Verdict, Part::Story, Part::Files];
+        parts.map(|part| self.text_part(part, width, color)).concat()
+    }
+
+    /// As [`text_part`].
+    #[doc(hidden)]
+    pub fn text_part(&self, part: Part, width: usize, color: bool) -> String {
+        render(self, part, width, color)
+    }
 }
 
 /// A part of the summary, so that each can be printed as soon as it is known.
@@ -45,6 +59,10 @@ pub enum Part {
 
 /// One part of [`text`].
 pub fn text_part(run: &Run, part: Part, width: usize, color: bool) -> String {
+    Report::of(run).text_part(part, width, color)
+}
+
+fn render(run: &Report<'_>, part: Part, width: usize, color: bool) -> String {
     let mut page = Sheet {
         out: String::new(),
         width: width.max(WIDTH_MIN),
@@ -131,7 +149,7 @@ impl Sheet {
     }
 }
 
-fn head(page: &mut Sheet, run: &Run) {
+fn head(page: &mut Sheet, run: &Report<'_>) {
     let summary = &run.summary;
     let (sign, code) = match run.verdict() {
         Verdict::Valid if summary.weakness().is_some() => ("✓", "1;33"),
@@ -150,13 +168,13 @@ fn head(page: &mut Sheet, run: &Run) {
         page.paragraph(&run.sentence(&why), 2);
     }
     page.reason(&Headline::of(run).whole(), 2);
-    for note in &run.notes {
+    for note in &run.all_notes() {
         page.paragraph(note, 2);
     }
     page.gap();
 }
 
-fn story(page: &mut Sheet, run: &Run) {
+fn story(page: &mut Sheet, run: &Report<'_>) {
     if let Some((check, anomaly)) = run.anomalies().next() {
         let title = headline::title(anomaly);
         let title = page.painted(&title, "1");
@@ -167,12 +185,12 @@ fn story(page: &mut Sheet, run: &Run) {
         for line in anomaly.severity.iter().flat_map(Severity::lines) {
             page.paragraph(&line, 4);
         }
-        if let Some(ledger) = lost_items::item_table(run, check, anomaly, ITEMS_MAX) {
-            for line in &ledger.rows {
+        if let Some(table) = item_table::of(run, check, anomaly, ITEMS_MAX) {
+            for line in &table.rows {
                 page.paragraph(&line.sentence(), 4);
             }
-            if !ledger.more.is_empty() {
-                page.paragraph(&format!("Also {}.", ledger.more), 4);
+            if !table.more.is_empty() {
+                page.paragraph(&format!("Also {}.", table.more), 4);
             }
         }
         if let Some(more) = run.more_violations(1) {
@@ -182,7 +200,7 @@ fn story(page: &mut Sheet, run: &Run) {
     }
 }
 
-fn operations(page: &mut Sheet, run: &Run) {
+fn operations(page: &mut Sheet, run: &Report<'_>) {
     let summary = &run.summary;
     if summary.operations.is_empty() {
         page.fact("operations", "none");
@@ -203,10 +221,13 @@ fn operations(page: &mut Sheet, run: &Run) {
     for (name, text) in summary.figures() {
         page.fact(name, text);
     }
+    for (name, text) in run.check_figures() {
+        page.fact("figure", &format!("{name}: {text}"));
+    }
     page.gap();
 }
 
-fn faults(page: &mut Sheet, run: &Run) {
+fn faults(page: &mut Sheet, run: &Report<'_>) {
     let summary = &run.summary;
     if summary.faults.is_empty() {
         page.fact("faults", "none");
@@ -249,7 +270,7 @@ fn faults(page: &mut Sheet, run: &Run) {
     }
 }
 
-fn checks(page: &mut Sheet, run: &Run) {
+fn checks(page: &mut Sheet, run: &Report<'_>) {
     for check in &run.summary.checks {
         let keys = match check.keys.len() {
             // Transactions are judged together, and so is all that a weaker level speaks of.
@@ -272,7 +293,7 @@ fn checks(page: &mut Sheet, run: &Run) {
     }
 }
 
-fn foot(page: &mut Sheet, run: &Run) {
+fn foot(page: &mut Sheet, run: &Report<'_>) {
     if !run.directory.as_os_str().is_empty() {
         let report = run.directory.join("report.html");
         page.whole("report", &report.display().to_string());
@@ -282,7 +303,7 @@ fn foot(page: &mut Sheet, run: &Run) {
     }
 }
 
-fn end(page: &mut Sheet, run: &Run) {
+fn end(page: &mut Sheet, run: &Report<'_>) {
     let mut again = Sheet {
         out: String::new(),
         ..*page

@@ -3,11 +3,13 @@
 mod by_key;
 mod sequential_check;
 pub(crate) mod verdict_sentence;
+pub(crate) mod with_findings;
 
 use partita_history::{History, Outcome, Value};
 
 use self::by_key::ByKey;
 use self::sequential_check::Sequential;
+use crate::findings::Findings;
 use crate::history_checker::{CheckContext, HistoryChecker, unspecified};
 use crate::input_error::InputError;
 use crate::lints::{self, Finding};
@@ -62,7 +64,7 @@ pub fn judge<'h>(
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<Judged<'h>, InputError> {
     with_checker(model, options, |checker| {
-        judge_by(history, model, checker, &CheckContext { options, stop })
+        judge_by(history, model, checker, &CheckContext::new(options, stop)).map(|(judged, _)| judged)
     })
 }
 
@@ -88,11 +90,11 @@ pub fn check_with(
     options: &Options,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<Analysis, InputError> {
-    let judged = judge_by(
+    let (judged, _) = judge_by(
         history,
         &unspecified("", ""),
         Some(checker),
-        &CheckContext { options, stop },
+        &CheckContext::new(options, stop),
     )?;
     Ok(Analysis {
         model: checker.name().to_owned(),
@@ -106,8 +108,8 @@ fn judge_by<'h>(
     model: &Model,
     checker: Option<&dyn HistoryChecker>,
     context: &CheckContext<'_>,
-) -> Result<Judged<'h>, InputError> {
-    let CheckContext { options, stop } = *context;
+) -> Result<(Judged<'h>, Findings), InputError> {
+    let CheckContext { options, stop, .. } = *context;
     // Most histories have no unreadable answer, and are gone through only once.
     let refusal = match unreadable_results::has_undecoded(history) {
         true => None,
@@ -131,9 +133,10 @@ fn judge_by<'h>(
         rest.restate(it.operation, Outcome::Info, &Value::Null)
             .expect("null has a number in every history");
     }
-    let (mut analysis, _) = judge_understood(&rest, model, checker, context)?.explain(stop);
+    let (judged, findings) = judge_understood(&rest, model, checker, context)?;
+    let (mut analysis, _) = judged.explain(stop);
     unreadable_results::add(&mut analysis, history, &unreadable, options.explained_max);
-    Ok(explained(analysis, Vec::new()))
+    Ok((explained(analysis, Vec::new()), findings))
 }
 
 /// Judges a history whose results the model can read.
@@ -142,14 +145,22 @@ fn judge_understood<'h>(
     model: &Model,
     checker: Option<&dyn HistoryChecker>,
     context: &CheckContext<'_>,
-) -> Result<Judged<'h>, InputError> {
+) -> Result<(Judged<'h>, Findings), InputError> {
     let Some(checker) = checker else {
         let judged = by_key::judge(history, model, context.options, context.stop)?;
-        return Ok(Judged(Kind::ByKey(Box::new(judged))));
+        return Ok((Judged(Kind::ByKey(Box::new(judged))), Findings::default()));
     };
     let mut found = checker.check(history, context)?;
     if !found.anomalies.is_empty() {
         found.verdict = found.verdict.join(Verdict::Invalid);
+    }
+    // Either the verdict or the findings are wrong, and nothing says which.
+    if found.verdict == Verdict::Valid && found.findings.has_violation() {
+        found.verdict = Verdict::Unknown;
+        found.reason = format!(
+            "The check `{}` contradicts itself: it passes the history, but its findings hold a loss or a violation.",
+            checker.name()
+        );
     }
     let is_valid = found.verdict == Verdict::Valid;
     let key = KeyResult {
@@ -175,7 +186,7 @@ fn judge_understood<'h>(
         isolation: found.isolation,
     };
     let witness = found.order.map(|order| Witness { key: None, order });
-    Ok(explained(analysis, witness.into_iter().collect()))
+    Ok((explained(analysis, witness.into_iter().collect()), found.findings))
 }
 
 fn explained(analysis: Analysis, witnesses: Vec<Witness>) -> Judged<'static> {

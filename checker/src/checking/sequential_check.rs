@@ -31,10 +31,9 @@ impl HistoryChecker for Sequential<'_> {
     }
 
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
-        let CheckContext { options, stop } = *context;
+        let CheckContext { options, stop, .. } = *context;
         let mut result = self.decide(history, options, stop)?;
-        result.assumptions = options.assumptions();
-        result.assumptions.pop();
+        result.assumptions = options.chosen_assumptions();
         result.assumptions.push(
             "an operation of unknown outcome may take effect after the earlier ones of its client, or never"
                 .to_owned(),

@@ -2,22 +2,24 @@
 
 use partita_history::History;
 
-use super::findings::Findings;
+use super::evidence::Evidence;
 use super::models::{self, Eventual};
-use super::{counter, queue, register, set};
+use super::{counter, queue, register, set_findings};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
 use crate::input_error::InputError;
 use crate::specification::Options;
+use crate::verdict::Verdict;
 
-type Find = for<'h> fn(&'h History, &Options) -> Result<Findings<'h>, InputError>;
+/// The last argument says whether findings are wanted.
+type Find = for<'h> fn(&'h History, &Options, bool) -> Result<Evidence<'h>, InputError>;
 
 pub(crate) struct EventualChecker {
     pub(crate) eventual: &'static Eventual,
     pub(super) find: Find,
 }
 
-pub(crate) const SET: EventualChecker = checker(&models::SET, set::find_in_sets);
-pub(crate) const LIST: EventualChecker = checker(&models::LIST, set::find_in_lists);
+pub(crate) const SET: EventualChecker = checker(&models::SET, set_findings::find_in_sets);
+pub(crate) const LIST: EventualChecker = checker(&models::LIST, set_findings::find_in_lists);
 pub(crate) const COUNTER: EventualChecker = checker(&models::COUNTER, counter::find);
 pub(crate) const QUEUE: EventualChecker = checker(&models::QUEUE, queue::find);
 pub(crate) const REGISTER: EventualChecker = checker(&models::REGISTER, register::find);
@@ -49,6 +51,14 @@ impl HistoryChecker for EventualChecker {
     }
 
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
-        (self.find)(history, context.options).map(Findings::conclude)
+        let evidence = (self.find)(history, context.options, context.wants_findings)?;
+        let doubt = context.unsettled.and_then(|why| evidence.late_or_lost(why));
+        let mut result = evidence.conclude();
+        if let Some(reason) = doubt {
+            (result.verdict, result.reason) = (Verdict::NotExercised, reason);
+            result.anomalies.clear();
+            result.findings.withdraw_violations();
+        }
+        Ok(result)
     }
 }

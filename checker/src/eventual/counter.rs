@@ -2,46 +2,37 @@
 
 use partita_history::{History, OpId, Value, counted};
 
-use super::findings::{Findings, Kind, NAMED_MAX, reader};
+use super::counter_findings;
+use super::evidence::{Evidence, Kind, NAMED_MAX, reader};
 use super::models::COUNTER;
 use super::operation::Op;
 use super::split_by_key::{Object, each_object};
+use crate::findings::detail;
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
 use crate::prose::list_first;
 use crate::specification::Options;
+use crate::verdict::loss;
 
 /// How many intervals may be handled for each amount, on average, and for one counter in any case. Subset sums are NP-hard.
 const STEPS_AN_AMOUNT: usize = 256;
 const STEPS_MIN: usize = 1 << 20;
 
-const fn kind(name: &'static str, noun: &'static str, said: &'static str, is_loss: bool) -> Kind {
-    Kind {
-        name,
-        noun,
-        said,
-        is_loss,
-    }
+const fn kind(name: &'static str, noun: &'static str, said: &'static str) -> Kind {
+    Kind { name, noun, said }
 }
 
-const TOO_LOW: Kind = kind("lost increment", "final read", "below the acknowledged sum", true);
+const TOO_LOW: Kind = kind(loss::INCREMENT, "final read", "below the acknowledged sum");
 const NO_SUM: Kind = kind(
-    "lost or repeated change",
+    loss::CHANGE_OR_REPEAT,
     "final read",
     "that the changes don't add up to",
-    true,
 );
-const TOO_HIGH: Kind = kind(
-    "read more than was added",
-    "read",
-    "of more than was added",
-    false,
-);
+const TOO_HIGH: Kind = kind("read more than was added", "read", "of more than was added");
 const BELOW: Kind = kind(
     "read less than was possible",
     "read",
     "of less than all subtractions leave",
-    false,
 );
 
 /// The result of [`counter`](fn@counter).
@@ -75,29 +66,57 @@ pub struct Counter {
 /// # Errors
 /// When an operation is none of a counter.
 pub fn counter(history: &History, options: &Options) -> Result<CounterResult, InputError> {
-    let (findings, counters) = judge_all(history, options)?;
+    let (evidence, counters) = judge_all(history, options, false)?;
     Ok(CounterResult {
-        check: findings.conclude(),
+        check: evidence.conclude(),
         counters,
     })
 }
 
-pub(super) fn find<'h>(history: &'h History, options: &Options) -> Result<Findings<'h>, InputError> {
-    judge_all(history, options).map(|(findings, _)| findings)
+pub(super) fn find<'h>(
+    history: &'h History,
+    options: &Options,
+    wants_findings: bool,
+) -> Result<Evidence<'h>, InputError> {
+    judge_all(history, options, wants_findings).map(|(evidence, _)| evidence)
 }
 
 fn judge_all<'h>(
     history: &'h History,
     options: &Options,
-) -> Result<(Findings<'h>, Vec<Counter>), InputError> {
-    let mut findings = Findings::new(history, options);
+    wants_findings: bool,
+) -> Result<(Evidence<'h>, Vec<Counter>), InputError> {
+    let mut evidence = Evidence::new(history, options);
     let (mut counters, mut steps) = (Vec::new(), STEPS_MIN);
+    let mut series = wants_findings.then(counter_findings::series);
     each_object(history, &COUNTER, options, |object| {
-        counters.push(judge(object, &mut findings, &mut steps)?);
+        let counter = judge(object, &mut evidence, &mut steps)?;
+        if let Some(series) = &mut series {
+            counter_findings::add_reads(object, series)?;
+            let errors = counter
+                .errors
+                .iter()
+                .map(|&id| counter_findings::impossible_read(object, id));
+            evidence.findings.items.extend(errors);
+        }
+        counters.push(counter);
         Ok(())
     })?;
+    evidence.findings.series.extend(series);
+    if let Some(first) = counters.first().filter(|_| wants_findings) {
+        let reads = first.final_reads.iter().map(|&count| count.into()).collect();
+        let acceptable = first
+            .acceptable
+            .iter()
+            .map(|&(low, high)| [low, high].into())
+            .collect();
+        let details = [(detail::FINAL_READS, reads), (detail::ACCEPTABLE, acceptable)];
+        evidence.findings.details = details
+            .map(|(name, list)| (name.to_owned(), Value::List(list)))
+            .into();
+    }
     let read = counters.iter().filter(|it| !it.final_reads.is_empty()).count();
-    findings.passed = match &counters[..] {
+    evidence.passed = match &counters[..] {
         _ if read == 0 => "The last read returns a sum of the changes".to_owned(),
         [one] => format!(
             "Nothing was lost: {} returned {}, which the changes add up to",
@@ -110,9 +129,9 @@ fn judge_all<'h>(
         ),
     };
     if counters.iter().any(|it| !it.is_exact) {
-        findings.passed += " (changes of unknown outcome have too many sums, so only the least and the greatest were checked)";
+        evidence.passed += " (changes of unknown outcome have too many sums, so only the least and the greatest were checked)";
     }
-    Ok((findings, counters))
+    Ok((evidence, counters))
 }
 
 /// The sums of all subsets of positive amounts, as sorted intervals, and whether that is exact. Takes from `steps`.
@@ -158,12 +177,12 @@ struct Begun {
 
 fn judge<'h>(
     object: &Object<'h, '_>,
-    findings: &mut Findings<'h>,
+    evidence: &mut Evidence<'h>,
     steps: &mut usize,
 ) -> Result<Counter, InputError> {
     let finals = object.final_reads();
-    findings.note(&finals);
-    let words = findings.words;
+    evidence.note(&finals);
+    let words = evidence.words;
     let (mut begun, mut counts, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
     let (mut down, mut up, mut sum, mut acknowledged, mut last) = (0, 0, 0, 0, None);
     // The acknowledged changes that may not have reached a final read, each with the time of its end.
@@ -225,7 +244,7 @@ fn judge<'h>(
                     words.answer(&read),
                     said(&read).1
                 );
-                findings.violation(kind, beyond.len(), &[read], story);
+                evidence.violation(kind, beyond.len(), &[read], story);
             }
         }
         figures.errors.sort_unstable();
@@ -258,7 +277,7 @@ fn judge<'h>(
             .filter(is_wrong)
             .partition(may_be_late);
         if let Some(read) = finals.early.iter().chain(late).find(is_wrong) {
-            findings.doubt(|| format!("{} {}, which is not the sum", words.answer(read), said(read).1));
+            evidence.doubt(|| format!("{} {}, which is not the sum", words.answer(read), said(read).1));
         }
         if let Some(read) = wrong.iter().min_by_key(|read| count_of(read)) {
             let missing = least - i128::from(count_of(read));
@@ -283,15 +302,15 @@ fn judge<'h>(
                 ),
             );
             let ops: Vec<Op<'h>> = last.into_iter().chain([**read]).collect();
-            findings.violation(kind, wrong.len(), &ops, story);
+            evidence.violation(kind, wrong.len(), &ops, story);
         }
         figures.errors.extend(wrong.iter().map(|read| read.id));
-        findings.is_exercised |= last.is_some() && finals.certain.len() + finals.early.len() > 0;
+        evidence.is_exercised |= last.is_some() && finals.certain.len() + finals.early.len() > 0;
     }
     if let ([first, others @ ..], true) = (&finals.certain[..], figures.errors.is_empty())
         && let Some(other) = others.iter().find(|other| count_of(other) != count_of(first))
     {
-        findings.disagreement(&finals, !unknown.is_empty(), [said(other), said(first)]);
+        evidence.disagreement(&finals, !unknown.is_empty(), [said(other), said(first)]);
     }
     Ok(figures)
 }

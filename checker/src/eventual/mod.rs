@@ -20,20 +20,24 @@
 
 pub(crate) mod checkers;
 mod counter;
+mod counter_findings;
+mod evidence;
 mod final_reads;
-mod findings;
 mod models;
 mod operation;
 mod permanent_loss_check;
 mod propagation_times;
 mod queue;
+mod queue_findings;
 mod register;
 mod set;
+mod set_findings;
 mod set_result;
 mod split_by_key;
 
 pub use self::counter::{Counter, CounterResult, counter};
+pub(crate) use self::permanent_loss_check::add_permanent_loss;
 pub use self::permanent_loss_check::{add_loss, doubt_loss, loss_sentence};
 pub use self::queue::{QueueResult, queue};
-pub use self::set::set;
+pub use self::set_findings::set;
 pub use self::set_result::{Arrival, Element, Fate, SetResult};

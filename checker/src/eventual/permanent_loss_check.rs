@@ -14,30 +14,32 @@ const NOT_LOST: &str = "Nothing was lost for good";
 const NO_MORE: &str = "The final reads show no further loss";
 const NOT_KNOWN: &str = "No final read shows whether anything was lost for good";
 
-fn is_loss(anomaly: &Anomaly) -> bool {
-    anomaly.name.starts_with("lost ") || anomaly.name.ends_with(" vanished")
-}
-
 /// Adds a sentence to the reason of an invalid result: whether the final reads show a loss. If they do, a loss becomes the first
 /// anomaly. Does nothing for a model without the level eventual, or if the sentence is there already.
 pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
-    let checker = weakening(analysis.model.trim_start_matches("sequential-"));
-    let Some(checker) =
-        checker.filter(|_| analysis.verdict == Verdict::Invalid && loss_sentence(analysis).is_none())
-    else {
-        return;
-    };
-    let Ok(mut findings) = (checker.find)(history, options) else {
-        return;
-    };
+    if loss_sentence(analysis).is_none() {
+        let model = analysis.model.trim_start_matches("sequential-").to_owned();
+        add_permanent_loss(analysis, &model, history, options);
+    }
+}
+
+/// As [`add_loss`], for a new result about objects of this linearizable model. Returns the sentence.
+pub(crate) fn add_permanent_loss(
+    analysis: &mut Analysis,
+    model: &str,
+    history: &History,
+    options: &Options,
+) -> Option<String> {
+    let checker = weakening(model).filter(|_| analysis.verdict == Verdict::Invalid)?;
+    let evidence = (checker.find)(history, options, false).ok()?;
     // Every stale read of a register returns an overwritten value. So it must be clear that the test meant a read as final.
-    let is_final = findings.final_reads > 0
-        && (findings.is_settled || checker.eventual.model.name != REGISTER.model.name);
-    let is_loss_reported = analysis.anomalies.iter().any(is_loss);
-    let sentence = match (findings.summary(true), findings.summary(false)) {
+    let is_final = evidence.final_reads > 0
+        && (evidence.is_settled || checker.eventual.model.name != REGISTER.model.name);
+    let is_loss_reported = analysis.anomalies.iter().any(Anomaly::is_loss);
+    let sentence = match (evidence.summary(true), evidence.summary(false)) {
         (Some(lost), _) if is_final => {
-            analysis.anomalies.sort_by_key(|anomaly| !is_loss(anomaly));
-            let mut loss = findings.losses.swap_remove(0);
+            analysis.anomalies.sort_by_key(|anomaly| !anomaly.is_loss());
+            let mut loss = evidence.examples(true).next()?.clone();
             // An operation of unknown outcome may leave the history linearizable for longer than the loss needs to show.
             let key = analysis.keys.iter().find(|it| it.key == loss.key);
             let linearizable = key.map_or(0, |key| key.verified_events.saturating_add(1));
@@ -49,10 +51,10 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
             {
                 analysis.anomalies.insert(0, loss);
             }
-            format!("{}: {lost}.", if findings.is_settled { LOST } else { SEEMS_LOST })
+            format!("{}: {lost}.", if evidence.is_settled { LOST } else { SEEMS_LOST })
         }
-        _ if !is_final || findings.unexercised().is_some() => match is_loss_reported {
-            true => return,
+        _ if !is_final || evidence.unexercised().is_some() => match is_loss_reported {
+            true => return None,
             false => format!("{NOT_KNOWN}."),
         },
         _ if is_loss_reported => format!("{NO_MORE}."),
@@ -63,19 +65,18 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
         _ => format!("{NOT_LOST}, and the final reads agree."),
     };
     analysis.reason = format!("{} {sentence}", analysis.reason);
+    Some(sentence)
 }
 
 /// For a test that knows that its system had not settled in the end; `why` says so, as a clause. Makes an invalid result of an
 /// eventual model *not exercised*, if waiting longer could have mended all that was found.
 pub fn doubt_loss(analysis: &mut Analysis, history: &History, options: &Options, why: &str) {
     let checker = named(&analysis.model).filter(|_| analysis.verdict == Verdict::Invalid);
-    let findings = checker.and_then(|checker| (checker.find)(history, options).ok());
-    let Some(findings) = findings.filter(|findings| findings.may_be_late()) else {
+    let evidence = checker.and_then(|checker| (checker.find)(history, options, false).ok());
+    let Some(reason) = evidence.and_then(|evidence| evidence.late_or_lost(why)) else {
         return;
     };
-    let found = findings.summary(true).or(findings.summary(false));
-    let found = found.unwrap_or_default();
-    analysis.reason = format!("Late and lost data can't be distinguished, because {why}: {found}.");
+    analysis.reason = reason;
     analysis.verdict = Verdict::NotExercised;
     analysis.anomalies.clear();
     let keys = analysis.keys.iter_mut();
@@ -84,7 +85,8 @@ pub fn doubt_loss(analysis: &mut Analysis, history: &History, options: &Options,
     }
 }
 
-/// The sentence that [`add_loss`] added.
+/// The sentence that [`add_loss`] added, for a result that has no findings, such as that of an old run. Otherwise it is
+/// [`Findings::permanent_loss`](crate::findings::Findings::permanent_loss).
 pub fn loss_sentence(analysis: &Analysis) -> Option<&str> {
     let begins = [LOST, SEEMS_LOST, NOT_LOST, NO_MORE, NOT_KNOWN].map(|words| analysis.reason.rfind(words));
     begins

@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::findings::reader;
+use super::evidence::reader;
 use super::operation::Op;
 use super::set_result::{Arrival, Element, Fate};
 

@@ -3,27 +3,28 @@
 use partita_history::{History, OpId, Outcome, Value, counted};
 use rustc_hash::FxHashMap;
 
-use super::findings::{Findings, Kind, NAMED_MAX, shown};
+use super::evidence::{Evidence, Kind, NAMED_MAX, shown};
 use super::models::QUEUE;
 use super::operation::Op;
+use super::queue_findings;
 use super::split_by_key::{Object, each_object};
+use crate::findings::Fate;
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
 use crate::models::queue_and_stack_common::{Effect, effect};
 use crate::prose::list_first;
 use crate::specification::{Options, items_of};
+use crate::verdict::loss;
 
 const LOST: Kind = Kind {
-    name: "lost item",
+    name: loss::ITEM,
     noun: "item",
     said: "that never came out",
-    is_loss: true,
 };
 const UNEXPECTED: Kind = Kind {
     name: "unexpected item",
     noun: "item",
     said: "that came out and had not gone in",
-    is_loss: false,
 };
 
 /// The result of [`queue`](fn@queue), for all keys together. An item is listed once for each copy.
@@ -50,29 +51,62 @@ pub struct QueueResult {
     pub recovered: Vec<Value>,
 }
 
+impl QueueResult {
+    fn by_fate(&self) -> [(Fate, &[Value]); 4] {
+        [
+            (Fate::Lost, &self.lost),
+            (Fate::Unaccounted, &self.unaccounted),
+            (Fate::Unexpected, &self.unexpected),
+            (Fate::Duplicated, &self.duplicated),
+        ]
+    }
+}
+
 /// Checks a history of `enqueue` and `dequeue` as the model `eventual-queue` does. A `drain` must have been
 /// [interpreted](crate::interpret::interpret).
 ///
 /// # Errors
 /// When an operation is none of a queue.
 pub fn queue(history: &History, options: &Options) -> Result<QueueResult, InputError> {
-    let (findings, figures) = judge_all(history, options)?;
+    let (evidence, figures) = judge_all(history, options, false)?;
     Ok(QueueResult {
-        check: findings.conclude(),
+        check: evidence.conclude(),
         ..figures
     })
 }
 
-pub(super) fn find<'h>(history: &'h History, options: &Options) -> Result<Findings<'h>, InputError> {
-    judge_all(history, options).map(|(findings, _)| findings)
+pub(super) fn find<'h>(
+    history: &'h History,
+    options: &Options,
+    wants_findings: bool,
+) -> Result<Evidence<'h>, InputError> {
+    judge_all(history, options, wants_findings).map(|(evidence, _)| evidence)
 }
 
-fn judge_all<'h>(history: &'h History, options: &Options) -> Result<(Findings<'h>, QueueResult), InputError> {
-    let mut findings = Findings::new(history, options);
+fn judge_all<'h>(
+    history: &'h History,
+    options: &Options,
+    wants_findings: bool,
+) -> Result<(Evidence<'h>, QueueResult), InputError> {
+    let mut evidence = Evidence::new(history, options);
     let mut figures = QueueResult::default();
+    let mut series = wants_findings.then(queue_findings::series);
     each_object(history, &QUEUE, options, |object| {
-        judge(object, &mut findings, &mut figures)
+        let (ok_before, before) = (figures.ok, figures.by_fate().map(|(_, items)| items.len()));
+        judge(object, &mut evidence, &mut figures)?;
+        if let Some(series) = &mut series {
+            let lists = figures.by_fate().into_iter().zip(before);
+            let fates =
+                lists.flat_map(|((fate, items), from)| items[from..].iter().map(move |it| (fate, it)));
+            queue_findings::add(object, fates, series, &mut evidence.findings);
+            evidence.findings.add_unlisted(std::iter::repeat_n(
+                (object.key, Fate::Ok),
+                figures.ok - ok_before,
+            ));
+        }
+        Ok(())
     })?;
+    evidence.findings.series.extend(series);
     let mut parts = vec![format!("{} came out", counted(figures.ok as u64, "item"))];
     for (items, said) in [
         (&figures.recovered, "of them not acknowledged"),
@@ -89,8 +123,8 @@ fn judge_all<'h>(history: &'h History, options: &Options) -> Result<(Findings<'h
     } else {
         "is known to be lost"
     };
-    findings.passed = format!("Nothing {lost}: {}", parts.join(", "));
-    Ok((findings, figures))
+    evidence.passed = format!("Nothing {lost}: {}", parts.join(", "));
+    Ok((evidence, figures))
 }
 
 /// The operations on one item.
@@ -109,7 +143,7 @@ struct Item {
 
 fn judge<'h>(
     object: &Object<'h, '_>,
-    findings: &mut Findings<'h>,
+    evidence: &mut Evidence<'h>,
     figures: &mut QueueResult,
 ) -> Result<(), InputError> {
     let mut items: FxHashMap<&Value, Item> = FxHashMap::default();
@@ -184,9 +218,9 @@ fn judge<'h>(
             .extend(copies(if it.possible > 0 { it.taken - ok } else { 0 }));
         let absent = it.acknowledged.saturating_sub(it.taken);
         missing.extend(std::iter::repeat_n((value, put.map(|put| put.id)), absent));
-        findings.is_exercised |= it.acknowledged > 0 && it.taken > 0;
+        evidence.is_exercised |= it.acknowledged > 0 && it.taken > 0;
     }
-    let words = findings.words;
+    let words = evidence.words;
     let the_same = |values: Vec<&Value>| match values.len() {
         0 => String::new(),
         _ => format!(
@@ -207,12 +241,12 @@ fn judge<'h>(
         };
         let others = the_same(unexpected[1..].iter().map(|it| it.0).collect());
         let ops: Vec<Op<'h>> = failed.into_iter().chain([out]).collect();
-        findings.violation(&UNEXPECTED, unexpected.len(), &ops, story + &others);
+        evidence.violation(&UNEXPECTED, unexpected.len(), &ops, story + &others);
     }
     let drain =
         empty.filter(|empty| Some(empty.invoked.position) > written && object.ending.is_healed(empty));
-    findings.final_reads += usize::from(drain.is_some());
-    findings.is_settled |= drain.is_some();
+    evidence.final_reads += usize::from(drain.is_some());
+    evidence.is_settled |= drain.is_some();
     let values = missing.iter().map(|(value, _)| (*value).clone());
     match (drain, missing.first()) {
         (Some(drain), Some(&(value, put))) if missing.len() > unknown => {
@@ -230,11 +264,11 @@ fn judge<'h>(
                 story += &format!(" Dequeues of unknown outcome can have taken only {unknown} of these.");
             }
             let ops: Vec<Op<'h>> = put.into_iter().chain([drain]).collect();
-            findings.violation(&LOST, missing.len() - unknown, &ops, story);
+            evidence.violation(&LOST, missing.len() - unknown, &ops, story);
             figures.lost.extend(values);
         }
         (None, Some((value, _))) => {
-            findings.doubt(|| {
+            evidence.doubt(|| {
                 format!(
                     "{} has not come out, and nobody found the queue empty in the end",
                     shown(value)
@@ -245,7 +279,7 @@ fn judge<'h>(
         _ => {
             if missing.len() > unknown - of_drains {
                 let items = counted(missing.len() as u64, "item");
-                findings.doubt(|| format!("{items} never came out, unless in a drain of unknown outcome"));
+                evidence.doubt(|| format!("{items} never came out, unless in a drain of unknown outcome"));
             }
             figures.unaccounted.extend(values);
         }

@@ -3,24 +3,23 @@
 use partita_history::{History, Value, counted};
 use rustc_hash::FxHashMap;
 
-use super::findings::{Findings, Kind, shown};
+use super::evidence::{Evidence, Kind, shown};
 use super::models::REGISTER;
 use super::operation::Op;
 use super::split_by_key::{Object, each_object};
 use crate::input_error::InputError;
 use crate::specification::Options;
+use crate::verdict::loss;
 
 const LOST: Kind = Kind {
-    name: "lost write",
+    name: loss::WRITE,
     noun: "register",
     said: "with an overwritten value in the end",
-    is_loss: true,
 };
 const NOWHERE: Kind = Kind {
     name: "read from nowhere",
     noun: "read",
     said: "of what nobody had written",
-    is_loss: false,
 };
 
 /// The last acknowledged write through each node.
@@ -78,27 +77,27 @@ impl<'h> LastWrites<'h> {
     }
 }
 
-pub(super) fn find<'h>(history: &'h History, options: &Options) -> Result<Findings<'h>, InputError> {
-    let mut findings = Findings::new(history, options);
+pub(super) fn find<'h>(history: &'h History, options: &Options, _: bool) -> Result<Evidence<'h>, InputError> {
+    let mut evidence = Evidence::new(history, options);
     let (mut confirmed, mut all) = (0, 0);
     each_object(history, &REGISTER, options, |object| {
-        confirmed += u64::from(judge(object, &mut findings)?);
+        confirmed += u64::from(judge(object, &mut evidence)?);
         all += 1;
         Ok(())
     })?;
-    findings.is_exercised = confirmed > 0;
-    findings.passed = format!(
+    evidence.is_exercised = confirmed > 0;
+    evidence.passed = format!(
         "Every value that was read had been written, and the last reads agree on a value that was not overwritten ({confirmed} of {})",
         counted(all, "register")
     );
-    Ok(findings)
+    Ok(evidence)
 }
 
 /// Whether the register was read after an acknowledged write had ended.
-fn judge<'h>(object: &Object<'h, '_>, findings: &mut Findings<'h>) -> Result<bool, InputError> {
+fn judge<'h>(object: &Object<'h, '_>, evidence: &mut Evidence<'h>) -> Result<bool, InputError> {
     let finals = object.final_reads();
-    findings.note(&finals);
-    let words = findings.words;
+    evidence.note(&finals);
+    let words = evidence.words;
     // The position at which the first write of each value began.
     let mut written: FxHashMap<Value, u32> = FxHashMap::default();
     let (mut seen, mut writes) = (Vec::new(), Vec::new());
@@ -128,7 +127,7 @@ fn judge<'h>(object: &Object<'h, '_>, findings: &mut Findings<'h>) -> Result<boo
         let story = format!(
             "{answer} that the value was {value}, but no write of it had begun by then, or all had failed."
         );
-        findings.violation(&NOWHERE, 1 + invented.count(), &[read], story);
+        evidence.violation(&NOWHERE, 1 + invented.count(), &[read], story);
     }
     let acknowledged = writes.iter().map(|(id, _)| object.op(*id)).filter(Op::is_ok);
     let last = LastWrites::new(acknowledged, false);
@@ -168,7 +167,7 @@ fn judge<'h>(object: &Object<'h, '_>, findings: &mut Findings<'h>) -> Result<boo
         (Some((read, (_, by))), _)
             if finals.certain.is_empty() || finals.is_too_soon(read, by.end_time()) =>
         {
-            findings.doubt(|| {
+            evidence.doubt(|| {
                 format!(
                     "{} {}, which had been overwritten",
                     words.answer(read),
@@ -192,15 +191,15 @@ fn judge<'h>(object: &Object<'h, '_>, findings: &mut Findings<'h>) -> Result<boo
                 words.later(&by, read),
             );
             let ops: Vec<Op<'h>> = writer.into_iter().chain([by, *read]).collect();
-            findings.violation(&LOST, 1, &ops, story);
+            evidence.violation(&LOST, 1, &ops, story);
         }
         (None, Some(other)) => {
             let has_unknown = writes.iter().any(|(id, _)| !object.op(*id).is_ok());
-            findings.disagreement(&finals, has_unknown, [said(other), said(read)]);
+            evidence.disagreement(&finals, has_unknown, [said(other), said(read)]);
         }
         (None, None) => {
             if let Some(other) = finals.early.iter().find(differs) {
-                findings.doubt(|| format!("{} {}, unlike another node", words.answer(other), said(other).1));
+                evidence.doubt(|| format!("{} {}, unlike another node", words.answer(other), said(other).1));
             }
         }
     }

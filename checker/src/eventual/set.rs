@@ -3,68 +3,46 @@
 use partita_history::{History, Moment, OpId, Outcome, Value, counted};
 use rustc_hash::FxHashMap;
 
+use super::evidence::{Evidence, Kind, NAMED_MAX, reader, shown};
 use super::final_reads::FinalReads;
-use super::findings::{Findings, Kind, NAMED_MAX, reader, shown};
-use super::models::{Eventual, LIST, SET};
+use super::models::{Eventual, LIST};
 use super::operation::Op;
 use super::propagation_times::Arrivals;
 use super::register::LastWrites;
-use super::set_result::{Element, Fate, SetResult, quantile_of};
+use super::set_result::{Element, Fate};
 use super::split_by_key::{Object, each_object};
+use crate::findings::quantile_of;
 use crate::input_error::InputError;
 use crate::models::set::{ABSENT, FOUND, REMOVED};
 use crate::prose::{list_first, sentence};
 use crate::specification::{Options, items_of};
+use crate::verdict::loss;
 
-const fn kind(name: &'static str, said: &'static str, is_loss: bool) -> Kind {
+const fn kind(name: &'static str, said: &'static str) -> Kind {
     Kind {
         name,
         noun: "element",
         said,
-        is_loss,
     }
 }
 
-const LOST: Kind = kind("lost element", "missing in the end", true);
-const PHANTOM: Kind = kind("phantom element", "that nobody had added", false);
-const FAILED: Kind = kind("failed addition seen", "whose addition had failed", false);
-const TWICE: Kind = kind("element read twice", "read twice", false);
-const RETURNED: Kind = kind("removed element seen", "there in the end though removed", false);
+const LOST: Kind = kind(loss::ELEMENT, "missing in the end");
+const PHANTOM: Kind = kind("phantom element", "that nobody had added");
+const FAILED: Kind = kind("failed addition seen", "whose addition had failed");
+const TWICE: Kind = kind("element read twice", "read twice");
+const RETURNED: Kind = kind("removed element seen", "there in the end though removed");
 
-/// Checks a history of `add`, `remove`, `contains` and `read` as the model `eventual-set` does, and says what became of each
-/// element.
-///
-/// # Errors
-/// When an operation is none of a set.
-pub fn set(history: &History, options: &Options) -> Result<SetResult, InputError> {
-    let mut arrivals = Arrivals::default();
-    let check = find(history, &SET, options, Some(&mut arrivals))?.conclude();
-    Ok(SetResult {
-        check,
-        elements: arrivals.elements,
-        nodes: arrivals.nodes,
-    })
-}
-
-pub(super) fn find_in_sets<'h>(history: &'h History, options: &Options) -> Result<Findings<'h>, InputError> {
-    find(history, &SET, options, None)
-}
-
-pub(super) fn find_in_lists<'h>(history: &'h History, options: &Options) -> Result<Findings<'h>, InputError> {
-    find(history, &LIST, options, None)
-}
-
-fn find<'h>(
+pub(super) fn find<'h>(
     history: &'h History,
     model: &Eventual,
     options: &Options,
     mut arrivals: Option<&mut Arrivals>,
-) -> Result<Findings<'h>, InputError> {
-    let mut findings = Findings::new(history, options);
+) -> Result<Evidence<'h>, InputError> {
+    let mut evidence = Evidence::new(history, options);
     let (mut latencies, mut unread, mut removed) = (Vec::new(), 0, 0);
     each_object(history, model, options, |object| {
         let set = Set::of(object, model.model.name == LIST.model.name)?;
-        let fates = set.judge(&mut findings);
+        let fates = set.judge(&mut evidence);
         for (it, &fate) in set.elements.iter().zip(&fates) {
             latencies.extend(set.latency_ms(it, fate).filter(|_| fate == Fate::Stable));
             unread += u64::from(fate == Fate::NeverRead && it.acknowledged > 0);
@@ -86,14 +64,14 @@ fn find<'h>(
             "{late} of them late (stable after {median} ms at the median, {most} ms at most)"
         ));
     }
-    if unread > latencies.len() as u64 + removed && findings.is_exercised {
-        findings.doubt(|| format!("most acknowledged elements, {unread}, were never read"));
+    if unread > latencies.len() as u64 + removed && evidence.is_exercised {
+        evidence.doubt(|| format!("most acknowledged elements, {unread}, were never read"));
     }
     parts.extend((unread > 0).then(|| format!("{unread} acknowledged and never read")));
     parts.extend((removed > 0).then(|| format!("{removed} with removals")));
     let lost = if unread > 0 { "is known to be" } else { "was" };
-    findings.passed = format!("Nothing {lost} lost: {}", parts.join(", "));
-    Ok(findings)
+    evidence.passed = format!("Nothing {lost} lost: {}", parts.join(", "));
+    Ok(evidence)
 }
 
 /// What the operations say of one element.
@@ -115,6 +93,8 @@ struct Tracked<'v> {
     too_early: Option<OpId>,
     /// A read with more copies than can be there.
     too_often: Option<OpId>,
+    /// The most copies in one read.
+    copies: u32,
 }
 
 /// An addition or removal that may have happened.
@@ -205,6 +185,7 @@ impl<'h, 'o> Set<'h, 'o> {
                 last_absent: None,
                 too_early: None,
                 too_often: None,
+                copies: 0,
             });
             self.elements.len() as u32 - 1
         })
@@ -263,6 +244,7 @@ impl<'h, 'o> Set<'h, 'o> {
                 self.see(&read, copies[0]);
                 let it = &mut self.elements[copies[0] as usize];
                 it.last_present = Some(*id);
+                it.copies = it.copies.max(copies.len() as u32);
                 let most = match (self.is_list, &self.object.initial) {
                     (true, None) => u32::MAX,
                     (true, Some(_)) => it.possible.max(1),
@@ -327,14 +309,15 @@ impl<'h, 'o> Set<'h, 'o> {
             known_ns: it.known.map(|(known, _)| known.time),
             latency_ms: self.latency_ms(it, fate),
             is_duplicated: it.too_often.is_some(),
+            copies: it.copies,
             missing_on: Vec::new(),
             arrivals: Vec::new(),
         }
     }
 
     /// The fate of each element.
-    fn judge(&self, findings: &mut Findings<'h>) -> Vec<Fate> {
-        findings.note(&self.finals);
+    fn judge(&self, evidence: &mut Evidence<'h>) -> Vec<Fate> {
+        evidence.note(&self.finals);
         let mut wrong: Vec<(&'static Kind, Wrong<'h>)> = Vec::new();
         let mut fates = Vec::with_capacity(self.elements.len());
         for (place, it) in (0..).zip(&self.elements) {
@@ -351,13 +334,13 @@ impl<'h, 'o> Set<'h, 'o> {
                     wrong.push((if has_failed { &FAILED } else { &PHANTOM }, seen_by(id)));
                     Fate::Unexpected
                 }
-                None if it.has_removal => self.judge_removed(place, findings, &mut wrong),
-                None => self.judge_added(place, findings, &mut wrong),
+                None if it.has_removal => self.judge_removed(place, evidence, &mut wrong),
+                None => self.judge_added(place, evidence, &mut wrong),
             });
         }
         for kind in [&LOST, &PHANTOM, &FAILED, &TWICE, &RETURNED] {
             let of_kind = wrong.iter().filter(|(other, _)| *other == kind);
-            self.report(kind, &of_kind.map(|(_, it)| it).collect::<Vec<_>>(), findings);
+            self.report(kind, &of_kind.map(|(_, it)| it).collect::<Vec<_>>(), evidence);
         }
         if let ([first, others @ ..], true) = (&self.finals.certain[..], self.is_list && wrong.is_empty()) {
             let items = |read: &Op<'h>| items_of(read.output);
@@ -378,7 +361,7 @@ impl<'h, 'o> Set<'h, 'o> {
                     ),
                 };
                 let has_unknown = self.changes.iter().any(|change| !change.is_certain);
-                findings.disagreement(&self.finals, has_unknown, [said(other), said(first)]);
+                evidence.disagreement(&self.finals, has_unknown, [said(other), said(first)]);
             }
         }
         fates
@@ -388,7 +371,7 @@ impl<'h, 'o> Set<'h, 'o> {
     fn judge_added(
         &self,
         place: u32,
-        findings: &mut Findings<'h>,
+        evidence: &mut Evidence<'h>,
         wrong: &mut Vec<(&'static Kind, Wrong<'h>)>,
     ) -> Fate {
         let it = &self.elements[place as usize];
@@ -414,11 +397,11 @@ impl<'h, 'o> Set<'h, 'o> {
         let last_absent = it.last_absent.filter(|_| !is_stable).map(|id| self.object.op(id));
         let early = self.finals.early.iter().find(|read| self.lacks(read, place));
         if let Some(read) = missing.next().or(early).copied().or(last_absent).filter(is_after) {
-            let read = findings.words.read(&read);
-            findings.doubt(|| format!("{} is missing from the read of {read}", shown(it.value)));
+            let read = evidence.words.read(&read);
+            evidence.doubt(|| format!("{} is missing from the read of {read}", shown(it.value)));
         }
         let last_present = it.last_present.map(|id| self.object.op(id));
-        findings.is_exercised |= is_stable && last_present.is_some_and(|read| is_after(&read));
+        evidence.is_exercised |= is_stable && last_present.is_some_and(|read| is_after(&read));
         if is_stable { Fate::Stable } else { Fate::NeverRead }
     }
 
@@ -427,7 +410,7 @@ impl<'h, 'o> Set<'h, 'o> {
     fn judge_removed(
         &self,
         place: u32,
-        findings: &mut Findings<'h>,
+        evidence: &mut Evidence<'h>,
         wrong: &mut Vec<(&'static Kind, Wrong<'h>)>,
     ) -> Fate {
         let it = &self.elements[place as usize];
@@ -452,7 +435,7 @@ impl<'h, 'o> Set<'h, 'o> {
             .find(|other| self.lacks(other, place) == is_there)
         {
             let has_unknown = ops(|_, _| true, true).any(|op| !op.is_ok());
-            findings.disagreement(&self.finals, has_unknown, [said(other), said(&read)]);
+            evidence.disagreement(&self.finals, has_unknown, [said(other), said(&read)]);
             return Fate::Removed;
         }
         let was_there = self
@@ -465,13 +448,13 @@ impl<'h, 'o> Set<'h, 'o> {
             is_there,
         ));
         let making: Vec<Op<'h>> = ops(|it, is_there| it.is_add == is_there, is_there).collect();
-        findings.is_exercised |= changes.iter().any(|change| change.is_certain);
+        evidence.is_exercised |= changes.iter().any(|change| change.is_certain);
         let Some((_, undone)) = undoing.overwrote(&making, was_there != Some(!is_there)) else {
             return Fate::Removed;
         };
         if self.finals.certain.is_empty() || self.finals.is_too_soon(&read, undone.end_time()) {
-            let (answer, said) = (findings.words.answer(&read), said(&read).1);
-            findings.doubt(|| format!("{answer} {said}"));
+            let (answer, said) = (evidence.words.answer(&read), said(&read).1);
+            evidence.doubt(|| format!("{answer} {said}"));
             return Fate::Removed;
         }
         let earlier = Some(undone);
@@ -483,12 +466,12 @@ impl<'h, 'o> Set<'h, 'o> {
     }
 
     /// Explains the first element, and names some of the others.
-    fn report(&self, kind: &'static Kind, all: &[&Wrong<'h>], findings: &mut Findings<'h>) {
+    fn report(&self, kind: &'static Kind, all: &[&Wrong<'h>], evidence: &mut Evidence<'h>) {
         let Some((&&Wrong { place, earlier, read }, others)) = all.split_first() else {
             return;
         };
         let it = &self.elements[place as usize];
-        let (words, value) = (findings.words, shown(it.value));
+        let (words, value) = (evidence.words, shown(it.value));
         let (verb, noun) = if self.is_list {
             ("appended", "list")
         } else {
@@ -513,7 +496,7 @@ impl<'h, 'o> Set<'h, 'o> {
                 text + &format!(
                     ". The final read of {}{later}, lacks it{}.",
                     words.read(&read),
-                    self.elsewhere(place, findings)
+                    self.elsewhere(place, evidence)
                 )
             }
             _ if *kind == TWICE && self.is_list => {
@@ -552,11 +535,11 @@ impl<'h, 'o> Set<'h, 'o> {
             };
         }
         ops.push(read);
-        findings.violation(kind, all.len(), &ops, sentence(&story));
+        evidence.violation(kind, all.len(), &ops, sentence(&story));
     }
 
     /// What other reads say of a lost element.
-    fn elsewhere(&self, place: u32, findings: &Findings<'_>) -> String {
+    fn elsewhere(&self, place: u32, evidence: &Evidence<'_>) -> String {
         let (lacking, having): (Vec<&Op<'h>>, Vec<_>) = self
             .finals
             .certain
@@ -573,7 +556,7 @@ impl<'h, 'o> Set<'h, 'o> {
             .map(|id| self.object.op(id));
         text += &match (having.len(), last_present) {
             (0, None) => "; no read ever had it".to_owned(),
-            (0, Some(read)) => format!("; it was last read from {}", findings.words.read(&read)),
+            (0, Some(read)) => format!("; it was last read from {}", evidence.words.read(&read)),
             (1, _) => format!("; that of {} has it", names(&having)),
             _ => format!("; those of {} have it", names(&having)),
         };

@@ -2,6 +2,7 @@
 
 use partita_history::{OpId, Value};
 
+use crate::findings::quantile_of;
 use crate::history_checker::CheckResult;
 
 /// The result of [`set`](fn@super::set).
@@ -35,6 +36,8 @@ pub struct Element {
     pub latency_ms: Option<u64>,
     /// Whether a read had it twice.
     pub is_duplicated: bool,
+    /// The most copies in one read.
+    pub(super) copies: u32,
     /// If it is lost: the nodes whose final reads lack it, as places in [`SetResult::nodes`].
     pub missing_on: Vec<usize>,
     /// When each node first showed it.
@@ -84,9 +87,4 @@ impl SetResult {
             quantile,
         )
     }
-}
-
-pub(super) fn quantile_of(values: &mut [u64], quantile: f64) -> Option<u64> {
-    let place = ((values.len() as f64 * quantile) as usize).min(values.len().checked_sub(1)?);
-    Some(*values.select_nth_unstable(place).1)
 }

@@ -11,6 +11,7 @@ use super::{Explainer, Explanation, precedes};
 use crate::models::queue_and_stack_common::{Effect, Next, effect};
 use crate::prose::{client, client_via, list, sentence};
 use crate::subhistory::Entry;
+use crate::verdict::loss;
 
 /// The most items that are named of those that were there while nothing was found.
 const CHAIN_MAX: usize = 6;
@@ -309,7 +310,7 @@ impl<'t, 'a> Collection<'t, 'a> {
                 });
                 let never = !self.ever_out(item);
                 let (name, ending) = if never {
-                    ("lost item", "it never came out: the item was lost".to_owned())
+                    (loss::ITEM, "it never came out: the item was lost".to_owned())
                 } else {
                     let last = self.items[item].last_evidence().map(|last| self.came_out(last));
                     let later = last.map_or_else(String::new, |last| format!(", and {last}"));

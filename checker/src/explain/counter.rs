@@ -7,6 +7,7 @@ use crate::eventual;
 use crate::prose::sentence;
 use crate::specification::Options;
 use crate::subhistory::Entry;
+use crate::verdict::loss;
 
 /// A change, with its amount.
 struct Change<'e> {
@@ -148,8 +149,8 @@ impl<'t> Counter<'t, '_> {
                 "stale read",
                 "other clients read that much: a stale read".to_owned(),
             ),
-            (false, true) => ("lost change", "an acknowledged change was lost".to_owned()),
-            (false, false) => ("lost increment", format!("{} of it was lost", low - count)),
+            (false, true) => (loss::CHANGE, "an acknowledged change was lost".to_owned()),
+            (false, false) => (loss::INCREMENT, format!("{} of it was lost", low - count)),
         };
         let text = format!(
             "{}, but {what} been acknowledged {began}: they add {certain}, so the count was at least {low}; {ending}.",
@@ -186,7 +187,7 @@ impl<'t> Counter<'t, '_> {
                 "{}; {} another operation began, {}: nothing can have been subtracted in between, so the counter \
                  went backwards.",
                 sentence(&self.claim(first, larger)),
-                explainer.lead(first, second).replace("before", "later"),
+                explainer.lag(first, second),
                 self.claim(second, smaller),
             );
             Some(Explanation::new("counter went backwards", text).proved_by(explainer.with_mutators(&[first, second])))

@@ -3,6 +3,7 @@
 use super::{Explainer, Explanation, precedes};
 use crate::contradiction::kv::{self, WrongRead};
 use crate::prose::{client_via, sentence};
+use crate::verdict::loss;
 
 pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
     let object = explainer.object;
@@ -63,7 +64,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
             let is_gone = seen_since.is_none() && reads.count() > 1;
             match seen_since.or_else(|| object.entries.iter().find(shows)) {
                 _ if appends.len() > 1 => (
-                    "lost write",
+                    loss::WRITE,
                     format!(
                         "{claim}, which contains {part:?} less often than it had been appended and acknowledged ({} \
                          times); the first time, {before}.",
@@ -71,7 +72,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
                     ),
                 ),
                 Some(other) if is_gone => (
-                    "lost write",
+                    loss::WRITE,
                     format!(
                         "{claim}, but {before}, and nothing was written over it; {} saw it {}, but no later read did: the \
                          acknowledged append was lost.",
@@ -89,7 +90,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
                     ),
                 ),
                 None => (
-                    "lost write",
+                    loss::WRITE,
                     format!(
                         "{claim}, but {before}, and nothing was written over it; no read ever showed it: the acknowledged \
                          append was lost."

@@ -6,6 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::{Explainer, Explanation, precedes};
 use crate::prose::sentence;
 use crate::subhistory::Entry;
+use crate::verdict::loss;
 
 /// The appends of each item, in the order of their invocations, and how often it was there at first.
 type Appends<'t> = FxHashMap<&'t Value, (Vec<&'t Entry>, usize)>;
@@ -173,10 +174,7 @@ fn missing(explainer: &Explainer<'_>, origins: &Appends<'_>, entry: &Entry) -> O
     let (name, ending) = match seen_since.or_else(|| entries().find(|other| shows(other))) {
         Some(other) if seen_since.is_none() && since().count() > 1 => {
             let seen = format!("{} saw it {}", explainer.who(other), explainer.when(other));
-            (
-                "lost write",
-                format!("{seen}, but no later read did: it was lost"),
-            )
+            (loss::WRITE, format!("{seen}, but no later read did: it was lost"))
         }
         Some(other) => {
             let seen = format!("{} saw it {}", explainer.who(other), explainer.when(other));
@@ -185,7 +183,7 @@ fn missing(explainer: &Explainer<'_>, origins: &Appends<'_>, entry: &Entry) -> O
                 format!("{seen}, so it was not lost, but this read is old"),
             )
         }
-        None => ("lost write", "no read ever showed it: it was lost".to_owned()),
+        None => (loss::WRITE, "no read ever showed it: it was lost".to_owned()),
     };
     let text = format!(
         "{}, without {item}; but {} (by {}) had been acknowledged {}, {} this read began, and {ending}.",

@@ -3,6 +3,7 @@
 use super::{Explainer, Explanation, precedes};
 use crate::prose::{client_via, sentence};
 use crate::subhistory::Entry;
+use crate::verdict::loss;
 
 impl Explainer<'_> {
     /// For models that are not single values: an answer in which nothing shows of an operation that had ended
@@ -35,7 +36,7 @@ impl Explainer<'_> {
             ("stale read", "though others did see it: a stale read")
         } else {
             (
-                "lost write",
+                loss::WRITE,
                 "and no operation ever saw it: the acknowledged write was lost",
             )
         };

@@ -8,6 +8,7 @@ pub(crate) mod anomaly_builder;
 pub(crate) mod append_log;
 pub(crate) mod collection;
 pub(crate) mod counter;
+pub(crate) mod item_fates;
 pub(crate) mod kv;
 pub(crate) mod list;
 pub(crate) mod lock;
@@ -195,6 +196,15 @@ impl<'a> Explainer<'a> {
         }
     }
 
+    /// `n3 gave client 7`
+    fn gave(&self, entry: &Entry) -> String {
+        let operation = self.operation(entry);
+        match operation.node {
+            Some(node) => format!("{node} gave {}", client(operation)),
+            None => format!("{} was given", client(operation)),
+        }
+    }
+
     /// `at 12.402 s n3 answered client 7`
     fn answer(&self, entry: &Entry) -> String {
         format!("{} {}", self.when(entry), self.answered(entry))
@@ -220,6 +230,12 @@ impl<'a> Explainer<'a> {
         self.clock
             .gap(self.operation(first), self.operation(second))
             .map_or_else(|| "before".to_owned(), |gap| format!("{gap} before"))
+    }
+
+    /// `379 ms later`, said of the same two moments.
+    fn lag(&self, first: &Entry, second: &Entry) -> String {
+        let gap = self.clock.gap(self.operation(first), self.operation(second));
+        gap.map_or_else(|| "later".to_owned(), |gap| format!("{gap} later"))
     }
 
     /// `the queue`, or `key x`.

@@ -8,6 +8,7 @@ use crate::contradiction::orphan_read::{self, Orphan};
 use crate::prose::{client_via, sentence};
 use crate::specification::Access;
 use crate::subhistory::Entry;
+use crate::verdict::loss;
 
 pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
     explain_one_read(explainer)
@@ -152,7 +153,7 @@ impl Explainer<'_> {
                 client_via(writes),
                 self.clock.ended(reads),
             );
-            return Explanation::new("lost write", text);
+            return Explanation::new(loss::WRITE, text);
         }
         let text = format!("{at} {claim}, but {acknowledged}, {gap}{more}; {origin}");
         let shown = match loss {
@@ -165,7 +166,7 @@ impl Explainer<'_> {
             Some(Loss::Gone) => format!("Clients had seen {newer} before, and none ever did again"),
         };
         Explanation::new(
-            "lost write",
+            loss::WRITE,
             format!("{text}. {shown}: an acknowledged write was lost."),
         )
     }

@@ -9,6 +9,7 @@ use super::{Explainer, Explanation, may_come_between, precedes};
 use crate::prose::sentence;
 use crate::specification::items_of;
 use crate::subhistory::Entry;
+use crate::verdict::loss;
 
 /// Why an element was certainly there, or certainly not, all the time that an operation ran.
 enum Because<'e> {
@@ -156,7 +157,7 @@ fn judge(
                     explainer.when(earlier)
                 );
                 (
-                    "element vanished",
+                    loss::VANISHED,
                     format!("{seen}, and nobody can have removed it: it vanished"),
                 )
             } else if explainer.object.entries.iter().any(|other| saw(&other)) {
@@ -166,7 +167,7 @@ fn judge(
                 )
             } else {
                 (
-                    "lost element",
+                    loss::ELEMENT,
                     "nobody can have removed it, and no operation ever saw it: it was lost".to_owned(),
                 )
             };
@@ -197,10 +198,7 @@ fn seen_twice(explainer: &Explainer<'_>, entry: &Entry) -> Option<Explanation> {
     let text = format!(
         "{} {} a set that contains {} twice, which is impossible.",
         sentence(&explainer.when(entry)),
-        explainer
-            .answered(entry)
-            .replace(" was told", " was given")
-            .replace(" answered ", " gave "),
+        explainer.gave(entry),
         twice[0]
     );
     Some(Explanation::new("element read twice", text).proved_by(vec![*entry]))

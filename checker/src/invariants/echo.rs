@@ -6,6 +6,7 @@
 
 use partita_history::{History, Operation, Outcome, Value, counted};
 
+use crate::findings::{Fate, Findings, Item};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
 use crate::prose::{Clock, client_via, sentence};
@@ -36,9 +37,10 @@ impl HistoryChecker for EchoChecker {
         MODEL.summary
     }
 
-    fn check(&self, history: &History, _: &CheckContext<'_>) -> Result<CheckResult, InputError> {
+    fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
         let clock = Clock::new(history);
         let (mut replies, mut changed, mut anomalies) = (0, 0, Vec::new());
+        let mut findings = Findings::default();
         for (id, operation) in history.operations().enumerate() {
             if operation.f != "echo" {
                 let message = format!("the model `echo` has no function `{}`, only `echo`", operation.f);
@@ -52,6 +54,12 @@ impl HistoryChecker for EchoChecker {
                 continue;
             }
             changed += 1;
+            if context.wants_findings {
+                findings.items.push(Item {
+                    seen: Some(id),
+                    ..Item::new(operation.key, operation.output.clone(), Fate::Unexpected)
+                });
+            }
             if anomalies.len() < super::ANOMALIES_MAX {
                 let story = format!(
                     "{} {} got {} back, but it had sent {}.",
@@ -64,10 +72,11 @@ impl HistoryChecker for EchoChecker {
             }
         }
         let payloads = counted(replies, "payload");
-        Ok(match changed {
+        let result = match changed {
             0 => CheckResult::new(Verdict::Valid, format!("{payloads} came back unchanged.")),
             _ => CheckResult::invalid(format!("Of {payloads}, {changed} came back changed."), anomalies),
-        })
+        };
+        Ok(CheckResult { findings, ..result })
     }
 }
 

@@ -1,10 +1,12 @@
 //! The invariant of an id generator: no id is given out twice.
 
+use std::collections::BTreeMap;
 use std::collections::hash_map::Entry;
 
 use partita_history::{History, OpId, Value};
 use rustc_hash::FxHashMap;
 
+use crate::findings::{Fate, Item, detail};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
 use crate::input_error::InputError;
 use crate::models::unique_ids::MODEL;
@@ -33,6 +35,7 @@ impl HistoryChecker for UniqueIdsChecker {
         let initial = specification.initial();
         let clock = Clock::new(history);
         let mut given: FxHashMap<(Option<&Value>, &Value), OpId> = FxHashMap::default();
+        let mut copies = BTreeMap::new();
         let look = |id, _| {
             let operation = history.operation(id);
             let was_given = items_of(&initial).binary_search(operation.output).is_ok();
@@ -44,6 +47,9 @@ impl HistoryChecker for UniqueIdsChecker {
                 Entry::Vacant(_) => None,
                 Entry::Occupied(first) => Some(*first.get()),
             };
+            if context.wants_findings {
+                *copies.entry((operation.key, operation.output)).or_insert(1) += 1;
+            }
             let of = operation
                 .key
                 .map_or(String::new(), |key| format!(" of {}", Name("", Some(key))));
@@ -70,7 +76,23 @@ impl HistoryChecker for UniqueIdsChecker {
             1 => format!("Of {ids} ids, one was given twice."),
             again => format!("Of {ids} ids, {again} had been given before."),
         };
-        super::judge(history, &*specification, context.stop, look, reason)
+        let mut result = super::judge(history, &*specification, context.stop, look, reason)?;
+        if context.wants_findings {
+            let items = copies.into_iter().map(|((key, id), copies)| Item {
+                copies: Some(copies),
+                ..Item::new(key, id.clone(), Fate::Duplicated)
+            });
+            result.findings.items = items.collect();
+            let ids = || given.keys().map(|&(_, id)| id);
+            let range = [ids().min(), ids().max()].map(|id| id.cloned().unwrap_or_default());
+            let acknowledged = Value::Int(result.operations.unwrap_or(0) as i64);
+            result.findings.details = [
+                (detail::RANGE.to_owned(), range.into()),
+                (detail::ACKNOWLEDGED.to_owned(), acknowledged),
+            ]
+            .into();
+        }
+        Ok(result)
     }
 
     fn verify(&self, history: &History, options: &Options, order: &[OpId]) -> Result<(), WitnessError> {

@@ -3,7 +3,7 @@
 use partita_history::{OpId, Operation, Outcome};
 use rustc_hash::FxHashMap;
 
-use super::findings::{Findings, Kind};
+use super::anomalies::{Anomalies, Kind};
 use super::index::{Assignment, Index, Key, Offset, Record, by_key};
 
 /// What is remembered of a client.
@@ -30,7 +30,7 @@ pub(super) struct FinalPoll {
 /// A poll is final if it began after all sends had ended. While clients come and go they are behind for good reasons, so if
 /// assignments changed during the sends, it must also be by a client that was started or rewound afterwards, and
 /// is at the end of a key only if it brought nothing more.
-pub(super) fn check(index: &Index<'_>, findings: &mut Findings<'_>) -> Vec<Option<FinalPoll>> {
+pub(super) fn check(index: &Index<'_>, anomalies: &mut Anomalies<'_>) -> Vec<Option<FinalPoll>> {
     let history = index.history;
     let sends = || (0..history.len()).filter(|&id| !index.sent(id).is_empty());
     let (first_send, last_send) = (sends().next().unwrap_or(0), sends().next_back().unwrap_or(0));
@@ -53,7 +53,7 @@ pub(super) fn check(index: &Index<'_>, findings: &mut Findings<'_>) -> Vec<Optio
         if index.unrecorded.binary_search(&id).is_ok() {
             client.last_polled = FxHashMap::default();
         }
-        client.poll_and_send(index, id, &operation, findings);
+        client.poll_and_send(index, id, &operation, anomalies);
         let is_afresh = |assigned: OpId| {
             client.first > last_send
                 || assigned > last_send && index.assignments[&assigned].seeks_to_beginning
@@ -66,7 +66,7 @@ pub(super) fn check(index: &Index<'_>, findings: &mut Findings<'_>) -> Vec<Optio
             final_polls.insert(client.assigned, id);
         }
     }
-    committed_offsets(index, findings);
+    committed_offsets(index, anomalies);
     // Without any assignment in the history, polls are of all keys.
     let of_all = final_polls
         .get(&None)
@@ -106,10 +106,10 @@ impl Client {
         index: &Index<'_>,
         id: OpId,
         operation: &Operation<'_>,
-        findings: &mut Findings<'_>,
+        anomalies: &mut Anomalies<'_>,
     ) {
         let mut compare =
-            |verb, skip, back, earlier, later| succession(index, findings, verb, skip, back, earlier, later);
+            |verb, skip, back, earlier, later| succession(index, anomalies, verb, skip, back, earlier, later);
         let rebalanced = index.rebalanced.get(&id).map_or(&[][..], Vec::as_slice);
         for records in by_key(index.polled(id)) {
             let (key, last) = (records[0].key, records[records.len() - 1]);
@@ -155,7 +155,7 @@ impl Client {
 /// Compares two messages that a client polled, or sent, one after the other.
 fn succession(
     index: &Index<'_>,
-    findings: &mut Findings<'_>,
+    anomalies: &mut Anomalies<'_>,
     verb: &str,
     skip: Option<Kind>,
     back: Kind,
@@ -170,7 +170,7 @@ fn succession(
         Some(skip) if to > from + 1 => skip,
         _ => return,
     };
-    findings.add(kind, Some(later.key), |words| {
+    anomalies.add(kind, Some(later.key), |words| {
         let placed = |record: Record, rank| words.placed(record.message, Some(index.at(rank).offset));
         let then = match first == second {
             true => "and next, in the same operation,".to_owned(),
@@ -209,7 +209,7 @@ fn succession(
 ///
 /// No more can be asked. Clients commit in any order, so a committed offset may go back; it may be stale; and systems differ in
 /// whether it is the last offset processed or the next.
-fn committed_offsets(index: &Index<'_>, findings: &mut Findings<'_>) {
+fn committed_offsets(index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
     let history = index.history;
     let is_listing = |id: &OpId| {
         index
@@ -251,7 +251,7 @@ fn committed_offsets(index: &Index<'_>, findings: &mut Findings<'_>) {
             else {
                 continue;
             };
-            findings.add(Kind::CommittedAhead, Some(key), |words| {
+            anomalies.add(Kind::CommittedAhead, Some(key), |words| {
                 let story = format!(
                     "{} {} was told that {} is committed up to offset {committed}, but nobody had polled {}. Whoever \
                      resumes there misses {}.",

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use partita_history::{OpId, Outcome};
 use rustc_hash::FxHashMap;
 
-use super::findings::{Findings, Kind, Words};
+use super::anomalies::{Anomalies, Kind, Words};
 use super::index::{Index, Key};
 use crate::prose::sentence;
 use crate::verdict::EdgeKind::{Process, RealTime, WriteRead, WriteWrite};
@@ -28,7 +28,7 @@ struct Graph {
     edges: Vec<(Node, EdgeKind)>,
 }
 
-pub(super) fn check(index: &Index<'_>, findings: &mut Findings<'_>) {
+pub(super) fn check(index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
     let graph = Graph::new(index);
     let all = graph.components(&[WriteRead, WriteWrite, RealTime], |_| true);
     if all.iter().all(|&component| component == ALONE) {
@@ -49,7 +49,7 @@ pub(super) fn check(index: &Index<'_>, findings: &mut Findings<'_>) {
                     report(
                         index,
                         &graph.cycle(members[0], &kinds, is_inside, index.history.len()),
-                        findings,
+                        anomalies,
                     );
                 }
                 members.iter().for_each(|&node| is_reported[node as usize] = true);
@@ -214,7 +214,7 @@ fn dependencies(index: &Index<'_>, ended: &[(u32, OpId)], mut edge: impl FnMut(u
     }
 }
 
-fn report(index: &Index<'_>, cycle: &[(OpId, EdgeKind)], findings: &mut Findings<'_>) {
+fn report(index: &Index<'_>, cycle: &[(OpId, EdgeKind)], anomalies: &mut Anomalies<'_>) {
     let has = |kind| cycle.iter().any(|edge| edge.1 == kind);
     let name = match (has(WriteRead), has(RealTime), has(Process)) {
         (true, true, _) => "G1c-realtime",
@@ -229,7 +229,7 @@ fn report(index: &Index<'_>, cycle: &[(OpId, EdgeKind)], findings: &mut Findings
         name,
     };
     let mut edges = Vec::new();
-    let example = findings.add(kind, None, |words| {
+    let example = anomalies.add(kind, None, |words| {
         let mut story = String::new();
         for (&(before, kind), &(after, _)) in cycle.iter().zip(cycle.iter().cycle().skip(1)) {
             let (key, why) = reason(index, words, before, after, kind);

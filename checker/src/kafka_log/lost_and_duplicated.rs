@@ -2,8 +2,8 @@
 
 use partita_history::{OpId, Outcome, Value};
 
+use super::anomalies::{Anomalies, Kind, Words};
 use super::clients::FinalPoll;
-use super::findings::{Findings, Kind, Words};
 use super::index::{Index, MessageId, Placement, Rank};
 use crate::prose::sentence;
 
@@ -41,10 +41,10 @@ pub enum Fate {
 pub(super) fn check<'h>(
     index: &Index<'h>,
     final_polls: &[Option<FinalPoll>],
-    findings: &mut Findings<'_>,
+    anomalies: &mut Anomalies<'_>,
 ) -> Vec<Message<'h>> {
-    offsets(index, findings);
-    sources(index, findings);
+    offsets(index, anomalies);
+    sources(index, anomalies);
     // A duplicate counts at its first offset when it is polled, and at its last when it is not.
     let mut reached: Vec<Option<Rank>> = vec![None; index.keys.len()];
     for message in index.messages.iter().filter(|it| it.first_poll.is_some()) {
@@ -65,14 +65,14 @@ pub(super) fn check<'h>(
         let fate = match (message.first_poll, passed, at_end) {
             (Some(_), ..) => Fate::Polled,
             (None, Some(rank), _) => {
-                findings.add(Kind::LostWrite, Some(key), |words| {
+                anomalies.add(Kind::LostWrite, Some(key), |words| {
                     lost(index, words, id, send, rank)
                 });
                 Fate::Lost
             }
             _ if index.history.operation(send).outcome != Outcome::Ok => continue,
             (None, None, Some(poll)) => {
-                findings.add(Kind::Unseen, Some(key), |words| {
+                anomalies.add(Kind::Unseen, Some(key), |words| {
                     let story = format!(
                         "{} No poll ever returned it or anything after it, not even the final poll of {} {}: it is lost, \
                          or stuck.",
@@ -148,7 +148,7 @@ fn lost(
 }
 
 /// Each offset has one message, and each message one offset.
-fn offsets(index: &Index<'_>, findings: &mut Findings<'_>) {
+fn offsets(index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
     let both = |words: Words<'_>, first: Placement, second: Placement, rule: &str| {
         let said = |it: Placement| {
             let is_this = |record: &super::index::Record| {
@@ -180,14 +180,14 @@ fn offsets(index: &Index<'_>, findings: &mut Findings<'_>) {
     for slot in &index.slots {
         if let [first, second, ..] = index.placements[slot.clone()] {
             let rule = "an offset holds only one message";
-            findings.add(Kind::InconsistentOffsets, Some(first.key), |words| {
+            anomalies.add(Kind::InconsistentOffsets, Some(first.key), |words| {
                 both(words, first, second, rule)
             });
         }
     }
     for (id, message) in (0..).zip(&index.messages) {
         if let Some((first, last)) = message.ranks.filter(|(first, last)| first != last) {
-            findings.add(Kind::Duplicate, Some(message.key), |words| {
+            anomalies.add(Kind::Duplicate, Some(message.key), |words| {
                 let [first, last] = [first, last].map(|rank| {
                     let slot = &index.placements[index.slots[rank as usize].clone()];
                     *slot.iter().find(|it| it.message == id).expect("it has this rank")
@@ -199,7 +199,7 @@ fn offsets(index: &Index<'_>, findings: &mut Findings<'_>) {
 }
 
 /// What is polled was sent, by another operation, and that did not fail.
-fn sources(index: &Index<'_>, findings: &mut Findings<'_>) {
+fn sources(index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
     let mut is_reported = vec![false; index.messages.len()];
     for (id, operation) in index.history.operations().enumerate() {
         for record in index.polled(id) {
@@ -218,7 +218,7 @@ fn sources(index: &Index<'_>, findings: &mut Findings<'_>) {
             {
                 continue;
             }
-            findings.add(kind, Some(record.key), |words| {
+            anomalies.add(kind, Some(record.key), |words| {
                 let why = match message.send {
                     None => "nobody sent that message to that key".to_owned(),
                     Some(send) if send == id => {

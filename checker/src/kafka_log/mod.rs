@@ -3,26 +3,29 @@
 //! Histories and the names of anomalies are those of Jepsen's `jepsen.tests.kafka`; `docs/logs.md` describes both. Offsets
 //! are only compared and sorted, so their size costs nothing.
 
+mod anomalies;
 mod clients;
 mod cycles;
-mod findings;
 mod index;
 mod lag;
+mod log_findings;
 mod lost_and_duplicated;
 #[cfg(test)]
 mod tests;
 
 use partita_history::{History, Value, counted};
 
-use self::findings::Findings;
+use self::anomalies::{Anomalies, Kind};
 use self::index::Index;
+use crate::collector::{AnomalyKind, Collector};
+use crate::findings::{AnomalyCount, Findings};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
 use crate::prose::list;
 use crate::specification::Model;
-use crate::verdict::{Anomaly, Verdict};
+use crate::verdict::Verdict;
 
-pub use self::findings::Errors;
+pub use self::anomalies::Errors;
 pub use self::lag::Lag;
 pub use self::lost_and_duplicated::{Fate, Message};
 
@@ -56,22 +59,30 @@ pub struct LogAnalysis<'h> {
 /// If an operation does not have the expected shape, or a message is sent twice to one key.
 pub fn analyse(history: &History) -> Result<LogAnalysis<'_>, InputError> {
     let index = Index::new(history)?;
-    let mut findings = Findings::new(&index);
-    let final_polls = clients::check(&index, &mut findings);
-    let messages = lost_and_duplicated::check(&index, &final_polls, &mut findings);
-    cycles::check(&index, &mut findings);
-    let errors = findings.into_errors();
-    let (verdict, mut reason) = verdict(&errors, &messages, index.keys.len());
-    if verdict == Verdict::NotExercised && !index.unrecorded.is_empty() {
-        reason += " Some polls ended ok without a result in the history; if Maelstrom wrote it, check its history.txt.";
-    }
+    let (found, messages) = find(&index);
+    let is_allowed = |kind: Kind| kind.is_allowed(index.has_subscribers);
+    let (verdict, reason) = verdict(&index, &found.counts(is_allowed), &messages);
+    let errors = found.groups().iter().map(|group| Errors {
+        name: group.kind.name(),
+        count: group.count,
+        is_allowed: is_allowed(group.kind),
+        examples: found.examples(|kind| kind == group.kind).cloned().collect(),
+    });
     Ok(LogAnalysis {
         verdict,
         reason,
-        errors,
+        errors: errors.collect(),
         messages,
         worst_lag: lag::worst(&index),
     })
+}
+
+fn find<'i, 'h>(index: &'i Index<'h>) -> (Collector<'i, Kind>, Vec<Message<'h>>) {
+    let mut anomalies = Anomalies::new(index);
+    let final_polls = clients::check(index, &mut anomalies);
+    let messages = lost_and_duplicated::check(index, &final_polls, &mut anomalies);
+    cycles::check(index, &mut anomalies);
+    (anomalies.found.sorted(), messages)
 }
 
 /// Whether a history that names no model is one of logs.
@@ -85,15 +96,17 @@ pub(crate) fn fits(history: &History) -> bool {
     matches!(first, Some(Value::List(steps)) if steps.first().is_some_and(is_step))
 }
 
-fn verdict(errors: &[Errors], messages: &[Message<'_>], keys: usize) -> (Verdict, String) {
+/// `2 lost-write and 1 duplicate`: the allowed anomalies, or the violations. None if there are none.
+fn listed(kinds: &[AnomalyCount], allowed: bool) -> Option<String> {
+    let kinds = kinds.iter().filter(|it| it.is_allowed == allowed);
+    let kinds: Vec<String> = kinds.map(|it| format!("{} {}", it.count, it.name)).collect();
+    (!kinds.is_empty()).then(|| list(&kinds))
+}
+
+fn verdict(index: &Index<'_>, kinds: &[AnomalyCount], messages: &[Message<'_>]) -> (Verdict, String) {
     let count = |fate| messages.iter().filter(|it| it.fate == fate).count();
     let all = counted(messages.len() as u64, "message");
-    let violations: Vec<String> = errors
-        .iter()
-        .filter(|it| !it.is_allowed)
-        .map(Errors::counted)
-        .collect();
-    if !violations.is_empty() {
+    if let Some(violations) = listed(kinds, false) {
         let loss = match (count(Fate::Lost), count(Fate::Unseen)) {
             (0, 0) if count(Fate::NotAskedFor) > 0 => "The logs are inconsistent".to_owned(),
             (0, 0) => "Every acknowledged message was polled, but the logs are inconsistent".to_owned(),
@@ -101,9 +114,9 @@ fn verdict(errors: &[Errors], messages: &[Message<'_>], keys: usize) -> (Verdict
             (0, unseen) => format!("No poll returned {unseen} of {all}"),
             (lost, unseen) => format!("Lost {lost} of {all}, and no poll returned {unseen} more"),
         };
-        return (Verdict::Invalid, format!("{loss}: {}.", list(&violations)));
+        return (Verdict::Invalid, format!("{loss}: {violations}."));
     }
-    match (count(Fate::Polled), count(Fate::NotAskedFor)) {
+    let (verdict, mut reason) = match (count(Fate::Polled), count(Fate::NotAskedFor)) {
         (0, 0) => (
             Verdict::NotExercised,
             "No message was acknowledged or polled, so nothing could be judged.".to_owned(),
@@ -112,7 +125,7 @@ fn verdict(errors: &[Errors], messages: &[Message<'_>], keys: usize) -> (Verdict
             Verdict::Valid,
             format!(
                 "Every acknowledged message was polled, at one offset and in order ({all} in {}).",
-                counted(keys as u64, "key")
+                counted(index.keys.len() as u64, "key")
             ),
         ),
         (_, open) => (
@@ -122,7 +135,11 @@ fn verdict(errors: &[Errors], messages: &[Message<'_>], keys: usize) -> (Verdict
                  poll came to the end of their keys."
             ),
         ),
+    };
+    if verdict == Verdict::NotExercised && !index.unrecorded.is_empty() {
+        reason += " Some polls ended ok without a result in the history; if Maelstrom wrote it, check its history.txt.";
     }
+    (verdict, reason)
 }
 
 /// The check behind the model [`NAME`].
@@ -138,25 +155,21 @@ impl HistoryChecker for KafkaLogChecker {
     }
 
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
-        let analysis = analyse(history)?;
-        let (allowed, violations): (Vec<_>, Vec<_>) =
-            analysis.errors.into_iter().partition(|it| it.is_allowed);
-        // One of each kind comes before the second of any.
-        let examples = violations
-            .into_iter()
-            .flat_map(|it| it.examples.into_iter().enumerate());
-        let mut examples: Vec<(usize, Anomaly)> = examples.collect();
-        examples.sort_by_key(|&(number, _)| number);
-        let is_shown = |(place, (number, _)): &(usize, (usize, Anomaly))| {
-            *number == 0 || *place < context.options.explained_max
+        let index = Index::new(history)?;
+        let (found, messages) = find(&index);
+        let is_allowed = |kind: Kind| kind.is_allowed(index.has_subscribers);
+        let kinds = found.counts(is_allowed);
+        let (verdict, reason) = verdict(&index, &kinds, &messages);
+        let allowed = listed(&kinds, true).map(|it| format!("allowed, as in Kafka: {it}"));
+        let findings = match context.wants_findings {
+            true => log_findings::of(history, &messages, lag::worst(&index)),
+            false => Findings::default(),
         };
-        let shown = examples.into_iter().enumerate().filter(is_shown);
-        let allowed: Vec<String> = allowed.iter().map(Errors::counted).collect();
-        let allowed = (!allowed.is_empty()).then(|| format!("allowed, as in Kafka: {}", list(&allowed)));
         Ok(CheckResult {
-            anomalies: shown.map(|(_, (_, anomaly))| anomaly).collect(),
+            anomalies: found.one_of_each_first(context.options.explained_max, is_allowed),
             assumptions: allowed.into_iter().collect(),
-            ..CheckResult::new(analysis.verdict, analysis.reason)
+            findings: Findings { kinds, ..findings },
+            ..CheckResult::new(verdict, reason)
         })
     }
 }

@@ -3,7 +3,7 @@
 use partita_history::{History, OpId, Value, counted};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::findings::{Findings, Focus, Kind, Words};
+use super::anomalies::{Anomalies, Focus, Kind, Words};
 use super::index::{Entry, Index, Key, Lease, NEVER, Request, Revision, Source, Step};
 use super::real_time::HighWater;
 
@@ -128,7 +128,7 @@ impl<'a> ChangeLog<'a> {
     pub(super) fn new(
         index: &'a Index<'a>,
         reached: &HighWater,
-        findings: &mut Findings<'_>,
+        anomalies: &mut Anomalies<'_>,
     ) -> ChangeLog<'a> {
         let mut log = ChangeLog {
             index,
@@ -142,7 +142,7 @@ impl<'a> ChangeLog<'a> {
         };
         for (number, request) in index.requests.iter().enumerate() {
             match request.made().zip(request.taken) {
-                Some((revision, branch)) => log.place(number, Placed { revision, branch }, findings),
+                Some((revision, branch)) => log.place(number, Placed { revision, branch }, anomalies),
                 None => log.add_writers(number, request),
             }
         }
@@ -154,7 +154,7 @@ impl<'a> ChangeLog<'a> {
                     .modified
                     .filter(|_| is_previous == (entry.source == Source::Previous))
                 {
-                    log.shown_by[number] = Some(log.see(entry, revision, reached, findings));
+                    log.shown_by[number] = Some(log.see(entry, revision, reached, anomalies));
                 }
             }
         }
@@ -236,13 +236,13 @@ impl<'a> ChangeLog<'a> {
     }
 
     /// Gives a revision to a request, and adds its puts. The replay adds its deletes.
-    fn place(&mut self, number: usize, placed: Placed, findings: &mut Findings<'_>) {
+    fn place(&mut self, number: usize, placed: Placed, anomalies: &mut Anomalies<'_>) {
         let (index, revision) = (self.index, placed.revision);
         let op = index.requests[number].op;
         self.placed[number] = Some(placed);
         let other = index.requests[*self.owners.entry(revision).or_insert(number)].op;
         if other != op {
-            findings.add(Kind::SharedRevision, Focus::on(revision, None), |words| {
+            anomalies.add(Kind::SharedRevision, Focus::on(revision, None), |words| {
                 let (first, second) = (words.op(other), words.op(op));
                 let story = format!(
                     "{first} and {second} both changed the store, and both were told revision {revision}."
@@ -282,7 +282,7 @@ impl<'a> ChangeLog<'a> {
         entry: &Entry<'a>,
         revision: Revision,
         reached: &HighWater,
-        findings: &mut Findings<'_>,
+        anomalies: &mut Anomalies<'_>,
     ) -> ChangeId {
         let seen = Change {
             value: entry.value.filter(|_| entry.source != Source::DeleteEvent),
@@ -292,7 +292,8 @@ impl<'a> ChangeLog<'a> {
         let id = match self.at(entry.key, revision) {
             Some(id) => id,
             None => {
-                let is_doubtful = !seen.is_delete && !self.find_author(entry, &seen, None, reached, findings);
+                let is_doubtful =
+                    !seen.is_delete && !self.find_author(entry, &seen, None, reached, anomalies);
                 self.add(Change { is_doubtful, ..seen })
             }
         };
@@ -302,7 +303,7 @@ impl<'a> ChangeLog<'a> {
             return id;
         }
         if known.is_delete != seen.is_delete || differ(known.value, seen.value) {
-            self.find_author(entry, &seen, Some(known), reached, findings);
+            self.find_author(entry, &seen, Some(known), reached, anomalies);
             return id;
         }
         change.seen_by = known.seen_by.or(seen.seen_by);
@@ -343,7 +344,7 @@ impl<'a> ChangeLog<'a> {
             } else {
                 kind
             };
-            findings.add(kind, Focus::on(revision, entry.key), |words| {
+            anomalies.add(kind, Focus::on(revision, entry.key), |words| {
                 let (change, one, other) = (known.describe(words), words.op(by), words.op(entry.op));
                 (
                     vec![by, entry.op],
@@ -361,7 +362,7 @@ impl<'a> ChangeLog<'a> {
         seen: &Change<'a>,
         known: Option<Change<'a>>,
         reached: &HighWater,
-        findings: &mut Findings<'_>,
+        anomalies: &mut Anomalies<'_>,
     ) -> bool {
         let (index, revision) = (self.index, seen.revision);
         let owner = self.owners.get(&revision).map(|&it| index.requests[it].op);
@@ -385,7 +386,7 @@ impl<'a> ChangeLog<'a> {
             }
             if let Some((number, branch)) = unplaced.filter(|_| is_in_time) {
                 match writers.unplaced.len() == 1 && self.placed[number].is_none() {
-                    true => self.place(number, Placed { revision, branch }, findings),
+                    true => self.place(number, Placed { revision, branch }, anomalies),
                     false => writers.seen += 1,
                 }
                 return true;
@@ -412,7 +413,7 @@ impl<'a> ChangeLog<'a> {
         } else {
             kind
         };
-        findings.add(reported_kind, Focus::on(revision, seen.key), |words| {
+        anomalies.add(reported_kind, Focus::on(revision, seen.key), |words| {
             let role = if entry.source == Source::Previous {
                 ", as a previous value,"
             } else {
@@ -451,7 +452,7 @@ impl<'a> ChangeLog<'a> {
     }
 
     /// Where the history has the store to itself, each open revision needs a write of unknown outcome, or the end of a lease.
-    pub(super) fn check_gaps(&self, history: &History, reached: &HighWater, findings: &mut Findings<'_>) {
+    pub(super) fn check_gaps(&self, history: &History, reached: &HighWater, anomalies: &mut Anomalies<'_>) {
         let index = self.index;
         let Some(&(highest, highest_op)) = index.reached.iter().max().filter(|_| !index.is_shared) else {
             return;
@@ -472,7 +473,7 @@ impl<'a> ChangeLog<'a> {
                 (open, used) = (open + 1, used + 1);
             }
             if open < next {
-                findings.add(Kind::Gap, Focus::on(open, None), |words| {
+                anomalies.add(Kind::Gap, Focus::on(open, None), |words| {
                     let after = last_op.map_or("the history began".to_owned(), |it| words.op(it));
                     let story = format!(
                         "after {after}, the store was at revision {last}, and {} shows revision {}. Writes of unknown outcome and leases that \

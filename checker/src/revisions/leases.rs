@@ -3,8 +3,8 @@
 use partita_history::{History, OpId, Outcome};
 use rustc_hash::FxHashMap;
 
+use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::ChangeLog;
-use super::findings::{Findings, Focus, Kind};
 use super::index::{Index, Lease, Revision, Step};
 
 /// For each lease that has keys or is revoked, whether it has only one life: once that has ended, it is gone for good. A lease
@@ -40,7 +40,7 @@ pub(super) fn check_puts(
     history: &History,
     index: &Index<'_>,
     log: &ChangeLog<'_>,
-    findings: &mut Findings<'_>,
+    anomalies: &mut Anomalies<'_>,
 ) {
     let mut revocations: FxHashMap<Lease<'_>, Vec<(OpId, Option<Revision>)>> = FxHashMap::default();
     for &(op, lease, revision) in &index.revocations {
@@ -68,7 +68,7 @@ pub(super) fn check_puts(
                 && let Some(lease) = index.lease(key, id)
                 && let Some(revocation) = revoked_before(lease, request.op, revision)
             {
-                findings.add(Kind::RevokedLease, Focus::on(revision.unwrap_or(0), key), |words| {
+                anomalies.add(Kind::RevokedLease, Focus::on(revision.unwrap_or(0), key), |words| {
                     let story = format!(
                         "{} ended lease {id}, and nobody granted it again. Yet {} took effect after that, and attached {} to it.",
                         words.op(revocation),

@@ -3,10 +3,10 @@
 //! The revisions give the order of all writes, so the changes are put into one log, which is replayed, and which each watch is
 //! compared with. Only the writes behind revisions that nobody was told are searched for.
 
+mod anomalies;
 mod change_log;
 mod demux_watch_responses;
 mod fields;
-mod findings;
 mod index;
 mod leases;
 mod open_revisions;
@@ -16,17 +16,19 @@ mod replay;
 #[cfg(test)]
 mod tests;
 mod watch_chart_data;
+mod watch_findings;
 mod watch_guarantees;
 mod writes_without_revision;
 
 use partita_history::{History, counted};
 use rustc_hash::FxHashSet;
 
+use self::anomalies::Anomalies;
 use self::change_log::ChangeLog;
-use self::findings::Findings;
 use self::index::Index;
 use self::real_time::HighWater;
 use self::watch_guarantees::ExpectedEvents;
+use crate::findings::Findings;
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
 use crate::specification::Model;
@@ -62,10 +64,10 @@ pub(crate) const WATCH: RevisionsChecker = RevisionsChecker {
 /// If an operation does not have the expected shape.
 pub fn watches(history: &History) -> Result<Vec<WatchSummary<'_>>, InputError> {
     let index = Index::new(history, true)?;
-    let mut findings = Findings::new(history, &index, false);
-    let log = check_store(history, &index, &mut findings);
+    let mut anomalies = Anomalies::new(history, &index, false);
+    let log = check_store(history, &index, &mut anomalies);
     let owed = ExpectedEvents::new(&index, &log);
-    let flaws = watch_guarantees::check(history, &index, &owed, &mut findings, &|| false);
+    let flaws = watch_guarantees::check(history, &index, &owed, &mut anomalies, &|| false);
     let watches = index.watches.iter().zip(flaws);
     Ok(watches
         .map(|(watch, flaws)| watch_chart_data::summary(history, &index, &owed, watch, flaws))
@@ -95,14 +97,18 @@ pub(crate) fn model_for(history: &History, named: Option<&'static Model>) -> Opt
         .or(has_watches.then_some(&WATCH.model))
 }
 
-fn check_store<'a>(history: &'a History, index: &'a Index<'a>, findings: &mut Findings<'a>) -> ChangeLog<'a> {
+fn check_store<'a>(
+    history: &'a History,
+    index: &'a Index<'a>,
+    anomalies: &mut Anomalies<'a>,
+) -> ChangeLog<'a> {
     let reached = HighWater::new(history, &index.reached);
-    real_time::check(history, index, &reached, findings);
-    let mut log = ChangeLog::new(index, &reached, findings);
-    writes_without_revision::check_order(history, &log, findings);
-    replay::check(history, index, &reached, &mut log, findings);
-    log.check_gaps(history, &reached, findings);
-    leases::check_puts(history, index, &log, findings);
+    real_time::check(history, index, &reached, anomalies);
+    let mut log = ChangeLog::new(index, &reached, anomalies);
+    writes_without_revision::check_order(history, &log, anomalies);
+    replay::check(history, index, &reached, &mut log, anomalies);
+    log.check_gaps(history, &reached, anomalies);
+    leases::check_puts(history, index, &log, anomalies);
     log
 }
 
@@ -177,31 +183,38 @@ impl HistoryChecker for RevisionsChecker {
 
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
         let index = Index::new(history, !self.only_streams)?;
-        let mut findings = Findings::new(history, &index, self.only_streams);
-        let log = check_store(history, &index, &mut findings);
+        let mut anomalies = Anomalies::new(history, &index, self.only_streams);
+        let log = check_store(history, &index, &mut anomalies);
         let owed = ExpectedEvents::new(&index, &log);
-        let checked = watch_guarantees::check(history, &index, &owed, &mut findings, context.stop).len();
-        if findings.is_empty() && !self.only_streams {
-            open_revisions::check(history, &index, &log, &mut findings);
+        let flaws = watch_guarantees::check(history, &index, &owed, &mut anomalies, context.stop);
+        if anomalies.is_empty() && !self.only_streams {
+            open_revisions::check(history, &index, &log, &mut anomalies);
         }
-        let Some(found) = findings.counted() else {
-            if checked < index.watches.len() {
-                let reason = format!("Time ran out after {checked} of {} watches.", index.watches.len());
-                return Ok(CheckResult::new(Verdict::Unknown, reason));
-            }
-            return Ok(inconclusive(history).unwrap_or_else(|| self.pass(&index, &log)));
+        let mut result = if !anomalies.is_empty() {
+            anomalies.into_violation(context.options.explained_max)
+        } else if flaws.len() < index.watches.len() {
+            let reason = format!(
+                "Time ran out after {} of {} watches.",
+                flaws.len(),
+                index.watches.len()
+            );
+            CheckResult::new(Verdict::Unknown, reason)
+        } else {
+            inconclusive(history).unwrap_or_else(|| self.pass(&index, &log))
         };
-        let fork = findings.fork.map(|it| {
-            format!(
-                "from revision {it} on there is no single order, so what only follows from that is left out"
-            )
-        });
-        Ok(CheckResult {
-            assumptions: fork.into_iter().collect(),
-            ..CheckResult::invalid(
-                format!("Found {found}."),
-                findings.into_anomalies(context.options.explained_max),
-            )
-        })
+        if context.wants_findings {
+            let flawed = index
+                .watches
+                .iter()
+                .zip(flaws)
+                .filter(|(_, flaws)| !flaws.is_empty());
+            let watches =
+                flawed.map(|(watch, flaws)| watch_chart_data::summary(history, &index, &owed, watch, flaws));
+            result.findings = Findings {
+                kinds: result.findings.kinds,
+                ..watch_findings::of(history, watches, &result.anomalies)
+            };
+        }
+        Ok(result)
     }
 }

@@ -2,7 +2,7 @@
 
 use partita_history::{History, OpId, Outcome};
 
-use super::findings::{Findings, Focus, Kind};
+use super::anomalies::{Anomalies, Focus, Kind};
 use super::index::{Index, NEVER, ObservedRevision, Revision, Step};
 
 /// The highest revision that any operation had returned, at each position of the history.
@@ -30,7 +30,12 @@ impl HighWater {
 }
 
 /// Only puts, deletes, ranges and transactions must be up to date. Every response shows what the store has reached.
-pub(super) fn check(history: &History, index: &Index<'_>, reached: &HighWater, findings: &mut Findings<'_>) {
+pub(super) fn check(
+    history: &History,
+    index: &Index<'_>,
+    reached: &HighWater,
+    anomalies: &mut Anomalies<'_>,
+) {
     let compacted = HighWater::new(history, &index.compacted);
     for request in index.requests.iter().filter(|it| it.outcome == Outcome::Ok) {
         if let Some((revision, earlier)) = request.revision.zip(reached.before(request.invoked))
@@ -41,14 +46,14 @@ pub(super) fn check(history: &History, index: &Index<'_>, reached: &HighWater, f
                 (revision, request.op),
                 request.made().is_some(),
                 earlier,
-                findings,
+                anomalies,
             );
         }
         for step in request.taken.map_or(&[][..], |it| index.branch(request, it)) {
             let Step::Range(read) = step else { continue };
             let Some(asked) = read.revision else { continue };
             if let Some(revision) = request.revision.filter(|&it| it < asked) {
-                findings.add(Kind::FromTheFuture, Focus::on(asked, None), |words| {
+                anomalies.add(Kind::FromTheFuture, Focus::on(asked, None), |words| {
                     let op = words.op(request.op);
                     (
                         vec![request.op],
@@ -61,7 +66,7 @@ pub(super) fn check(history: &History, index: &Index<'_>, reached: &HighWater, f
                     Outcome::Fail => (Kind::WrongRefusal, "was refused, which says"),
                     _ => (Kind::CompactedRead, "was told"),
                 };
-                findings.add(kind, Focus::on(floor, None), |words| {
+                anomalies.add(kind, Focus::on(floor, None), |words| {
                     let story = format!(
                         "{} {shows} that revisions below {floor} are compacted. Yet {}, which began later, read revision {asked}.",
                         words.op(by),
@@ -75,7 +80,7 @@ pub(super) fn check(history: &History, index: &Index<'_>, reached: &HighWater, f
     for &(asked, op) in &index.refused_as_future {
         let earlier = reached.before(history.operation(op).invoked.position);
         if let Some((revision, by)) = earlier.filter(|it| asked <= it.0) {
-            findings.add(Kind::WrongRefusal, Focus::on(revision, None), |words| {
+            anomalies.add(Kind::WrongRefusal, Focus::on(revision, None), |words| {
                 let story = format!(
                     "{} shows the store at revision {revision}. Yet {}, which began later, was told that {asked} is a future revision.",
                     words.op(by),
@@ -92,7 +97,7 @@ fn behind(
     (revision, op): ObservedRevision,
     wrote: bool,
     (floor, by): (Revision, OpId),
-    findings: &mut Findings<'_>,
+    anomalies: &mut Anomalies<'_>,
 ) {
     let (earlier, later) = (history.operation(by), history.operation(op));
     let (kind, shows) = match earlier.outcome {
@@ -105,7 +110,7 @@ fn behind(
         }
         _ => (Kind::StaleRead, "was told"),
     };
-    findings.add(kind, Focus::on(floor, None), |words| {
+    anomalies.add(kind, Focus::on(floor, None), |words| {
         let got = if wrote {
             "made its change at"
         } else {

@@ -5,6 +5,7 @@ use partita_history::{History, OpId, Value};
 use super::index::{Arrival, Watch};
 use super::index::{Index, Source};
 use super::watch_guarantees::{ExpectedEvents, Flaw};
+use crate::collector::AnomalyKind;
 
 /// How many events are kept on either side of a violation.
 const AROUND: usize = 4;
@@ -37,6 +38,7 @@ pub struct WatchViolation<'h> {
     pub name: &'static str,
     /// The revision that is missing or out of place.
     pub revision: i64,
+    pub(super) is_missing: bool,
     /// The poll that showed it.
     pub poll: OpId,
     /// A few changes that the watch was owed, in order.
@@ -89,7 +91,8 @@ pub(super) fn summary<'h>(
                 .is_some_and(|it| index.entries[it].source == Source::DeleteEvent),
         };
         WatchViolation {
-            name: flaw.kind.words().0,
+            name: flaw.kind.name(),
+            is_missing: flaw.kind.is_loss(),
             revision: flaw.revision,
             poll: flaw.poll,
             expected: expected

@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 
 use partita_history::{History, OpId, Operation, counted, printable};
 
+use super::anomalies::{Anomalies, Focus, Kind, Words};
 use super::change_log::{Change, ChangeId, ChangeLog, Content};
-use super::findings::{Findings, Focus, Kind, Words};
 use super::index::{Arrival, Watch};
 use super::index::{Index, NEVER, Revision, Source, passes};
 use super::writes_without_revision::{self, Unseen};
@@ -94,7 +94,7 @@ pub(super) fn check<'a>(
     history: &'a History,
     index: &'a Index<'a>,
     owed: &ExpectedEvents<'_>,
-    findings: &mut Findings<'a>,
+    anomalies: &mut Anomalies<'a>,
     stop: &dyn Fn() -> bool,
 ) -> Vec<Vec<Flaw>> {
     let mut delivered = vec![(usize::MAX, 0); owed.log.changes.len()];
@@ -104,7 +104,7 @@ pub(super) fn check<'a>(
             history,
             index,
             log: owed.log,
-            findings,
+            anomalies,
             watch,
             number,
             delivered: &mut delivered,
@@ -129,7 +129,7 @@ struct Check<'c, 'a> {
     history: &'a History,
     index: &'a Index<'a>,
     log: &'c ChangeLog<'c>,
-    findings: &'c mut Findings<'a>,
+    anomalies: &'c mut Anomalies<'a>,
     watch: &'a Watch<'a>,
     number: usize,
     /// For each change, the last watch that delivered it, and the poll.
@@ -148,7 +148,7 @@ impl Check<'_, '_> {
             watch: Some(watch.id),
             ..Focus::on(flaw.revision, None)
         };
-        let is_new = self.findings.add(flaw.kind, focus, |words| {
+        let is_new = self.anomalies.add(flaw.kind, focus, |words| {
             let (mut operations, story) = explain(words);
             operations.extend([watch.op, flaw.poll]);
             let (request, poll) = (
@@ -373,7 +373,7 @@ impl Check<'_, '_> {
             Some(_) if is_first && watch.revision.is_some() => Kind::MissingFirstEvent,
             Some(_) => Kind::MissingEvent,
         };
-        if self.findings.is_forked(first.revision) {
+        if self.anomalies.is_forked(first.revision) {
             return;
         }
         self.report(Flaw { kind, revision: first.revision, poll: next.poll, at }, |words| {

@@ -5,8 +5,8 @@ use std::ops::Range;
 use partita_history::History;
 use rustc_hash::FxHashSet;
 
+use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::{Change, ChangeLog};
-use super::findings::{Findings, Focus, Kind};
 use super::index::{Index, Key, ObservedRevision, Request, Revision, Step};
 use super::real_time::HighWater;
 
@@ -34,7 +34,7 @@ fn inferred_revisions(history: &History, log: &ChangeLog<'_>) -> Vec<ObservedRev
 }
 
 /// A put is seen only after it began, and follows those that had ended by then.
-pub(super) fn check_order(history: &History, log: &ChangeLog<'_>, findings: &mut Findings<'_>) {
+pub(super) fn check_order(history: &History, log: &ChangeLog<'_>, anomalies: &mut Anomalies<'_>) {
     let ended = HighWater::new(history, &inferred_revisions(history, log));
     for change in log.changes.iter().filter(|it| !it.is_delete) {
         let Some(author) = change.author else { continue };
@@ -42,7 +42,7 @@ pub(super) fn check_order(history: &History, log: &ChangeLog<'_>, findings: &mut
         let focus = Focus::on(change.revision, change.key);
         let is_early = |&op: &_| history.operation(op).deadline().is_some_and(|it| it < began);
         if let Some(early) = change.seen_by.filter(is_early) {
-            findings.add(Kind::FromTheFuture, focus, |words| {
+            anomalies.add(Kind::FromTheFuture, focus, |words| {
                 let (early_op, description, writer) =
                     (words.op(early), change.describe(words), words.op(author));
                 (
@@ -54,7 +54,7 @@ pub(super) fn check_order(history: &History, log: &ChangeLog<'_>, findings: &mut
             });
         }
         if let Some((revision, earlier)) = ended.before(began).filter(|it| it.0 > change.revision) {
-            findings.add(Kind::UnorderedEvent, focus, |words| {
+            anomalies.add(Kind::UnorderedEvent, focus, |words| {
                 let story = format!(
                     "the value of {} was seen at revision {revision}. Yet {}, which began after that had ended, was seen earlier in the order: it is {}.",
                     words.op(earlier), words.op(author), change.describe(words)

@@ -162,13 +162,13 @@ fn build_anomaly(
         }
     } else {
         let names = keys.iter().filter_map(|&key| objects.keys[key].name);
-        let names: Vec<String> = names.map(|name| format!(" key {name}")).collect();
-        let on = if names.is_empty() { "" } else { " on" };
+        let names: Vec<String> = names.map(|name| format!("key {name}")).collect();
+        let on = if names.is_empty() { "" } else { " on " };
         let (count, clients) = (
             counted(core.len() as u64, "operation"),
             counted(by_client.len() as u64, "client"),
         );
-        let names = list_first(names.into_iter(), STUCK_MAX).replace("  ", " ");
+        let names = list_first(names.into_iter(), STUCK_MAX);
         sentences.push(format!("{count} of {clients}{on}{names} contradict each other."));
     }
     sentences.push(match is_impossible {

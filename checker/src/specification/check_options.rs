@@ -124,6 +124,15 @@ impl Options {
 
     /// The assumptions in words, for the report.
     pub(crate) fn assumptions(&self) -> Vec<String> {
+        let unknown =
+            "an operation of unknown outcome may take effect at any moment after its invocation, or never";
+        let mut all = self.chosen_assumptions();
+        all.push(unknown.to_owned());
+        all
+    }
+
+    /// Those that the user can choose, which hold at any level of consistency.
+    pub(crate) fn chosen_assumptions(&self) -> Vec<String> {
         let initial = match (&self.before, &self.initial) {
             (InitialState::Any, _) => {
                 "nobody knows what each object held before the first operation, but all operations must agree on it"
@@ -151,12 +160,6 @@ impl Options {
             NilReads::Exact => "a read of null found null",
             NilReads::Any => "a read of null proves nothing",
         };
-        vec![
-            initial,
-            fail.to_owned(),
-            nil.to_owned(),
-            "an operation of unknown outcome may take effect at any moment after its invocation, or never"
-                .to_owned(),
-        ]
+        vec![initial, fail.to_owned(), nil.to_owned()]
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod anomaly_operations;
 pub(crate) mod isolation;
+pub(crate) mod loss;
 pub(crate) mod severity;
 
 use std::fmt;
@@ -192,6 +193,11 @@ impl Anomaly {
     /// Whether an operation succeeded with a result that no client can have written.
     pub fn is_unreadable(&self) -> bool {
         self.name == UNREADABLE
+    }
+
+    /// Whether it says that acknowledged data of a single object is gone.
+    pub(crate) fn is_loss(&self) -> bool {
+        loss::ALL.contains(&self.name.as_str())
     }
 
     /// The gloss, unless the story already contains it.

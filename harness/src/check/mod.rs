@@ -14,7 +14,8 @@ mod run_settings;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use partita_checker::{Analysis, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
+use partita_checker::findings::Findings;
+use partita_checker::{Analysis, Check, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
 
 use crate::failure::Failure;
 use crate::units;
@@ -46,7 +47,9 @@ pub(crate) struct CheckedFile<'a> {
     /// The results of the other checks, if it is a run's history and the run had several.
     pub(crate) other_checks: Vec<Analysis>,
     /// Weaknesses of the test, not of the system.
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) lints: Vec<Finding>,
+    /// The data for the tables and charts of each check; empty unless they were wanted.
+    pub(crate) findings: Vec<Findings>,
     /// How the history was interpreted, and what would make it valid.
     pub(crate) notes: Vec<String>,
     /// Why a pass is weak, a clause each; empty for a plain pass, and for any other verdict.
@@ -58,6 +61,7 @@ pub(crate) fn check<'a>(
     file: &'a Path,
     input: &mut Interpretation,
     limits: &Limits,
+    wants_findings: bool,
 ) -> Result<(CheckedFile<'a>, Vec<Witness>), Failure> {
     input.options.memory_bytes_max = limits.memory;
     input.options.engine = match limits.engine.as_str() {
@@ -70,12 +74,23 @@ pub(crate) fn check<'a>(
     let deadline = Instant::now().checked_add(limits.time);
     let stop = || deadline.is_some_and(|deadline| Instant::now() >= deadline);
     let refused = |error| Failure::Usage(input.explain(error).context(format!("`{}`", file.display())));
-    let (mut analysis, witnesses) =
-        partita_checker::check_with_witness(history, model, options, &stop).map_err(refused)?;
-    partita_checker::eventual::add_loss(&mut analysis, history, options);
-    let mut findings = partita_checker::lint(history, model, options);
+    let mut findings = Vec::new();
+    let mut check = |model, wants_permanent_loss| {
+        let check = Check {
+            wants_findings,
+            wants_permanent_loss,
+            ..Check::new(history, model, options)
+        };
+        check.judge(&stop).map(|judged| {
+            let (analysis, witnesses, found) = judged.explain(&stop);
+            findings.extend(wants_findings.then_some(found));
+            (analysis, witnesses)
+        })
+    };
+    let (mut analysis, witnesses) = check(model, true).map_err(refused)?;
+    let mut lints = partita_checker::lint(history, model, options);
     // That a test could miss bugs is of no interest once it has found one.
-    findings.retain(|it| analysis.verdict != Verdict::Invalid || it.kind != FindingKind::NoConcurrency);
+    lints.retain(|it| analysis.verdict != Verdict::Invalid || it.kind != FindingKind::NoConcurrency);
     let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
         let unread_key = input.unread_key(&stop, ALTERNATIVES_MAX);
@@ -94,7 +109,7 @@ pub(crate) fn check<'a>(
         notes.extend(input.alternatives(&|| stop() || Instant::now() >= enough));
     }
     let mut other_checks = Vec::new();
-    let check = |&model| partita_checker::check(history, model, options, &stop);
+    let check = |&model| check(model, false).map(|(analysis, _)| analysis);
     let others: Vec<_> = input.extra_checks.iter().map(check).collect();
     let is_violated = others
         .iter()
@@ -126,6 +141,7 @@ pub(crate) fn check<'a>(
         operations: history.len(),
         analysis,
         other_checks,
+        lints,
         findings,
         notes,
         weaknesses,

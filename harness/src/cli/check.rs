@@ -51,7 +51,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     let (mut verdict, mut checked) = (Verdict::Valid, Vec::new());
     for file in &arguments.files {
         let mut input = arguments.input.load(file, say)?;
-        let (result, witnesses) = check(file, &mut input, &arguments.limits)?;
+        let (result, witnesses) = check(file, &mut input, &arguments.limits, arguments.html.is_some())?;
         if let (Some(path), Verdict::Valid) = (&arguments.witness, result.analysis.verdict) {
             files::save(path, in_json(&witnesses).to_string())?;
         }
@@ -100,9 +100,10 @@ impl CheckedFile<'_> {
             operations,
             analysis,
             other_checks,
-            findings,
+            lints,
             notes,
             weaknesses,
+            ..
         } = self;
         let mut counts = units::counted(*operations as u64, "operation");
         // Transactions have their keys inside, and are judged together; so is all that a user's own check sees.
@@ -153,10 +154,10 @@ impl CheckedFile<'_> {
             put(&mut text, &format!("  note: {note}"));
         }
         if if_alone {
-            for finding in findings {
+            for finding in lints {
                 put(&mut text, &format!("  about the test: {}", in_words(finding)));
             }
-        } else if let Some(findings) = linter::in_short(findings) {
+        } else if let Some(findings) = linter::in_short(lints) {
             put(&mut text, &format!("  about the test: {findings}"));
         }
         text
@@ -167,7 +168,7 @@ impl CheckedFile<'_> {
         let words = own_executable::words().iter();
         let words: Vec<_> = words.map(|word| word.to_string_lossy().into_owned()).collect();
         let notes = self
-            .findings
+            .lints
             .iter()
             .map(|finding| format!("About the test: {}", in_words(finding)))
             .chain(orders.lines().map(|line| line.trim().to_owned()));
@@ -191,7 +192,7 @@ impl CheckedFile<'_> {
             let drawn = |it: &Witness| partita_reports::order(&run.history, it.key.as_ref(), &it.order);
             run.orders = witnesses.iter().filter_map(drawn).take(DRAWN_MAX).collect();
         }
-        partita_reports::html(&run)
+        partita_reports::Report::new(&run, &self.findings).html()
     }
 }
 
@@ -279,7 +280,7 @@ fn json(verdict: Verdict, checked: &[CheckedFile<'_>]) -> serde_json::Value {
                 "operations": result.operations,
                 "verdict": result.analysis.verdict,
                 "analysis": result.analysis,
-                "findings": result.findings,
+                "findings": result.lints,
                 "notes": result.notes,
             });
             if result.analysis.verdict == Verdict::Valid {
@@ -298,6 +299,8 @@ fn json(verdict: Verdict, checked: &[CheckedFile<'_>]) -> serde_json::Value {
 
 #[cfg(test)]
 pub(super) mod tests {
+    mod agreement;
+
     use std::path::Path;
 
     use partita_checker::{Analysis, Options};
@@ -338,7 +341,8 @@ pub(super) mod tests {
             operations: history.len(),
             analysis: partita_checker::check(&history, model, &options, &|| false).unwrap(),
             other_checks: Vec::new(),
-            findings: partita_checker::lint(&history, model, &options),
+            findings: Vec::new(),
+            lints: partita_checker::lint(&history, model, &options),
             notes: vec!["judged as `register`".to_owned()],
             weaknesses: Vec::new(),
         };
@@ -362,6 +366,7 @@ pub(super) mod tests {
                 operations: 3,
                 analysis,
                 other_checks: Vec::new(),
+                lints: Vec::new(),
                 findings: Vec::new(),
                 notes: Vec::new(),
                 weaknesses,

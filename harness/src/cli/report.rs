@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 use partita_checker::Verdict;
-use partita_reports::{LoadError, Run};
+use partita_reports::{LoadError, Report, Run};
 
 use super::{Failure, print};
 use crate::failure::usage;
@@ -25,12 +25,13 @@ pub(super) struct Arguments {
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let run = partita_reports::load(&arguments.run).map_err(failure)?;
-    let path = partita_reports::write_loaded(&run).map_err(failure)?;
+    let report = Report::of(&run);
+    let path = report.write().map_err(failure)?;
     if let Some(file) = &arguments.svg {
         draw(&run, file)?;
     }
     if arguments.markdown {
-        print(&partita_reports::markdown(&run));
+        print(&report.markdown());
     } else {
         print(&format!("{}\n", path.display()));
     }

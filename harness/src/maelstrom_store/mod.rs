@@ -15,7 +15,7 @@ use std::time::SystemTime;
 
 use anyhow::Context;
 use partita_checker::Verdict;
-use partita_reports::Run;
+use partita_reports::Report;
 use partita_reports::run::Summary;
 
 pub(crate) use self::follow_node_logs::Logs;
@@ -75,7 +75,7 @@ impl Store {
 
     /// Writes the files of a run that has ended, and returns its results for the console. The nodes' records of messages must
     /// still be there.
-    pub(crate) fn write(&self, run: &Run, warn: Warn<'_>) -> String {
+    pub(crate) fn write(&self, run: &Report<'_>, warn: Warn<'_>) -> String {
         let directory = &run.directory;
         let results = results_edn::of(run, &self.workload);
         warn(files::write(directory, "results.edn", &results.text(usize::MAX)));

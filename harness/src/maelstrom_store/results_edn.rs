@@ -2,7 +2,7 @@
 
 use partita_checker::{Analysis, Verdict};
 use partita_history::object;
-use partita_reports::Run;
+use partita_reports::Report;
 use partita_reports::run::{Outcomes, Summary};
 
 use super::edn_printer::{Edn, atom, float, list, map, string, valid};
@@ -10,7 +10,7 @@ use super::workload_results_edn;
 use crate::run::gossip_stats::{Figures, Messages, Traffic};
 use crate::verdict::CheckKind;
 
-pub(super) fn of(run: &Run, workload: &str) -> Edn {
+pub(super) fn of(run: &Report<'_>, workload: &str) -> Edn {
     let summary = &run.summary;
     let figures = Figures::read(&run.directory).unwrap_or_default();
     let Some((first, others)) = summary.checks.split_first() else {
@@ -34,7 +34,7 @@ pub(super) fn of(run: &Run, workload: &str) -> Edn {
     parts.extend(figures.messages.map(|messages| ("net", net(&messages))));
     parts.push((
         "workload",
-        workload_results_edn::of(first, &run.history, workload),
+        workload_results_edn::of(first, run.findings(first), &run.history, workload),
     ));
     parts.push(valid(summary.verdict));
     map(parts)

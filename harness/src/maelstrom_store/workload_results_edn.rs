@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use partita_checker::eventual::{self, Element, Fate};
-use partita_checker::{Analysis, InitialState, Options, Verdict, kafka_log};
-use partita_history::{History, Operation, Outcome, Value};
+use partita_checker::findings::{Fate, Findings, Item, detail};
+use partita_checker::{Analysis, Verdict};
+use partita_history::{History, Operation, Value};
 
 use super::edn_printer::{Edn, atom, float, keyword, list, map, set, string, valid, value, vector};
 
@@ -14,17 +14,13 @@ type Entries = Vec<(&'static str, Edn)>;
 const EXAMPLES_MAX: usize = 48;
 const STALEST_MAX: usize = 8;
 
-pub(super) fn of(check: &Analysis, history: &History, workload: &str) -> Edn {
-    let options = Options {
-        before: InitialState::nothing(),
-        ..Options::default()
-    };
+pub(super) fn of(check: &Analysis, findings: Option<&Findings>, history: &History, workload: &str) -> Edn {
     let figures = match workload {
-        "echo" => Some(echo(history)),
-        "unique-ids" => Some(unique_ids(history)),
-        "broadcast" | "g-set" => elements(history, &options),
-        "g-counter" | "pn-counter" => counter(history, &options),
-        "kafka" => log(history),
+        "echo" => findings.map(|it| echo(it, history)),
+        "unique-ids" => findings.and_then(|it| unique_ids(it, history)),
+        "broadcast" | "g-set" => findings.map(elements),
+        "g-counter" | "pn-counter" => findings.and_then(|it| counter(it, history)),
+        "kafka" => findings.map(log),
         "lin-kv" => Some(registers(check)),
         _ => transactions(check),
     };
@@ -47,50 +43,67 @@ fn operation(it: Operation<'_>) -> Edn {
     map(entries.into_iter().chain(node))
 }
 
-fn echo(history: &History) -> Entries {
-    let operations = history.operations();
-    let wrong = operations.filter(|it| it.outcome == Outcome::Ok && it.output != it.input);
+/// The operations that returned the items.
+fn sightings<'h>(findings: &Findings, history: &'h History) -> impl Iterator<Item = Operation<'h>> {
+    findings.items.iter().filter_map(|it| history.get(it.seen?))
+}
+
+/// How many copies there were of the first so many duplicated items.
+fn copies(findings: &Findings, at_most: usize) -> Edn {
+    let copies: BTreeMap<&Value, usize> = findings
+        .items
+        .iter()
+        .filter_map(|it| Some((&it.value, it.copies?)))
+        .collect();
+    Edn::Map(
+        copies
+            .into_iter()
+            .take(at_most)
+            .map(|(it, count)| (value(it), atom(count)))
+            .collect(),
+    )
+}
+
+fn echo(findings: &Findings, history: &History) -> Entries {
+    let wrong = sightings(findings, history);
     let error = |it: Operation<'_>| map([("expected", value(it.input)), ("received", value(it.output))]);
     vec![("errors", list(wrong.take(EXAMPLES_MAX).map(error)))]
 }
 
-fn unique_ids(history: &History) -> Entries {
-    let mut ids: BTreeMap<&Value, usize> = BTreeMap::new();
-    for operation in history.operations().filter(|it| it.outcome == Outcome::Ok) {
-        *ids.entry(operation.output).or_default() += 1;
-    }
-    let duplicated = ids.iter().filter(|(_, count)| **count > 1);
-    let examples = duplicated.clone().take(EXAMPLES_MAX);
-    let ends = [ids.keys().next(), ids.keys().next_back()];
-    vec![
+fn unique_ids(findings: &Findings, history: &History) -> Option<Entries> {
+    Some(vec![
         ("attempted-count", atom(history.len())),
-        ("acknowledged-count", atom(ids.values().sum::<usize>())),
-        ("duplicated-count", atom(duplicated.count())),
         (
-            "duplicated",
-            Edn::Map(examples.map(|(id, count)| (value(id), atom(count))).collect()),
+            "acknowledged-count",
+            value(findings.details.get(detail::ACKNOWLEDGED)?),
         ),
         (
-            "range",
-            vector(ends.map(|id| id.map_or(atom("nil"), |id| value(id)))),
+            "duplicated-count",
+            atom(findings.count(|fate| fate == Fate::Duplicated)),
         ),
-    ]
+        ("duplicated", copies(findings, EXAMPLES_MAX)),
+        ("range", pair(findings.details.get(detail::RANGE)?)),
+    ])
 }
 
-fn elements(history: &History, options: &Options) -> Option<Entries> {
-    let result = eventual::set(history, options).ok()?;
-    let those =
-        |is: &dyn Fn(&Element) -> bool| result.elements.iter().filter(|it| is(it)).collect::<Vec<_>>();
-    let values = |elements: &[&Element]| list(elements.iter().map(|it| value(&it.value)));
-    let latencies = |name, fate| {
-        let quantile = |quantile: f64| Some((atom(quantile), atom(result.latency_ms(fate, quantile)?)));
+fn pair(ends: &Value) -> Edn {
+    vector(ends.items().iter().map(value))
+}
+
+fn elements(findings: &Findings) -> Entries {
+    let those = |is: &dyn Fn(&Item) -> bool| findings.items.iter().filter(|it| is(it)).collect::<Vec<_>>();
+    let values = |elements: &[&Item]| list(elements.iter().map(|it| value(&it.value)));
+    let latencies = |name, fate: fn(Fate) -> bool| {
+        let quantile = |quantile: f64| Some((atom(quantile), atom(findings.latency_ms(fate, quantile)?)));
         let quantiles = [0.0, 0.5, 0.95, 0.99, 1.0].into_iter().map(quantile);
         Some((name, Edn::Map(quantiles.collect::<Option<_>>()?)))
     };
-    let [lost, never_read, unexpected] =
-        [Fate::Lost, Fate::NeverRead, Fate::Unexpected].map(|fate| those(&|it| it.fate == fate));
-    let duplicated = those(&|it| it.is_duplicated);
-    let stale = those(&|it| it.fate == Fate::Stable && it.latency_ms > Some(0));
+    let is_stable = |fate| fate == Fate::Ok;
+    let lost = those(&|it| it.fate.is_loss());
+    let [never_read, unexpected] =
+        [Fate::Unaccounted, Fate::Unexpected].map(|fate| those(&|it| it.fate == fate));
+    let duplicated = those(&|it| it.copies.is_some());
+    let stale = those(&|it| is_stable(it.fate) && it.latency_ms > Some(0));
     let mut stalest = stale.clone();
     stalest.sort_by_key(|it| std::cmp::Reverse(it.latency_ms));
     let stalest = stalest.iter().take(STALEST_MAX).map(|it| {
@@ -102,94 +115,63 @@ fn elements(history: &History, options: &Options) -> Option<Entries> {
         ("duplicated-count", atom(duplicated.len())),
         ("lost-count", atom(lost.len())),
         ("lost", values(&lost)),
-        ("stable-count", atom(result.count(Fate::Stable))),
+        ("stable-count", atom(findings.count(is_stable))),
         ("stale-count", atom(stale.len())),
         ("stale", values(&stale)),
         ("never-read-count", atom(never_read.len())),
     ];
-    entries.extend(latencies("lost-latencies", Fate::Lost));
-    entries.extend(latencies("stable-latencies", Fate::Stable));
+    entries.extend(latencies("lost-latencies", Fate::is_loss));
+    entries.extend(latencies("stable-latencies", is_stable));
     entries.extend([
-        ("attempt-count", atom(those(&|it| it.add.is_some()).len())),
+        ("attempt-count", atom(those(&|it| it.added.is_some()).len())),
         ("never-read", values(&never_read)),
         ("unexpected", values(&unexpected)),
-        ("duplicated", multiplicities(history, &duplicated)),
+        ("duplicated", copies(findings, usize::MAX)),
     ]);
-    Some(entries)
+    entries
 }
 
-/// How often each of these elements was in one read, at most.
-fn multiplicities(history: &History, elements: &[&Element]) -> Edn {
-    let mut most: BTreeMap<&Value, usize> = elements.iter().map(|it| (&it.value, 0)).collect();
-    for operation in history
-        .operations()
-        .filter(|it| it.f == "read" && !elements.is_empty())
-    {
-        let Value::List(read) = operation.output else {
-            continue;
-        };
-        let mut repeated: Vec<_> = read.iter().filter(|it| most.contains_key(it)).collect();
-        repeated.sort_unstable();
-        for same in repeated.chunk_by(|a, b| a == b) {
-            most.entry(same[0])
-                .and_modify(|most| *most = same.len().max(*most));
-        }
-    }
-    Edn::Map(
-        most.into_iter()
-            .map(|(it, count)| (value(it), atom(count)))
-            .collect(),
-    )
-}
-
-fn counter(history: &History, options: &Options) -> Option<Entries> {
-    let counter = eventual::counter(history, options)
-        .ok()?
-        .counters
-        .into_iter()
-        .next()?;
-    let errors = counter.errors.iter().filter_map(|&id| history.get(id));
-    let ranges = counter.acceptable.iter();
+fn counter(findings: &Findings, history: &History) -> Option<Entries> {
+    let listed = |name: &str| Some(findings.details.get(name)?.items().iter());
+    let errors = match findings.items.is_empty() {
+        true => atom("nil"),
+        false => list(sightings(findings, history).map(operation)),
+    };
     Some(vec![
-        (
-            "errors",
-            if counter.errors.is_empty() {
-                atom("nil")
-            } else {
-                list(errors.map(operation))
-            },
-        ),
-        ("final-reads", list(counter.final_reads.iter().map(atom))),
-        (
-            "acceptable",
-            list(ranges.map(|(least, most)| vector([least, most].map(atom)))),
-        ),
+        ("errors", errors),
+        ("final-reads", list(listed(detail::FINAL_READS)?.map(value))),
+        ("acceptable", list(listed(detail::ACCEPTABLE)?.map(pair))),
     ])
 }
 
-fn log(history: &History) -> Option<Entries> {
-    let analysis = kafka_log::analyse(history).ok()?;
-    let seconds = |ns: u64| float(ns as f64 / 1e9);
-    let lag = analysis.worst_lag.map_or(atom("nil"), |it| {
+fn log(findings: &Findings) -> Vec<(&str, Edn)> {
+    let seconds = |ns: &Value| match *ns {
+        Value::Int(ns) => float(ns as f64 / 1e9),
+        _ => atom("nil"),
+    };
+    let lag = findings.details.get(detail::WORST_LAG).map_or(atom("nil"), |it| {
         map([
-            ("time", seconds(it.time)),
-            ("process", atom(it.process)),
-            ("key", value(it.key)),
-            ("lag", seconds(it.lag)),
+            ("time", seconds(it.member("time_ns"))),
+            ("process", value(it.member("process"))),
+            ("key", value(it.member("key"))),
+            ("lag", seconds(it.member("lag_ns"))),
         ])
     });
-    let errors = analysis.errors.iter();
+    let errors = findings.kinds.iter();
     let bad = errors.clone().filter(|it| !it.is_allowed);
     let mut entries = vec![
         ("worst-realtime-lag", lag),
-        ("bad-error-types", list(bad.map(|it| keyword(it.name)))),
-        ("error-types", list(errors.clone().map(|it| keyword(it.name)))),
+        ("bad-error-types", list(bad.map(|it| keyword(&it.name)))),
+        ("error-types", list(errors.clone().map(|it| keyword(&it.name)))),
     ];
     entries.extend(errors.map(|it| {
-        let stories = list(it.examples.iter().map(|example| string(&example.story)));
-        (it.name, map([("count", atom(it.count)), ("errs", stories)]))
+        let stories = list(it.examples.iter().map(|story| string(story)));
+        (
+            it.name.as_str(),
+            map([("count", atom(it.count)), ("errs", stories)]),
+        )
     }));
-    Some(entries)
+    entries
 }
 
 fn registers(check: &Analysis) -> Entries {

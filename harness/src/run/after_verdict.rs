@@ -7,9 +7,10 @@ use std::path::Path;
 
 use anyhow::Context;
 use partita_checker::Verdict;
+use partita_checker::findings::Findings;
 use partita_history::History;
-use partita_reports::Run;
 use partita_reports::run::Summary;
+use partita_reports::{Report, Run};
 
 use super::phase_timings::PhaseTimer;
 use super::setup::RunContext;
@@ -20,8 +21,15 @@ use crate::{files, verdict};
 pub(crate) type Warn<'a> = &'a dyn Fn(anyhow::Result<()>);
 
 /// Writes what was learned since the verdict, and loads as much of the run as can be read.
-pub(crate) fn load(directory: &Path, summary: Summary, history: History, warn: Warn<'_>) -> Run {
+pub(crate) fn load(
+    directory: &Path,
+    summary: Summary,
+    history: History,
+    findings: &[Findings],
+    warn: Warn<'_>,
+) -> Run {
     warn(verdict::write(directory, &summary));
+    warn(partita_reports::write_findings(directory, findings).context("can't store the findings"));
     let draw = || match message_diagram::diagram(directory, &summary, &history)
         .context("can't draw the messages")?
     {
@@ -51,7 +59,7 @@ pub(crate) fn verdict_only(directory: &Path, summary: &Summary) -> Run {
 /// Writes the reports while the nodes' data is tidied up. `report` times the former.
 pub(crate) fn write(
     context: &RunContext<'_>,
-    run: &Run,
+    run: &Report<'_>,
     report: PhaseTimer,
     keep_data: bool,
     warn: Warn<'_>,

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
-use partita_checker::{Analysis, Finding, FindingKind, Model, Options, Verdict};
+use partita_checker::findings::Findings;
+use partita_checker::{Finding, FindingKind, Model, Options, Verdict};
 use partita_history::History;
 use partita_reports::run::Summary;
 use tokio::sync::oneshot;
 
+use super::offline_checker::Explained;
 use super::online_checker::OnlineResult;
 use crate::verdict;
 
@@ -16,27 +18,29 @@ pub(super) const DOUBT: &str = "look at the clients first";
 /// An explanation that the offline checker is still working on.
 pub(crate) struct PendingExplanation {
     pub(super) history: Arc<History>,
-    pub(super) explained: oneshot::Receiver<Analysis>,
+    pub(super) explained: oneshot::Receiver<Explained>,
     pub(super) online: OnlineResult,
 }
 
 impl PendingExplanation {
-    /// Waits for the explanation, puts it into the summary, and returns the history.
+    /// Waits for the explanation, puts it into the summary, and returns the history and the findings of its checks.
     ///
     /// # Errors
     /// When the online checker disagrees.
-    pub(crate) async fn wait(self, summary: &mut Summary) -> anyhow::Result<History> {
-        if let Ok(explained) = self.explained.await {
+    pub(crate) async fn wait(self, summary: &mut Summary) -> anyhow::Result<(History, Vec<Findings>)> {
+        let findings = if let Ok((explained, findings)) = self.explained.await {
             self.online.agree(&explained)?;
             lint(summary, &self.history, &explained.model);
             // The check of the workload's model comes first.
             summary.checks[0] = explained;
             summary.reason = verdict::reason(summary);
+            findings
         } else {
             let text = "could not be explained, because the checker panicked; the verdict stands";
             summary.facts.insert("the violation".to_owned(), text.to_owned());
-        }
-        Ok(Arc::unwrap_or_clone(self.history))
+            Vec::new()
+        };
+        Ok((Arc::unwrap_or_clone(self.history), findings))
     }
 }
 

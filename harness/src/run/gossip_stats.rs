@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use partita_checker::eventual::{self, Fate};
+use partita_checker::findings::{Fate, Findings};
 use partita_history::{History, Outcome, counted, object};
 use partita_reports::run::{FIGURES, FORMAT};
 use partita_targets::{MessageCounts, MessageStats};
@@ -62,6 +62,7 @@ impl Figures {
         history: &History,
         load: u64,
         messages: Option<MessageStats>,
+        stable_latency: Option<StableLatency>,
     ) -> Option<Figures> {
         if messages.is_none() && !plan.has_stable_latencies() && plan.availability.is_none() {
             return None;
@@ -86,7 +87,7 @@ impl Figures {
                 clients: traffic(stats.clients),
                 servers: traffic(stats.servers),
             }),
-            stable_latency: stable_latency(plan, history),
+            stable_latency,
         })
     }
 
@@ -147,14 +148,15 @@ fn availability(history: &History, load: u64) -> Option<Availability> {
     })
 }
 
-fn stable_latency(plan: &Plan, history: &History) -> Option<StableLatency> {
-    let set = || eventual::set(history, &plan.checker_options()).ok();
-    let set = plan.has_stable_latencies().then(set)??;
-    let quantile = |quantile| set.latency_ms(Fate::Stable, quantile);
-    Some(StableLatency {
-        median_ms: quantile(0.5)?,
-        p95_ms: quantile(0.95)?,
-        p99_ms: quantile(0.99)?,
-        max_ms: quantile(1.0)?,
-    })
+impl StableLatency {
+    /// None if the check measured no item that became stable.
+    pub(super) fn of(findings: &Findings) -> Option<StableLatency> {
+        let quantile = |quantile| findings.latency_ms(|fate| fate == Fate::Ok, quantile);
+        Some(StableLatency {
+            median_ms: quantile(0.5)?,
+            p95_ms: quantile(0.95)?,
+            p99_ms: quantile(0.99)?,
+            max_ms: quantile(1.0)?,
+        })
+    }
 }

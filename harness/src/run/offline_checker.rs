@@ -9,10 +9,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use partita_checker::{Analysis, InputError, Model, Verdict};
+use partita_checker::findings::Findings;
+use partita_checker::{Analysis, Check, InputError, Model, Verdict};
 use partita_history::{History, jsonl};
 use tokio::sync::oneshot;
 
+use super::gossip_stats::StableLatency;
 use super::phase_timings::PhaseTimer;
 use super::setup::RunContext;
 
@@ -23,10 +25,15 @@ const EXPLANATION_LIMIT: Duration = Duration::from_secs(3);
 /// The phase in which the verdict is found.
 pub(super) const CHECK: &str = "check";
 
+/// What the verdict of the run waits for.
+type Verdicts = (Arc<History>, Vec<Analysis>, Option<StableLatency>);
+/// The first analysis again, with its violations explained, and the findings of all checks.
+pub(super) type Explained = (Analysis, Vec<Findings>);
+
 /// A handle to the checker's thread.
 pub(crate) struct OfflineChecker {
-    judged: oneshot::Receiver<anyhow::Result<(Arc<History>, Vec<Analysis>)>>,
-    explained: oneshot::Receiver<Analysis>,
+    judged: oneshot::Receiver<anyhow::Result<Verdicts>>,
+    explained: oneshot::Receiver<Explained>,
     waiting: PhaseTimer,
 }
 
@@ -35,8 +42,8 @@ pub(crate) struct OfflineResult {
     pub(crate) history: Arc<History>,
     /// One for each check of the workload. The first is that of its model, and has no anomalies yet.
     pub(crate) analyses: Vec<Analysis>,
-    /// The first analysis again, with its violations explained.
-    pub(crate) explained: oneshot::Receiver<Analysis>,
+    pub(crate) stable_latency: Option<StableLatency>,
+    pub(crate) explained: oneshot::Receiver<Explained>,
     /// Times the wait from the last operation to the verdict of the run.
     pub(crate) waiting: PhaseTimer,
 }
@@ -66,21 +73,24 @@ impl OfflineChecker {
             let lap = times.lap(CHECK);
             let in_time = until(limit);
             let stop = || !in_time();
-            let judged = partita_checker::judge(&history, models[0], &options, &stop);
-            let doubted = |mut analysis| {
-                if let Some(why) = &unsettled {
-                    partita_checker::eventual::doubt_loss(&mut analysis, &history, &options, why);
-                }
-                analysis
+            let check = Check {
+                wants_permanent_loss: true,
+                unsettled: unsettled.as_deref(),
+                ..Check::new(&history, models[0], &options)
             };
+            let judged = check.judge(&stop);
             let first = judged
                 .as_ref()
-                .map(|judged| doubted(judged.analysis().clone()))
+                .map(|judged| judged.analysis().clone())
                 .map_err(Clone::clone);
+            let mut findings = Vec::new();
             let extra = models[1..].iter().map(|model| {
                 // Each has the whole budget, so that a slow check does not leave the next undecided.
                 let in_time = until(limit);
-                partita_checker::check(&history, model, &options, &|| !in_time())
+                let (analysis, found) =
+                    partita_checker::check_with_findings(&history, model, &options, &|| !in_time())?;
+                findings.push(found);
+                Ok(analysis)
             });
             let analyses = match analyses(std::iter::once(first).chain(extra).collect(), &models) {
                 Ok(analyses) => analyses,
@@ -88,7 +98,12 @@ impl OfflineChecker {
             };
             drop(lap);
             let unexplained = analyses[0].clone();
-            let verdict = (Arc::clone(&history), analyses);
+            let stable_latency = judged
+                .iter()
+                .map(|it| &it.findings)
+                .chain(&findings)
+                .find_map(StableLatency::of);
+            let verdict = (Arc::clone(&history), analyses, stable_latency);
             // If the verdict is no longer wanted, neither is the explanation.
             if send_judged.send(Ok(verdict)).is_err() {
                 return;
@@ -98,11 +113,14 @@ impl OfflineChecker {
             // A run that was interrupted earlier still explains what it found. Only a new interruption cuts that short.
             let was_interrupted = progress.is_interrupted();
             let stop = || !in_time() || (progress.is_interrupted() && !was_interrupted);
-            let mut analysis = judged.map_or(unexplained, |judged| doubted(judged.explain(&stop).0));
-            partita_checker::eventual::add_loss(&mut analysis, &history, &options);
+            let analysis = judged.map_or(unexplained, |judged| {
+                let (analysis, _, found) = judged.explain(&stop);
+                findings.insert(0, found);
+                analysis
+            });
             drop(lap);
             drop(history);
-            let _ = send_explained.send(analysis);
+            let _ = send_explained.send((analysis, findings));
         };
         thread::Builder::new()
             .name("checker".to_owned())
@@ -120,10 +138,11 @@ impl OfflineChecker {
     /// # Errors
     /// When the history can't be read back, makes no sense to the model, or the checker panicked.
     pub(crate) async fn judged(self) -> anyhow::Result<OfflineResult> {
-        let (history, analyses) = self.judged.await.context("the checker panicked")??;
+        let (history, analyses, stable_latency) = self.judged.await.context("the checker panicked")??;
         Ok(OfflineResult {
             history,
             analyses,
+            stable_latency,
             explained: self.explained,
             waiting: self.waiting,
         })

@@ -24,7 +24,7 @@ use super::{
     actual_message_latency, broken_clients, heal_and_final_reads, load_phase, node_diagnostics,
     replica_catch_up, teardown,
 };
-use crate::verdict::{self, EndReason, Findings};
+use crate::verdict::{self, CheckResults, EndReason};
 
 /// How long the verdict waits for the online checker, which can be far behind when many outcomes are unknown.
 const ONLINE_CHECKER_WAIT: Duration = Duration::from_secs(2);
@@ -168,6 +168,7 @@ async fn judge(
         &offline.history,
         observed.load.invoked,
         observed.messages,
+        offline.stable_latency,
     );
     if let Some(figures) = &observed.figures {
         figures.write(&run.directory)?;
@@ -184,11 +185,11 @@ async fn judge(
     })
 }
 
-/// The findings of a run that was interrupted before its load began.
-pub(super) fn not_begun() -> Findings {
-    Findings {
+/// The results of a run that was interrupted before its load began.
+pub(super) fn not_begun() -> CheckResults {
+    CheckResults {
         ended: EndReason::Interrupted,
         not_exercised: vec!["the run was interrupted while its nodes started".into()],
-        ..Findings::default()
+        ..CheckResults::default()
     }
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, bail};
+use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Verdict};
 use partita_history::{Event, FaultEvent, History, OpEvent, Outcome, jsonl};
 use partita_reports::run::{FORMAT, Metric, Summary};
@@ -15,8 +16,9 @@ use partita_workloads::Workload;
 use super::scenario_file::{self, write};
 use super::{SimulatedRun, diagram, fault_events, workload_adapter};
 use crate::files;
+use crate::name_lookup;
 use crate::units::stamp;
-use crate::verdict::{self, EndReason, Findings};
+use crate::verdict::{self, CheckResults, EndReason};
 
 /// Virtual time begins here, so that the same run gives the same bytes.
 const TIME_ZERO: &str = "1970-01-01T00:00:00Z";
@@ -100,7 +102,7 @@ impl RunDirectory {
             write(&folder.join("node.log"), log)?;
         }
         let history = History::from_events(events).context("the history of a simulated run")?;
-        let findings = findings(recorded, &history, workload)?;
+        let (results, findings) = check(recorded, &history, workload)?;
         let summary = Summary {
             run: path
                 .file_name()
@@ -110,7 +112,7 @@ impl RunDirectory {
             command,
             ..summary(scenario, recorded)
         };
-        let report = verdict::conclude(&path, summary, history, findings)?;
+        let report = verdict::conclude(&path, summary, history, results, &findings)?;
         if self.is_latest() {
             files::point_latest(Path::new(RUNS), &path)
                 .with_context(|| format!("can't create `{RUNS}/latest`"))?;
@@ -136,18 +138,29 @@ fn events(run: &SimulatedRun) -> Vec<Event> {
 }
 
 /// The checks of a run: the invariant that ended it, if any, and then the checker's analysis of its history.
-fn findings(
+fn check(
     recorded: &Recorded,
     history: &History,
     workload: Option<&dyn Workload>,
-) -> anyhow::Result<Findings> {
+) -> anyhow::Result<(CheckResults, Vec<Findings>)> {
     // A built-in load is checked like the first workload that has its functions.
     let fits = |it: &&dyn Workload| history.operations().all(|op| it.functions().contains(&op.f));
     let workload = workload.or_else(|| partita_workloads::ALL.iter().copied().find(fits));
-    let checks = match workload {
-        Some(workload) if !history.is_empty() => workload_adapter::check(workload, history)?,
-        _ => Vec::new(),
-    };
+    let (mut checks, mut findings) = (Vec::new(), Vec::new());
+    for name in workload
+        .filter(|_| !history.is_empty())
+        .into_iter()
+        .flat_map(name_lookup::checks)
+    {
+        let (check, found) = partita_checker::check_with_findings(
+            history,
+            name_lookup::model(name)?,
+            &Default::default(),
+            &|| false,
+        )?;
+        checks.push(check);
+        findings.push(found);
+    }
     let violation = recorded.report.violation.as_ref();
     let invariant = violation.and_then(|violation| invariant(violation, &checks));
     let ok = history
@@ -155,12 +168,13 @@ fn findings(
         .filter(|op| op.outcome == Outcome::Ok)
         .count();
     let seconds = recorded.report.virtual_us as f64 / 1e6;
-    Ok(Findings {
+    let results = CheckResults {
         ended: violation.map_or(EndReason::Completed, |_| EndReason::Violation),
         rate: verdict::rate(0.0, history.len() as u64, ok as u64, seconds),
         checks: invariant.into_iter().chain(checks).collect(),
-        ..Findings::default()
-    })
+        ..CheckResults::default()
+    };
+    Ok((results, findings))
 }
 
 /// The violation as a check of its own, unless the checker's analysis explains it.

@@ -150,7 +150,7 @@ pub(crate) enum CheckOutcome {
 
 /// The results of all checks of a run, in the form in which they are stored.
 #[derive(Debug, Default)]
-pub(crate) struct Findings {
+pub(crate) struct CheckResults {
     /// The first with the worst verdict gives the run its reason.
     pub(crate) checks: Vec<Analysis>,
     pub(crate) not_exercised: Vec<String>,
@@ -159,7 +159,7 @@ pub(crate) struct Findings {
     pub(crate) rate: partita_reports::run::Rate,
 }
 
-impl Findings {
+impl CheckResults {
     pub(crate) fn add(&mut self, kind: CheckKind, result: CheckOutcome) {
         let (verdict, reason) = match result {
             CheckOutcome::Valid(reason) => (Verdict::Valid, reason),

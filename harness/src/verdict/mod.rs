@@ -9,13 +9,14 @@ use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use partita_checker::findings::Findings;
 use partita_checker::run::count_faults;
 use partita_checker::{Model, ObjectLevel, Verdict};
 use partita_history::{History, Outcome, counted};
-use partita_reports::Run;
+use partita_reports::Report;
 use partita_reports::run::{Outcomes, Rate, Summary, Tested};
 
-pub(crate) use self::check_kinds::{CheckKind, CheckOutcome, EndReason, Findings};
+pub(crate) use self::check_kinds::{CheckKind, CheckOutcome, CheckResults, EndReason};
 use crate::{failure, files};
 
 /// The fact that a node broke its protocol with Partita. It is the reason of a run that is not exercised.
@@ -30,22 +31,24 @@ pub(crate) fn conclude(
     directory: &Path,
     mut summary: Summary,
     history: History,
-    findings: Findings,
+    checked: CheckResults,
+    findings: &[Findings],
 ) -> anyhow::Result<PathBuf> {
-    decide(&mut summary, &history, findings);
+    decide(&mut summary, &history, checked);
     // A simulation has no weak passes: its outages are meant, and the remedies are options of real runs.
     summary.tested = None;
     write(directory, &summary)?;
+    partita_reports::write_findings(directory, findings)?;
     let run = partita_reports::load_judged(directory, summary, history)?;
-    write_reports(&run, || ())
+    write_reports(&Report::new(&run, findings), || ())
 }
 
-/// Fills in the verdict, which is the worst of all findings, its reason, and the counts.
-pub(crate) fn decide(summary: &mut Summary, history: &History, findings: Findings) {
-    summary.ended = findings.ended.name().to_owned();
-    summary.rate = findings.rate;
-    summary.checks = findings.checks;
-    summary.not_exercised = findings.not_exercised;
+/// Fills in the verdict, which is the worst of all checks, its reason, and the counts.
+pub(crate) fn decide(summary: &mut Summary, history: &History, checked: CheckResults) {
+    summary.ended = checked.ended.name().to_owned();
+    summary.rate = checked.rate;
+    summary.checks = checked.checks;
+    summary.not_exercised = checked.not_exercised;
     count(summary, history);
     summary.tested = summary
         .effort()
@@ -177,7 +180,7 @@ pub(crate) fn write(directory: &Path, summary: &Summary) -> anyhow::Result<()> {
 /// Writes the reports, and meanwhile compresses the history, for as long as the result of `time_compression` lives. Returns
 /// the path of the HTML report.
 pub(crate) fn write_reports<T>(
-    run: &Run,
+    run: &Report<'_>,
     time_compression: impl FnOnce() -> T + Send,
 ) -> anyhow::Result<PathBuf> {
     std::thread::scope(|scope| {
@@ -185,7 +188,7 @@ pub(crate) fn write_reports<T>(
             let _timer = time_compression();
             partita_reports::compression::pack(&run.directory)
         });
-        let report = partita_reports::write_loaded(run).context("can't write the report")?;
+        let report = run.write().context("can't write the report")?;
         let compressed = compressed.join().unwrap_or_else(|panic| resume_unwind(panic));
         compressed.context("can't compress the history")?;
         Ok(report)
@@ -205,15 +208,15 @@ mod tests {
         let concluded = |results: &[(CheckKind, CheckOutcome)]| {
             let directory = tempfile::tempdir().unwrap();
             std::fs::write(directory.path().join("history.jsonl"), lines).unwrap();
-            let mut findings = Findings {
+            let mut checked = CheckResults {
                 ended: EndReason::Completed,
-                ..Findings::default()
+                ..CheckResults::default()
             };
             for (kind, result) in results {
-                findings.add(*kind, result.clone());
+                checked.add(*kind, result.clone());
             }
             let history = jsonl::read(lines.as_bytes(), false).unwrap();
-            let report = conclude(directory.path(), Summary::default(), history, findings).unwrap();
+            let report = conclude(directory.path(), Summary::default(), history, checked, &[]).unwrap();
             assert!(report.is_file() && !directory.path().join("history.jsonl").exists());
             let summary = partita_reports::load(directory.path()).unwrap().summary;
             assert_eq!((summary.ended.as_str(), summary.duration_ms), ("all was done", 7));

@@ -231,13 +231,71 @@ fn sources_are_of_a_size_that_a_person_can_hold_in_mind() {
     assert!(long.is_empty(), "over 600 lines: {long:?}");
 }
 
+/// What code that only renders may name of the checker: results, models by name, and the counts of faults and outages.
+const RESULTS: &str = "Analysis Anomaly Edge Holds Level Model ObjectLevel Options Partial Severity Step Stuck Verdict \
+                       findings model run";
+
+/// The first segment of each path into the checker; an empty one where the crate is renamed or imported whole.
+fn checker_items(code: &str) -> Vec<&str> {
+    let paths = code
+        .split("partita_checker")
+        .skip(1)
+        .flat_map(|rest| match rest.strip_prefix("::{") {
+            Some(list) => list
+                .split_once("};")
+                .unwrap()
+                .0
+                .trim()
+                .split_terminator(',')
+                .map(str::trim)
+                .collect(),
+            None => vec![rest.trim_start_matches("::")],
+        });
+    paths
+        .filter_map(|path| path.split(|c: char| !c.is_alphanumeric() && c != '_').next())
+        .collect()
+}
+
+#[test]
+fn what_renders_findings_calls_no_check() {
+    let sample = "use partita_checker::{Verdict, eventual::set,\n}; partita_checker::check(); use partita_checker as c;";
+    assert_eq!(checker_items(sample), ["Verdict", "eventual", "check", ""]);
+    let folders = [
+        "reports/src",
+        "harness/src/maelstrom_store",
+        "harness/src/verdict",
+    ];
+    let files = [
+        "harness/src/run/gossip_stats.rs",
+        "harness/src/run/checks/thresholds.rs",
+    ];
+    let all = folders
+        .iter()
+        .flat_map(|it| sources(&root().join(it)))
+        .chain(files.map(|it| root().join(it)));
+    let mut others = Vec::new();
+    for file in all.filter(|file| !file.ends_with("tests.rs")) {
+        let text = std::fs::read_to_string(&file).unwrap();
+        let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        let code: String = product
+            .lines()
+            .filter(|line| !line.trim().starts_with("//"))
+            .collect();
+        let items = checker_items(&code)
+            .into_iter()
+            .filter(|item| !RESULTS.split(' ').any(|it| it == *item));
+        others.extend(items.map(|item| format!("{}: {item}", file.strip_prefix(root()).unwrap().display())));
+    }
+    assert_eq!(others, ["reports/src/old_run_formats.rs: findings_of_old_run"]);
+}
+
 /// The floors of a crate, the lowest first. A module may use those on its own floor and on the floors below.
 const FLOORS: &[(&str, &[&str])] = &[
     (
         "checker",
         &[
-            "verdict specification models input_error prose",
-            "subhistory per_key_specification unreadable_results brute_force witness history_checker",
+            "verdict findings specification models input_error prose",
+            "subhistory per_key_specification unreadable_results brute_force witness history_checker collector",
             "search monitor contradiction isolation invariants eventual kafka_log revisions",
             "engine",
             "minimise severity explain lints",

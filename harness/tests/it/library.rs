@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use partita::checker::findings::{Fate, Item, Series};
 use partita::checker::{
     Anomaly, CheckContext, CheckResult, History, HistoryChecker, InputError, Outcome, Verdict,
 };
@@ -221,14 +222,24 @@ impl HistoryChecker for WriteQuota {
         let mut writes = operations.filter(|(_, op)| op.f == "write" && op.outcome == Outcome::Ok);
         Ok(match writes.nth(self.1) {
             None => CheckResult::new(Verdict::Valid, "The quota was kept."),
-            Some((id, _)) => {
+            Some((id, write)) => {
                 let anomaly = Anomaly::new(
                     history,
                     "write over quota",
                     vec![id],
                     "One write too many succeeded.",
                 );
-                CheckResult::invalid("The quota was exceeded.", vec![anomaly])
+                let mut result = CheckResult::invalid("The quota was exceeded.", vec![anomaly]);
+                let mut item = Item::new(None, "the surplus".into(), Fate::Lost).at(&write);
+                item.contradicted_by = Some(id);
+                result.findings.items.push(item);
+                for title in ["Writes over quota", "A second chart"] {
+                    let mut series = Series::new(title, "");
+                    series.add(&write, write.invoked.time, 1.0);
+                    result.findings.series.push(series);
+                }
+                result.findings.figures.insert("quota".into(), "one write".into());
+                result
             }
         })
     }
@@ -259,6 +270,28 @@ fn a_check_of_ones_own_decides_a_run_and_is_known_to_every_command() {
         "{text}"
     );
     assert!(has_anomaly(&read("report.html")));
+    assert!(
+        text.contains("the surplus lost: ") && text.contains("quota: one write"),
+        "{text}"
+    );
+    // The plain command does not have the check, so it can only render what was stored.
+    let first = read("report.html");
+    let again = crate::support::partita(&["report"])
+        .arg(directory)
+        .output()
+        .unwrap();
+    assert!(again.status.success(), "{}", printed(&again));
+    for page in [first, read("report.html")] {
+        for shown in [
+            r#""title":"Writes over quota""#,
+            r#""title":"A second chart""#,
+            r#""examples":"the surplus""#,
+            r#""item":"the surplus""#,
+            r#"["quota","one write"]"#,
+        ] {
+            assert!(page.contains(shown), "{shown}");
+        }
+    }
     let summary: serde_json::Value = serde_json::from_str(&read("verdict.json")).unwrap();
     let verdicts = [0, 1, 2].map(|at| summary["checks"][at]["verdict"].as_str().unwrap());
     assert_eq!(verdicts, ["valid", "valid", "invalid"]);

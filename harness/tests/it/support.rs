@@ -163,6 +163,10 @@ pub(crate) fn assert_run_documented(told: &serde_json::Value) {
     assert_documented("partita run --json", told);
     let verdict: serde_json::Value = serde_json::from_str(&read("verdict.json")).unwrap();
     assert_documented("verdict.json", &verdict);
+    assert_documented(
+        "findings.json",
+        &serde_json::from_str(&read("findings.json")).unwrap(),
+    );
     let phases = verdict["phases"].as_array().unwrap().iter();
     let phases: Vec<_> = phases.filter_map(|phase| phase["name"].as_str()).collect();
     for phase in ["start", "load", "verdict", "check", "report", "packing"] {

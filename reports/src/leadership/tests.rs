@@ -256,7 +256,7 @@ fn a_paused_leader_leads_nobody_though_its_answer_only_comes_late() {
 #[test]
 fn a_system_without_terms_has_no_term_0() {
     let run = run(|_, node| (node == "n1").then_some(0), |_, _| false);
-    let page = serde_json::to_string(&crate::view::contents(&run).page).unwrap();
+    let page = serde_json::to_string(&crate::view::contents(&crate::Report::of(&run)).page).unwrap();
     assert!(page.contains(r#""role":"leader","term":null"#), "{page}");
     assert!(!page.contains(r#""term":0"#), "{page}");
 }
@@ -283,7 +283,7 @@ fn a_leader_that_was_hit_and_never_changed_is_noted_everywhere() {
         note.starts_with(told) && note.contains("--nemesis-interval"),
         "{note}"
     );
-    let page = serde_json::to_string(&crate::view::contents(&run).page).unwrap();
+    let page = serde_json::to_string(&crate::view::contents(&crate::Report::of(&run)).page).unwrap();
     for shown in [crate::text(&run, 400, false), crate::markdown(&run), page] {
         assert!(shown.contains(told) && !shown.contains("weakly"), "{shown}");
     }

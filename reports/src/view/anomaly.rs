@@ -1,9 +1,8 @@
 //! The data for drawing an anomaly: lanes, bars, arrows and partial linearizations.
 
-use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use partita_checker::{Analysis, Anomaly, Edge, Partial, Step, Stuck, revisions};
+use partita_checker::{Analysis, Anomaly, Edge, Partial, Step, Stuck};
 use partita_history::{History, Moment, OpId, Operation};
 use serde::Serialize;
 
@@ -15,8 +14,8 @@ use crate::anomaly_context;
 use crate::anomaly_op_labels::OpLabels;
 use crate::display;
 use crate::history_queries;
-use crate::load_run::Run;
-use crate::lost_items::{self, ItemTable};
+use crate::item_table::{self, ItemTable};
+use crate::report::Report;
 use crate::transaction_labels::KeyFilter;
 
 /// How many anomalies are drawn. The rest is counted.
@@ -106,7 +105,7 @@ enum Part {
     Culprit,
     /// Belongs to the counterexample.
     Core,
-    /// LeaderEvent at the same time on the same key.
+    /// Ran at the same time on the same key.
     Context,
 }
 
@@ -127,28 +126,23 @@ struct InForce {
 }
 
 /// The violations of all checks, followed by the anomalies that the isolation level allows.
-pub(super) fn drawings(run: &Run, bands: &[Band]) -> Vec<Drawing> {
+pub(super) fn drawings(run: &Report<'_>, bands: &[Band]) -> Vec<Drawing> {
     let violations = run.anomalies().map(|(check, it)| (check, it, None));
     let allowed = run.summary.checks.iter().flat_map(|check| {
         let level = check.isolation.as_ref().map(|it| it.consistency.name());
         isolation::allowed(check).map(move |it| (check, it, level))
     });
-    let watches = LazyCell::new(|| revisions::watches(&run.history).unwrap_or_default());
     violations
         .chain(allowed)
         .take(ANOMALIES_MAX)
         .map(|(check, anomaly, allowed_by)| Drawing {
             allowed_by,
-            revisions: match check.model.as_str() {
-                "revisions" | "watch" => revision_chart::chart(&run.history, &watches, anomaly),
-                _ => None,
-            },
             ..draw(run, bands, check, anomaly)
         })
         .collect()
 }
 
-fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawing {
+fn draw(run: &Report<'_>, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawing {
     let history = &run.history;
     let named = named(history, anomaly);
     let core = core(history, anomaly);
@@ -201,8 +195,10 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
             false => None,
         },
         severity: severity::severity(anomaly),
-        ledger: lost_items::item_table(run, check, anomaly, ITEMS_MAX),
-        revisions: None,
+        ledger: item_table::of(run, check, anomaly, ITEMS_MAX),
+        revisions: run
+            .findings(check)
+            .and_then(|it| revision_chart::chart(history, it.watches.as_ref()?, anomaly)),
         partials: anomaly.partials.iter().take(PARTIALS_MAX).map(attempt).collect(),
         core_left_out: named.len() - core.len(),
         left_out,

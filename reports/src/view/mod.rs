@@ -29,6 +29,7 @@ use crate::headline::Headline;
 use crate::history_queries;
 use crate::load_run::Run;
 use crate::missing_failover::no_failover;
+use crate::report::Report;
 use crate::run::Outcomes;
 use crate::sequence::MarkKind;
 
@@ -56,7 +57,7 @@ pub(crate) struct Page<'a> {
     extent: Option<String>,
     /// Further reasons for a verdict other than valid.
     why: Vec<String>,
-    notes: &'a [String],
+    notes: Vec<String>,
     command: &'a str,
     /// The facts of the run that fit on a line.
     brief: Vec<String>,
@@ -64,7 +65,7 @@ pub(crate) struct Page<'a> {
     survived: Vec<String>,
     /// Availability, messages and latencies, by name.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    figures: Vec<(&'static str, &'a String)>,
+    figures: Vec<(String, String)>,
     anomalies: Vec<anomaly::Drawing>,
     /// Which isolation levels hold.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -72,6 +73,9 @@ pub(crate) struct Page<'a> {
     /// How far behind the nodes were, for systems that may be late.
     #[serde(skip_serializing_if = "Option::is_none")]
     propagation: Option<propagation::Propagation>,
+    /// The other series of the checks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    more_charts: Vec<propagation::Propagation>,
     /// How many anomalies are not drawn.
     anomalies_left_out: usize,
     /// For a simulated run: the invariants that were violated.
@@ -103,7 +107,7 @@ pub(crate) struct Contents<'a> {
 }
 
 /// Makes the page's data.
-pub(crate) fn contents(run: &Run) -> Contents<'_> {
+pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
     let summary = &run.summary;
     let bands = faults::bands(&run.history, metrics_over_time::end_ns(run));
     let Columns {
@@ -112,6 +116,10 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
     } = columns::columns(&run.history, &windows(run), HISTORY_BYTES_MAX);
     let (logs, lines) = logs::logs(run, first_moment(run));
     let headline = Headline::of(run);
+    let figures = summary
+        .figures()
+        .map(|(name, text)| (name.to_owned(), text.clone()));
+    let mut charts = propagation::charts(run, &bands, metrics_over_time::end_ns(run)).into_iter();
     let page = Page {
         run: &summary.run,
         verdict: display::verdict_id(run.verdict()),
@@ -122,14 +130,15 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
         headline: headline.text,
         extent: headline.extent,
         why: why(run),
-        notes: &run.notes,
+        notes: run.all_notes(),
         command: &summary.command,
         brief: brief(run),
         survived: survived(run),
-        figures: summary.figures().collect(),
+        figures: figures.chain(run.check_figures()).collect(),
         anomalies: anomaly::drawings(run, &bands),
         isolation: isolation::ladder(&summary.checks),
-        propagation: propagation::propagation(run, &bands, metrics_over_time::end_ns(run)),
+        propagation: charts.next(),
+        more_charts: charts.collect(),
         anomalies_left_out: run.anomalies().skip(anomaly::ANOMALIES_MAX).count(),
         violated: violated(run),
         timeline: metrics_over_time::timeline(run, bands),

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_checker::Anomaly;
-use partita_checker::revisions::{Mark, WatchSummary, WatchViolation};
+use partita_checker::findings::{WatchEvent, WatchExcerpt};
 use partita_history::{History, Operation, Outcome, Value};
 use serde::Serialize;
 
@@ -61,19 +61,14 @@ fn revision(value: &Value) -> Option<i64> {
 }
 
 /// None if the operations of the anomaly report no revisions.
-pub(super) fn chart(
-    history: &History,
-    watches: &[WatchSummary<'_>],
-    anomaly: &Anomaly,
-) -> Option<RevisionChart> {
+pub(super) fn chart(history: &History, watches: &[WatchExcerpt], anomaly: &Anomaly) -> Option<RevisionChart> {
     let culprit = history.get(anomaly.culprit)?;
-    let watch = (watches
+    let watch = watches
         .iter()
-        .filter(|watch| anomaly.operations.contains(&watch.operation)))
-    .find_map(|watch| Some((watch, watch.violations.iter().find(|it| it.name == anomaly.name)?)));
+        .find(|it| it.anomaly == anomaly.name && anomaly.operations.contains(&it.operation));
     let (mut lanes, caption) = match watch {
-        Some((watch, violation)) => (
-            delivered(watch, violation),
+        Some(watch) => (
+            delivered(history, watch),
             "Above: the changes that the watch was to get. Below: what it got, numbered in the order of arrival.",
         ),
         None => (
@@ -95,7 +90,7 @@ pub(super) fn chart(
             compactions.filter_map(|it| revision(it.input)).max(),
             "compacted up to here",
         ),
-        (watch.and_then(|(watch, _)| watch.start), "the watch starts"),
+        (watch.and_then(|watch| watch.start), "the watch starts"),
     ];
     let lines = lines.map(|(at, text)| {
         Some((
@@ -120,8 +115,8 @@ pub(super) fn chart(
     })
 }
 
-fn delivered(watch: &WatchSummary<'_>, violation: &WatchViolation<'_>) -> Vec<Lane> {
-    let of = |mark: &Mark<'_>, order| match mark.key {
+fn delivered(history: &History, violation: &WatchExcerpt) -> Vec<Lane> {
+    let of = |mark: &WatchEvent, order| match &mark.key {
         Some(key) if mark.is_delete => chip(mark.revision, &format!("delete {key}"), "change", order),
         Some(key) => chip(mark.revision, &format!("put {key}"), "change", order),
         None => chip(mark.revision, "progress", "progress", order),
@@ -136,13 +131,13 @@ fn delivered(watch: &WatchSummary<'_>, violation: &WatchViolation<'_>) -> Vec<La
     let absent: Vec<Chip> = absent
         .map(|it| chip(it.revision, &format!("no {}", it.text), "missing", None))
         .collect();
-    let is_missing = violation.name.starts_with("missing");
-    if let Some(wrong) = got.iter_mut().rfind(|it| is_here(it) && !is_missing) {
+    if let Some(wrong) = got.iter_mut().rfind(|it| is_here(it) && !violation.is_missing) {
         wrong.kind = "wrong";
     }
     got.extend(absent);
-    let at = watch.node.map_or(String::new(), |node| format!(" at {node}"));
-    let name = display::clip(&format!("watch {}{at}", watch.id), TEXT_CHARS_MAX);
+    let node = history.get(violation.operation).and_then(|it| it.node);
+    let at = node.map_or(String::new(), |node| format!(" at {node}"));
+    let name = display::clip(&format!("watch {}{at}", violation.watch), TEXT_CHARS_MAX);
     vec![
         Lane {
             name: "the store".to_owned(),
@@ -227,6 +222,7 @@ mod tests {
 
     use super::*;
     use crate::load_run::Run;
+    use crate::report::Report;
 
     fn call(client: u64, time: i64, f: &str, input: Json, result: Json) -> Call {
         let [input, result] = [input, result].map(|json| serde_json::from_value::<Value>(json).unwrap());
@@ -290,7 +286,8 @@ mod tests {
     #[test]
     fn each_violation_is_marked_at_its_revision() {
         let run = run(7, [2, 3, 3, 4, 6, 7].into_iter());
-        let watches = partita_checker::revisions::watches(&run.history).unwrap();
+        let report = Report::of(&run);
+        let watches = report.all_findings().next().unwrap().watches.clone().unwrap();
         let mut marked = Vec::new();
         for (_, anomaly) in run.anomalies() {
             let chart = chart(&run.history, &watches, anomaly).unwrap();
@@ -316,7 +313,7 @@ mod tests {
     #[test]
     fn a_long_poll_leaves_the_page_small() {
         let run = run(3_000, (2..=3_000).filter(|&at| at != 1_500));
-        let page = serde_json::to_string(&crate::view::contents(&run).page).unwrap();
+        let page = serde_json::to_string(&crate::view::contents(&Report::of(&run)).page).unwrap();
         assert!(
             page.contains("poll → events of revision 2 to 3000") && page.contains("revision 1500 (watch 1)")
         );

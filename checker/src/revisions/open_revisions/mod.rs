@@ -14,8 +14,8 @@ use rustc_hash::FxHashMap;
 
 use self::observations::Observations;
 use self::store::{Store, VISITED_MAX};
+use super::anomalies::{Anomalies, Focus, Kind, Words};
 use super::change_log::ChangeLog;
-use super::findings::{Findings, Focus, Kind, Words};
 use super::index::{Index, Lease, Read, Request, Revision, Step};
 use super::leases;
 use super::real_time::HighWater;
@@ -55,7 +55,7 @@ pub(super) fn check<'a>(
     history: &History,
     index: &'a Index<'a>,
     log: &ChangeLog<'a>,
-    findings: &mut Findings<'_>,
+    anomalies: &mut Anomalies<'_>,
 ) {
     let changed = log.changes.iter().map(|it| it.revision);
     let highest = index
@@ -72,7 +72,7 @@ pub(super) fn check<'a>(
     let mut search = Search::new(history, index, log);
     if let Err(end) = search.follow(history, highest) {
         let focus = Focus::on(search.seen.revision, None);
-        findings.add(Kind::UnexplainedRevision, focus, |words| {
+        anomalies.add(Kind::UnexplainedRevision, focus, |words| {
             search.explain(words, &end)
         });
     }

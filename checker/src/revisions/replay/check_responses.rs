@@ -5,8 +5,8 @@ use std::ops::Range;
 use partita_history::{OpId, Outcome, counted};
 
 use super::Replay;
+use crate::revisions::anomalies::{Focus, Kind, Words};
 use crate::revisions::change_log::{Content, differ};
-use crate::revisions::findings::{Focus, Kind, Words};
 use crate::revisions::index::{Condition, Entry, Key, Read, Request, Selection, Step};
 
 /// Up to so many keys of a selection are visited though a response does not name them. It keeps the time near-linear.
@@ -88,7 +88,7 @@ impl Replay<'_, '_> {
     }
 
     /// A selection has no keys but those that the history names.
-    fn has_no_unnamed(&mut self, selection: Selection) {
+    fn rule_out_unnamed_keys(&mut self, selection: Selection) {
         if selection.end.is_some()
             && selection.keys().len() <= VISITED_MAX
             && self.revision >= self.unknown_until
@@ -101,7 +101,7 @@ impl Replay<'_, '_> {
 
     /// A count includes all keys that certainly exist, and at most those that may; `unsure` is none if those are not known.
     /// Reports a count that does not.
-    fn count_is_possible(
+    fn check_count(
         &mut self,
         kind: Kind,
         op: OpId,
@@ -138,7 +138,7 @@ impl Replay<'_, '_> {
             (_, None) => {
                 let held = most.map_or("none or more".to_owned(), |it| format!("at most {it}"));
                 let explain = |words: Words<'_>| (vec![op], format!("{} {claim} {held}.", words.op(op)));
-                self.findings.add(kind, Focus::on(revision, None), explain);
+                self.anomalies.add(kind, Focus::on(revision, None), explain);
             }
         }
         false
@@ -174,7 +174,7 @@ impl Replay<'_, '_> {
         let (mut existing, mut unsure) = self.existing_and_unsure(&keys, deleted);
         let unsure_count = (is_all && !self.may_have_unnamed(selection)).then_some(unsure.len());
         if deleted.is_some_and(|count| {
-            !self.count_is_possible(Kind::WrongDelete, op, selection, count, &existing, unsure_count)
+            !self.check_count(Kind::WrongDelete, op, selection, count, &existing, unsure_count)
         }) {
             return keys
                 .into_iter()
@@ -188,7 +188,7 @@ impl Replay<'_, '_> {
         unsure
             .into_iter()
             .for_each(|key| self.set(key, Content::Absent, op));
-        self.has_no_unnamed(selection);
+        self.rule_out_unnamed_keys(selection);
     }
 
     /// Whether or not it made the revision that it returned, its keys are absent there.
@@ -211,7 +211,7 @@ impl Replay<'_, '_> {
             let entries = &index.entries[numbers.clone()];
             if let Some(flaw) = malformed(read, entries) {
                 let explain = |words: Words<'_>| (vec![op], format!("{} returned {flaw}.", words.op(op)));
-                self.findings
+                self.anomalies
                     .add(Kind::WrongRead, Focus::on(revision, None), explain);
                 return;
             }
@@ -220,13 +220,13 @@ impl Replay<'_, '_> {
             numbers.for_each(|number| self.entry_is_current(op, read, number));
         }
         if is_complete {
-            self.has_no_unnamed(selection);
+            self.rule_out_unnamed_keys(selection);
         } else if let Some(count) = read.count {
             let (mut keys, is_all) = self.visited(selection.keys(), VISITED_MAX);
             let unsure = keys.iter().filter(|&&it| self.exists(it).is_none()).count();
             let unsure = (is_all && !self.may_have_unnamed(selection)).then_some(unsure);
             keys.retain(|&it| self.exists(it) == Some(true));
-            self.count_is_possible(Kind::WrongRead, op, selection, count, &keys, unsure);
+            self.check_count(Kind::WrongRead, op, selection, count, &keys, unsure);
         }
     }
 
@@ -262,7 +262,7 @@ impl Replay<'_, '_> {
         if change.is_doubtful || change.is_delete {
             // That has been reported.
         } else if change.revision > revision {
-            self.findings
+            self.anomalies
                 .add(Kind::FromTheFuture, Focus::on(change.revision, key), |words| {
                     let story = format!(
                         "{} read revision {revision}, but returned {}.",

@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use partita_history::{History, OpId};
 use rustc_hash::FxHashMap;
 
+use super::anomalies::{Anomalies, Focus, Kind, Words};
 use super::change_log::{Change, ChangeId, ChangeLog, Content};
-use super::findings::{Findings, Focus, Kind, Words};
 use super::index::{Index, Key, Lease, NEVER, Read, Revision, Step};
 use super::real_time::HighWater;
 
@@ -44,7 +44,7 @@ struct Replay<'r, 'a> {
     history: &'a History,
     index: &'a Index<'a>,
     log: &'r mut ChangeLog<'a>,
-    findings: &'r mut Findings<'a>,
+    anomalies: &'r mut Anomalies<'a>,
     states: Vec<State>,
     /// The keys whose content is a put.
     present: BTreeSet<Key>,
@@ -63,7 +63,7 @@ pub(super) fn check<'a>(
     index: &'a Index<'a>,
     reached: &HighWater,
     log: &mut ChangeLog<'a>,
-    findings: &mut Findings<'a>,
+    anomalies: &mut Anomalies<'a>,
 ) {
     let is_new = log.begins_empty() && !index.lacks_writers;
     let mut replay = Replay {
@@ -86,7 +86,7 @@ pub(super) fn check<'a>(
         revision: NEVER,
         open: NEVER,
         log,
-        findings,
+        anomalies,
     };
     for (revision, task) in agenda(index, replay.log) {
         replay.advance(revision, task);
@@ -231,7 +231,7 @@ impl<'a> Replay<'_, 'a> {
     /// Reports that an operation contradicts what a key holds, and forgets that, so that it is reported once.
     fn contradict(&mut self, kind: Kind, op: OpId, key: Key, claim: impl FnOnce(Words<'_>) -> String) {
         let (state, log) = (self.states[key as usize], &*self.log);
-        self.findings.add(kind, Focus::on(self.revision, key), |words| {
+        self.anomalies.add(kind, Focus::on(self.revision, key), |words| {
             let last = log
                 .changes
                 .iter()
@@ -291,7 +291,7 @@ impl<'a> Replay<'_, 'a> {
             ("create revision", change.create, create),
         ] {
             if let Some((reported, due)) = reported.zip(due).filter(|(reported, due)| reported != due) {
-                self.findings
+                self.anomalies
                     .add(Kind::WrongVersion, Focus::on(revision, key), |words| {
                         let by = change.seen_by.unwrap_or(change.witness());
                         let why = previous.map_or("it created the key".to_owned(), |it| {
@@ -347,7 +347,7 @@ impl<'a> Replay<'_, 'a> {
         } else if is_delete && !has_author {
             self.log.changes[id].is_doubtful = true;
             let change = self.log.changes[id];
-            self.findings
+            self.anomalies
                 .add(Kind::WrongEvent, Focus::on(revision, key), |words| {
                     let why = match owner {
                         Some(owner) => format!(

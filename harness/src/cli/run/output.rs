@@ -4,9 +4,10 @@ use std::path::Path;
 
 use anyhow::Context;
 use partita_checker::Verdict;
+use partita_checker::findings::Findings;
 use partita_history::History;
 use partita_reports::run::{Summary, times};
-use partita_reports::{Part, Run};
+use partita_reports::{Part, Report};
 
 use super::super::{print, print_painted, say, terminal, units};
 use crate::maelstrom_store::{self, Store};
@@ -68,7 +69,7 @@ impl Output<'_> {
         let phases = times(&self.run.times.phases());
         summary.facts.insert("time taken".to_owned(), phases);
         match explained {
-            Ok(history) => self.report(summary, history),
+            Ok(judged) => self.report(summary, judged),
             Err(error) => {
                 verdict::fail(&mut summary, &error);
                 // The first error is the one to fix; that the report fails too is a consequence.
@@ -81,7 +82,7 @@ impl Output<'_> {
     /// Prints the verdict, before anything else.
     fn print_verdict(&self, summary: &Summary) -> anyhow::Result<()> {
         self.print_part(
-            &after_verdict::verdict_only(&self.run.directory, summary),
+            &Report::new(&after_verdict::verdict_only(&self.run.directory, summary), &[]),
             Part::Verdict,
         );
         verdict::write(&self.run.directory, summary)?;
@@ -127,7 +128,7 @@ impl Output<'_> {
 
     /// Prints everything but a verdict that was printed before, and writes the reports. There is a history if the run was
     /// judged.
-    fn report(&self, summary: Summary, history: Option<History>) -> anyhow::Result<Verdict> {
+    fn report(&self, summary: Summary, judged: Option<(History, Vec<Findings>)>) -> anyhow::Result<Verdict> {
         let lap = self.run.times.lap("report");
         let warn = |done: anyhow::Result<()>| {
             if let Err(error) = done {
@@ -135,18 +136,24 @@ impl Output<'_> {
                 say(&format!("warning: {error:#}"));
             }
         };
-        let mut run = match history {
-            Some(history) => after_verdict::load(&self.run.directory, summary, history, &warn),
+        let (mut run, findings) = match judged {
+            Some((history, findings)) => (
+                after_verdict::load(&self.run.directory, summary, history, &findings, &warn),
+                findings,
+            ),
             None => {
                 verdict::write(&self.run.directory, &summary)?;
                 let mut run = partita_reports::load(&self.run.directory)?;
                 // Also without a verdict, the user must learn what was done to the system.
                 verdict::count(&mut run.summary, &run.history);
-                self.print_part(&run, Part::Verdict);
-                run
+                let report = Report::of(&run);
+                self.print_part(&report, Part::Verdict);
+                let findings = report.all_findings().cloned().collect();
+                (run, findings)
             }
         };
-        let stored = self.store.map(|store| store.write(&run, &warn));
+        let report = Report::new(&run, &findings);
+        let stored = self.store.map(|store| store.write(&report, &warn));
         if let Some(results) = stored.filter(|_| !self.json) {
             self.run.progress.make_room();
             print(&format!("{results}\n"));
@@ -165,10 +172,11 @@ impl Output<'_> {
                 print(&format!("  {name}:\n{}\n", lines.collect::<String>()));
             }
         }
-        self.print_part(&run, Part::Story);
+        self.print_part(&report, Part::Story);
         self.run.progress.on_terminal(STILL_TO_COME);
-        after_verdict::write(self.run, &run, lap, self.keep_data, &warn);
+        after_verdict::write(self.run, &report, lap, self.keep_data, &warn);
         run.summary.phases = self.run.times.phases();
+        let report = Report::new(&run, &findings);
         warn(verdict::write(&self.run.directory, &run.summary));
         let verdict = self.exit_verdict(&run.summary);
         if self.json {
@@ -179,28 +187,23 @@ impl Output<'_> {
             let size = files::size(&self.run.directory).map_or_else(|_| "?".into(), units::size);
             self.run.progress.make_room();
             print(&format!("  {:<14}{size}\n", "size"));
-            self.print_part(&run, Part::Time);
-            self.print_part(&run, Part::Files);
-            self.print_part(&run, Part::End);
+            self.print_part(&report, Part::Time);
+            self.print_part(&report, Part::Files);
+            self.print_part(&report, Part::End);
         }
         if !self.quiet {
             // With --quiet this is one of many runs, which get one summary for all.
-            let added = terminal::add_to_step_summary(|| partita_reports::markdown(&run));
+            let added = terminal::add_to_step_summary(|| report.markdown());
             warn(added.context("can't write the step's summary"));
         }
         Ok(verdict)
     }
 
     /// Prints a part of the summary for people.
-    fn print_part(&self, run: &Run, part: Part) {
+    fn print_part(&self, report: &Report<'_>, part: Part) {
         if !self.json {
             self.run.progress.make_room();
-            print_painted(&partita_reports::text_part(
-                run,
-                part,
-                terminal::width(),
-                terminal::color(),
-            ));
+            print_painted(&report.text_part(part, terminal::width(), terminal::color()));
         }
     }
 }

@@ -19,7 +19,7 @@ use partita_reports::run::Summary;
 use super::controller_observations::Observations;
 use super::node_diagnostics;
 use crate::plan::Plan;
-use crate::verdict::{self, CheckKind, CheckOutcome, Findings};
+use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults};
 
 /// Returns `None` if it does not apply to the run.
 type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
@@ -57,7 +57,7 @@ pub(super) fn judge(
     history_checks: Vec<Analysis>,
 ) {
     let (requested, load) = (observed.lowered_rate.unwrap_or(plan.rate), observed.load);
-    let mut findings = Findings {
+    let mut results = CheckResults {
         checks: history_checks,
         not_exercised: Vec::new(),
         ended: observed.ended,
@@ -68,10 +68,10 @@ pub(super) fn judge(
             plan,
             history,
             observed,
-            earlier: &findings.checks,
+            earlier: &results.checks,
         };
         if let Some(result) = check(&evidence) {
-            findings.add(kind, result);
+            results.add(kind, result);
         }
     }
     summary.time_zero_us = observed.time_zero_us;
@@ -80,7 +80,7 @@ pub(super) fn judge(
     summary
         .facts
         .extend(breach.map(|text| (verdict::BREACH.to_owned(), text)));
-    verdict::decide(summary, history, findings);
+    verdict::decide(summary, history, results);
     node_diagnostics::record(summary, &observed.remarks);
 }
 

@@ -1,4 +1,4 @@
-//! Collects what an eventual check finds on all keys, and makes a verdict of it.
+//! The evidence that an eventual check has gathered on all keys, and the rules that make a verdict of it.
 
 use std::collections::BTreeSet;
 
@@ -6,11 +6,13 @@ use partita_history::{History, Outcome, Value, counted};
 
 use super::final_reads::FinalReads;
 use super::operation::Op;
+use crate::collector::{AnomalyKind, Collector};
+use crate::findings::Findings;
 use crate::history_checker::CheckResult;
-use crate::prose::{Clock, client, client_via, list, list_first, sentence};
+use crate::prose::{Clock, client, client_via, list, list_first, node_or_client};
 use crate::specification::Options;
 use crate::unreadable_results;
-use crate::verdict::{Anomaly, Verdict};
+use crate::verdict::{Anomaly, Verdict, loss};
 
 /// How many nodes or items a sentence names.
 pub(super) const NAMED_MAX: usize = 5;
@@ -22,24 +24,31 @@ pub(super) struct Kind {
     /// What is counted, and what is said of it: `element`, `missing in the end`.
     pub(super) noun: &'static str,
     pub(super) said: &'static str,
-    pub(super) is_loss: bool,
+}
+
+impl AnomalyKind for &Kind {
+    fn name_and_gloss(self) -> (&'static str, &'static str) {
+        (self.name, "")
+    }
+
+    fn is_loss(self) -> bool {
+        loss::ALL.contains(&self.name)
+    }
 }
 
 pub(super) const DISAGREE: Kind = Kind {
     name: "final reads disagree",
     noun: "disagreement",
     said: "between final reads",
-    is_loss: false,
 };
 
 /// What was found so far.
-pub(crate) struct Findings<'h> {
-    history: &'h History,
+pub(crate) struct Evidence<'h> {
     pub(super) words: Words,
     explained_max: usize,
-    pub(super) losses: Vec<Anomaly>,
-    others: Vec<Anomaly>,
-    counts: Vec<(&'static Kind, usize)>,
+    found: Collector<'h, &'static Kind>,
+    /// The items and series, if they are wanted.
+    pub(super) findings: Findings,
     /// The first thing that may be late or lost, as a clause.
     doubt: Option<String>,
     /// Whether a result showed that something acknowledged had arrived.
@@ -54,17 +63,15 @@ pub(crate) struct Findings<'h> {
     assumptions: Vec<String>,
 }
 
-impl<'h> Findings<'h> {
-    pub(super) fn new(history: &'h History, options: &Options) -> Findings<'h> {
+impl<'h> Evidence<'h> {
+    pub(super) fn new(history: &'h History, options: &Options) -> Evidence<'h> {
         let mut assumptions = options.assumptions();
         assumptions.push("the system had settled when the final reads began".to_owned());
-        Findings {
-            history,
+        Evidence {
             words: Words(Clock::new(history)),
             explained_max: options.explained_max.max(1),
-            losses: Vec::new(),
-            others: Vec::new(),
-            counts: Vec::new(),
+            found: Collector::new(history, options.explained_max.max(1)),
+            findings: Findings::default(),
             doubt: None,
             is_exercised: false,
             final_reads: 0,
@@ -89,29 +96,17 @@ impl<'h> Findings<'h> {
 
     /// Adds so many violations of one key. `ops` show one of them, and the last is the culprit.
     pub(super) fn violation(&mut self, kind: &'static Kind, count: usize, ops: &[Op<'_>], story: String) {
-        match self.counts.iter_mut().find(|(known, _)| *known == kind) {
-            Some((_, all)) => *all += count,
-            None => self.counts.push((kind, count)),
+        let explain = || (ops.iter().map(|op| op.id).collect(), story);
+        if let (Some(anomaly), Some(last)) = (self.found.add(kind, count, explain), ops.last()) {
+            (anomaly.key, anomaly.culprit) = (last.key.cloned(), last.id);
         }
-        let anomalies = if kind.is_loss {
-            &mut self.losses
-        } else {
-            &mut self.others
-        };
-        if anomalies.len() < self.explained_max {
-            let ids: BTreeSet<_> = ops.iter().map(|op| op.id).collect();
-            let anomaly = Anomaly::new(
-                self.history,
-                kind.name,
-                ids.into_iter().collect(),
-                sentence(&story),
-            );
-            anomalies.push(Anomaly {
-                key: ops.last().and_then(|op| op.key).cloned(),
-                culprit: ops.last().map_or(anomaly.culprit, |op| op.id),
-                ..anomaly
-            });
-        }
+    }
+
+    /// The first losses, or the first other violations.
+    pub(super) fn examples(&self, losses: bool) -> impl Iterator<Item = &Anomaly> {
+        self.found
+            .examples(move |kind| kind.is_loss() == losses)
+            .take(self.explained_max)
     }
 
     /// Two final reads differ. `said` gives what one of them answered.
@@ -148,17 +143,24 @@ impl<'h> Findings<'h> {
 
     /// `91 elements missing in the end`: the losses, or the other violations. None if there are none.
     pub(super) fn summary(&self, losses: bool) -> Option<String> {
-        let counts = self.counts.iter().filter(|(kind, _)| kind.is_loss == losses);
+        let counts = self
+            .found
+            .groups()
+            .iter()
+            .filter(|it| it.kind.is_loss() == losses);
         let counts: Vec<String> = counts
-            .map(|(kind, count)| format!("{} {}", counted(*count as u64, kind.noun), kind.said))
+            .map(|it| format!("{} {}", counted(it.count as u64, it.kind.noun), it.kind.said))
             .collect();
         (!counts.is_empty()).then(|| list(&counts))
     }
 
-    /// Whether all violations are of kinds that a node which is merely behind also shows.
-    pub(super) fn may_be_late(&self) -> bool {
-        let mut kinds = self.counts.iter().map(|(kind, _)| *kind);
-        kinds.all(|kind| kind.is_loss || *kind == DISAGREE)
+    /// A system that had not settled, for the reason `why`, is not blamed if all violations are of kinds that a node which is
+    /// merely behind also shows. Returns the reason of that verdict.
+    pub(super) fn late_or_lost(&self, why: &str) -> Option<String> {
+        let found = self.summary(true).or(self.summary(false))?;
+        let mut kinds = self.found.groups().iter().map(|it| it.kind);
+        let may_be_late = kinds.all(|kind| kind.is_loss() || *kind == DISAGREE);
+        may_be_late.then(|| format!("Late and lost data can't be distinguished, because {why}: {found}."))
     }
 
     /// Why the absence of violations shows nothing; none if it is a pass.
@@ -186,7 +188,7 @@ impl<'h> Findings<'h> {
             _ if !found.is_empty() => {
                 let found = found.join("; ");
                 let why = silent
-                    .filter(|_| !self.losses.is_empty())
+                    .filter(|_| self.examples(true).next().is_some())
                     .map(|it| it + ": a node that is down or too slow may hold what is missing.");
                 let why = why.unwrap_or_default();
                 let reason = format!("The history is not eventually consistent: {found}.{why}");
@@ -198,8 +200,13 @@ impl<'h> Findings<'h> {
                 (Verdict::Valid, format!("{}.{silent}", self.passed))
             }
         };
+        let anomalies = self.examples(true).chain(self.examples(false)).cloned().collect();
         CheckResult {
-            anomalies: self.losses.into_iter().chain(self.others).collect(),
+            anomalies,
+            findings: Findings {
+                kinds: self.found.counts(|_| false),
+                ..self.findings
+            },
             assumptions: self.assumptions,
             ..CheckResult::new(verdict, reason)
         }
@@ -208,7 +215,7 @@ impl<'h> Findings<'h> {
 
 /// The node that answered, or the client if no node is known.
 pub(super) fn reader(op: &Op<'_>) -> String {
-    op.node.map_or_else(|| client(**op), str::to_owned)
+    node_or_client(op)
 }
 
 /// A value in a story.

@@ -1,17 +1,13 @@
-//! The kinds of anomalies in logs; counts them, and keeps a few examples of each.
-
-use std::collections::BTreeMap;
+//! The kinds of anomalies in logs, the rules for which of them count, and the phrases of their stories.
 
 use partita_history::{OpId, Value};
 
 use super::index::{Index, Key, MessageId, Offset};
+use crate::collector::{AnomalyKind, Collector, EXAMPLES_MAX};
 use crate::prose::{Clock, client_via};
 use crate::specification::items_of;
 use crate::unreadable_results::shown;
 use crate::verdict::Anomaly;
-
-/// How many anomalies of a kind are reported.
-const EXAMPLES_MAX: usize = 3;
 
 /// The anomalies of one kind.
 #[derive(Clone, Debug)]
@@ -25,12 +21,6 @@ pub struct Errors {
     pub is_allowed: bool,
     /// The first few.
     pub examples: Vec<Anomaly>,
-}
-
-impl Errors {
-    pub(super) fn counted(&self) -> String {
-        format!("{} {}", self.count, self.name)
-    }
 }
 
 /// In the order in which they are reported.
@@ -57,9 +47,8 @@ pub(super) enum Kind {
     },
 }
 
-impl Kind {
-    /// Its name, and what that means.
-    fn words(self) -> (&'static str, &'static str) {
+impl AnomalyKind for Kind {
+    fn name_and_gloss(self) -> (&'static str, &'static str) {
         match self {
             Kind::LostWrite => (
                 "lost-write",
@@ -119,8 +108,14 @@ impl Kind {
         }
     }
 
+    fn is_loss(self) -> bool {
+        matches!(self, Kind::LostWrite | Kind::Unseen)
+    }
+}
+
+impl Kind {
     /// Kafka does not isolate the sends of transactions, and a rebalance may move a subscriber anywhere.
-    fn is_allowed(self, has_subscribers: bool) -> bool {
+    pub(super) fn is_allowed(self, has_subscribers: bool) -> bool {
         match self {
             Kind::InternalSendSkip => true,
             Kind::Cycle { needs_send_order, .. } => needs_send_order,
@@ -168,22 +163,21 @@ impl Words<'_> {
 }
 
 /// What has been found so far.
-pub(super) struct Findings<'a> {
+pub(super) struct Anomalies<'a> {
     words: Words<'a>,
-    errors: BTreeMap<Kind, Errors>,
+    pub(super) found: Collector<'a, Kind>,
 }
 
-impl<'a> Findings<'a> {
-    pub(super) fn new(index: &'a Index<'a>) -> Findings<'a> {
+impl<'a> Anomalies<'a> {
+    pub(super) fn new(index: &'a Index<'a>) -> Anomalies<'a> {
         let clock = Clock::new(index.history);
-        Findings {
+        Anomalies {
             words: Words { index, clock },
-            errors: BTreeMap::new(),
+            found: Collector::new(index.history, EXAMPLES_MAX),
         }
     }
 
-    /// Counts an anomaly. `explain` gives its operations and its story, and is called only for the first few, so it may take
-    /// linear time. Returns the example, if one was made.
+    /// As [`Collector::add`], for one anomaly on this key.
     pub(super) fn add(
         &mut self,
         kind: Kind,
@@ -191,34 +185,14 @@ impl<'a> Findings<'a> {
         explain: impl FnOnce(Words<'a>) -> (Vec<OpId>, String),
     ) -> Option<&mut Anomaly> {
         let index = self.words.index;
-        let (name, gloss) = kind.words();
-        let errors = self.errors.entry(kind).or_insert_with(|| Errors {
-            name,
-            count: 0,
-            is_allowed: kind.is_allowed(index.has_subscribers),
-            examples: Vec::new(),
-        });
-        errors.count += 1;
-        if errors.count > EXAMPLES_MAX {
-            return None;
-        }
-        let (mut operations, story) = explain(self.words);
-        operations.sort_unstable();
-        operations.dedup();
-        let mut anomaly = Anomaly::new(index.history, name, operations, crate::prose::sentence(&story));
-        anomaly.gloss = gloss.to_owned();
+        let anomaly = self.found.add(kind, 1, || explain(self.words))?;
         anomaly.key = key.map(|key| index.keys[key as usize].clone());
         if let Some(key) = &anomaly.key {
             for operation in &mut anomaly.involved {
                 operation.result = polls_of(key, &operation.result);
             }
         }
-        errors.examples.push(anomaly);
-        errors.examples.last_mut()
-    }
-
-    pub(super) fn into_errors(self) -> Vec<Errors> {
-        self.errors.into_values().collect()
+        Some(anomaly)
     }
 }
 

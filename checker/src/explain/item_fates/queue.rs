@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use partita_history::{Operation, Outcome, Value};
+use partita_history::{Operation, Outcome, Value, counted};
 
 use super::{Fate, Row, end};
-use crate::display;
+use crate::unreadable_results::shown;
 
 /// The operations on one item.
 #[derive(Default)]
@@ -143,12 +143,8 @@ impl<'a> Queue<'a> {
         let until = taken.map_or(u32::MAX, |take| take.invoked.position);
         let mut nothing = self.found_nothing(put, until);
         let overtaker = self.overtaker(put, until);
-        let beside = |it: Operation<'a>| {
-            format!(
-                "{}, which went in after it, was before it",
-                display::value(it.output)
-            )
-        };
+        let beside =
+            |it: Operation<'a>| format!("{}, which went in after it, was before it", shown(it.output));
         let (fate, missed, count, note) = match (nothing.next(), overtaker) {
             (Some(empty), _) => (Fate::Late, empty, 1 + nothing.count(), None),
             (None, Some(it)) => (Fate::PassedOver, it, 1, Some(beside(it))),
@@ -165,7 +161,7 @@ impl<'a> Queue<'a> {
         if excuses == 0 {
             return row(Fate::Lost, Some(put), Some(missed), count, note);
         }
-        let removals = display::counted(excuses as u64, "removal");
+        let removals = counted(excuses as u64, "removal");
         let excuse = format!("{removals} of unknown outcome may have taken it");
         let note = note.map_or_else(|| excuse.clone(), |note| format!("{note}; {excuse}"));
         row(Fate::Unaccounted, Some(put), Some(missed), count, Some(note))

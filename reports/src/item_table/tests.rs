@@ -4,6 +4,7 @@ use partita_checker::{Analysis, Verdict};
 use partita_history::jsonl;
 
 use super::*;
+use crate::load_run::Run;
 
 /// Operations, one after the other unless one says when it ends: process, function, input, outcome, output. A second
 /// lies between any two events.
@@ -35,16 +36,22 @@ impl Script {
         self
     }
 
-    /// What the ledger says, an item a line.
+    /// What the table says, an item a line.
     fn describe(self, model: &str, rows_max: usize) -> Option<(String, String)> {
-        let run = Run {
+        self.describe_from(Value::Null, model, rows_max)
+    }
+
+    fn describe_from(self, initial: Value, model: &str, rows_max: usize) -> Option<(String, String)> {
+        let mut run = Run {
             history: jsonl::read(self.text.as_bytes(), false).unwrap(),
             ..Run::default()
         };
-        let (check, anomaly) = found(model, Value::Null);
-        let ledger = item_table(&run, &check, &anomaly, rows_max)?;
-        let lines: Vec<String> = ledger.rows.iter().map(Line::sentence).collect();
-        Some((lines.join("\n"), ledger.more))
+        let (mut check, anomaly) = found(model, initial);
+        check.anomalies.push(anomaly.clone());
+        run.summary.checks.push(check.clone());
+        let table = of(&Report::of(&run), &check, &anomaly, rows_max)?;
+        let lines: Vec<String> = table.rows.iter().map(Line::sentence).collect();
+        Some((lines.join("\n"), table.more))
     }
 }
 
@@ -81,17 +88,14 @@ fn found(model: &str, initial: Value) -> (Analysis, Anomaly) {
 
 #[test]
 fn an_object_starts_empty_unless_the_result_says_otherwise() {
-    let starts_empty = |initial| {
-        let (check, anomaly) = found("set", initial);
-        super::starts_empty(&check, &anomaly)
+    let is_unexpected = |initial| {
+        let script = Script::new().op(0, "read", "null", "ok", "[1]");
+        script.describe_from(initial, "set", 1).is_some()
     };
-    assert!(starts_empty(Value::List(Vec::new())));
-    assert!(!starts_empty(Value::List(vec![1.into()])));
-    // Results of older versions have no state, but a sentence.
-    let (mut check, anomaly) = found("set", Value::Null);
-    assert!(super::starts_empty(&check, &anomaly));
-    check.assumptions.push("every object starts as [1]".into());
-    assert!(!super::starts_empty(&check, &anomaly));
+    assert!(is_unexpected(Value::List(Vec::new())));
+    assert!(!is_unexpected(Value::List(vec![1.into()])));
+    // Older runs did not store the state, and all of them began empty.
+    assert!(is_unexpected(Value::Null));
 }
 
 #[test]

@@ -1,17 +1,14 @@
-//! The kinds of anomalies of revisions and watches; counts them, and keeps a few examples of each.
-
-use std::collections::BTreeMap;
+//! The kinds of anomalies of revisions and watches, the rules for which of them count, and the phrases of their stories.
 
 use partita_history::{History, OpId, Value, printable};
 
 use super::index::{Index, Key, Revision};
-use crate::prose::{Clock, client_via, list, sentence};
+use crate::collector::{AnomalyKind, Collector, EXAMPLES_MAX};
+use crate::history_checker::CheckResult;
+use crate::prose::{Clock, client_via, list};
 use crate::specification::items_of;
 use crate::unreadable_results::shown;
-use crate::verdict::Anomaly;
 
-/// How many anomalies of a kind are reported.
-const EXAMPLES_MAX: usize = 3;
 /// How many responses, events or entries of a long result are shown.
 const ITEMS_MAX: usize = 3;
 
@@ -50,10 +47,9 @@ pub(super) enum Kind {
     UnjustifiedCancellation,
 }
 
-impl Kind {
-    /// Its name, and what that means.
+impl AnomalyKind for Kind {
     #[rustfmt::skip]
-    pub(super) fn words(self) -> (&'static str, &'static str) {
+    fn name_and_gloss(self) -> (&'static str, &'static str) {
         match self {
             Kind::FailedWriteVisible => ("failed write visible", "A write that was refused took effect."),
             Kind::RevisionDecreased => ("revision went back", "The store's revision decreased, or a write got an old one."),
@@ -88,6 +84,13 @@ impl Kind {
         }
     }
 
+    fn is_loss(self) -> bool {
+        use Kind::*;
+        matches!(self, LostWrite | MissingEvent | MissingFirstEvent | MissingDelete)
+    }
+}
+
+impl Kind {
     /// Whether any change stream rules it out, whatever the store promises otherwise.
     fn is_about_streams(self) -> bool {
         use Kind::*;
@@ -168,18 +171,18 @@ impl Focus<'_> {
 }
 
 /// What has been found so far.
-pub(super) struct Findings<'a> {
+pub(super) struct Anomalies<'a> {
     words: Words<'a>,
     only_streams: bool,
     /// The lowest revision that members disagree on: two writes have it, or one that its own member refused.
-    pub(super) fork: Option<Revision>,
-    found: BTreeMap<Kind, (usize, Vec<Anomaly>)>,
+    fork: Option<Revision>,
+    found: Collector<'a, Kind>,
 }
 
-impl<'a> Findings<'a> {
-    pub(super) fn new(history: &'a History, index: &'a Index<'a>, only_streams: bool) -> Findings<'a> {
+impl<'a> Anomalies<'a> {
+    pub(super) fn new(history: &'a History, index: &'a Index<'a>, only_streams: bool) -> Anomalies<'a> {
         let clock = Clock::new(history);
-        Findings {
+        Anomalies {
             words: Words {
                 history,
                 index,
@@ -187,12 +190,12 @@ impl<'a> Findings<'a> {
             },
             only_streams,
             fork: None,
-            found: BTreeMap::new(),
+            found: Collector::new(history, EXAMPLES_MAX),
         }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.found.is_empty()
+        self.found.groups().is_empty()
     }
 
     /// Whether the log of changes is in doubt at this revision.
@@ -216,7 +219,11 @@ impl<'a> Findings<'a> {
         // A refused write may have deleted keys too, which is no loss of other writes.
         if kind == Kind::LostWrite
             && self.is_forked(focus.revision)
-            && self.found.contains_key(&Kind::FailedWriteVisible)
+            && self
+                .found
+                .groups()
+                .iter()
+                .any(|it| it.kind == Kind::FailedWriteVisible)
         {
             return false;
         }
@@ -224,48 +231,33 @@ impl<'a> Findings<'a> {
         {
             self.fork = Some(focus.revision);
         }
-        let (count, examples) = self.found.entry(kind).or_default();
-        *count += 1;
-        if *count <= EXAMPLES_MAX {
-            let ((name, gloss), (mut operations, story)) = (kind.words(), explain(self.words));
-            operations.sort_unstable();
-            operations.dedup();
-            let mut anomaly = Anomaly::new(self.words.history, name, operations, sentence(&story));
-            anomaly.gloss = gloss.to_owned();
+        if let Some(anomaly) = self.found.add(kind, 1, || explain(self.words)) {
             let key = focus
                 .key
                 .map(|key| self.words.index.keys[key as usize].text.into());
             for operation in &mut anomaly.involved {
                 operation.result = shortened(&operation.result, focus, key.as_ref());
             }
-            examples.push(anomaly);
         }
         true
     }
 
-    /// `lost write and stale read (12 times)`; none if nothing was found.
-    pub(super) fn counted(&self) -> Option<String> {
-        let counted = self.found.iter().map(|(kind, (count, _))| match count {
-            1 => kind.words().0.to_owned(),
-            _ => format!("{} ({count} times)", kind.words().0),
+    /// The result of a history that has anomalies.
+    pub(super) fn into_violation(self, explained_max: usize) -> CheckResult {
+        let found = self.found.sorted();
+        let counted = found.groups().iter().map(|it| match it.count {
+            1 => it.kind.name().to_owned(),
+            count => format!("{} ({count} times)", it.kind.name()),
         });
-        (!self.found.is_empty()).then(|| list(&counted.collect::<Vec<_>>()))
-    }
-
-    /// One of each kind, and then further ones up to this number.
-    pub(super) fn into_anomalies(self, wanted: usize) -> Vec<Anomaly> {
-        let kinds = self.found.len();
-        let examples = self
-            .found
-            .into_values()
-            .flat_map(|(_, it)| it.into_iter().enumerate());
-        let mut examples: Vec<(usize, Anomaly)> = examples.collect();
-        examples.sort_by_key(|&(number, _)| number);
-        examples
-            .into_iter()
-            .take(wanted.max(kinds))
-            .map(|(_, it)| it)
-            .collect()
+        let reason = format!("Found {}.", list(&counted.collect::<Vec<_>>()));
+        let mut result = CheckResult::invalid(reason, found.one_of_each_first(explained_max, |_| false));
+        result.findings.kinds = found.counts(|_| false);
+        result.assumptions.extend(self.fork.map(|it| {
+            format!(
+                "from revision {it} on there is no single order, so what only follows from that is left out"
+            )
+        }));
+        result
     }
 }
 

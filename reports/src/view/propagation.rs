@@ -1,19 +1,17 @@
 //! The data for the picture of systems that may be late: how far behind each node was, and what was lost during which fault.
-//! [`lag_and_loss`] takes both from the checker's results. Here they are reduced to a size that does not depend on the history's.
+//! Both come from the findings of a check. Here they are reduced to a size that does not depend on the history's.
 
-mod lag_and_loss;
+use std::collections::{BTreeMap, BTreeSet};
 
-use std::collections::BTreeMap;
-
-use partita_checker::Verdict;
+use partita_checker::findings::{Fate, Findings, Item, Series};
 use serde::Serialize;
 
-use self::lag_and_loss::{Loss, Samples};
 use super::faults::Band;
 use super::seconds;
-use crate::load_run::Run;
-use crate::{display, history_queries};
+use crate::report::Report;
+use crate::{display, history_queries, item_table};
 
+const CHARTS_MAX: usize = 8;
 /// The columns of the picture.
 const BUCKETS: u64 = 150;
 /// More lanes than these are drawn as one.
@@ -26,13 +24,13 @@ const SOON: f64 = 1.0;
 
 #[derive(Serialize)]
 pub(super) struct Propagation {
-    title: &'static str,
+    title: String,
     /// What the bars mean.
-    lead: &'static str,
+    lead: String,
     /// Whether heights are seconds, and not plain numbers.
     is_time: bool,
-    /// What a mark means: `lost`.
-    loss: &'static str,
+    /// What a mark means: `lost`. None if losses are marked in another chart.
+    loss: Option<String>,
     /// The end of the time axis, in seconds, and the number of buckets on it.
     to: f64,
     buckets: u64,
@@ -61,54 +59,89 @@ struct LossRow {
     examples: String,
 }
 
-/// None if no check of the run has such a picture, or the history has no times.
-pub(super) fn propagation(run: &Run, bands: &[Band], end_ns: u64) -> Option<Propagation> {
-    let mut checks = run
-        .summary
-        .checks
-        .iter()
+/// A lost item that has a place on the time axis.
+struct Loss<'a> {
+    ns: u64,
+    item: &'a Item,
+}
+
+/// One for each series that has lanes; none if the history has no times.
+pub(super) fn charts(run: &Report<'_>, bands: &[Band], end_ns: u64) -> Vec<Propagation> {
+    let checks = run
+        .all_findings()
         .filter(|_| history_queries::is_timed(&run.history));
-    let (check, samples) =
-        checks.find_map(|check| Some((check, lag_and_loss::of(&check.model, &run.history)?)))?;
-    let lanes = lanes(&samples, end_ns);
-    let mut losses = loss_rows(&samples, bands);
-    let losses_left_out = losses
-        .drain(ROWS_MAX.min(losses.len())..)
-        .map(|row| row.count)
-        .sum();
-    (!lanes.is_empty()).then_some(Propagation {
-        title: samples.words.title,
-        lead: samples.words.lead,
-        is_time: samples.words.is_time,
-        loss: match check.verdict {
-            Verdict::NotExercised => "late or lost",
-            _ => samples.words.loss,
-        },
+    let charts = checks.flat_map(|findings| {
+        let series = findings.series.iter().enumerate();
+        series.filter_map(move |(at, series)| chart(series, (at == 0).then_some(findings), bands, end_ns))
+    });
+    charts.take(CHARTS_MAX).collect()
+}
+
+/// The losses of `marked` are marked in it.
+fn chart(series: &Series, marked: Option<&Findings>, bands: &[Band], end_ns: u64) -> Option<Propagation> {
+    let items = marked
+        .iter()
+        .flat_map(|it| &it.items)
+        .filter(|it| it.fate.is_loss());
+    let losses: Vec<Loss<'_>> = items
+        .filter_map(|item| {
+            Some(Loss {
+                ns: item.time_ns?,
+                item,
+            })
+        })
+        .collect();
+    let lanes = lanes(series, &losses, end_ns);
+    let mut rows = loss_rows(&losses, bands);
+    rows.truncate(ROWS_MAX);
+    let listed: usize = rows.iter().map(|row| row.count).sum();
+    let clip = |text: &str| display::clip(text, display::WHY_CHARS_MAX);
+    (!lanes.is_empty()).then(|| Propagation {
+        title: clip(&series.title),
+        lead: clip(&series.description),
+        is_time: series.is_time,
+        loss: marked.map(|_| clip(series.loss_label.as_deref().unwrap_or("lost"))),
         to: seconds(end_ns),
         buckets: BUCKETS,
         lanes,
-        losses,
-        losses_left_out,
+        losses: rows,
+        losses_left_out: marked.map_or(0, |it| it.count(Fate::is_loss)) - listed,
     })
 }
 
-fn lanes(samples: &Samples, end_ns: u64) -> Vec<Lane> {
+/// Each name once, and `n2` before `n10`.
+fn in_order<'a>(names: impl Iterator<Item = &'a String>) -> Vec<&'a str> {
+    let mut sorted = BTreeSet::new();
+    sorted.extend(names.map(|name| (name.len(), name.as_str())));
+    sorted.into_iter().map(|(_, name)| name).collect()
+}
+
+fn lanes(series: &Series, losses: &[Loss<'_>], end_ns: u64) -> Vec<Lane> {
     let bucket = |ns: u64| (ns / (end_ns / BUCKETS + 1)).min(BUCKETS - 1);
-    // `n2` comes before `n10`.
-    let mut order: Vec<usize> = (0..samples.nodes.len()).collect();
-    order.sort_by_key(|&node| (samples.nodes[node].len(), &samples.nodes[node]));
-    let mut lane_of = vec![0; order.len()];
-    for (place, &node) in order.iter().enumerate() {
-        lane_of[node] = place.min(LANES_MAX - 1);
-    }
+    let order = in_order(
+        series
+            .lanes
+            .keys()
+            .chain(losses.iter().flat_map(|it| &it.item.nodes)),
+    );
+    let lane_of = |name: &str| {
+        order
+            .partition_point(|it| (it.len(), *it) < (name.len(), name))
+            .min(LANES_MAX - 1)
+    };
     let mut sizes = vec![BTreeMap::<u64, Vec<f32>>::new(); order.len().min(LANES_MAX)];
-    for &(node, ns, size) in &samples.sizes {
-        sizes[lane_of[node]].entry(bucket(ns)).or_default().push(size);
+    for (node, points) in &series.lanes {
+        let lane = &mut sizes[lane_of(node)];
+        for &(ns, size) in points {
+            lane.entry(bucket(ns))
+                .or_default()
+                .push((size as f32).clamp(f32::MIN, f32::MAX));
+        }
     }
     let mut lost = vec![BTreeMap::<u64, usize>::new(); sizes.len()];
-    for loss in &samples.losses {
-        for &node in &loss.nodes {
-            *lost[lane_of[node]].entry(bucket(loss.ns)).or_default() += 1;
+    for loss in losses {
+        for node in &loss.item.nodes {
+            *lost[lane_of(node)].entry(bucket(loss.ns)).or_default() += 1;
         }
     }
     let bar = |(bucket, mut sizes): (u64, Vec<f32>)| {
@@ -122,7 +155,7 @@ fn lanes(samples: &Samples, end_ns: u64) -> Vec<Lane> {
         .map(|(place, (sizes, lost))| Lane {
             name: match order.len() - place {
                 others @ 2.. if place == LANES_MAX - 1 => format!("{others} others"),
-                _ => display::clip(&samples.nodes[order[place]], 40),
+                _ => display::clip(order[place], 40),
             },
             bars: sizes.into_iter().map(bar).collect(),
             lost: lost.into_iter().collect(),
@@ -131,9 +164,9 @@ fn lanes(samples: &Samples, end_ns: u64) -> Vec<Lane> {
 }
 
 /// The losses by fault, the largest first.
-fn loss_rows(samples: &Samples, bands: &[Band]) -> Vec<LossRow> {
-    let mut groups: BTreeMap<Option<(usize, bool)>, Vec<&Loss>> = BTreeMap::new();
-    for loss in &samples.losses {
+fn loss_rows(losses: &[Loss<'_>], bands: &[Band]) -> Vec<LossRow> {
+    let mut groups: BTreeMap<Option<(usize, bool)>, Vec<&Loss<'_>>> = BTreeMap::new();
+    for loss in losses {
         let at = seconds(loss.ns);
         let begun = bands.partition_point(|band| band.from <= at);
         let during = bands[..begun]
@@ -150,21 +183,17 @@ fn loss_rows(samples: &Samples, bands: &[Band]) -> Vec<LossRow> {
             .or_else(|| Some((begun + before()?, false)));
         groups.entry(fault).or_default().push(loss);
     }
-    let named = |names: &mut dyn ExactSizeIterator<Item = &str>| {
+    let named = |names: &mut dyn ExactSizeIterator<Item = String>| {
         let more = if names.len() > NAMED_MAX { ", …" } else { "" };
         let names: Vec<String> = names
             .take(NAMED_MAX)
-            .map(|name| display::clip(name, 40))
+            .map(|name| display::clip(&name, 40))
             .collect();
         names.join(", ") + more
     };
-    let row = |(fault, mut losses): (Option<(usize, bool)>, Vec<&Loss>)| {
+    let row = |(fault, mut losses): (Option<(usize, bool)>, Vec<&Loss<'_>>)| {
         losses.sort_by_key(|loss| loss.ns);
-        let nodes = losses
-            .iter()
-            .flat_map(|loss| &loss.nodes)
-            .map(|&node| samples.nodes[node].as_str());
-        let nodes: std::collections::BTreeSet<_> = nodes.map(|name| (name.len(), name)).collect();
+        let nodes = in_order(losses.iter().flat_map(|loss| &loss.item.nodes));
         LossRow {
             fault: match fault {
                 Some((band, true)) => format!("during {}", bands[band].label()),
@@ -175,8 +204,8 @@ fn loss_rows(samples: &Samples, bands: &[Band]) -> Vec<LossRow> {
             count: losses.len(),
             from: seconds(losses[0].ns),
             to: seconds(losses[losses.len() - 1].ns),
-            nodes: named(&mut nodes.into_iter().map(|(_, name)| name)),
-            examples: named(&mut losses.iter().map(|loss| loss.what.as_str())),
+            nodes: named(&mut nodes.into_iter().map(str::to_owned)),
+            examples: named(&mut losses.iter().map(|loss| item_table::name_with_key(loss.item))),
         }
     };
     let mut rows: Vec<LossRow> = groups.into_iter().map(row).collect();
@@ -186,10 +215,11 @@ fn loss_rows(samples: &Samples, bands: &[Band]) -> Vec<LossRow> {
 
 #[cfg(test)]
 mod tests {
-    use partita_checker::Analysis;
+    use partita_checker::{Model, Options};
     use partita_history::{Call, History, Value};
 
     use super::*;
+    use crate::load_run::Run;
 
     const SECOND: u64 = 1_000_000_000;
 
@@ -199,10 +229,11 @@ mod tests {
             history: History::from_calls(calls).unwrap(),
             ..Run::default()
         };
-        run.summary.checks.push(Analysis {
-            model: model.into(),
-            ..Analysis::default()
-        });
+        let model = Model::by_name(model).unwrap();
+        let (check, findings) =
+            partita_checker::check_with_findings(&run.history, model, &Options::default(), &|| false)
+                .unwrap();
+        run.summary.checks.push(check);
         let faults = br#"{"process":"nemesis","type":"fault","f":"partition","time":4000000000,"value":{"phase":"injected","outcome":"took","started":4000000000}}
 {"process":"nemesis","type":"fault","f":"partition","time":6000000000,"value":{"phase":"healed","outcome":"took"}}
 "#;
@@ -210,7 +241,11 @@ mod tests {
             &partita_history::jsonl::read(&faults[..], false).unwrap(),
             15 * SECOND,
         );
-        serde_json::to_value(propagation(&run, &bands, 15 * SECOND - 1)).unwrap()
+        let findings = [findings];
+        let [new, old] = [Report::new(&run, &findings), Report::of(&run)]
+            .map(|it| serde_json::to_value(&charts(&it, &bands, 15 * SECOND - 1)[0]).unwrap());
+        assert_eq!(new, old, "a run without stored findings has the same picture");
+        new
     }
 
     fn call(node: &str, second: u64, f: &str, value: impl Into<Value>) -> Call {

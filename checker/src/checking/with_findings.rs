@@ -1,0 +1,280 @@
+//! Runs a check once, for its verdict and its [`Findings`], and sees to it that they agree.
+
+use partita_history::{History, Value};
+
+use super::{Judged, judge_by, with_checker};
+use crate::eventual;
+use crate::explain::item_fates;
+use crate::findings::{AnomalyCount, Findings};
+use crate::history_checker::CheckContext;
+use crate::input_error::InputError;
+use crate::specification::{FailMeaning, InitialState, Model, NilReads, Options};
+use crate::verdict::{Analysis, Verdict};
+use crate::witness::Witness;
+
+/// Like [`check`](crate::check), and also returns the data for tables and charts.
+///
+/// # Errors
+/// When an operation makes no sense to the model.
+pub fn check_with_findings(
+    history: &History,
+    model: &Model,
+    options: &Options,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Result<(Analysis, Findings), InputError> {
+    let (analysis, _, findings) = Check::new(history, model, options).judge(stop)?.explain(stop);
+    Ok((analysis, findings))
+}
+
+/// One check of one history, with all that the harness can ask of it.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub struct Check<'a> {
+    pub history: &'a History,
+    pub model: &'a Model,
+    pub options: &'a Options,
+    /// If not, the findings are empty, and cost nothing.
+    pub wants_findings: bool,
+    /// Whether to say of a history that is not linearizable if anything was lost for good.
+    pub wants_permanent_loss: bool,
+    /// Why what the final reads lack may only be late, as a clause.
+    pub unsettled: Option<&'a str>,
+}
+
+/// A [`Check`] that has its verdict.
+#[doc(hidden)]
+pub struct JudgedCheck<'a> {
+    check: Check<'a>,
+    judged: Judged<'a>,
+    /// All but those that come with the explanation.
+    pub findings: Findings,
+}
+
+impl<'a> Check<'a> {
+    pub fn new(history: &'a History, model: &'a Model, options: &'a Options) -> Check<'a> {
+        Check {
+            history,
+            model,
+            options,
+            wants_findings: true,
+            wants_permanent_loss: false,
+            unsettled: None,
+        }
+    }
+
+    /// As [`judge`](crate::judge).
+    pub fn judge(self, stop: &(dyn Fn() -> bool + Sync)) -> Result<JudgedCheck<'a>, InputError> {
+        let context = CheckContext {
+            options: self.options,
+            stop,
+            wants_findings: self.wants_findings,
+            unsettled: self.unsettled,
+        };
+        let (judged, findings) = with_checker(self.model, self.options, |checker| {
+            judge_by(self.history, self.model, checker, &context)
+        })?;
+        Ok(JudgedCheck {
+            check: self,
+            judged,
+            findings,
+        })
+    }
+
+    /// Adds what follows from the result and the options, whichever check it was.
+    fn complete(&self, mut findings: Findings, analysis: &Analysis) -> Findings {
+        findings.model.clone_from(&analysis.model);
+        findings.verdict = analysis.verdict;
+        findings.options.extend(options_used(self.options, analysis));
+        add_kinds(&mut findings.kinds, analysis);
+        if let Some(collection) = self.model.items() {
+            findings.items = item_fates::of(self.history, collection, self.options, &analysis.anomalies);
+        }
+        // JSON has no other numbers.
+        for points in findings.series.iter_mut().flat_map(|it| it.lanes.values_mut()) {
+            points.retain(|(_, value)| value.is_finite());
+        }
+        if !matches!(analysis.verdict, Verdict::Valid | Verdict::Invalid) {
+            findings.withdraw_violations();
+        }
+        findings
+    }
+}
+
+impl JudgedCheck<'_> {
+    /// As [`Judged::analysis`].
+    pub fn analysis(&self) -> &Analysis {
+        self.judged.analysis()
+    }
+
+    /// As [`Judged::explain`].
+    pub fn explain(self, stop: &(dyn Fn() -> bool + Sync)) -> (Analysis, Vec<Witness>, Findings) {
+        let JudgedCheck {
+            check,
+            judged,
+            mut findings,
+        } = self;
+        let (mut analysis, witnesses) = judged.explain(stop);
+        if check.wants_permanent_loss {
+            let linearizable = check.model.sequential_of().unwrap_or(check.model);
+            findings.permanent_loss =
+                eventual::add_permanent_loss(&mut analysis, linearizable.name, check.history, check.options);
+        }
+        let findings = match check.wants_findings {
+            true => check.complete(findings, &analysis),
+            false => Findings::default(),
+        };
+        (analysis, witnesses, findings)
+    }
+}
+
+/// Counts the explained anomalies whose kinds the check did not count itself.
+fn add_kinds(kinds: &mut Vec<AnomalyCount>, analysis: &Analysis) {
+    let counted = kinds.len();
+    let allowed = analysis.isolation.iter().flat_map(|it| &it.allowed);
+    let violations = analysis.anomalies.iter().map(|it| (it, false));
+    for (anomaly, is_allowed) in violations.chain(allowed.map(|it| (it, true))) {
+        match kinds.iter().position(|kind| kind.name == anomaly.name) {
+            Some(place) => kinds[place].count += usize::from(place >= counted),
+            None => kinds.push(AnomalyCount {
+                name: anomaly.name.clone(),
+                count: 1,
+                is_loss: anomaly.is_loss(),
+                is_allowed,
+                examples: vec![anomaly.story.clone()],
+            }),
+        }
+    }
+}
+
+fn options_used(options: &Options, analysis: &Analysis) -> impl Iterator<Item = (String, Value)> {
+    let fail = match options.fail {
+        FailMeaning::Dropped => "dropped",
+        FailMeaning::Observed => "observed",
+    };
+    let nil_reads = match options.nil_reads {
+        NilReads::Exact => "exact",
+        NilReads::Any => "any",
+    };
+    let by_key = match &options.before {
+        InitialState::Each(each) => {
+            let pairs = each
+                .iter()
+                .map(|(key, value)| Value::pair(key.clone(), value.clone()));
+            Some(Value::List(pairs.collect()))
+        }
+        InitialState::Same | InitialState::Any => None,
+    };
+    let all = [
+        (
+            "initial",
+            (options.before != InitialState::Any).then(|| options.initial.clone()),
+        ),
+        ("initial_by_key", by_key),
+        ("fail", Some(fail.into())),
+        ("nil_reads", Some(nil_reads.into())),
+        (
+            "consistency",
+            analysis.isolation.as_ref().map(|it| it.consistency.name().into()),
+        ),
+    ];
+    all.into_iter()
+        .filter_map(|(name, value)| Some((name.to_owned(), value?)))
+}
+
+/// The checks that had charts or figures before findings were stored. All take near-linear time; others could take minutes to
+/// find nothing that their stored result lacks.
+const JUDGED_AGAIN: [&str; 8] = [
+    "eventual-set",
+    "eventual-counter",
+    "eventual-queue",
+    "kafka-log",
+    "revisions",
+    "watch",
+    "echo",
+    "unique-ids",
+];
+
+/// The findings for a result that was stored without them. Its verdict stands; none if they would contradict it.
+#[doc(hidden)]
+pub fn findings_of_old_run(history: &History, stored: &Analysis) -> Option<Findings> {
+    let model = Model::by_name(&stored.model)?;
+    // Every run began with empty objects, and had no other option that these checks depend on.
+    let options = Options {
+        before: InitialState::nothing(),
+        ..Options::default()
+    };
+    let check = Check::new(history, model, &options);
+    let mut findings = match JUDGED_AGAIN.contains(&model.name) {
+        true => check.judge(&|| false).ok()?.findings,
+        false => Findings::default(),
+    };
+    findings.permanent_loss = eventual::loss_sentence(stored).map(str::to_owned);
+    (stored.verdict != Verdict::Valid || !findings.has_violation()).then(|| check.complete(findings, stored))
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::Call;
+
+    use super::*;
+    use crate::findings::{Fate, Item};
+    use crate::history_checker::{CheckResult, HistoryChecker};
+
+    fn lost_element() -> History {
+        let read = Call::new(2, 20..30, "read", ()).returned(Value::List(Vec::new()));
+        History::from_calls([Call::new(1, 0..10, "add", 7), read]).unwrap()
+    }
+
+    #[test]
+    fn a_loss_is_only_doubted_if_the_system_had_not_settled() {
+        let (history, options) = (lost_element(), Options::default());
+        let check = Check::new(&history, Model::by_name("eventual-set").unwrap(), &options);
+        for (unsettled, expected) in [
+            (None, (Verdict::Invalid, Fate::Lost, 1)),
+            (Some("n2 was slow"), (Verdict::NotExercised, Fate::LateOrLost, 0)),
+        ] {
+            let judged = Check { unsettled, ..check }.judge(&|| false).unwrap();
+            let (analysis, _, findings) = judged.explain(&|| false);
+            assert_eq!(
+                (analysis.verdict, findings.items[0].fate, findings.kinds.len()),
+                expected
+            );
+            assert_eq!(
+                findings_of_old_run(&history, &analysis).unwrap().items,
+                findings.items
+            );
+        }
+        let unwanted = Check {
+            wants_findings: false,
+            ..check
+        }
+        .judge(&|| false)
+        .unwrap()
+        .findings;
+        assert!(unwanted.items.is_empty() && unwanted.series.is_empty());
+    }
+
+    #[test]
+    fn a_pass_with_a_lost_item_is_unknown() {
+        struct Careless;
+
+        impl HistoryChecker for Careless {
+            fn name(&self) -> &str {
+                "careless"
+            }
+
+            fn summary(&self) -> &str {
+                ""
+            }
+
+            fn check(&self, _: &History, _: &CheckContext<'_>) -> Result<CheckResult, InputError> {
+                let mut result = CheckResult::new(Verdict::Valid, "All is well.");
+                result.findings.items.push(Item::new(None, 7.into(), Fate::Lost));
+                Ok(result)
+            }
+        }
+
+        let analysis = crate::check_with(&lost_element(), &Careless, &Options::default(), &|| false);
+        assert_eq!(analysis.unwrap().verdict, Verdict::Unknown);
+    }
+}

@@ -1,0 +1,113 @@
+//! A run together with the findings of its checks, and `findings.json`, in which they are stored.
+
+use std::borrow::Cow;
+use std::ops::Deref;
+
+use partita_checker::Analysis;
+use partita_checker::findings::Findings;
+use serde::{Deserialize, Serialize};
+
+use crate::load_run::{LoadError, Run, read_json};
+use crate::run::FORMAT;
+use crate::{display, old_run_formats};
+
+pub(crate) const FILE: &str = "findings.json";
+/// How many figures of a check are shown.
+const FIGURES_MAX: usize = 20;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StoredFindings {
+    format: u32,
+    checks: Vec<Findings>,
+}
+
+impl StoredFindings {
+    pub(crate) fn of(findings: &[Findings]) -> StoredFindings {
+        StoredFindings {
+            format: FORMAT,
+            checks: findings.iter().map(Findings::bounded).collect(),
+        }
+    }
+}
+
+/// A run and the findings of its checks: all that the formats render. Functions such as [`html`](fn@crate::html) make one with
+/// [`Report::of`].
+#[derive(Debug)]
+pub struct Report<'a> {
+    run: &'a Run,
+    findings: Cow<'a, [Findings]>,
+    /// Why the stored findings could not be used.
+    problem: Option<LoadError>,
+}
+
+impl Deref for Report<'_> {
+    type Target = Run;
+
+    fn deref(&self) -> &Run {
+        self.run
+    }
+}
+
+impl<'a> Report<'a> {
+    /// With findings that are at hand, as from `partita_checker::check_with_findings`.
+    pub fn new(run: &'a Run, findings: &'a [Findings]) -> Report<'a> {
+        Report {
+            run,
+            findings: findings.into(),
+            problem: None,
+        }
+    }
+
+    /// With the findings in the run's directory. For a run without them, the checker makes them again.
+    pub fn of(run: &'a Run) -> Report<'a> {
+        let is_stored = run.judged && !run.directory.as_os_str().is_empty();
+        let read = is_stored.then(|| read_json::<StoredFindings>(&run.directory.join(FILE)));
+        let (findings, problem) = match read {
+            Some(Ok(Some(stored))) => (stored.checks, None),
+            other => (
+                old_run_formats::findings(&run.summary, &run.history),
+                other.and_then(Result::err),
+            ),
+        };
+        Report {
+            run,
+            findings: findings.into(),
+            problem,
+        }
+    }
+
+    /// The findings of one of the run's checks. Those that came with another verdict are not its own.
+    #[doc(hidden)]
+    pub fn findings(&self, check: &Analysis) -> Option<&Findings> {
+        self.findings
+            .iter()
+            .find(|it| it.model == check.model && it.verdict == check.verdict)
+    }
+
+    #[doc(hidden)]
+    pub fn all_findings(&self) -> impl Iterator<Item = &Findings> {
+        self.run
+            .summary
+            .checks
+            .iter()
+            .filter_map(|check| self.findings(check))
+    }
+
+    /// The figures of all checks, as text.
+    pub(crate) fn check_figures(&self) -> impl Iterator<Item = (String, String)> {
+        let figures = self
+            .all_findings()
+            .flat_map(|it| it.figures.iter().take(FIGURES_MAX));
+        figures.map(|(name, value)| (display::value(&name.as_str().into()), display::value(value)))
+    }
+
+    /// The notes on the run's files.
+    pub(crate) fn all_notes(&self) -> Vec<String> {
+        let problem = self.problem.iter().map(|error| {
+            format!(
+                "The stored findings are left out, and those of built-in checks were made again: {error}."
+            )
+        });
+        self.run.notes.iter().cloned().chain(problem).collect()
+    }
+}
