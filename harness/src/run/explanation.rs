@@ -3,17 +3,19 @@
 use std::sync::Arc;
 
 use partita_checker::findings::Findings;
-use partita_checker::{Finding, FindingKind, Model, Options, Verdict};
+use partita_checker::{Analysis, Finding, FindingKind, Model, Options, Verdict};
 use partita_history::History;
 use partita_reports::run::Summary;
 use tokio::sync::oneshot;
 
-use super::offline_checker::Explained;
 use super::online_checker::OnlineResult;
 use crate::verdict;
 
 /// The fact that the clients may have made a correct system look broken.
 pub(super) const DOUBT: &str = "look at the clients first";
+
+/// The first analysis again, with its violations explained, and the findings of all checks.
+pub(super) type Explained = (Analysis, Vec<Findings>);
 
 /// An explanation that the offline checker is still working on.
 pub(crate) struct PendingExplanation {

@@ -9,11 +9,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Check, InputError, Model, Verdict};
 use partita_history::{History, jsonl};
 use tokio::sync::oneshot;
 
+use super::explanation::Explained;
 use super::gossip_stats::StableLatency;
 use super::phase_timings::PhaseTimer;
 use super::setup::RunContext;
@@ -27,8 +27,6 @@ pub(super) const CHECK: &str = "check";
 
 /// What the verdict of the run waits for.
 type Verdicts = (Arc<History>, Vec<Analysis>, Option<StableLatency>);
-/// The first analysis again, with its violations explained, and the findings of all checks.
-pub(super) type Explained = (Analysis, Vec<Findings>);
 
 /// A handle to the checker's thread.
 pub(crate) struct OfflineChecker {

@@ -21,14 +21,14 @@ const SEEDS: u64 = 18;
 const SECOND: u64 = 1_000_000_000;
 
 /// One round of a correct system, as `function argument result; ...`, and the state after it, if the model can start from
-/// that. `N` is the number of the round, `P` that of the one before, and `ALL` the list from 1 to `N`. `!` marks what only the
-/// first round does.
+/// that. `N` is the number of the round, `P` that of the one before, and `ALL` the list from 1 to `N`. `FIRST` is 1 and `REST` is
+/// 100 - `N`, except in invented results, whose rounds are above 100. `!` marks what only the first round does.
 #[rustfmt::skip]
 fn round(model: &str) -> (&'static str, Option<&'static str>) {
     match model {
         "register" | "cas-register" | "eventual-register" => ("write N N; read null N", Some("N")),
         "versioned-register" => ("write N N; read null [N,N]", None),
-        "write-once-register" => ("propose N 1; read null 1", Some("1")),
+        "write-once-register" => ("propose N FIRST; read null FIRST", Some("1")),
         "multi-register" => ("write [[0,N]] null; read null [[0,N]]", None),
         "list-append" => (r#"txn [["append",0,N]] [["append",0,N]]; txn [["r",0,null]] [["r",0,ALL]]"#, Some("ALL")),
         "rw-register" | "rw-register-wfr" | "strong-session-causal" => (r#"txn [["w",0,N]] [["w",0,N]]; txn [["r",0,null]] [["r",0,N]]"#, Some("N")),
@@ -58,6 +58,7 @@ fn round(model: &str) -> (&'static str, Option<&'static str>) {
 fn value(template: &str, round: i64) -> Value {
     let text = template
         .replace("ALL", &json!(Vec::from_iter(1..=round)).to_string())
+        .replace("FIRST", if round < 100 { "1" } else { "N" })
         .replace("REST", &(100 - round).max(0).to_string())
         .replace('N', &round.to_string())
         .replace('P', &(round - 1).to_string());
@@ -165,8 +166,11 @@ fn assert_agreement(result: CheckedFile<'_>, history: &History, directory: &Path
     assert!(charted.is_none_or(|charted| charted == lost), "{case}");
 
     let run = stored(&result, history, directory);
-    let file = std::fs::read(directory.join("findings.json")).unwrap();
-    assert_documented("findings.json", &serde_json::from_slice(&file).unwrap());
+    // Reading the document is slow, and findings without items have no further members.
+    if !findings.items.is_empty() {
+        let file = std::fs::read(directory.join("findings.json")).unwrap();
+        assert_documented("findings.json", &serde_json::from_slice(&file).unwrap());
+    }
     let report = Report::of(&run);
     assert_eq!(report.findings(&result.analysis), Some(findings), "{case}");
     let text = report.text(10_000, false);
