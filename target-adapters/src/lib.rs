@@ -49,6 +49,8 @@ pub use deprecated::*;
 pub use etcd::join_cluster::Joining as EtcdJoining;
 pub use maelstrom::is_reserved_name;
 pub use maelstrom::topology::TOPOLOGIES;
+#[doc(hidden)]
+pub use maelstrom::workloads as maelstrom_workloads;
 pub use tcp::resolve;
 
 use partita_protocols::ProtocolKind;

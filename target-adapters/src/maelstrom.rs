@@ -3,7 +3,7 @@
 //!
 //! A [relay](relay) in the controller carries their messages. So network faults act on single messages, and a killed node
 //! restarts with the files in its directory. A [client](client) sends the requests that [`translations`] makes of operations.
-//! Nodes can also call Maelstrom's [services](services).
+//! Nodes can also call Maelstrom's [services](services). All that depends on the workload is in the table [`workloads`].
 
 mod client;
 mod client_names;
@@ -24,6 +24,7 @@ pub(crate) mod topology;
 mod translations;
 mod twins;
 mod workload_guess;
+pub mod workloads;
 
 use std::io;
 use std::net::IpAddr;
@@ -31,12 +32,11 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use partita_history::object;
-
 use self::client::Rpc;
 use self::diagnostics::Diagnostics;
 use self::router_thread::{MaelstromObserver, MaelstromRelay};
 use self::translations::KeyNumbers;
+use self::workloads::ClientBuilder;
 use crate::constant_methods_macro::facts;
 use crate::{
     Client, ClientError, ClientOptions, ClusterOptions, MessageNetwork, Node, Observer, Options, ProcessEnv,
@@ -70,18 +70,11 @@ pub fn is_reserved_name(name: &str) -> bool {
     message::is_client(name) || services::NAMES.contains(&name)
 }
 
-/// How long Maelstrom's clients wait, except for registers.
-const TIMEOUT: Duration = Duration::from_secs(5);
-/// The rate of most of the Gossip Glomers, whose nodes may send many messages for each operation.
-const RATE: f64 = 100.0;
-
 impl Maelstrom {
     /// The body of a request that each node gets after `init`, and must answer before it is up.
     fn setup(&self, cluster: &[Node]) -> Option<serde_json::Value> {
-        let options = self
-            .options
-            .as_ref()
-            .filter(|options| options.object == object::BROADCAST.name)?;
+        let options = self.options.as_ref()?;
+        workloads::on_object(options.object).filter(|row| row.protocol.sends_topology)?;
         let names: Vec<&str> = cluster.iter().map(|node| node.name.as_str()).collect();
         Some(topology::request(
             options.topology.as_deref().unwrap_or(topology::TOPOLOGIES[0]),
@@ -107,25 +100,18 @@ impl Target for Maelstrom {
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {
-        match object {
-            "set" => &["add", "read"],
-            "log" => &["send", "poll", "assign"],
-            "register" | "multi-register" | "multi-list" | "counter" | "broadcast" | "ids" | "echo" => {
-                object::find(object).map_or(&[], |object| object.functions)
-            }
-            _ => &[],
-        }
+        workloads::on_object(object).map_or(&[], |row| row.functions())
     }
 
     fn has_keys(&self, object: &str) -> bool {
-        !matches!(object, "set" | "counter" | "broadcast" | "ids")
+        workloads::on_object(object).is_none_or(|row| row.protocol.has_keys)
     }
 
     fn run_defaults_for(&self, object: &str) -> RunDefaults {
         let mut defaults = RunDefaults::default();
-        if object != object::REGISTER.name {
-            defaults.operation_timeout = Some(TIMEOUT);
-            defaults.rate = Some(RATE);
+        if let Some(row) = workloads::on_object(object) {
+            defaults.operation_timeout = row.protocol.timeout;
+            defaults.rate = row.protocol.rate;
         }
         defaults
     }
@@ -227,40 +213,24 @@ impl Target for Maelstrom {
         name: &str,
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
-        let remarks = self.remarks.clone().unwrap_or_default();
+        let workload = self.options.as_ref().map_or("", |options| options.workload);
+        let row = workloads::serving(workload, options.object)
+            .ok_or_else(|| format!("Maelstrom has no workload on a {}", options.object))?;
         let rpc = Rpc::new(
             cluster,
             node,
             name,
-            options.object,
+            row.protocol.fails_over,
+            row.protocol.name_reuse,
             self.started_relay()?,
-            remarks,
+            self.remarks.clone().unwrap_or_default(),
         );
-        let (keys, timeout) = (self.keys.clone().unwrap_or_default(), options.timeout);
-        let workload = self.options.as_ref().map_or("", |options| options.workload);
-        Ok(match options.object {
-            "register" => {
-                let checks_refusals = workload == "lin-kv";
-                rpc.into_client(
-                    translations::Registers {
-                        keys,
-                        checks_refusals,
-                    },
-                    timeout,
-                )
-            }
-            "multi-register" | "multi-list" => {
-                let zero_is_null = matches!(workload, "txn-register" | "txn-rw-register");
-                rpc.into_client(translations::Transactions { keys, zero_is_null }, timeout)
-            }
-            "broadcast" => rpc.into_client(translations::BROADCAST, timeout),
-            "set" => rpc.into_client(translations::SET, timeout),
-            "counter" => rpc.into_client(translations::COUNTER, timeout),
-            "log" => rpc.into_client(kafka::Kafka::default(), timeout),
-            "ids" => rpc.into_client(translations::UniqueIds, timeout),
-            "echo" => rpc.into_client(translations::Echo, timeout),
-            other => return Err(format!("Maelstrom has no workload on a {other}").into()),
-        })
+        Ok((row.client)(ClientBuilder {
+            rpc,
+            keys: self.keys.clone().unwrap_or_default(),
+            timeout: options.timeout,
+            workload,
+        }))
     }
 
     fn observer(&self, _: &[Node], _: Option<IpAddr>, _: Duration) -> Result<Box<dyn Observer>, ClientError> {

@@ -8,6 +8,7 @@ use std::path::Path;
 use partita_checker::transactions::Level;
 use partita_checker::{Model, Options};
 use partita_history::{History, PairingError};
+use partita_targets::maelstrom_workloads;
 
 use super::find_history::{is_time, name_of};
 use crate::consistency::Consistency;
@@ -15,15 +16,6 @@ use crate::consistency::Consistency;
 /// How much of a `results.edn` is searched. It may list every stale element.
 const RESULTS_BYTES_MAX: u64 = 64 << 20;
 const LOG_BYTES_MAX: u64 = 256 << 10;
-
-/// Maelstrom's workloads, which name the folders of its store, with their models.
-const WORKLOADS: [(&str, &str); 5] = [
-    ("broadcast", "eventual-set"),
-    ("g-set", "eventual-set"),
-    ("g-counter", "eventual-counter"),
-    ("pn-counter", "eventual-counter"),
-    ("txn-rw-register", "rw-register-wfr"),
-];
 
 /// Jepsen's checkers, the keys by which their results are known, and their models. The first that fits counts.
 const CHECKERS: [(&str, [&str; 2], &str); 4] = [
@@ -140,8 +132,9 @@ fn by_folder(history: &Path) -> Option<(&'static str, String)> {
     let history = fs::canonicalize(history).ok()?;
     let test = history.parent().filter(|test| is_time(&name_of(test)))?;
     let folder = name_of(test.parent()?);
-    let (workload, model) = WORKLOADS.iter().find(|(name, _)| *name == folder)?;
-    Some((model, format!("the store's workload is {workload}")))
+    let row = maelstrom_workloads::find(&folder).filter(|row| row.store.folder_chooses_model)?;
+    let model = partita_workloads::find(row.name)?.model();
+    Some((model, format!("the store's workload is {folder}")))
 }
 
 /// Whether set-full found stale elements and nothing else, and still says invalid.

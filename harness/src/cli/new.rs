@@ -1,4 +1,5 @@
-//! `partita new NAME`: creates a sample system, or a node for Maelstrom, to start from. Its files are in `harness/templates/`.
+//! `partita new NAME`: creates a sample system, or a node for Maelstrom, to start from.
+//! The systems are in `harness/templates/`; the nodes come from the table of Maelstrom's workloads.
 
 use std::fs;
 use std::io::Write as _;
@@ -8,6 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use partita_checker::Verdict;
+use partita_targets::maelstrom_workloads::{self, MaelstromWorkload};
 use partita_targets::{SHIPPED, Shipped};
 
 use super::{Failure, print};
@@ -23,8 +25,8 @@ pub(super) struct Arguments {
     #[arg(long, value_enum, default_value_t)]
     language: Language,
     /// Write a node for this workload of Maelstrom instead, in Python or Go
-    #[arg(short, long, value_parser = starters())]
-    workload: Option<&'static Starter>,
+    #[arg(short, long, value_parser = workloads())]
+    workload: Option<&'static MaelstromWorkload>,
     /// Copy the definition of this target instead, to change it
     #[arg(long, value_name = "TARGET", value_parser = shipped(), conflicts_with_all = ["language", "workload"])]
     from: Option<&'static Shipped>,
@@ -78,53 +80,22 @@ impl Language {
     }
 }
 
-/// The simplest node that passes a workload of Maelstrom when it is alone.
-struct Starter {
-    /// The name of the workload, and its other names.
-    names: &'static [&'static str],
-    python: &'static str,
-    go: &'static str,
-}
-
-macro_rules! starter {
-    ($names:expr, $file:literal) => {
-        starter!($names, $file, "templates/maelstrom/python/")
-    };
-    ($names:expr, $file:literal, $python:literal) => {
-        Starter {
-            names: &$names,
-            python: include_str!(concat!("../../", $python, $file, ".py")),
-            go: include_str!(concat!("../../templates/maelstrom/go/", $file, ".go")),
-        }
-    };
-}
-
-static STARTERS: [Starter; 10] = [
-    // Nothing is simpler than the solution.
-    starter!(["echo"], "echo", "examples/maelstrom/"),
-    starter!(["unique-ids"], "unique_ids"),
-    starter!(["broadcast"], "broadcast"),
-    starter!(["g-set"], "g_set"),
-    starter!(["g-counter"], "counter"),
-    starter!(["pn-counter"], "counter"),
-    starter!(["kafka"], "kafka"),
-    starter!(["txn-rw-register", "txn-register"], "txn_rw_register"),
-    starter!(["txn-list-append", "txn-append"], "txn_list_append"),
-    starter!(["lin-kv", "register"], "lin_kv"),
-];
-
-fn starters() -> impl TypedValueParser<Value = &'static Starter> {
-    let value = |it: &Starter| PossibleValue::new(it.names[0]).aliases(&it.names[1..]);
-    PossibleValuesParser::new(STARTERS.iter().map(value)).try_map(|name| {
-        let is_it = |it: &&Starter| it.names.contains(&name.as_str());
-        STARTERS.iter().find(is_it).ok_or("there is no such workload")
+fn workloads() -> impl TypedValueParser<Value = &'static MaelstromWorkload> {
+    let all = maelstrom_workloads::ALL;
+    let values = all
+        .iter()
+        .map(|it| PossibleValue::new(it.name).aliases(it.aliases));
+    PossibleValuesParser::new(values).try_map(move |name| {
+        all.iter()
+            .find(|it| it.is_called(&name))
+            .ok_or("there is no such workload")
     })
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     match (arguments.from, arguments.workload) {
         (Some(shipped), _) => copy(&arguments.folder, shipped)?,
-        (None, Some(starter)) => node(&arguments.folder, arguments.language, starter)?,
+        (None, Some(workload)) => node(&arguments.folder, arguments.language, workload)?,
         (None, None) => system(&arguments.folder, arguments.language)?,
     }
     Ok(Verdict::Valid)
@@ -169,21 +140,21 @@ fn system(folder: &Path, language: Language) -> Result<(), Failure> {
     Ok(())
 }
 
-fn node(folder: &Path, language: Language, starter: &Starter) -> Result<(), Failure> {
+fn node(folder: &Path, language: Language, workload: &MaelstromWorkload) -> Result<(), Failure> {
     // With `./`, no program takes the path for an option.
     let path = |file: &str| Path::new(".").join(folder).join(file).display().to_string();
     let (source, binary, build) = match language {
         Language::Python => {
             let runtime = include_str!("../../examples/maelstrom/node.py");
-            let files = [("main.py", starter.python), ("node.py", runtime)];
+            let files = [("main.py", workload.template.python), ("node.py", runtime)];
             write(folder, &files, Some("main.py"))?;
             (path("main.py"), path("main.py"), String::new())
         }
         Language::Go => {
             let module = ("go.mod", "module node\n\ngo 1.22\n");
             let files = [
-                ("main.go", starter.go),
-                template!("maelstrom/go", "node.go"),
+                ("main.go", workload.template.go),
+                ("node.go", maelstrom_workloads::GO_RUNTIME),
                 module,
             ];
             write(folder, &files, None)?;
@@ -197,13 +168,13 @@ fn node(folder: &Path, language: Language, starter: &Starter) -> Result<(), Fail
             ));
         }
     };
-    let workload = starter.names[0];
+    let name = workload.name;
     let test = |nodes: &str| {
         let node = [
             "maelstrom",
             "test",
             "-w",
-            workload,
+            name,
             "--bin",
             &binary,
             "--node-count",
@@ -213,15 +184,15 @@ fn node(folder: &Path, language: Language, starter: &Starter) -> Result<(), Fail
         let words: Vec<_> = node.into_iter().chain(load).map(str::to_owned).collect();
         own_executable::command(&words)
     };
-    let limit = match workload {
-        "echo" => String::new(),
-        _ => format!(
+    let limit = match workload.template.passes_as_cluster {
+        true => String::new(),
+        false => format!(
             "Three of them fail, and its first comment says what to do about that:\n  {}\n",
             test("3")
         ),
     };
     print(&format!(
-        "{source} is a node for the workload {workload}. Alone, it passes:\n{build}  {}\n\
+        "{source} is a node for the workload {name}. Alone, it passes:\n{build}  {}\n\
          {limit}What comes next: docs/challenges.md\n",
         test("1"),
     ));

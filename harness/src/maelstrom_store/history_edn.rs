@@ -6,6 +6,7 @@ use std::io::{BufWriter, Write};
 use partita_history::format::edn;
 use partita_history::{Event, OpEvent, Value};
 use partita_reports::Run;
+use partita_targets::maelstrom_workloads;
 
 use crate::shrink::build_subhistory;
 
@@ -30,7 +31,8 @@ pub(super) fn write(run: &Run, workload: &str) -> std::io::Result<()> {
 /// Maelstrom's operations have no member for a key: most workloads have one object, and lin-kv pairs key and value.
 fn reshaped(mut event: OpEvent, workload: &str) -> OpEvent {
     event.f = super::function(workload, &event.f).to_owned();
-    if let Some(key) = event.key.take().filter(|_| workload == "lin-kv") {
+    let is_paired = maelstrom_workloads::find(workload).is_some_and(|row| row.store.pairs_key_and_value);
+    if let Some(key) = event.key.take().filter(|_| is_paired) {
         event.value = Value::pair(key, event.value);
     }
     event

@@ -17,6 +17,7 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::Run;
 use partita_reports::run::Summary;
+use partita_targets::maelstrom_workloads;
 
 pub(crate) use self::follow_node_logs::Logs;
 use crate::files::{self, NODE_LOGS};
@@ -104,8 +105,5 @@ pub(crate) fn exit_verdict(summary: &Summary) -> Verdict {
 
 /// Maelstrom's name of a function of ours.
 fn function<'a>(workload: &str, f: &'a str) -> &'a str {
-    match (workload, f) {
-        ("broadcast", "add") => "broadcast",
-        _ => f,
-    }
+    maelstrom_workloads::find(workload).map_or(f, |row| row.function_name(f))
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use partita_checker::eventual::{self, Element, Fate};
 use partita_checker::{Analysis, InitialState, Options, Verdict, kafka_log};
 use partita_history::{History, Operation, Outcome, Value};
+use partita_targets::maelstrom_workloads::{self, ResultsForm};
 
 use super::edn_printer::{Edn, atom, float, keyword, list, map, set, string, valid, value, vector};
 
@@ -19,15 +20,15 @@ pub(super) fn of(check: &Analysis, history: &History, workload: &str) -> Edn {
         before: InitialState::nothing(),
         ..Options::default()
     };
-    let figures = match workload {
-        "echo" => Some(echo(history)),
-        "unique-ids" => Some(unique_ids(history)),
-        "broadcast" | "g-set" => elements(history, &options),
-        "g-counter" | "pn-counter" => counter(history, &options),
-        "kafka" => log(history),
-        "lin-kv" => Some(registers(check)),
-        _ => transactions(check),
-    };
+    let figures = maelstrom_workloads::find(workload).and_then(|row| match row.store.results {
+        ResultsForm::Echo => Some(echo(history)),
+        ResultsForm::UniqueIds => Some(unique_ids(history)),
+        ResultsForm::Set => elements(history, &options),
+        ResultsForm::Counter => counter(history, &options),
+        ResultsForm::Log => log(history),
+        ResultsForm::Registers => Some(registers(check)),
+        ResultsForm::Transactions => transactions(check),
+    });
     let mut entries = vec![valid(check.verdict)];
     if check.verdict != Verdict::Valid {
         entries.push(("reason", string(&check.reason)));

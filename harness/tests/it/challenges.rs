@@ -20,6 +20,46 @@ const WORKLOADS: [(&str, &str); 10] = [
     ("echo", "1"),
 ];
 
+/// What a row refers to in other crates, in the docs and in these tests exists, and agrees with it.
+#[test]
+fn each_row_of_maelstroms_workloads_is_whole() {
+    let page = std::fs::read_to_string(root().join("docs/maelstrom.md")).unwrap();
+    let documented = String::from_iter(page.lines().filter_map(|line| line.split('|').nth(1)));
+    for row in partita_targets::maelstrom_workloads::ALL {
+        let name = row.name;
+        for name in row.aliases.iter().chain([&name]) {
+            let workload = partita_workloads::find(name).expect(name);
+            assert_eq!(workload.object(), row.object.name, "{name}");
+            assert!(
+                workload.functions().iter().all(|f| row.functions().contains(f)),
+                "{name}"
+            );
+            let model = partita_checker::Model::by_name(workload.model()).expect(name);
+            assert_eq!(model.has_levels(), row.has_transactions, "{name}");
+            // Otherwise the store's history could not be checked again.
+            for (ours, theirs) in row.store.renamed_functions {
+                let known = (model.specification)(&Default::default()).functions();
+                assert!(
+                    known.iter().any(|f| f.is_called(ours) && f.is_called(theirs)),
+                    "{name}"
+                );
+            }
+        }
+        assert!(
+            row.functions().iter().all(|f| row.object.functions.contains(f)),
+            "{name}"
+        );
+        assert!(
+            documented.contains(&format!("`{name}`")),
+            "docs/maelstrom.md lacks {name}"
+        );
+        assert!(
+            WORKLOADS.iter().any(|(tested, _)| *tested == name),
+            "no example of {name} is tested"
+        );
+    }
+}
+
 fn lacks(program: &str, argument: &str) -> bool {
     skip_without(program, Command::new(program).arg(argument).output().is_ok())
 }

@@ -5,10 +5,10 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use partita_history::{Outcome, Value, object};
+use partita_history::{Outcome, Value};
 use tokio::time::{Instant, timeout_at};
 
-use super::client_names;
+use super::client_names::NameReuse;
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, quoted};
 use super::errors;
 use super::message::Message;
@@ -76,10 +76,10 @@ pub(super) struct Rpc {
     home: usize,
     /// The node that serves it.
     at: usize,
-    object: &'static str,
+    name_reuse: NameReuse,
     had_unknown_outcome: bool,
     /// Whether it tries the next node while its own is down.
-    moves_on: bool,
+    fails_over: bool,
     /// As in `c12`.
     name: String,
     last_id: i64,
@@ -97,7 +97,8 @@ impl Rpc {
         cluster: &[Node],
         home: usize,
         name: &str,
-        object: &'static str,
+        fails_over: bool,
+        name_reuse: NameReuse,
         relay: Arc<MaelstromRelay>,
         remarks: Arc<Diagnostics>,
     ) -> Rpc {
@@ -107,9 +108,8 @@ impl Rpc {
             cluster: cluster.to_vec(),
             home,
             at: home,
-            // All nodes must show the same register. Elsewhere, what each one shows is the point.
-            moves_on: object == object::REGISTER.name,
-            object,
+            fails_over,
+            name_reuse,
             had_unknown_outcome: false,
             name,
             last_id,
@@ -208,7 +208,7 @@ impl Rpc {
     /// Nothing has been sent if this fails.
     fn connect(&mut self) -> Result<(), String> {
         self.connection.take_if(|connection| connection.is_closed());
-        let mut tries = if self.moves_on { self.cluster.len() } else { 1 };
+        let mut tries = if self.fails_over { self.cluster.len() } else { 1 };
         while self.connection.is_none() {
             match self.relay.connect(self.at, &self.name) {
                 Ok(connection) => self.connection = Some(connection),
@@ -240,7 +240,7 @@ impl Rpc {
 
 impl Drop for Rpc {
     fn drop(&mut self) {
-        if client_names::is_reused(self.object, self.had_unknown_outcome) {
+        if self.name_reuse.applies(self.had_unknown_outcome) {
             let name = std::mem::take(&mut self.name);
             lock(&self.relay.client_names).give_back(self.home, name, self.last_id);
         }

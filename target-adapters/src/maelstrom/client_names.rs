@@ -3,18 +3,27 @@
 
 use std::collections::BTreeMap;
 
-use partita_history::object;
-
 /// The client that sends `init` to this node.
 pub(super) fn init_client(node: usize) -> String {
     format!("c{node}")
 }
 
-/// Whether a client keeps its name for another process, by Maelstrom's rule for the workloads on this object.
-pub(super) fn is_reused(object: &str, had_unknown_outcome: bool) -> bool {
-    // A new consumer has lost its positions, and a node may keep them by its name.
-    object != object::LOG.name
-        && (!had_unknown_outcome || matches!(object, "register" | "multi-register" | "multi-list" | "ids"))
+/// When a client's name passes to another process. Maelstrom has a rule for each workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum NameReuse {
+    Always,
+    UnlessOutcomeUnknown,
+    Never,
+}
+
+impl NameReuse {
+    pub(super) fn applies(self, had_unknown_outcome: bool) -> bool {
+        match self {
+            NameReuse::Always => true,
+            NameReuse::UnlessOutcomeUnknown => !had_unknown_outcome,
+            NameReuse::Never => false,
+        }
+    }
 }
 
 /// The clients of one cluster.

@@ -40,31 +40,13 @@ impl Translation for UniqueIds {
 /// `broadcast`, `g-set` and the counters: one object, with `add` and `read`.
 pub(super) struct AddAndRead {
     /// The type of the request that adds, and the member with its argument.
-    add: (&'static str, &'static str),
+    pub(super) add: (&'static str, &'static str),
     /// The member with the result of a read.
-    contents: &'static str,
-    is_count: bool,
-    /// Whether a definite error is believed. Maelstrom does not for sets and counters, so their nodes may send any.
-    believes_errors: bool,
+    pub(super) contents: &'static str,
+    pub(super) is_count: bool,
+    /// Whether a definite error is trusted. Maelstrom trusts none for sets and counters, so their nodes may send any.
+    pub(super) trusts_errors: bool,
 }
-
-pub(super) const BROADCAST: AddAndRead = AddAndRead {
-    add: ("broadcast", "message"),
-    contents: "messages",
-    is_count: false,
-    believes_errors: true,
-};
-pub(super) const SET: AddAndRead = AddAndRead {
-    add: ("add", "element"),
-    contents: "value",
-    is_count: false,
-    believes_errors: false,
-};
-pub(super) const COUNTER: AddAndRead = AddAndRead {
-    add: ("add", "delta"),
-    is_count: true,
-    ..SET
-};
 
 impl Translation for AddAndRead {
     async fn perform(&mut self, rpc: &mut Rpc, request: Request<'_>) -> Result<Completion, CallError> {
@@ -74,7 +56,7 @@ impl Translation for AddAndRead {
                 .call(kind, vec![(argument, request.value.clone())], None)
                 .await
             {
-                Err(CallError::Refused(_, why)) if !self.believes_errors => {
+                Err(CallError::Refused(_, why)) if !self.trusts_errors => {
                     Ok(Completion::unknown(request, why))
                 }
                 added => added.map(|_| Completion::ok(request.value.clone())),

@@ -3,26 +3,10 @@
 use std::fs::File;
 use std::io::Read as _;
 
+use super::workloads::{self, MaelstromWorkload, Marker};
+
 /// How much of a file is searched.
 const BYTES_MAX: u64 = 64 << 20;
-
-/// A type of request, a word that must also occur, the types of object that they stand for, and their workloads. The
-/// last is what nodes of other workloads ask of services.
-const SIGNS: [(&str, &str, &[&str], &str); 8] = [
-    ("commit_offsets", "", &["log"], "kafka"),
-    (
-        "txn",
-        "",
-        &["multi-register", "multi-list"],
-        "txn-rw-register or txn-list-append",
-    ),
-    ("topology", "", &["broadcast"], "broadcast"),
-    ("generate", "", &["ids"], "unique-ids"),
-    ("add", "delta", &["counter"], "g-counter or pn-counter"),
-    ("add", "element", &["set"], "g-set"),
-    ("echo", "", &["echo"], "echo"),
-    ("cas", "", &["register"], "lin-kv"),
-];
 
 /// Advice, if the files among the words of a node's command seem to be for another type of object.
 pub(super) fn advice(command: &[String], object: &str) -> Option<String> {
@@ -39,27 +23,39 @@ pub(super) fn advice(command: &[String], object: &str) -> Option<String> {
 }
 
 fn other_workloads(program: &str, object: &str) -> Option<String> {
+    let found = recognise(program);
+    let is_other = !found.is_empty() && found.iter().all(|row| row.object.name != object);
+    is_other.then(|| Vec::from_iter(found.iter().map(|row| row.name)).join(" or "))
+}
+
+/// The workloads whose markers a program contains.
+fn recognise(program: &str) -> Vec<&'static MaelstromWorkload> {
     // Some libraries add the `_ok` themselves.
     let names = |kind: &str| {
         let spellings = [format!("{kind}_ok"), format!("\"{kind}\""), format!("'{kind}'")];
         spellings.iter().any(|spelling| program.contains(spelling))
     };
-    let found = SIGNS
-        .iter()
-        .filter(|(kind, word, ..)| names(kind) && program.contains(word));
-    let mut found: Vec<_> = found
-        .map(|&(.., objects, workloads)| (objects, workloads))
-        .collect();
-    if found.len() > 1 {
-        found.retain(|(objects, _)| *objects != ["register"]);
-    }
-    let is_other = !found.is_empty() && found.iter().all(|(objects, _)| !objects.contains(&object));
-    is_other.then(|| Vec::from_iter(found.iter().map(|(_, workloads)| *workloads)).join(" or "))
+    let found = workloads::ALL.iter().filter(|row| match row.marker {
+        Marker::Request(kind) | Marker::ServiceRequest(kind) => names(kind),
+        Marker::RequestWith(kind, member) => names(kind) && program.contains(member),
+    });
+    let (ambiguous, clear): (Vec<_>, Vec<_>) =
+        found.partition(|row| matches!(row.marker, Marker::ServiceRequest(_)));
+    if clear.is_empty() { ambiguous } else { clear }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_template_is_recognised_as_a_node_for_its_workload() {
+        for row in workloads::ALL {
+            for source in [row.template.python, row.template.go] {
+                assert!(recognise(source).iter().any(|it| it.name == row.name), "{source}");
+            }
+        }
+    }
 
     #[test]
     fn a_program_is_known_by_its_messages_and_not_by_its_calls_of_services() {

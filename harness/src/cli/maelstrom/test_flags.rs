@@ -7,25 +7,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use partita_nemesis::fault;
 use partita_nemesis::sandbox::NetworkKind;
-use partita_targets::TOPOLOGIES;
+use partita_targets::{TOPOLOGIES, maelstrom_workloads};
 
 use super::consistency_models;
 use crate::maelstrom_store::Logs;
 use crate::plan::{self, Options, Plan};
 use crate::{files, units};
-
-const WORKLOADS: [&str; 10] = [
-    "broadcast",
-    "echo",
-    "g-counter",
-    "g-set",
-    "kafka",
-    "lin-kv",
-    "pn-counter",
-    "txn-list-append",
-    "txn-rw-register",
-    "unique-ids",
-];
 
 const OURS: &str = "Options that Maelstrom lacks";
 
@@ -39,7 +26,7 @@ pub(super) struct TestFlags {
     /// Arguments for that program; put `--` before them if one begins with a dash
     arguments: Vec<String>,
     /// What clients do
-    #[arg(long, short, value_name = "NAME", default_value = "lin-kv", value_parser = WORKLOADS)]
+    #[arg(long, short, value_name = "NAME", default_value = maelstrom_workloads::DEFAULT, value_parser = maelstrom_workloads::names())]
     pub(super) workload: String,
     /// The number of nodes, which are named n0, n1, ... Overrides the names
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
@@ -228,8 +215,9 @@ impl TestFlags {
                 words.add(setting, value);
             }
         }
+        let row = maelstrom_workloads::find(&self.workload).context("Maelstrom has no such workload")?;
         match &self.consistency_models {
-            Some(list) if self.workload.starts_with("txn-") => {
+            Some(list) if row.has_transactions => {
                 words.add("consistency", consistency_models::level(list)?);
             }
             Some(_) => notes.push(format!(
@@ -244,8 +232,10 @@ impl TestFlags {
         // Its echo check fails every request that was not echoed, and ours only wrong answers. But with faults that
         // Maelstrom lacks, a correct node can't answer all.
         let is_reachable = faults.iter().all(|name| ["partition", "none"].contains(name));
-        let is_echo = self.workload == "echo" && self.rate > 0.0 && is_reachable;
-        let availability = is_echo.then_some("total").or(self.availability.as_deref());
+        let must_answer_all = row.needs_total_availability && self.rate > 0.0 && is_reachable;
+        let availability = must_answer_all
+            .then_some("total")
+            .or(self.availability.as_deref());
         availability.inspect(|share| words.add("availability", share));
         self.max_msgs_per_op
             .inspect(|limit| words.add("max-msgs-per-op", limit));

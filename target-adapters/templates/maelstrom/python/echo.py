@@ -1,0 +1,1 @@
+../../../../harness/examples/maelstrom/echo.py
