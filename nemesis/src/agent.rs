@@ -10,7 +10,7 @@ use std::os::unix;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use crate::channel::{self, Channel, Hello, Topic};
+use crate::channel::{self, Channel, Hello, Role, Topic};
 use crate::hosts::Machine;
 use crate::namespaces::NetnsThread;
 use crate::network::{self, container_filter, port_forward};
@@ -30,7 +30,7 @@ const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
 /// # Errors
 /// When it can't do what it is asked for. The controller gets the same text.
 pub fn serve() -> Result<(), String> {
-    let hello = channel::greet().map_err(|error| format!("no controller: {error}"))?;
+    let hello = channel::greet(Role::Agent).map_err(|error| format!("no controller: {error}"))?;
     if hello.is(Topic::Host) {
         return run_node(&hello);
     }

@@ -106,7 +106,7 @@ pub mod sandbox;
 pub mod schedule;
 mod shape;
 #[doc(hidden)]
-pub mod ssh;
+pub mod shard_connection;
 mod tcp_table;
 
 pub use cluster::{Cluster, ClusterError, check_names};

@@ -60,7 +60,7 @@ pub(crate) fn work(
         shards: machines.shards(),
         jobs,
         longest: time.saturating_add(OVERTIME),
-        is_needless: Default::default(),
+        is_cancelled: Default::default(),
     })
 }
 

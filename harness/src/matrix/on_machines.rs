@@ -38,7 +38,7 @@ pub(crate) fn work(machines: &Machines, options: &NightOptions, whole: &Night) -
         shards: machines.shards(),
         jobs: options.jobs,
         longest: tries.fold(Duration::ZERO, Duration::saturating_add),
-        is_needless: Default::default(),
+        is_cancelled: Default::default(),
     })
 }
 

@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
 use partita_nemesis::containers::Cli;
+use partita_nemesis::shard_connection::{Launcher, StartError};
 use serde_json::Value;
 
 use super::job_manifest::{CONTAINER, SHARD};
 use super::receive_results::receive;
-use super::send_results::has_begun;
+use super::send_results::{Request, has_begun};
 use super::{Fetched, Progress, Report, Work};
 use crate::night::directory::RESULT;
 use crate::night::shard::Placement;
@@ -49,12 +49,12 @@ pub(super) fn run(work: &Work, job: &Value, folder: &Path, report: Report<'_>) -
             kubectl: &kubectl,
             scope,
             folder,
-            is_needless: &work.is_needless,
+            work,
             report,
             fetches: starts.iter().map(|_| None).collect(),
             starts: &mut starts,
             placements: &mut placements,
-            said: BTreeSet::new(),
+            reported: BTreeSet::new(),
         };
         let followed = follower.follow(name);
         if followed.is_ok() {
@@ -121,20 +121,21 @@ struct Follower<'scope, 'env, 's> {
     kubectl: &'env Cli,
     scope: &'scope std::thread::Scope<'scope, 'env>,
     folder: &'env Path,
-    is_needless: &'env Arc<AtomicBool>,
+    work: &'env Work,
     report: Report<'env>,
     /// By shard.
-    fetches: Vec<Option<ScopedJoinHandle<'scope, ()>>>,
+    fetches: Vec<Option<ScopedJoinHandle<'scope, Option<StartError>>>>,
     starts: &'s mut [Vec<PathBuf>],
     placements: &'s mut BTreeMap<usize, Placement>,
-    said: BTreeSet<String>,
+    reported: BTreeSet<String>,
 }
 
 impl Follower<'_, '_, '_> {
     /// Fetches from the Job's pods until all shards are here, or the Job is over.
     fn follow(&mut self, job: &str) -> anyhow::Result<()> {
         let (mut failures, mut without_pods) = (0, Some(0));
-        while !self.is_needless.load(Relaxed) && !(0..self.starts.len()).all(|index| self.is_complete(index))
+        while !self.work.is_cancelled.load(Relaxed)
+            && !(0..self.starts.len()).all(|index| self.is_complete(index))
         {
             std::thread::sleep(POLL);
             let selector = format!("batch.kubernetes.io/job-name={job}");
@@ -228,20 +229,23 @@ impl Follower<'_, '_, '_> {
             ) {
                 bail!(note);
             }
-            if !is_starting && self.said.insert(format!("{name} {reason}")) {
+            if !is_starting && self.reported.insert(format!("{name} {reason}")) {
                 report(Progress::Note(note));
             }
         }
-        let is_fetching = self.fetches[index]
-            .as_ref()
-            .is_some_and(|fetch| !fetch.is_finished());
+        if let Some(ended) = self.fetches[index].take_if(|fetch| fetch.is_finished())
+            && let Ok(Some(error @ StartError::OtherVersion(_))) = ended.join()
+        {
+            bail!("the image has another version of Partita: {error}");
+        }
+        let is_fetching = self.fetches[index].is_some();
         if state.get("running").is_some()
             && metadata.get("deletionTimestamp").is_none()
             && !is_fetching
             && !self.is_complete(index)
         {
-            let in_vain = self.starts[index].iter().rev();
-            if in_vain.take_while(|start| !has_begun(start)).count() == FAILURES_MAX {
+            let latest_first = self.starts[index].iter().rev();
+            if latest_first.take_while(|start| !has_begun(start)).count() == FAILURES_MAX {
                 bail!("nothing can be fetched from the pod {name}");
             }
             let directory = self
@@ -260,19 +264,11 @@ impl Follower<'_, '_, '_> {
                 "send-shard",
                 SHARD,
             ]);
-            let is_needless = self.is_needless;
+            let (launcher, work) = (Launcher::installed(exec), self.work);
             self.fetches[index] = Some(self.scope.spawn(move || {
-                if let Err(error) = receive(
-                    exec,
-                    str::trim,
-                    std::io::empty(),
-                    shard,
-                    &directory,
-                    is_needless,
-                    report,
-                ) {
-                    report(Progress::Note(format!("shard {shard}: {error:#}")));
-                }
+                let error = receive(launcher, &Request::Follow, work, shard, &directory, report).err()?;
+                report(Progress::Note(format!("shard {shard}: {error:#}")));
+                error.downcast().ok()
             }));
         }
         Ok(())

@@ -2,7 +2,8 @@
 //!
 //! A shard is an ordinary `partita matrix --shard` or `partita hunt --shard`. Beside it runs the hidden command `send-shard`, which
 //! [sends](send_results) its directory to standard output while it grows. We [receive](receive_results) that through the user's own
-//! [`ssh`] or [Kubernetes](kubernetes_job) command. Over ssh, [the user's files](sent_files) go along.
+//! [`ssh`] or [Kubernetes](kubernetes_job) command. Over ssh, [the user's files](sent_files) go along. The start,
+//! the heartbeats and the explanation of a failure are those of the nemesis's agents.
 
 mod job_manifest;
 mod kubernetes_job;
@@ -12,7 +13,6 @@ mod sent_files;
 mod ssh;
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
@@ -60,14 +60,14 @@ pub(crate) struct Work {
     pub(crate) file: String,
     /// The files that it names.
     pub(crate) sent: SentFiles,
-    /// Further options, without the directory and the shard. None needs quotes.
+    /// Further options, without the directory and the shard.
     pub(crate) options: Vec<String>,
     pub(crate) shards: u64,
     pub(crate) jobs: Option<u16>,
     /// How long one machine can take.
     pub(crate) longest: Duration,
     /// Set it to end the shards that still run.
-    pub(crate) is_needless: Arc<AtomicBool>,
+    pub(crate) is_cancelled: AtomicBool,
 }
 
 impl Machines {
@@ -116,7 +116,7 @@ impl Machines {
     ) -> anyhow::Result<Fetched> {
         // Shards that we end lose their connections.
         let report = |progress: Progress<'_>| match progress {
-            Progress::Note(_) if work.is_needless.load(Relaxed) => {}
+            Progress::Note(_) if work.is_cancelled.load(Relaxed) => {}
             progress => report(progress),
         };
         let fetched = match job {

@@ -1,101 +1,57 @@
-//! The near end: stores what a command [sends](super::send) of a shard.
+//! The controller's side: stores what a shard [sends](super::send_results).
 
 use std::fs;
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, Read};
 use std::path::Path;
-use std::process::{ChildStdin, Command, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
+use partita_nemesis::shard_connection::{Launcher, RemoteShard};
 use tar::{Archive, EntryType};
 
-use super::send_results::{ALIVE, GREETING, RECEIVED};
-use super::{Progress, Report};
+use super::send_results::Request;
+use super::{Progress, Report, Work};
 use crate::files;
 use crate::night::directory::{FILE, RESULT};
 
-/// How much may come before the greeting, and how much of standard error is quoted, in bytes.
-const NOISE_BYTES_MAX: u64 = 1 << 20;
-const COMPLAINT_BYTES_MAX: u64 = 2_000;
+/// How often to check whether the transfer has ended or is cancelled.
+const POLL: Duration = Duration::from_millis(100);
 
-/// Starts a command that ends up as `send-shard`, and stores the shard in `directory`. The command reads `files` first. `cause`
-/// picks from the end of its standard error what can explain a failure.
+/// Launches `send-shard`, and stores the shard in `directory`.
 ///
 /// # Errors
-/// When the shard is not complete, with what the command said. The cells that have arrived stay.
+/// When the shard is not complete, with the cause. The cells that have arrived stay.
 pub(super) fn receive(
-    mut command: Command,
-    cause: fn(&str) -> &str,
-    files: impl Read + Send + 'static,
+    launcher: Launcher,
+    request: &Request,
+    work: &Work,
     shard: u64,
     directory: &Path,
-    is_needless: &Arc<AtomicBool>,
     report: Report<'_>,
 ) -> anyhow::Result<()> {
-    let name = command.get_program().to_string_lossy().into_owned();
-    command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child = command.spawn().with_context(|| format!("can't start `{name}`"))?;
-    let (Some(input), Some(output), Some(mut errors)) =
-        (child.stdin.take(), child.stdout.take(), child.stderr.take())
-    else {
-        bail!("`{name}` has no pipes");
-    };
-    let (ended, end) = mpsc::channel();
-    // A broken pipe shows in the output too.
-    let is_needless = Arc::clone(is_needless);
-    std::thread::spawn(move || keep_alive(input, files, &end, &is_needless));
-    let (complained, complaint) = mpsc::channel();
-    std::thread::spawn(move || {
-        let mut last = Vec::new();
-        while let Ok(1..) = errors.by_ref().take(COMPLAINT_BYTES_MAX).read_to_end(&mut last) {
-            last.drain(..last.len().saturating_sub(COMPLAINT_BYTES_MAX as usize));
+    let (remote, mut stream) = RemoteShard::start(launcher, request).context("it did not start")?;
+    std::thread::scope(|scope| {
+        let transfer = scope.spawn(|| {
+            let sent = match request {
+                Request::Run(_) => work.sent.pack(&work.file, &mut stream),
+                Request::Follow => Ok(()),
+            };
+            let stored = sent.and_then(|()| store(stream, shard, directory, report));
+            stored.map_err(|error| remote.why_lost().map_or(error, anyhow::Error::msg))?;
+            remote.acknowledge();
+            Ok(())
+        });
+        while !transfer.is_finished() && !work.is_cancelled.load(Relaxed) {
+            std::thread::sleep(POLL);
         }
-        complained.send(last)
-    });
-    let stored = store(BufReader::new(output), shard, directory, report);
-    let _ = ended.send(stored.is_ok());
-    // The far end cleans up now. It may be unreachable, though.
-    let complaint = complaint
-        .recv_timeout(super::send_results::LEASE)
-        .unwrap_or_default();
-    let _ = child.kill().and_then(|()| child.wait());
-    stored.map_err(|error| match cause(&String::from_utf8_lossy(&complaint)) {
-        "" => error,
-        said => anyhow!("{error:#}; `{name}` said: {said}"),
+        // This also ends a transfer that still runs.
+        remote.dismiss();
+        transfer.join().expect("a transfer does not panic")
     })
 }
 
-fn keep_alive(
-    mut input: ChildStdin,
-    mut files: impl Read,
-    end: &mpsc::Receiver<bool>,
-    is_needless: &AtomicBool,
-) -> io::Result<()> {
-    io::copy(&mut files, &mut input)?;
-    loop {
-        match end.recv_timeout(Duration::from_secs(1)) {
-            Err(RecvTimeoutError::Timeout) if is_needless.load(Relaxed) => return Ok(()),
-            Err(RecvTimeoutError::Timeout) => input.write_all(&[ALIVE])?,
-            Ok(true) => return input.write_all(&[RECEIVED]),
-            Ok(false) | Err(RecvTimeoutError::Disconnected) => return Ok(()),
-        }
-    }
-}
-
-fn store(mut output: impl BufRead, shard: u64, directory: &Path, report: Report<'_>) -> anyhow::Result<()> {
-    let (mut noise, mut line) = (output.by_ref().take(NOISE_BYTES_MAX), Vec::new());
-    while line != GREETING.as_bytes()[1..] {
-        line.clear();
-        if noise.read_until(b'\n', &mut line)? == 0 {
-            bail!("it did not start");
-        }
-    }
+fn store(output: impl Read, shard: u64, directory: &Path, report: Report<'_>) -> anyhow::Result<()> {
     let mut archive = Archive::new(output);
     for entry in archive.entries()? {
         let mut entry = entry?;
@@ -138,7 +94,7 @@ mod tests {
     use super::*;
 
     fn stream(files: &[(&str, &str)]) -> Vec<u8> {
-        let mut archive = tar::Builder::new(format!("Welcome!{GREETING}").into_bytes());
+        let mut archive = tar::Builder::new(Vec::new());
         for (name, text) in files {
             let mut header = tar::Header::new_old();
             header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());

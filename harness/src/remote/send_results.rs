@@ -1,30 +1,24 @@
-//! The far end: sends the directory of a shard to standard output while it grows, as a tar file.
+//! The shard's side: sends its directory to the controller while it grows, as a tar file.
 //!
 //! Of a night, `night.json` comes first, and then the runs and the result of each cell as it ends. Of a hunt, `corpus.json` comes
-//! whenever it has changed, after the runs with violations that it names. `result.json` is last. The receiver writes
-//! [`ALIVE`] to standard input every second, and [`RECEIVED`] once it has everything.
+//! whenever it has changed, after the runs with violations that it names. `result.json` is last.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Read, Write};
+use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
+use partita_nemesis::shard_connection::{Controller, Stream};
+use serde::{Deserialize, Serialize};
 use tar::{Builder, Header};
 
 use super::sent_files;
 use crate::night::directory::{FILE, NightDir, RESULT, cell_path};
 use crate::{files, run_subprocess, tar_archive};
-
-/// It precedes the archive. A login script may have printed something before it.
-pub(super) const GREETING: &str = "\npartita shard 1\n";
-pub(super) const ALIVE: u8 = b'.';
-pub(super) const RECEIVED: u8 = b'!';
-/// A receiver that is silent for this long is gone.
-pub(super) const LEASE: Duration = Duration::from_secs(30);
 
 /// The file that says that a shard has been fetched.
 const FETCHED: &str = ".fetched";
@@ -36,39 +30,33 @@ const POLL: Duration = Duration::from_millis(250);
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
     directory: PathBuf,
-    /// First unpack the shard's files from this archive into the current directory
-    #[arg(long)]
-    files: Option<PathBuf>,
-    /// Also run the shard, with this command line. It ends with this command, and its directory is removed
-    #[arg(last = true)]
-    options: Vec<String>,
 }
 
-enum Event {
-    Input(u8),
-    Failed(anyhow::Error),
+/// What the controller asks of `send-shard`.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Request {
+    /// Send a shard that something else runs.
+    Follow,
+    /// Unpack the files that follow into the current directory, and run the shard with these arguments. It ends with the connection,
+    /// and its directory is removed.
+    Run(Vec<String>),
 }
 
-/// Sends a shard until the receiver has it, or is gone.
-pub(crate) fn main(
-    Arguments {
-        directory,
-        files: archive,
-        options,
-    }: &Arguments,
-) -> anyhow::Result<()> {
-    if let Some(archive) = archive {
-        sent_files::unpack(archive, &std::env::current_dir()?)
-            .context("can't unpack the files that were sent")?;
-    }
+/// Sends a shard until the controller has it, or is gone.
+pub(crate) fn main(Arguments { directory }: &Arguments) -> anyhow::Result<()> {
+    let (controller, request, mut stream) = Controller::accept().context("no controller")?;
     let mut child = None;
-    if !options.is_empty() {
+    if let Request::Run(options) = request {
+        let home = std::env::current_dir()?;
+        sent_files::unpack(&mut stream, &home).context("can't unpack the files that were sent")?;
         // Only a directory that the child made is removed.
         if directory.symlink_metadata().is_ok() {
             bail!("`{}` exists", directory.display());
         }
         let mut shard = run_subprocess::partita()?;
         shard.arg("--quiet").args(options).arg("--dir").arg(directory);
+        // Runs remember the last of them there.
+        shard.env("XDG_STATE_HOME", home);
         child = Some(
             shard
                 .stdin(Stdio::null())
@@ -77,7 +65,7 @@ pub(crate) fn main(
                 .context("can't start the shard")?,
         );
     }
-    let sent = send_while_wanted(directory, child.as_mut());
+    let sent = send_while_connected(&controller, stream, directory, child.as_mut());
     match child {
         Some(mut child) => {
             // Its runs end with it.
@@ -93,40 +81,32 @@ pub(crate) fn main(
     }
 }
 
-/// Writing may block for good when a cable is cut, so other threads read and write, and this one keeps the lease.
-fn send_while_wanted(directory: &Path, mut child: Option<&mut Child>) -> anyhow::Result<()> {
-    let (events, received) = mpsc::channel();
-    let (of_input, path) = (events.clone(), directory.to_owned());
-    std::thread::spawn(move || {
-        let mut bytes = io::stdin().lock().bytes().map_while(Result::ok);
-        let _ = bytes.try_for_each(|byte| of_input.send(Event::Input(byte)));
-        of_input.send(Event::Failed(anyhow::anyhow!("the receiver is gone")))
-    });
-    std::thread::spawn(move || {
-        send(&path, io::stdout().lock()).or_else(|error| events.send(Event::Failed(error)))
-    });
-    let mut heard = Instant::now();
-    while heard.elapsed() < LEASE {
-        match received.recv_timeout(POLL) {
-            Ok(Event::Input(RECEIVED)) => return Ok(()),
-            Ok(Event::Input(_)) => heard = Instant::now(),
-            Ok(Event::Failed(error)) => return Err(error),
-            Err(RecvTimeoutError::Timeout) => {}
-            Err(RecvTimeoutError::Disconnected) => break,
+/// Another thread sends, so that this one notices at once when the controller or the shard is gone.
+fn send_while_connected(
+    controller: &Controller,
+    stream: Stream,
+    directory: &Path,
+    mut child: Option<&mut Child>,
+) -> anyhow::Result<()> {
+    let ((done, sent), path) = (mpsc::channel(), directory.to_owned());
+    std::thread::spawn(move || done.send(send(&path, stream)));
+    loop {
+        let sent = sent.try_recv();
+        // After an acknowledgement, it is no error that the archive's trailer could not be sent.
+        if let Some(end) = controller.wait(POLL) {
+            return Ok(end?);
         }
+        sent.unwrap_or(Ok(()))?;
         if let Some(status) = child.as_mut().and_then(|child| child.try_wait().ok()?)
             && !directory.join(RESULT).exists()
         {
             bail!("the shard ended without a result ({status})");
         }
     }
-    bail!("the receiver has been silent for {} s", LEASE.as_secs())
 }
 
 fn send(directory: &Path, out: impl Write) -> anyhow::Result<()> {
-    let mut out = BufWriter::new(out);
-    out.write_all(GREETING.as_bytes())?;
-    let mut archive = Builder::new(out);
+    let mut archive = Builder::new(BufWriter::new(out));
     let home = std::env::current_dir()?;
     let add = |archive: &mut Builder<_>, name: &str, contents: &[u8]| {
         let restored = sent_files::with_original_paths(contents, &home);

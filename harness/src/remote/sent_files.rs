@@ -4,7 +4,8 @@
 //! user's own files again once that prefix is taken out.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs;
+use std::io::{Read, Write};
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::Context;
@@ -85,9 +86,8 @@ impl SentFiles {
     }
 
     /// Writes them into an archive, with the text of [`WORK`].
-    pub(super) fn pack(&self, work: &str, to: &Path) -> anyhow::Result<()> {
-        let file = File::create(to).with_context(|| format!("`{}` can't be written", to.display()))?;
-        let mut archive = Builder::new(file);
+    pub(super) fn pack(&self, work: &str, to: impl Write) -> anyhow::Result<()> {
+        let mut archive = Builder::new(to);
         for (name, text) in [(WORK, work), (LIST, &serde_json::to_string(self)?)] {
             let mut header = Header::new_gnu();
             header.set_size(text.len() as u64);
@@ -132,8 +132,8 @@ fn find_named(value: &Value, folder: &Path, found: &mut BTreeSet<PathBuf>) {
 
 /// At the far end: unpacks the archive into `home`. Where this machine has the same files at the same paths, those are used, since
 /// their libraries and other files may be beside them.
-pub(super) fn unpack(archive: &Path, home: &Path) -> anyhow::Result<()> {
-    Archive::new(File::open(archive)?).unpack(home)?;
+pub(super) fn unpack(archive: impl Read, home: &Path) -> anyhow::Result<()> {
+    Archive::new(archive).unpack(home)?;
     let sent: SentFiles = files::read_json(&home.join(LIST))?;
     let copy = |path: &Path| home.join(there(path));
     let is_here =
@@ -206,17 +206,18 @@ mod tests {
             words.join(" "),
             format!("--binary etcd --binary-b={}", there(&home.join("next")))
         );
-        let [archive, same, stale] = ["files.tar", "same", "stale"].map(|name| home.join(name));
-        sent.pack("", &archive).unwrap();
+        let mut archive = Vec::new();
+        let [same, stale] = ["same", "stale"].map(|name| home.join(name));
+        sent.pack("", &mut archive).unwrap();
 
-        unpack(&archive, &same).unwrap();
+        unpack(&archive[..], &same).unwrap();
         assert_eq!(
             same.join(&definition).canonicalize().unwrap(),
             home.join("kv.toml")
         );
 
         fs::write(home.join("server"), "old").unwrap();
-        unpack(&archive, &stale).unwrap();
+        unpack(&archive[..], &stale).unwrap();
         let read = |name: &str| fs::read_to_string(stale.join(there(&home.join(name))));
         assert_eq!(named.map(|name| read(name).unwrap()), ["new"; 4]);
         assert!(read("my store/secret").is_err());

@@ -1,14 +1,12 @@
 //! Runs one shard on each of some machines. This program is copied into a temporary directory there, which goes with the shard.
 
-use std::fs::{self, File};
-use std::io::{self, Read};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 
-use anyhow::Context;
-use partita_nemesis::ssh;
+use partita_nemesis::shard_connection::Launcher;
 
 use super::receive_results::receive;
+use super::send_results::Request;
 use super::sent_files::WORK;
 use super::{Fetched, Progress, Report, Work};
 use crate::night::shard::Placement;
@@ -20,30 +18,12 @@ pub(super) fn run(
     folder: &Path,
     report: Report<'_>,
 ) -> anyhow::Result<Fetched> {
-    let (program, archive) = (own_executable::path()?, folder.join(".files.tar"));
-    let opened = work.sent.pack(&work.file, &archive).and_then(|()| {
-        Ok(hosts
-            .iter()
-            .map(|_| File::open(&archive))
-            .collect::<io::Result<Vec<_>>>()?)
-    });
-    // What is open can still be read.
-    let _ = fs::remove_file(&archive);
-    let archives = opened?;
+    let program = own_executable::path()?;
     let directory = |shard: u64| folder.join(shard.to_string());
-    let fetch = |index: usize, archive: File| {
-        let program = File::open(&program).context("can't read this program")?;
-        let script = script(work, index, program.metadata()?.len(), archive.metadata()?.len());
-        let (command, shard) = (ssh::command(&hosts[index], &script), work.shard(index).number);
-        receive(
-            command,
-            ssh::complaint,
-            program.chain(archive),
-            shard,
-            &directory(shard),
-            &work.is_needless,
-            report,
-        )
+    let fetch = |index: usize| {
+        let launcher = Launcher::over_ssh(&hosts[index], &program, "send-shard shard")?;
+        let (request, shard) = (Request::Run(arguments(work, index)), work.shard(index).number);
+        receive(launcher, &request, work, shard, &directory(shard), report)
     };
     let placed = |(shard, host): (u64, &String)| Placement {
         shard,
@@ -52,14 +32,12 @@ pub(super) fn run(
     };
     let mut placements = Vec::from_iter((1..).zip(hosts).map(placed));
     std::thread::scope(|scope| {
-        for (index, (Placement { host, failure, .. }, archive)) in
-            placements.iter_mut().zip(archives).enumerate()
-        {
+        for (index, Placement { host, failure, .. }) in placements.iter_mut().enumerate() {
             let (fetch, shard) = (&fetch, work.shard(index));
             report(Progress::Note(format!("shard {shard} runs on {host}")));
             scope.spawn(move || {
-                if let Err(error) = fetch(index, archive)
-                    && !work.is_needless.load(Relaxed)
+                if let Err(error) = fetch(index)
+                    && !work.is_cancelled.load(Relaxed)
                 {
                     report(Progress::Note(format!("shard {shard} on {host}: {error:#}")));
                     *failure = Some(format!("{error:#}"));
@@ -71,16 +49,11 @@ pub(super) fn run(
     Ok(Fetched { starts, placements })
 }
 
-/// Reads a program and an archive of so many bytes from standard input, and runs the shard.
-fn script(work: &Work, index: usize, program: u64, archive: u64) -> String {
-    let mut options = work.options.clone();
-    options.push(format!("--shard={}", work.shard(index)));
-    options.extend(work.jobs.map(|jobs| format!("--jobs={jobs}")));
-    let (command, options) = (work.command.join(" "), options.join(" "));
-    // One `head` reads the input, since some read ahead. Runs remember the last of them in XDG_STATE_HOME.
-    format!(
-        "timeout 300 head -c {both} >both; head -c {program} both >partita; tail -c {archive} both >files.tar; rm both; \
-         chmod 700 partita; XDG_STATE_HOME=\"$PWD\" ./partita send-shard shard --files files.tar -- {command} {WORK} {options}",
-        both = program + archive
-    )
+/// The command line of a shard, without its directory.
+fn arguments(work: &Work, index: usize) -> Vec<String> {
+    let mut words = Vec::from_iter(work.command.iter().chain(&[WORK]).map(|&word| word.to_owned()));
+    words.extend_from_slice(&work.options);
+    words.push(format!("--shard={}", work.shard(index)));
+    words.extend(work.jobs.map(|jobs| format!("--jobs={jobs}")));
+    words
 }

@@ -240,7 +240,7 @@ fn shards_get_the_definition_and_a_dead_host_is_shown_with_its_cause() {
         fs::rename(home.join("hidden"), &project).unwrap();
         json(&output)
     };
-    let cause = "it did not start; `ssh` said: Could not resolve hostname nowhere";
+    let cause = "it did not start: the connection ended: Could not resolve hostname nowhere";
 
     let told = on_hosts("matrix project/night.toml --seed 7 --dir night");
     let read = |name: &str| fs::read_to_string(home.join("night").join(name)).unwrap();

@@ -2,9 +2,10 @@
 //!
 //! A message is a topic (1 byte), a number and a length (8 and 4 bytes, big-endian), and a body. A request has JSON as its body,
 //! and its answer has the same number. Each side sends something every second, and closes the channel when the other has been
-//! silent for the [`LEASE`].
+//! silent for its lease. The far end of a [shard](crate::shard_connection) is an agent in this sense too.
 
 mod agent_process;
+mod launcher;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,10 +24,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-pub(crate) use self::agent_process::{Agent, Hello, greet};
+pub use self::agent_process::StartError;
+pub(crate) use self::agent_process::{Agent, Hello, Role, greet};
+pub use self::launcher::Launcher;
 
 /// A side that is silent for this long is gone.
 pub(crate) const LEASE: Duration = Duration::from_secs(15);
+/// The same for a shard, which no client waits for.
+const SHARD_LEASE: Duration = Duration::from_secs(30);
 /// The same before the first message: other agents may still be starting.
 const START_LEASE: Duration = Duration::from_secs(300);
 /// After such a silence, the node behind an agent may have looked slow or cut off.
@@ -57,6 +62,14 @@ pub(crate) enum Topic {
     Frame,
     Probe,
     Log,
+    /// The first request to a shard.
+    Shard,
+    /// Bytes to or from a shard.
+    Chunk,
+    /// A chunk has been read, so one more may be sent.
+    Credit,
+    /// All results of a shard are stored.
+    Acknowledgement,
 }
 
 type Handler = Arc<dyn Fn(u64, Vec<u8>) + Send + Sync>;
@@ -64,6 +77,7 @@ type Handler = Arc<dyn Fn(u64, Vec<u8>) + Send + Sync>;
 pub(crate) struct Channel {
     input: Mutex<BufReader<Pipe>>,
     output: Mutex<Pipe>,
+    lease: Duration,
     numbered: AtomicU64,
     state: Mutex<State>,
     has_closed: Condvar,
@@ -87,10 +101,11 @@ impl fmt::Debug for Channel {
 
 impl Channel {
     /// It has no thread until it is [started](Channel::start), so the process can still fork.
-    pub(crate) fn new(input: OwnedFd, output: OwnedFd) -> io::Result<Arc<Channel>> {
+    pub(crate) fn new(input: OwnedFd, output: OwnedFd, lease: Duration) -> io::Result<Arc<Channel>> {
         Ok(Arc::new(Channel {
             input: Mutex::new(BufReader::with_capacity(1 << 16, Pipe::new(input)?)),
             output: Mutex::new(Pipe::new(output)?),
+            lease,
             numbered: AtomicU64::new(0),
             state: Mutex::default(),
             has_closed: Condvar::new(),
@@ -99,7 +114,7 @@ impl Channel {
 
     /// Begins to receive messages, and to send heartbeats.
     pub(crate) fn start(self: &Arc<Self>) {
-        self.output.lock().timeout = LEASE;
+        self.output.lock().timeout = self.lease;
         let channel = Arc::clone(self);
         std::thread::spawn(move || {
             while !channel.closes_within(HEARTBEAT) {
@@ -120,7 +135,7 @@ impl Channel {
                 Ok(message) => message,
                 Err(error) => return error.to_string(),
             };
-            self.input.lock().get_mut().timeout = LEASE;
+            self.input.lock().get_mut().timeout = self.lease;
             let mut state = self.state.lock();
             state.longest_silence = state.longest_silence.max(began.elapsed());
             if topic == Topic::Answer as u8 {
@@ -369,7 +384,7 @@ pub(crate) mod tests {
     pub(crate) fn pair() -> [Arc<Channel>; 2] {
         let [(there_reads, here_writes), (here_reads, there_writes)] = [(); 2].map(|()| io::pipe().unwrap());
         let sides = [(here_reads, here_writes), (there_reads, there_writes)];
-        sides.map(|(input, output)| Channel::new(input.into(), output.into()).unwrap())
+        sides.map(|(input, output)| Channel::new(input.into(), output.into(), LEASE).unwrap())
     }
 
     #[test]

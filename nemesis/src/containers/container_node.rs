@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::processes::Request as Signal;
 use super::{Access, Addresses, Assignment, Container, Status};
-use crate::channel::{self, Agent, Topic};
+use crate::channel::{self, Agent, Launcher, Topic};
 use crate::fault_evidence::Evidence;
 use crate::namespaces::NetnsThread;
 use crate::network::container_filter::ContainerFilters;
@@ -136,8 +136,10 @@ impl ContainerNode {
             .container
             .engine
             .agent(&self.agent_image, &capabilities, is_inner);
-        let started =
-            command.and_then(|command| Agent::start(command, io::empty(), Topic::Container, &assignment));
+        let started = command.and_then(|command| {
+            Agent::start(Launcher::installed(command), Topic::Container, &assignment)
+                .map_err(|error| error.to_string())
+        });
         let image = &self.agent_image;
         let (agent, addresses): (_, Addresses) = started.map_err(|why| {
             format!(

@@ -6,17 +6,14 @@
 mod remote_node;
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::remote_node::RemoteNode;
-use crate::channel::{Agent, Topic};
+use crate::channel::{Agent, Launcher, Topic};
 use crate::sandbox::TcpChoice;
-use crate::ssh;
 
 /// What an agent on a host is for.
 #[derive(Serialize, Deserialize)]
@@ -70,15 +67,14 @@ pub fn connect(
     tcp: TcpChoice,
 ) -> Result<Vec<Host>, String> {
     let start = |node: usize, destination: &String| {
-        let open = || -> io::Result<_> { Ok((program.metadata()?.len(), File::open(program)?)) };
-        let (bytes, file) = open().map_err(|error| format!("can't read {}: {error}", program.display()))?;
+        let launcher =
+            Launcher::over_ssh(destination, program, "agent").map_err(|error| error.to_string())?;
         let assignment = Assignment {
             name: nodes[node].clone(),
             node,
             tcp,
         };
-        let script = format!("timeout 300 head -c {bytes} >partita; chmod 700 partita; ./partita agent");
-        let started = Agent::start(ssh::command(destination, &script), file, Topic::Host, &assignment);
+        let started = Agent::start(launcher, Topic::Host, &assignment);
         let (agent, machine) =
             started.map_err(|why| format!("can't start an agent on {destination}: {why}"))?;
         Ok(Host {

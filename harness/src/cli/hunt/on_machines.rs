@@ -44,7 +44,7 @@ pub(super) fn main(arguments: &Arguments, corpus: &Corpus, directory: &Path) -> 
     let report = |progress: Progress<'_>| match progress {
         Progress::Note(note) => say(&note),
         Progress::Arrived(_, name, text) if name == Path::new(RESULT) => {
-            work.is_needless.fetch_or(shards::has_violation(text), Relaxed);
+            work.is_cancelled.fetch_or(shards::has_violation(text), Relaxed);
         }
         Progress::Arrived(shard, _, text) => {
             let Ok(Corpus {
