@@ -15,6 +15,7 @@ use partita_targets::RecordedMessage;
 use super::coverage::observe;
 use super::saved_state::{Corpus, EpisodeResult, Schedule, StoredViolation};
 use super::{Hunt, random_schedule};
+use crate::night::merge::target_version;
 use crate::plan::Plan;
 use crate::run::deployment;
 use crate::run::{directory, message_diagram};
@@ -243,6 +244,7 @@ impl Shared<'_> {
         dir.corpus.seconds = self.before + seconds;
         (self.broken, self.last_error, self.has_ended_any) = (0, None, true);
         dir.ended.insert(run.clone());
+        dir.corpus.target_version = target_version(&outcome.run_dir);
         if outcome.verdict == Verdict::Invalid {
             dir.corpus.episodes += 1;
             dir.corpus.found.push(StoredViolation {

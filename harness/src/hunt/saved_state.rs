@@ -46,6 +46,9 @@ pub(crate) struct Corpus {
     pub(crate) kept: Vec<KeptEpisode>,
     /// The violations that were found, and the clusters that did not recover in time.
     pub(crate) found: Vec<StoredViolation>,
+    /// The version of the target in the latest episode, if it names one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) target_version: Option<String>,
 }
 
 /// A violation that was found.

@@ -1,5 +1,6 @@
 //! A hunt on several machines: each shard hunts with a seed of its own, and their results give one verdict.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -9,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::saved_state::Corpus;
 use crate::files;
-use crate::night::directory::RESULT;
+use crate::night::directory::{RESULT, ShardVersion};
 use crate::night::shard::Placement;
+use crate::night::summary::version_warnings;
 use crate::remote::{Machines, SentFiles, Work};
 use crate::units::counted;
 
@@ -24,6 +26,7 @@ pub(crate) struct Outcome {
     verdict: Verdict,
     reason: String,
     episodes: u64,
+    target_version: Option<String>,
     /// The run with its violation.
     pub(crate) run_dir: Option<PathBuf>,
     #[serde(skip)]
@@ -98,9 +101,28 @@ pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<Outcome> {
         verdict,
         reason,
         episodes: corpus.episodes,
+        target_version: corpus.target_version,
         run_dir,
         has_ended,
     })
+}
+
+/// A warning if the shards ran different versions of the target.
+pub(crate) fn version_warning(outcomes: &[Outcome], placements: &[Placement]) -> Option<String> {
+    let mut shards: BTreeMap<String, BTreeSet<u64>> = BTreeMap::new();
+    for outcome in outcomes {
+        if let Some(version) = &outcome.target_version {
+            shards.entry(version.clone()).or_default().insert(outcome.shard);
+        }
+    }
+    let versions = Vec::from_iter(shards.into_iter().map(|(version, shards)| ShardVersion {
+        target: "the target".into(),
+        version,
+        shards,
+    }));
+    version_warnings(&versions, placements)
+        .next()
+        .filter(|_| versions.len() > 1)
 }
 
 /// The worst of the shards. One that was lost and started again counts by its end, unless it had seen something. A violation
@@ -169,6 +191,7 @@ mod tests {
                 verdict,
                 reason: String::new(),
                 episodes: 1,
+                target_version: None,
                 run_dir: None,
                 has_ended,
             };

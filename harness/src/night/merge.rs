@@ -128,6 +128,11 @@ fn version(shard: &NightDir, done: &CellResult) -> Option<String> {
     let run = shard
         .runs()
         .join(done.attempts.first()?.run.as_ref()?.file_name()?);
+    target_version(&run)
+}
+
+/// The version of the target in this run directory, if it can be compared between machines.
+pub(crate) fn target_version(run: &Path) -> Option<String> {
     let verdict: serde_json::Value = files::read_json(&run.join("verdict.json")).ok()?;
     // A definition that can't ask for the version has the path of its program there.
     verdict["facts"][files::TARGET_VERSION]

@@ -6,7 +6,7 @@ use partita_checker::Verdict;
 use serde::Serialize;
 
 use crate::console::json_result;
-use crate::night::directory::{Night, NightDir};
+use crate::night::directory::{Night, NightDir, ShardVersion};
 use crate::night::shard::Placement;
 use crate::units;
 
@@ -122,7 +122,10 @@ impl NightSummary {
         });
         let missing = missing.filter(|missing| *missing != reason);
         NightSummary {
-            warnings: missing.into_iter().chain(mixed_versions(&dir.night)).collect(),
+            warnings: missing
+                .into_iter()
+                .chain(version_warnings(&dir.night.mixed_versions, &dir.night.placements))
+                .collect(),
             verdict,
             reason,
             cells: all,
@@ -173,17 +176,15 @@ fn missing_shards(night: &Night) -> Option<String> {
     (!shards.is_empty()).then(|| format!("missing or unfinished: shard {}", shards.join(", ")))
 }
 
-fn mixed_versions(night: &Night) -> impl Iterator<Item = String> {
-    let targets = night
-        .mixed_versions
-        .chunk_by(|one, other| one.target == other.target);
+/// A warning for each target among these versions.
+pub(crate) fn version_warnings(
+    mixed: &[ShardVersion],
+    placements: &[Placement],
+) -> impl Iterator<Item = String> {
+    let targets = mixed.chunk_by(|one, other| one.target == other.target);
     targets.map(|versions| {
         let each = versions.iter().map(|it| {
-            let shards = Vec::from_iter(
-                it.shards
-                    .iter()
-                    .map(|&shard| Placement::name(&night.placements, shard)),
-            );
+            let shards = Vec::from_iter(it.shards.iter().map(|&shard| Placement::name(placements, shard)));
             format!(
                 "{} in shard {}",
                 partita_history::printable(&it.version),

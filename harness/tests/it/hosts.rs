@@ -278,6 +278,11 @@ fn shards_get_the_definition_and_a_dead_host_is_shown_with_its_cause() {
     assert_documented("partita hunt --on HOSTS --json", &told);
     assert!(told["shards"][0]["episodes"].as_u64() > Some(0), "{told}");
     assert_eq!(told["placements"][2]["failure"], cause);
+    let warning = told["warnings"][0].as_str().unwrap_or_default();
+    assert!(
+        warning.contains("Python 1.5 in shard 2 on old; Python 3."),
+        "{told}"
+    );
 }
 
 const THREE: &str = "--hosts one,two,three";

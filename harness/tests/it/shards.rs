@@ -149,6 +149,7 @@ fn hunt(bed: &Bed, machines: &str) {
         nothing["reason"], "nothing was violated in 2 episodes of 2 shards",
         "{said}"
     );
+    assert_eq!(nothing["warnings"], serde_json::json!([]), "{said}");
     let commands = bed.shell("jq -c .command nothing/*/corpus.json | sort -u");
     assert_eq!(commands.lines().count(), 2, "{commands}");
 }

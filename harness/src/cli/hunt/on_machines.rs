@@ -73,12 +73,16 @@ pub(super) fn main(arguments: &Arguments, corpus: &Corpus, directory: &Path) -> 
         .map(|(shard, start)| shards::outcome(*shard, start));
     let outcomes = outcomes.collect::<anyhow::Result<Vec<_>>>()?;
     let (verdict, reason) = shards::judge(&outcomes, work.shards, &fetched.placements);
+    let warning = shards::version_warning(&outcomes, &fetched.placements);
+    warning
+        .iter()
+        .for_each(|warning| say(&format!("warning: {warning}")));
     let run = outcomes.iter().find_map(|outcome| outcome.run_dir.as_ref());
     run.inspect(|run| last_run::remember(run));
     if arguments.json {
         print_json(&json_result(
             verdict,
-            json!({"reason": reason, "directory": directory, "shards": outcomes, "placements": fetched.placements}),
+            json!({"reason": reason, "directory": directory, "shards": outcomes, "placements": fetched.placements, "warnings": warning.as_slice()}),
         ));
         return Ok(verdict);
     }
