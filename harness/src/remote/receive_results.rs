@@ -86,6 +86,8 @@ fn store(output: impl Read, shard: u64, directory: &Path, report: Report<'_>) ->
             return Ok(());
         }
     }
+    // A sender that fails still closes its archive. It says why only as it ends, so wait for that.
+    io::copy(&mut archive.into_inner(), &mut io::sink())?;
     bail!("the connection was lost")
 }
 

@@ -104,6 +104,25 @@ fn shards_merge_into_the_night_that_one_machine_would_run() {
     assert!(printed(&mixed).contains("different seeds (7 and 8)"));
 }
 
+#[test]
+fn a_shard_refuses_a_controller_with_another_protocol() {
+    let home = tempfile::tempdir().unwrap();
+    let input = home.path().join("input");
+    fs::write(&input, "...").unwrap();
+    let mut shard = partita(&["send-shard"]);
+    let output = shard
+        .arg(home.path())
+        .stdin(File::open(input).unwrap())
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(255));
+    assert!(
+        printed(&output).contains("use the same Partita"),
+        "{}",
+        printed(&output)
+    );
+}
+
 /// Starts a night in a bed, and waits until a shard has ended a cell. Returns that shard's number.
 fn begin(bed: &Bed, name: &str, machines: &str) -> (Child, String) {
     fs::write(bed.path().join("nightly.toml"), [SIMULATED, REAL].concat()).unwrap();
@@ -265,6 +284,15 @@ spec:
         resources: {requests: {memory: 300Mi}}
 ";
 
+/// Continues [`PATCH`]: the pod's `partita` greets as another release.
+const OTHER_VERSION: &str = r"
+        env: [{name: PATH, value: /runs}]
+        command:
+        - /bin/sh
+        - -c
+        - PATH=/bin; printf '#!/bin/sh\necho partita shard 1\n' >new; busybox chmod +x new; busybox mv new partita; sleep 1d
+";
+
 #[test]
 #[ignore = "second tier"]
 fn a_patched_job_runs_in_a_restricted_namespace() {
@@ -284,8 +312,10 @@ fn a_patched_job_runs_in_a_restricted_namespace() {
 
     // The shard fails, and the sidecar keeps its pod alive.
     let held = PATCH.replace("'0'", "'1d'") + "        command: [sh, -c, 'exit 9']";
+    let other_version = PATCH.to_owned() + OTHER_VERSION;
     for (patch, code, expected) in [
         (&*held, 255, "(Error, exit code 9)"),
+        (&*other_version, 255, "the image has another version of Partita"),
         ("spec: {completions: 2}", 254, "spec.completions"),
     ] {
         fs::write(bed.path().join("patch.yaml"), patch).unwrap();

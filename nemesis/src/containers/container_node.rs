@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
-use std::io;
 use std::net::IpAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
