@@ -266,7 +266,8 @@ impl Follower<'_, '_, '_> {
             ]);
             let (launcher, work) = (Launcher::installed(exec), self.work);
             self.fetches[index] = Some(self.scope.spawn(move || {
-                let error = receive(launcher, &Request::Follow, work, shard, &directory, report).err()?;
+                let error =
+                    receive(launcher, &Request::Follow, None, work, shard, &directory, report).err()?;
                 report(Progress::Note(format!("shard {shard}: {error:#}")));
                 error.downcast().ok()
             }));

@@ -1,6 +1,6 @@
 //! The controller's side: stores what a shard [sends](super::send_results).
 
-use std::fs;
+use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
@@ -18,13 +18,14 @@ use crate::night::directory::{FILE, RESULT};
 /// How often to check whether the transfer has ended or is cancelled.
 const POLL: Duration = Duration::from_millis(100);
 
-/// Launches `send-shard`, and stores the shard in `directory`.
+/// Launches `send-shard`, sends it the archive of files that the request needs, and stores the shard in `directory`.
 ///
 /// # Errors
 /// When the shard is not complete, with the cause. The cells that have arrived stay.
 pub(super) fn receive(
     launcher: Launcher,
     request: &Request,
+    archive: Option<File>,
     work: &Work,
     shard: u64,
     directory: &Path,
@@ -33,11 +34,10 @@ pub(super) fn receive(
     let (remote, mut stream) = RemoteShard::start(launcher, request).context("it did not start")?;
     std::thread::scope(|scope| {
         let transfer = scope.spawn(|| {
-            let sent = match request {
-                Request::Run(_) => work.sent.pack(&work.file, &mut stream),
-                Request::Follow => Ok(()),
-            };
-            let stored = sent.and_then(|()| store(stream, shard, directory, report));
+            let sent = archive.map_or(Ok(0), |mut archive| io::copy(&mut archive, &mut stream));
+            let stored = sent
+                .context("can't send the files")
+                .and_then(|_| store(stream, shard, directory, report));
             stored.map_err(|error| remote.why_lost().map_or(error, anyhow::Error::msg))?;
             remote.acknowledge();
             Ok(())
