@@ -187,7 +187,8 @@ fn a_night_over_ssh_leaves_nothing_on_the_machines() {
     };
     let until_clean = || {
         until("the machines are clean", || {
-            bed.shell("find one two -mindepth 1").is_empty() && processes_with("send-shard\0shard").is_empty()
+            bed.shell("find one two -mindepth 1 -maxdepth 1").is_empty()
+                && processes_with("send-shard\0shard").is_empty()
         });
     };
     let (mut night, _) = begin(&bed, "night", "--on one,two");
