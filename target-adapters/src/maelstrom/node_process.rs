@@ -142,7 +142,7 @@ impl NodeProcess {
         } else if kind != "init_ok" {
             let body = quoted(answer.body.get());
             let text = format!("answered `{asked}` with {body}. Its `type` must be `{asked}_ok`.");
-            self.complain(DiagnosticKind::Unanswered, text);
+            self.report_mistake(DiagnosticKind::Unanswered, text);
         }
         None
     }
@@ -257,14 +257,14 @@ impl NodeProcess {
             match serde_json::from_slice(&self.line) {
                 Ok(message) => messages.push(message),
                 Err(_) if self.line.trim_ascii().is_empty() => {}
-                Err(error) => self.no_message(&error),
+                Err(error) => self.report_invalid_line(&error),
             }
             self.line.clear();
         }
         Some(messages)
     }
 
-    fn no_message(&self, error: &serde_json::Error) {
+    fn report_invalid_line(&self, error: &serde_json::Error) {
         let line = String::from_utf8_lossy(&self.line);
         let is_meant_as_one = line.trim_start().starts_with('{') || line.contains("\"dest\"");
         let (kind, advice) = match is_meant_as_one {
@@ -278,7 +278,7 @@ impl NodeProcess {
             ),
         };
         let line = quoted(&line);
-        self.complain(
+        self.report_mistake(
             kind,
             format!("wrote a line to standard output that is not a message: {line}. {advice}"),
         );
@@ -309,7 +309,7 @@ impl NodeProcess {
     }
 
     /// Reports a mistake. The user sees the first of each kind, and the node's log has all.
-    pub(super) fn complain(&self, kind: DiagnosticKind, text: String) {
+    pub(super) fn report_mistake(&self, kind: DiagnosticKind, text: String) {
         // In one piece, because the node writes there too.
         let line = format!("partita: {} {text}\n", self.name);
         let _ = File::options()

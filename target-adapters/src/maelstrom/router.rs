@@ -116,16 +116,16 @@ impl Router {
         })
     }
 
-    /// Carries messages until it is told to finish. A byte from `bell` says that there are commands.
+    /// Carries messages until it is told to finish. A byte from `waker` says that there are commands.
     ///
     /// # Errors
     /// When it can't carry them all.
     pub(super) fn run(
         &mut self,
         commands: &Receiver<Command>,
-        bell: &UnixStream,
+        waker: &UnixStream,
     ) -> Result<MessageStats, String> {
-        let carried = self.carry(commands, bell);
+        let carried = self.carry(commands, waker);
         self.logs.iter_mut().for_each(MessageLog::flush);
         self.are_up.iter().for_each(|is_up| is_up.store(false, Relaxed));
         self.clients.clear();
@@ -135,21 +135,21 @@ impl Router {
         carried.map(|()| self.stats).map_err(failed)
     }
 
-    fn carry(&mut self, commands: &Receiver<Command>, mut bell: &UnixStream) -> io::Result<()> {
+    fn carry(&mut self, commands: &Receiver<Command>, mut waker: &UnixStream) -> io::Result<()> {
         let mut buffer = vec![0; 1 << 16];
         let mut next_tick = Instant::now() + TICK;
         loop {
-            let (has_rung, have_written) = self.wait(bell, next_tick)?;
+            let (has_commands, have_written) = self.wait(waker, next_tick)?;
             self.latency.woke();
             for node in have_written {
                 self.read(node, &mut buffer);
             }
-            if has_rung {
-                let _ = bell.read(&mut buffer);
+            if has_commands {
+                let _ = waker.read(&mut buffer);
                 loop {
                     match commands.try_recv() {
                         Ok(Command::Finish) | Err(TryRecvError::Disconnected) => return Ok(()),
-                        Ok(command) => self.obey(command, &mut buffer),
+                        Ok(command) => self.handle_command(command, &mut buffer),
                         Err(TryRecvError::Empty) => break,
                     }
                 }
@@ -166,8 +166,8 @@ impl Router {
         }
     }
 
-    /// Waits until there is something to do. Returns whether the bell has rung, and which nodes have written.
-    fn wait(&self, bell: &UnixStream, next_tick: Instant) -> io::Result<(bool, Vec<usize>)> {
+    /// Waits until there is something to do. Returns whether there are commands, and which nodes have written.
+    fn wait(&self, waker: &UnixStream, next_tick: Instant) -> io::Result<(bool, Vec<usize>)> {
         let queued = self.queue.first_key_value().map(|(&(due, _), _)| due);
         let due = [queued, self.network.next_due()].into_iter().flatten();
         let time = due
@@ -175,7 +175,7 @@ impl Router {
             .saturating_duration_since(Instant::now());
         // Rounded up, so that no message is early, and those of one millisecond share a wake-up.
         let timeout = PollTimeout::try_from(time.as_nanos().div_ceil(1_000_000)).unwrap_or(PollTimeout::MAX);
-        let mut files = vec![PollFd::new(bell.as_fd(), PollFlags::POLLIN)];
+        let mut files = vec![PollFd::new(waker.as_fd(), PollFlags::POLLIN)];
         let mut nodes = Vec::with_capacity(self.processes.len());
         for (node, process) in self.processes.iter().enumerate() {
             if let Some(output) = process.output() {
@@ -190,12 +190,12 @@ impl Router {
             Err(error) => return Err(error.into()),
         }
         let mut are_ready = files.iter().map(|file| file.any() != Some(false));
-        let has_rung = are_ready.next() == Some(true);
+        let has_commands = are_ready.next() == Some(true);
         nodes.retain(|_| are_ready.next() == Some(true));
-        Ok((has_rung, nodes))
+        Ok((has_commands, nodes))
     }
 
-    fn obey(&mut self, command: Command, buffer: &mut [u8]) {
+    fn handle_command(&mut self, command: Command, buffer: &mut [u8]) {
         match command {
             Command::Started {
                 node,
@@ -236,7 +236,7 @@ impl Router {
         self.twins.remove();
     }
 
-    /// Draws the consequences of a step in a node's start, or of its end. `request` is for the next step.
+    /// Handles a step in the start of a node, or its end. `request` is for the next step.
     fn node_changed(&mut self, node: usize, request: Option<Message>) {
         let is_up = self.processes[node].is_up();
         self.are_up[node].store(is_up, Relaxed);
@@ -319,7 +319,7 @@ impl Router {
                 process.give(&next);
             }
         // Some nodes need a service to answer `init`, and so do their twins.
-        } else if to == Party::Service && !process.is_up() || self.twins.lets_out(from, to, dest, home) {
+        } else if to == Party::Service && !process.is_up() || self.twins.may_send(from, to, dest, home) {
             self.send(from, to, message);
         }
     }
@@ -336,7 +336,7 @@ impl Router {
             quoted(&message.dest),
             self.names.join(", "),
         );
-        self.processes[node].complain(DiagnosticKind::UnknownReceiver, text);
+        self.processes[node].report_mistake(DiagnosticKind::UnknownReceiver, text);
     }
 
     fn send(&mut self, from: Party, to: Party, message: Message) {

@@ -27,7 +27,7 @@ const ROLE: &str = "node";
 pub(super) struct MaelstromRelay {
     commands: mpsc::Sender<Command>,
     /// Wakes the thread. After `commands`, so that it finds them closed when this is.
-    bell: UnixStream,
+    waker: UnixStream,
     thread: Mutex<Option<JoinHandle<Result<MessageStats, String>>>>,
     /// It has the nodes' pipes, which must stay open after the thread has ended: a node would take that as its own end.
     _router: Arc<Mutex<Router>>,
@@ -56,16 +56,16 @@ impl MaelstromRelay {
         let sent_by_servers = Arc::clone(&router.sent_by_servers);
         let reads_have_effects = Arc::clone(&router.read_effects.are_seen);
         let (commands, received) = mpsc::channel();
-        let (bell, heard) = UnixStream::pair()?;
-        bell.set_nonblocking(true)?;
+        let (waker, wake_ups) = UnixStream::pair()?;
+        waker.set_nonblocking(true)?;
         let router = Arc::new(Mutex::new(router));
         let of_thread = Arc::clone(&router);
         let thread = std::thread::Builder::new().name("relay".into());
-        let thread = thread.spawn(move || lock(&of_thread).run(&received, &heard))?;
+        let thread = thread.spawn(move || lock(&of_thread).run(&received, &wake_ups))?;
         let data = |node: &Node| options.directory.join("nodes").join(&node.name).join("data");
         Ok(MaelstromRelay {
             commands,
-            bell,
+            waker,
             thread: Mutex::new(Some(thread)),
             _router: router,
             network,
@@ -85,8 +85,8 @@ impl MaelstromRelay {
     /// If the thread has ended, [`finish`](Relay::finish) says why.
     fn ask(&self, command: Command) {
         if self.commands.send(command).is_ok() {
-            // A full bell is ringing already.
-            let _ = (&self.bell).write(&[0]);
+            // If the socket is full, a wake-up is pending.
+            let _ = (&self.waker).write(&[0]);
         }
     }
 

@@ -27,7 +27,7 @@ pub(super) struct Twins {
     pair: Option<Pair>,
 }
 
-/// What a node was given in all its lives, without the requests that start it.
+/// What a node was given across all restarts, without the requests that start it.
 #[derive(Clone, Default)]
 struct Input {
     /// The first lines, as many as are kept.
@@ -125,7 +125,7 @@ impl Twins {
         is_late || pair.replayed == input.lines.len()
     }
 
-    /// Looks whether the twin is ready to take part. To have read its input is not to have handled it, so it must also read
+    /// Checks whether the twin is ready to take part. To have read its input is not to have handled it, so it must also read
     /// what came meanwhile. It need not fall idle, which it may never do on a busy machine.
     pub(super) fn tick(&mut self, twin: &mut NodeProcess) {
         let has_all = self.replay(twin);
@@ -148,7 +148,7 @@ impl Twins {
     }
 
     /// Whether a message gets out of its sender. For a message to a client, `home` is the node that the client has asked.
-    pub(super) fn lets_out(&self, from: Party, to: Party, dest: &str, home: Option<usize>) -> bool {
+    pub(super) fn may_send(&self, from: Party, to: Party, dest: &str, home: Option<usize>) -> bool {
         let is_twin = matches!(from, Party::Twin(_));
         let Some((pair, peers)) = self.split_of(from) else {
             return !is_twin;
@@ -240,7 +240,7 @@ mod tests {
     fn each_copy_has_its_own_peers_and_clients_between_split_and_removal() {
         let (mut twins, status) = (Twins::new(3, true), Arc::<Mutex<TwinStatus>>::default());
         let speakers =
-            |twins: &Twins, to, dest, home| [FIRST, TWIN].map(|from| twins.lets_out(from, to, dest, home));
+            |twins: &Twins, to, dest, home| [FIRST, TWIN].map(|from| twins.may_send(from, to, dest, home));
         let assert_alone = |twins: &mut Twins| {
             assert_eq!(receiver(twins, Party::Node(1), "n1"), FIRST);
             for to in [Party::Node(1), Party::Service, Party::Client] {

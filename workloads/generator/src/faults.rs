@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_lasts_as_long_as_it_likes_and_no_longer_than_there_is_time() {
+    fn faults_have_their_own_lengths_within_the_time_limit() {
         let kinds = [FaultKind {
             lengths_ms: vec![50..=500, 4_000..=6_000],
             ..kinds().remove(1)
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_are_read_back_and_what_is_none_is_refused() {
+    fn conditions_round_trip_and_invalid_ones_are_refused() {
         for when in [
             When::Leader,
             When::NoLeader,

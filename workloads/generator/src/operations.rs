@@ -165,7 +165,7 @@ mod tests {
     use crate::random;
 
     #[test]
-    fn what_fails_is_asked_for_again_until_it_is_ok_often_enough() {
+    fn operations_are_retried_until_they_succeed_often_enough() {
         let op = |key: &str| Op {
             f: "read",
             key: Some(key.into()),

@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_kind_of_value_is_had_as_what_it_is_and_as_nothing_else() {
+    fn a_value_converts_only_to_its_own_type() {
         let settings: Settings = [
             ("percent", Value::Whole(20)),
             ("rate", Value::Fraction(0.5)),
@@ -172,14 +172,14 @@ mod tests {
     }
 
     #[test]
-    fn a_negative_number_is_none_without_a_sign() {
+    fn a_negative_number_is_not_unsigned() {
         let settings: Settings = [("by_ms", Value::Whole(-1))].into_iter().collect();
         assert_eq!(settings.whole::<u64>("by_ms"), None);
         assert_eq!(settings.whole::<i64>("by_ms"), Some(-1));
     }
 
     #[test]
-    fn what_is_no_number_or_text_is_refused() {
+    fn only_numbers_and_text_are_accepted() {
         let read = |value: f64| Value::deserialize(IntoDeserializer::<Error>::into_deserializer(value));
         assert_eq!(read(0.5), Ok(Value::Fraction(0.5)));
         assert!(read(f64::NAN).is_err() && read(f64::INFINITY).is_err());

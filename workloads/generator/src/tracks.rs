@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mix_deals_all_before_any_comes_again_and_hangs_on_the_seed() {
+    fn a_mix_uses_all_faults_before_repeating_and_depends_on_the_seed() {
         let kinds = ["a", "b", "c", "d", "e"]
             .map(|name| kind(name, &["one"]))
             .to_vec();
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn what_takes_no_time_comes_to_an_end_as_well() {
+    fn a_schedule_with_zero_durations_is_finite() {
         let flash = Track {
             every_ms: Some(1_000),
             for_ms: Some(0..=0),
