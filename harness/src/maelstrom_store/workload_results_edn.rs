@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use partita_checker::findings::{Fate, Findings, Item, detail};
 use partita_checker::{Analysis, Verdict};
 use partita_history::{History, Operation, Value};
+use partita_targets::maelstrom_workloads::{self, ResultsForm};
 
 use super::edn_printer::{Edn, atom, float, keyword, list, map, set, string, valid, value, vector};
 
@@ -15,15 +16,15 @@ const EXAMPLES_MAX: usize = 48;
 const STALEST_MAX: usize = 8;
 
 pub(super) fn of(check: &Analysis, findings: Option<&Findings>, history: &History, workload: &str) -> Edn {
-    let figures = match workload {
-        "echo" => findings.map(|it| echo(it, history)),
-        "unique-ids" => findings.and_then(|it| unique_ids(it, history)),
-        "broadcast" | "g-set" => findings.map(elements),
-        "g-counter" | "pn-counter" => findings.and_then(|it| counter(it, history)),
-        "kafka" => findings.map(log),
-        "lin-kv" => Some(registers(check)),
-        _ => transactions(check),
-    };
+    let figures = maelstrom_workloads::find(workload).and_then(|row| match row.store.results {
+        ResultsForm::Echo => findings.map(|it| echo(it, history)),
+        ResultsForm::UniqueIds => findings.and_then(|it| unique_ids(it, history)),
+        ResultsForm::Set => findings.map(elements),
+        ResultsForm::Counter => findings.and_then(|it| counter(it, history)),
+        ResultsForm::Log => findings.map(log),
+        ResultsForm::Registers => Some(registers(check)),
+        ResultsForm::Transactions => transactions(check),
+    });
     let mut entries = vec![valid(check.verdict)];
     if check.verdict != Verdict::Valid {
         entries.push(("reason", string(&check.reason)));
