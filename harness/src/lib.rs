@@ -143,7 +143,9 @@ pub mod fault {
     pub use partita_generator::faults::PlannedFault;
     pub use partita_history::FaultOutcome;
     pub use partita_nemesis::Cluster;
-    pub use partita_nemesis::fault::{BoxFuture, Context, Fault, Healed, Injected, Shape};
+    pub use partita_nemesis::fault::{
+        BoxFuture, Category, Context, Fault, FaultFacts, Healed, Injected, Shape,
+    };
 }
 
 /// The command line, with systems, workloads, models, checks and faults of your own.

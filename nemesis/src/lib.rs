@@ -57,7 +57,7 @@
 //!     let kind = |fault: &&dyn fault::Fault| FaultKind {
 //!         name: fault.name().into(),
 //!         shapes: fault::shapes(*fault, cluster.len(), true),
-//!         lengths_ms: fault.lengths_ms().to_vec(),
+//!         lengths_ms: fault.facts().lengths_ms.to_vec(),
 //!     };
 //!     let kinds: Vec<_> = fault::ALL.iter().map(kind).collect();
 //!     let planned = faults::draw(1, &kinds, 30_000, &fault::hits_leader);

@@ -89,7 +89,7 @@ impl Target for Etcd {
         // If the lease ended, nobody could tell whether a transaction's writes depend on keys that were lost with it.
         objects: if self.is_leased { &[REGISTER] } else { &[REGISTER, MULTI_REGISTER, MULTI_LIST, ACCOUNTS, MVCC] },
         // Its status does not show that: a new leader first reports an old term.
-        logs_one_leader_a_term: true,
+        logs_one_leader_a_term: Some(true),
         // The lease has the same id in every run.
         can_be_attached: !self.is_leased,
         reads_locally: true,

@@ -38,7 +38,7 @@ pub use partita_target::{
     ClusterOptions, ClusterTarget, CommandFault, Compatibility, Completion, DEFAULT_LIMIT, DEFAULT_NODES,
     Downgrade, FaultCommands, LatencyDistribution, MESSAGES, Maintenance, MessageCounts, MessageNetwork,
     MessageStats, Node, Observer, Options, ProcessEnv, Program, Reads, RecordedMessage, Relay, Remark,
-    Request, Role, RunDefaults, Start, Status, Target, TwinStatus,
+    Request, Role, RunDefaults, Start, Status, Target, TargetFacts, TwinStatus,
 };
 
 #[doc(hidden)]

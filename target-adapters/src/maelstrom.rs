@@ -104,6 +104,9 @@ impl Target for Maelstrom {
         is_durable: false,
         has_leader: false,
         serves_all_objects: false,
+        relays_messages: true,
+        // As long as Maelstrom waits before its final reads.
+        convergence_limit: Some(Duration::from_secs(10)),
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {
@@ -130,11 +133,6 @@ impl Target for Maelstrom {
         defaults
     }
 
-    /// As long as Maelstrom waits before its final reads.
-    fn convergence_limit(&self) -> Duration {
-        Duration::from_secs(10)
-    }
-
     fn for_cluster(&self) -> Option<Arc<dyn Target>> {
         self.for_cluster_with(&ClusterOptions::default())
     }
@@ -148,10 +146,6 @@ impl Target for Maelstrom {
             relay: OnceLock::new(),
             command: OnceLock::new(),
         }))
-    }
-
-    fn relays_messages(&self) -> bool {
-        true
     }
 
     fn relay(&self, cluster: &[Node], network: Arc<dyn MessageNetwork>) -> io::Result<Arc<dyn Relay>> {

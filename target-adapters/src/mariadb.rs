@@ -133,7 +133,7 @@ impl Target for MariaDb {
         // Incremental and full state transfers use ports of their own.
         needs_own_addresses: self.is_cluster,
         start_limit: if self.is_cluster { CLUSTER_START_LIMIT } else { crate::DEFAULT_LIMIT },
-        recovery_limit: self.start_limit(),
+        recovery_limit: if self.is_cluster { CLUSTER_START_LIMIT } else { crate::DEFAULT_LIMIT },
         // A node without data gets all of it from another.
         administers: if self.is_cluster { &[Capability::EmptyDisks] } else { &[] },
     }

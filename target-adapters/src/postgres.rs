@@ -80,7 +80,7 @@ impl Target for Postgres {
         usual_nodes: if self.patroni.is_some() { 3 } else { 1 },
         needs_own_addresses: self.patroni.is_some(),
         start_limit: if self.patroni.is_some() { patroni::LIMIT } else { crate::DEFAULT_LIMIT },
-        recovery_limit: self.start_limit(),
+        recovery_limit: if self.patroni.is_some() { patroni::LIMIT } else { crate::DEFAULT_LIMIT },
         // PostgreSQL's "read uncommitted" is the same as "read committed".
         isolations: &["serializable", "repeatable-read", "read-committed"],
         reads_locally: true,

@@ -321,7 +321,7 @@ const CYCLES: &[(&str, &str, &str)] = &[
     ),
     (
         "target-adapters/interface",
-        "administrator command_fault target upgrade_support",
+        "administrator command_fault target target_facts upgrade_support",
         "they are one interface: `Target` returns these types, whose released methods take a `Target` or its `Program`",
     ),
 ];

@@ -31,7 +31,7 @@ impl Cluster {
         Ok(support)
     }
 
-    /// Makes the mounted disks [strict](crate::fault::Fault::needs_strict_disks). Call it before the first node is started.
+    /// Makes the mounted disks [strict](crate::fault::FaultFacts::needs_strict_disks). Call it before the first node is started.
     pub fn make_disks_strict(&self) {
         self.nodes.iter().for_each(|node| node.make_disk_strict());
     }
@@ -53,7 +53,7 @@ impl Cluster {
         disk::UNSUPPORTED_CALLS.into_iter().filter(was_made).collect()
     }
 
-    /// Prepares the nodes for [clock faults](crate::fault::Fault::bends_clocks), on machines where the clocks of a running
+    /// Prepares the nodes for [clock faults](crate::fault::FaultFacts::changes_clocks), on machines where the clocks of a running
     /// program can't be changed. Call it before the first node is started. Returns how clocks are changed; `None` if they
     /// can't be.
     pub fn prepare_clocks(&self) -> Result<Option<String>, ClusterError> {

@@ -6,25 +6,28 @@ use std::time::Duration;
 use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 
+use super::facts::older_methods;
 use super::injection_context::{ByHand, Hit, Injection};
 use super::{
-    BoxFuture, Capability, Category, Context, Failpoint, Fault, Injected, LENGTHS_MS, Setting, Shape,
-    ShapeFacts,
+    BoxFuture, Capability, Category, Context, Failpoint, Fault, FaultFacts, Injected, LENGTHS_MS, Setting,
+    Shape, ShapeFacts,
 };
 use crate::containers::Access;
 use crate::disk::{self, DiskSupport};
 use crate::sandbox::NetworkKind;
 use crate::shape::{ShapeDef, Shapes, nodes, shapes};
 
-/// Fields without a comment are documented at the method of [`Fault`] with the same name.
+/// Fields without a comment are documented under the same name in [`FaultFacts`] or [`Fault`].
 pub(super) struct Builtin {
     pub(super) name: &'static str,
     pub(super) summary: &'static str,
+    pub(super) since: u32,
     pub(super) category: Category,
     /// What happened to the nodes that it hit, completing "n1 was". Empty if its effect says more.
     pub(super) nodes_were: &'static str,
     pub(super) shapes: Shapes,
     pub(super) shapes_on_request: Shapes,
+    pub(super) jepsen_shapes: &'static [&'static str],
     /// What a plan may name in place of a shape.
     pub(super) by_hand: ByHand,
     pub(super) least_nodes: usize,
@@ -63,10 +66,12 @@ impl Builtin {
     pub(super) const PLAIN: Builtin = Builtin {
         name: "",
         summary: "",
+        since: 0,
         category: Category::Other,
         nodes_were: "",
         shapes: nodes::PROCESS,
         shapes_on_request: shapes![],
+        jepsen_shapes: &[],
         by_hand: ByHand::Node,
         least_nodes: 1,
         lengths_ms: LENGTHS_MS,
@@ -110,7 +115,7 @@ impl Builtin {
             tokio::time::sleep(time).await;
         }
         let hit = Hit::aim(self, def, self.by_hand, context, planned).await?;
-        for &node in hit.victims.iter().filter(|_| self.needs_disks()) {
+        for &node in hit.victims.iter().filter(|_| self.needs_disk.is_some()) {
             let name = cluster.name(node);
             match cluster.node(node).disk_support() {
                 None => return Err(format!("the disk of {name} can't be made to fail")),
@@ -133,43 +138,52 @@ impl Builtin {
     }
 }
 
-/// Implements methods that return the field of the same name.
-macro_rules! from_fields {
-    ($($name:ident: $type:ty,)*) => {
-        $(fn $name(&self) -> $type { self.$name })*
-    };
-}
-
 impl Fault for Builtin {
-    from_fields! {
-        name: &'static str,
-        summary: &'static str,
-        category: Category,
-        lengths_ms: &'static [RangeInclusive<u64>],
-        networks: &'static [NetworkKind],
-        on_containers: Option<Access>,
-        needs_strict_disks: bool,
-        needs_connections: bool,
-        needs: Option<Capability>,
-        needs_maintenance: bool,
-        needs_other_program: bool,
-        lasts: bool,
-        is_harsh: bool,
-        is_standard: bool,
-        is_outage: bool,
-        rewrites_files: bool,
-        slows: bool,
-        isolates: bool,
-        crash_rank: u8,
-        settings: &'static [Setting],
+    fn name(&self) -> &'static str {
+        self.name
     }
+
+    fn summary(&self) -> &'static str {
+        self.summary
+    }
+
+    fn facts(&self) -> FaultFacts {
+        FaultFacts {
+            shapes_on_request: self.shapes_on_request.listed,
+            category: self.category,
+            is_standard: self.is_standard,
+            is_outage: self.is_outage,
+            crash_rank: self.crash_rank,
+            rewrites_files: self.rewrites_files,
+            takes_failpoints: true,
+            lengths_ms: self.lengths_ms,
+            needs_disks: self.needs_disk.is_some(),
+            needs_strict_disks: self.needs_strict_disks,
+            needs_connections: self.needs_connections,
+            changes_clocks: self.category == Category::Clock,
+            networks: self.networks,
+            on_containers: self.on_containers,
+            takes_grudges: matches!(self.by_hand, ByHand::Links | ByHand::Twin),
+            // The network keeps the changes of each fault apart.
+            overlaps_itself: self.by_hand == ByHand::Links,
+            needs: self.needs,
+            needs_maintenance: self.needs_maintenance,
+            needs_other_program: self.needs_other_program,
+            runs_twins: self.by_hand == ByHand::Twin,
+            is_harsh: self.is_harsh,
+            lasts: self.lasts,
+            slows: self.slows,
+            isolates: self.isolates,
+            settings: self.settings,
+            jepsen_shapes: self.jepsen_shapes,
+            since: self.since,
+        }
+    }
+
+    older_methods!();
 
     fn shapes(&self) -> &'static [Shape] {
         self.shapes.listed
-    }
-
-    fn shapes_on_request(&self) -> &'static [Shape] {
-        self.shapes_on_request.listed
     }
 
     fn shape_facts(&self, shape: &str) -> ShapeFacts {
@@ -178,37 +192,12 @@ impl Fault for Builtin {
     }
 
     fn least_nodes(&self, shape: &str) -> usize {
-        if self.runs_twins() {
+        if self.facts().runs_twins {
             return self.least_nodes;
         }
         // A user who names a node, or a shape that is never drawn, is responsible for it.
         let drawn = self.shapes.find(shape);
         drawn.map_or(1, |def| def.facts.min_nodes.max(self.least_nodes))
-    }
-
-    fn takes_grudges(&self) -> bool {
-        matches!(self.by_hand, ByHand::Links | ByHand::Twin)
-    }
-
-    fn takes_failpoints(&self) -> bool {
-        true
-    }
-
-    fn runs_twins(&self) -> bool {
-        self.by_hand == ByHand::Twin
-    }
-
-    fn overlaps_itself(&self) -> bool {
-        // The network keeps the changes of each fault apart.
-        self.by_hand == ByHand::Links
-    }
-
-    fn needs_disks(&self) -> bool {
-        self.needs_disk.is_some()
-    }
-
-    fn bends_clocks(&self) -> bool {
-        self.category == Category::Clock
     }
 
     fn go_together(&self, settings: &Settings) -> Result<(), String> {

@@ -117,13 +117,13 @@ impl Failpoint {
 
     /// Checks the value of the setting for a fault.
     pub(super) fn check(fault: &dyn Fault, value: &Value) -> Result<(), String> {
-        if !fault.takes_failpoints() {
+        if !fault.facts().takes_failpoints {
             return Err(format!("fault `{}` can't wait for a failpoint", fault.name()));
         }
         let Value::Text(text) = value else {
             return Err(SYNTAX.into());
         };
-        let causes = || super::all().filter(|fault| fault.rewrites_files() && !fault.lasts());
+        let causes = || super::all().filter(|fault| fault.facts().rewrites_files && !fault.facts().lasts);
         match text.parse::<Failpoint>()?.cause {
             Some(cause) if causes().all(|fault| fault.name() != cause) => {
                 let names: Vec<&str> = causes().map(|fault| fault.name()).collect();

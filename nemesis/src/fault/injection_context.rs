@@ -69,7 +69,7 @@ impl<'a> Hit<'a> {
             .filter(|_| matches!(by_hand, ByHand::Node | ByHand::Twin));
         let def = def.or(nodes::PROCESS.find(shape).filter(|_| by_hand == ByHand::Node));
         let needs_leader =
-            fault.shape_facts(shape).needs_leader || fault.needs() == Some(Capability::Leadership);
+            fault.shape_facts(shape).needs_leader || fault.facts().needs == Some(Capability::Leadership);
         let (roles, leaders) = roles_and_leaders(context, needs_leader).await;
         let victims = match (def, named) {
             (Some(def), _) => {
@@ -91,7 +91,7 @@ impl<'a> Hit<'a> {
                 }
             }
             (None, Some(node)) => vec![node].into(),
-            _ if fault.takes_grudges() && is_grudge(shape) => parse_grudge(shape, cluster.names())?,
+            _ if fault.facts().takes_grudges && is_grudge(shape) => parse_grudge(shape, cluster.names())?,
             _ => return Err(format!("there is no shape {shape}")),
         };
         Ok(Hit {

@@ -1,4 +1,5 @@
 //! All faults. Each is a constant of type `Builtin` (`builtin_definition.rs`) in a file of its own, with a line in [`ALL`].
+//! A new one sets `since` to one more than any released fault has.
 //!
 //! | a fault that | starts from | for example |
 //! |---|---|---|
@@ -26,6 +27,7 @@ mod descriptor_limit;
 mod disk_call_trigger;
 mod disk_full;
 mod disk_io_common;
+mod facts;
 mod flapping_partition;
 mod force_snapshot;
 mod graceful_stop;
@@ -75,6 +77,7 @@ pub use partita_target::{BoxFuture, Capability, Changed, Maintenance, Status};
 
 pub use self::admin_interface::Administrator;
 pub use self::disk_call_trigger::Failpoint;
+pub use self::facts::FaultFacts;
 pub use self::injection_result::{Healed, Injected};
 pub use self::membership::restore_members;
 pub use self::named_sets::{SETS, Set};
@@ -183,11 +186,31 @@ pub enum Category {
     Other,
 }
 
+impl Category {
+    /// The category of a user's fault that states none.
+    fn by_name(fault: &str) -> Category {
+        match fault.starts_with("clock-") {
+            true => Category::Clock,
+            false => Category::Other,
+        }
+    }
+}
+
 /// One in three is about as long as an election, so that a node returns before the others have replaced it. The others are longer,
 /// or much longer.
 const LENGTHS_MS: &[RangeInclusive<u64>] = &[100..=700, 1_000..=2_000, 2_000..=3_000];
 /// A paused node may return long after the others have moved on.
 const PAUSES_MS: &[RangeInclusive<u64>] = &[100..=700, 1_000..=3_000, 4_000..=6_000];
+
+/// Declares methods that each state one fact, with that fact's default.
+macro_rules! single_facts {
+    ($(fn $name:ident(&self) -> $type:ty;)*) => {$(
+        #[doc = concat!("The older way to state [`FaultFacts::", stringify!($name), "`].")]
+        fn $name(&self) -> $type {
+            FaultFacts::default().$name
+        }
+    )*};
+}
 
 /// A kind of fault: it can be injected into a cluster, and healed.
 pub trait Fault: Sync {
@@ -200,9 +223,43 @@ pub trait Fault: Sync {
     /// The shapes that it comes in.
     fn shapes(&self) -> &'static [Shape];
 
-    /// Shapes that are never drawn at random. They have to be asked for by name, like a single node.
-    fn shapes_on_request(&self) -> &'static [Shape] {
-        &[]
+    /// What it needs, and how it is planned. It is asked for repeatedly, so it should be cheap.
+    ///
+    /// The default collects them from the older methods that have the names of the fields, so those must not call it. If you implement
+    /// this method, Partita ignores them. A fault that wraps another should forward this one: only built-in faults answer both ways.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "it serves those who implement the older methods"
+    )]
+    fn facts(&self) -> FaultFacts {
+        FaultFacts {
+            shapes_on_request: self.shapes_on_request(),
+            category: self.category(),
+            is_standard: self.is_standard(),
+            is_outage: self.is_outage(),
+            crash_rank: self.crash_rank(),
+            rewrites_files: self.rewrites_files(),
+            takes_failpoints: self.takes_failpoints(),
+            lengths_ms: self.lengths_ms(),
+            needs_disks: self.needs_disks(),
+            needs_strict_disks: self.needs_strict_disks(),
+            needs_connections: self.needs_connections(),
+            changes_clocks: self.bends_clocks(),
+            networks: self.networks(),
+            on_containers: self.on_containers(),
+            takes_grudges: self.takes_grudges(),
+            overlaps_itself: self.overlaps_itself(),
+            needs: self.needs(),
+            needs_maintenance: self.needs_maintenance(),
+            needs_other_program: self.needs_other_program(),
+            runs_twins: self.runs_twins(),
+            is_harsh: self.is_harsh(),
+            lasts: self.lasts(),
+            slows: self.slows(),
+            isolates: self.isolates(),
+            settings: self.settings(),
+            ..FaultFacts::default()
+        }
     }
 
     /// The fewest nodes with which this shape of the fault makes sense.
@@ -214,131 +271,6 @@ pub trait Fault: Sync {
     /// and any other hits the leader if `leader` is in its name.
     fn shape_facts(&self, shape: &str) -> ShapeFacts {
         ShapeFacts::by_name(shape)
-    }
-
-    /// What it attacks. This decides whether it is in the [set](SETS) `disk` or `clock`. By default these hold the faults that
-    /// [need disks](Fault::needs_disks), and those whose names begin with `clock-`.
-    fn category(&self) -> Category {
-        match (self.needs_disks(), self.name().starts_with("clock-")) {
-            (true, _) => Category::Disk,
-            (false, true) => Category::Clock,
-            (false, false) => Category::Other,
-        }
-    }
-
-    /// Whether it is in the default [set](SETS), `standard`.
-    fn is_standard(&self) -> bool {
-        false
-    }
-
-    /// Whether it is one of the basic ways to take a node out of service. These expose most bugs, so a hunt injects them more often.
-    fn is_outage(&self) -> bool {
-        false
-    }
-
-    /// How good a first test of recovery from a crash it is: the highest is the best, and 0 is none.
-    fn crash_rank(&self) -> u8 {
-        0
-    }
-
-    /// Whether it makes nodes write files that they rarely write. Random schedules aim [failpoints](Failpoint) at that.
-    fn rewrites_files(&self) -> bool {
-        false
-    }
-
-    /// Whether it waits for a [`Failpoint`] in its settings. Only the built-in faults do.
-    fn takes_failpoints(&self) -> bool {
-        false
-    }
-
-    /// How long it lasts, in milliseconds: one of these ranges is drawn, then a time within it.
-    fn lengths_ms(&self) -> &'static [RangeInclusive<u64>] {
-        LENGTHS_MS
-    }
-
-    /// Whether the nodes' data must be on [disks that can be made to fail](crate::Cluster::mount_disks).
-    fn needs_disks(&self) -> bool {
-        false
-    }
-
-    /// Whether these disks must be strict: they promise only what POSIX does, under every fault of the run. Systems that rely on
-    /// what common file systems add don't survive that, so it is in no [set](SETS).
-    fn needs_strict_disks(&self) -> bool {
-        false
-    }
-
-    /// Whether clients must reach the nodes over TCP, and not through a relay of messages.
-    fn needs_connections(&self) -> bool {
-        false
-    }
-
-    /// Whether the nodes need [clocks that can be changed](crate::Cluster::prepare_clocks).
-    fn bends_clocks(&self) -> bool {
-        false
-    }
-
-    /// The networks on which it is possible.
-    fn networks(&self) -> &'static [NetworkKind] {
-        NetworkKind::ALL
-    }
-
-    /// What it needs of [containers that already run](crate::containers); `None` if it is not possible on them, unless
-    /// [`networks`](Fault::networks) has [`NetworkKind::Attached`].
-    fn on_containers(&self) -> Option<Access> {
-        None
-    }
-
-    /// Whether links can be given instead of a shape.
-    fn takes_grudges(&self) -> bool {
-        false
-    }
-
-    /// Whether it can be injected again before the first one is healed. Otherwise the second waits.
-    fn overlaps_itself(&self) -> bool {
-        false
-    }
-
-    /// What the operator of the target must be able to do.
-    fn needs(&self) -> Option<Capability> {
-        None
-    }
-
-    /// Whether the operator of the target must be able to [compact and defragment](Administrator::maintain).
-    fn needs_maintenance(&self) -> bool {
-        false
-    }
-
-    /// Whether it needs [another program](crate::CommandSpec::other) for the nodes.
-    fn needs_other_program(&self) -> bool {
-        false
-    }
-
-    /// Whether it runs a second copy of a node, which needs a target whose messages Partita relays. Only Byzantine fault
-    /// tolerant protocols survive that, and only in a large enough cluster. So it is in no [set](SETS), and neither `hunt` nor
-    /// `shrink` changes the number of nodes.
-    fn runs_twins(&self) -> bool {
-        false
-    }
-
-    /// Whether a correct server may end itself because of it, or lose acknowledged data.
-    fn is_harsh(&self) -> bool {
-        false
-    }
-
-    /// Whether it lasts for its planned time. Otherwise it is healed as soon as it was injected.
-    fn lasts(&self) -> bool {
-        true
-    }
-
-    /// Whether it only makes things take longer. While it is in force, a moment that is over in microseconds on one machine lasts
-    /// as long as between several.
-    fn slows(&self) -> bool {
-        false
-    }
-
-    /// Whether a node that it hits can't work with the others while it lasts, so that they must replace a leader.
-    fn isolates(&self) -> bool {
-        false
     }
 
     /// Why it is not possible on this machine, and how to change that; `None` if no obstacle is known. This may start a process
@@ -359,11 +291,6 @@ pub trait Fault: Sync {
         None
     }
 
-    /// The settings that can be given, instead of being drawn from its seed.
-    fn settings(&self) -> &'static [Setting] {
-        &[]
-    }
-
     /// Checks that settings which are valid separately are valid together.
     ///
     /// # Errors
@@ -378,6 +305,47 @@ pub trait Fault: Sync {
     /// Its number identifies it within the run. Its seed decides everything that was not given, such as which node is `one`. Its
     /// settings must have passed [`check`].
     fn inject<'a>(&'a self, context: &'a Context, planned: &'a PlannedFault) -> BoxFuture<'a, Injected>;
+
+    single_facts! {
+        fn shapes_on_request(&self) -> &'static [Shape];
+        fn is_standard(&self) -> bool;
+        fn is_outage(&self) -> bool;
+        fn crash_rank(&self) -> u8;
+        fn rewrites_files(&self) -> bool;
+        fn takes_failpoints(&self) -> bool;
+        fn lengths_ms(&self) -> &'static [RangeInclusive<u64>];
+        fn needs_disks(&self) -> bool;
+        fn needs_strict_disks(&self) -> bool;
+        fn needs_connections(&self) -> bool;
+        fn networks(&self) -> &'static [NetworkKind];
+        fn on_containers(&self) -> Option<Access>;
+        fn takes_grudges(&self) -> bool;
+        fn overlaps_itself(&self) -> bool;
+        fn needs(&self) -> Option<Capability>;
+        fn needs_maintenance(&self) -> bool;
+        fn needs_other_program(&self) -> bool;
+        fn runs_twins(&self) -> bool;
+        fn is_harsh(&self) -> bool;
+        fn lasts(&self) -> bool;
+        fn slows(&self) -> bool;
+        fn isolates(&self) -> bool;
+        fn settings(&self) -> &'static [Setting];
+    }
+
+    /// The older way to state [`FaultFacts::changes_clocks`].
+    fn bends_clocks(&self) -> bool {
+        false
+    }
+
+    /// The older way to state [`FaultFacts::category`]. By default it is `Disk` if the fault needs disks, and else `Clock` if its name
+    /// begins with `clock-`.
+    #[expect(clippy::disallowed_methods, reason = "`facts` calls this method")]
+    fn category(&self) -> Category {
+        match self.needs_disks() {
+            true => Category::Disk,
+            false => Category::by_name(self.name()),
+        }
+    }
 }
 
 /// The shapes of a fault that are possible in a cluster of this size, with or without a leader.
@@ -426,8 +394,8 @@ pub fn why_no_shape(fault: &dyn Fault, nodes: usize, has_leader: bool) -> Option
 pub fn takes_names(fault: &dyn Fault) -> bool {
     let hits_previous = |shape: &Shape| fault.shape_facts(shape.name).hits_previous;
     fault.shapes().iter().any(hits_previous)
-        || fault.runs_twins()
-        || !fault.shapes_on_request().is_empty() && !fault.takes_grudges()
+        || fault.facts().runs_twins
+        || !fault.facts().shapes_on_request.is_empty() && !fault.facts().takes_grudges
 }
 
 /// Whether this shape of the fault with this name hits the leader. Schedules are drawn with it.
@@ -439,11 +407,11 @@ pub fn hits_leader(fault: &str, shape: &str) -> bool {
 /// Checks links that are given instead of a shape, such as `n1>n2+n3`. `None` if this is a shape, or the fault accepts no
 /// links; the error says what is wrong with the links.
 pub fn grudge(fault: &dyn Fault, shape: &str, nodes: &[String]) -> Option<Result<(), String>> {
-    let check = |named| match fault.runs_twins() {
+    let check = |named| match fault.facts().runs_twins {
         true => twins::check_links(&named, nodes.len()),
         false => Ok(()),
     };
-    (fault.takes_grudges() && is_grudge(shape)).then(|| parse_grudge(shape, nodes).and_then(check))
+    (fault.facts().takes_grudges && is_grudge(shape)).then(|| parse_grudge(shape, nodes).and_then(check))
 }
 
 /// Says that a fault is not possible on a network, and on which it is.
@@ -453,7 +421,7 @@ pub fn why_unsupported_network(fault: &dyn Fault, kind: NetworkKind) -> String {
                 attached as containers"
             .into();
     }
-    let names: Vec<String> = fault.networks().iter().map(ToString::to_string).collect();
+    let names: Vec<String> = fault.facts().networks.iter().map(ToString::to_string).collect();
     format!("it needs the network {}, and this is {kind}", names.join(" or "))
 }
 
@@ -476,19 +444,19 @@ mod tests {
                 .collect()
         };
         assert_eq!(
-            named(&|fault| fault.category() == Category::Partition),
+            named(&|fault| fault.facts().category == Category::Partition),
             ["partition", "reject"]
         );
         assert_eq!(
-            named(&|fault| fault.is_outage()),
+            named(&|fault| fault.facts().is_outage),
             ["kill", "pause", "power-cut", "strict-power-cut", "membership"]
         );
         assert_eq!(
-            named(&|fault| fault.crash_rank() > 0),
+            named(&|fault| fault.facts().crash_rank > 0),
             ["kill", "power-cut", "strict-power-cut"]
         );
         for fault in ALL {
-            for Shape { name, .. } in fault.shapes().iter().chain(fault.shapes_on_request()) {
+            for Shape { name, .. } in fault.shapes().iter().chain(fault.facts().shapes_on_request) {
                 // Stored seeds were drawn by these rules.
                 let facts = fault.shape_facts(name);
                 assert_eq!(facts.hits_leader, name.contains("leader"), "{name}");
@@ -500,6 +468,17 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn no_fault_joins_a_past_release() {
+        let added_in = |release| ALL.iter().filter(|it| it.facts().since == release).count();
+        assert_eq!(
+            [0, 1].map(added_in),
+            [35, 5],
+            "give the new fault a later `since`"
+        );
+        assert_eq!(Set::additions()[0], ["slow-consumer", "compact", "defragment"]);
     }
 
     fn is_kebab_case(name: &str) -> bool {
@@ -564,7 +543,7 @@ mod tests {
                         "transfer" => picks(crate::shape::nodes::TRANSFER),
                         "bit-rot" | "lost-disk" => spoilable && picks(crate::shape::nodes::PROCESS),
                         "twins" => nodes >= 3,
-                        _ if fault.takes_grudges() => picks(links::TRAFFIC),
+                        _ if fault.facts().takes_grudges => picks(links::TRAFFIC),
                         _ => continue,
                     };
                     let why = why_unsupported_shape(*fault, shape.name, nodes, true);

@@ -21,27 +21,27 @@ pub const SETS: &[Set] = &[
     Set {
         name: "standard",
         summary: "`partition`, `kill` and `pause`: the default; works on every machine",
-        holds: |fault| fault.is_standard(),
+        holds: |fault| fault.facts().is_standard,
     },
     Set {
         name: "disk",
         summary: "all disk faults",
-        holds: |fault| fault.category() == Category::Disk,
+        holds: |fault| fault.facts().category == Category::Disk,
     },
     Set {
         name: "clock",
         summary: "jumps, skews and strobes of clocks",
-        holds: |fault| fault.category() == Category::Clock,
+        holds: |fault| fault.facts().category == Category::Clock,
     },
     Set {
         name: "failpoints",
         summary: "`kill`, `pause` and `power-cut` at random disk calls, and faults that rewrite files",
-        holds: |fault| fault.is_outage() || fault.rewrites_files(),
+        holds: |fault| fault.facts().is_outage || fault.facts().rewrites_files,
     },
     Set {
         name: "hard",
         summary: "every fault that a correct server survives without losing data",
-        holds: |fault| !fault.is_harsh(),
+        holds: |fault| !fault.facts().is_harsh,
     },
     Set {
         name: "all",

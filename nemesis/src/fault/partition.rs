@@ -7,6 +7,7 @@ use crate::network::Interference;
 pub(super) const PARTITION: Builtin = Builtin {
     name: "partition",
     summary: "Cuts network links: packets are dropped, connections stay open.",
+    jepsen_shapes: &["isolate-one", "minority-third", "halves", "majorities-ring"],
     is_standard: true,
     inject: |hit| Box::pin(link_cut_common::inject(hit, Interference::Stall)),
     ..CUT

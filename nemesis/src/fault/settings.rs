@@ -76,7 +76,7 @@ impl fmt::Display for Allowed {
 /// # Errors
 /// When the fault has no such setting, it can't be set to that, or two do not go together.
 pub fn check(fault: &dyn Fault, settings: &Settings) -> Result<(), String> {
-    let (name, known) = (fault.name(), fault.settings());
+    let (name, known) = (fault.name(), fault.facts().settings);
     for (set, value) in settings.iter() {
         if set == Failpoint::SETTING {
             Failpoint::check(fault, value)?;
@@ -119,9 +119,14 @@ mod tests {
     #[test]
     fn every_setting_says_what_it_is_and_allows_something() {
         for fault in ALL {
-            let names: BTreeSet<_> = fault.settings().iter().map(|setting| setting.name).collect();
-            assert_eq!(names.len(), fault.settings().len(), "{}", fault.name());
-            for setting in fault.settings() {
+            let names: BTreeSet<_> = fault
+                .facts()
+                .settings
+                .iter()
+                .map(|setting| setting.name)
+                .collect();
+            assert_eq!(names.len(), fault.facts().settings.len(), "{}", fault.name());
+            for setting in fault.facts().settings {
                 let is_snake_case = setting.name.bytes().all(|b| b.is_ascii_lowercase() || b == b'_');
                 assert!(
                     is_snake_case && !setting.summary.is_empty(),

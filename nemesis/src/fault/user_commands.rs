@@ -6,8 +6,9 @@ use futures_util::future::join_all;
 use partita_generator::faults::PlannedFault;
 use partita_target::{BoxFuture, CommandFault};
 
+use super::facts::older_methods;
 use super::injection_context::{ByHand, Hit, Injection};
-use super::{Context, Fault, Injected, Shape};
+use super::{Category, Context, Fault, FaultFacts, Injected, Shape};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
 use crate::sandbox::NetworkKind;
@@ -26,18 +27,21 @@ impl Fault for CommandFault {
         nodes::PROCESS.listed
     }
 
-    fn networks(&self) -> &'static [NetworkKind] {
-        &[
-            NetworkKind::Netns,
-            NetworkKind::Switch,
-            NetworkKind::Proxy,
-            NetworkKind::Attached,
-        ]
+    fn facts(&self) -> FaultFacts {
+        FaultFacts {
+            category: Category::by_name(self.name),
+            networks: &[
+                NetworkKind::Netns,
+                NetworkKind::Switch,
+                NetworkKind::Proxy,
+                NetworkKind::Attached,
+            ],
+            isolates: true,
+            ..FaultFacts::default()
+        }
     }
 
-    fn isolates(&self) -> bool {
-        true
-    }
+    older_methods!();
 
     fn inject<'a>(&'a self, context: &'a Context, planned: &'a PlannedFault) -> BoxFuture<'a, Injected> {
         Box::pin(async move {

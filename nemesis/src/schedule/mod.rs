@@ -52,7 +52,7 @@ pub enum ScheduleError {
 /// Carries out the schedule, whose times count from now. Ends when every fault is healed; once `stop` turns true
 /// it injects no more and heals at once.
 ///
-/// Faults may overlap, but of one name only those that [can](fault::Fault::overlaps_itself): else, if a healing takes
+/// Faults may overlap, but of one name only those that [can](fault::FaultFacts::overlaps_itself): else, if a healing takes
 /// long, the next of its name waits. Whatever happens (an error, a panic, this future being dropped), links are
 /// opened, paused nodes continued and killed ones restarted.
 pub async fn run(
@@ -162,7 +162,7 @@ impl ScheduledFault {
         let what = fault
             .shapes()
             .iter()
-            .chain(fault.shapes_on_request())
+            .chain(fault.facts().shapes_on_request)
             .find(|known| known.name == shape)
             .map_or_else(|| shape.to_owned(), |known| format!("{shape}: {}", known.summary));
         let settings = match &self.planned.settings {
@@ -186,7 +186,7 @@ impl ScheduledFault {
         }
         let waited = Instant::now();
         let turn = async {
-            match fault.overlaps_itself() {
+            match fault.facts().overlaps_itself {
                 true => None,
                 false => Some(self.turn.lock().await),
             }
@@ -237,7 +237,7 @@ impl ScheduledFault {
             ..self.value(FaultPhase::Injected, began)
         };
         self.record(value.clone());
-        if injected.outcome != FaultOutcome::Skipped && fault.lasts() {
+        if injected.outcome != FaultOutcome::Skipped && fault.facts().lasts {
             let due = Instant::now() + Duration::from_millis(self.planned.for_ms);
             let _ = stopped_before(&mut stop, due).await;
         }

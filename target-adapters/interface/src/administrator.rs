@@ -59,7 +59,7 @@ pub trait Administrator: Send + Sync {
     /// Makes a change, at the right node. Returns when it is done, or at the timeout.
     fn change(&self, change: Change) -> BoxFuture<'_, Changed>;
 
-    /// Asks a node for a task, if the target [is maintained](crate::Target::is_maintained), and checks the effect. Returns
+    /// Asks a node for a task, if the target [is maintained](crate::TargetFacts::is_maintained), and checks the effect. Returns
     /// what was seen of it; the error is `Rejected` or `Unknown`.
     fn maintain(&self, node: usize, task: Maintenance) -> BoxFuture<'_, Result<String, Changed>> {
         let _ = (node, task);

@@ -36,7 +36,7 @@ pub struct ClientOptions {
     pub object: &'static str,
     /// How consistent its reads are.
     pub reads: Reads,
-    /// The isolation level that it asks of a database: one of [`Target::isolations`](crate::Target::isolations), if there are any.
+    /// The isolation level that it asks of a database: one of the [target's](crate::TargetFacts::isolations), if there are any.
     pub isolation: Option<&'static str>,
     /// How long it waits for an operation.
     pub timeout: Duration,

@@ -5,8 +5,8 @@
 //! - an [`Observer`], which asks nodes for their [`Status`];
 //! - an [`Administrator`], if the system lets an operator change members, leaders or snapshots.
 //!
-//! Most methods of [`Target`] have defaults. The required ones are enough for a verdict; each of the others makes more
-//! faults or checks possible. This is a skeleton to start from:
+//! Most methods of [`Target`] have defaults. The required ones are enough for a verdict; the others, and its [`TargetFacts`], make
+//! more faults or checks possible. This is a skeleton to start from:
 //!
 //! ```
 //! use std::net::{IpAddr, SocketAddr};
@@ -24,6 +24,12 @@
 //!
 //!     fn summary(&self) -> &'static str {
 //!         "our replicated key-value store"
+//!     }
+//!
+//!     fn facts(&self) -> TargetFacts<'_> {
+//!         let mut facts = TargetFacts::default();
+//!         facts.usual_nodes = 3;
+//!         facts
 //!     }
 //!
 //!     fn functions(&self, object: &str) -> &'static [&'static str] {
@@ -107,8 +113,8 @@
 //! }
 //! ```
 //!
-//! The modules of [`Target`], [`Administrator`], [`Compatibility`] and [`CommandFault`] import each other. They are one
-//! interface: `Target` returns the others, which take a `Target` or its [`Program`].
+//! The modules of [`Target`], [`TargetFacts`], [`Administrator`], [`Compatibility`] and [`CommandFault`] import each other.
+//! They are one interface: `Target` returns the others, which take a `Target` or its [`Program`].
 
 mod administrator;
 mod client;
@@ -123,6 +129,7 @@ mod relay;
 pub mod stack_trace;
 mod status_observer;
 mod target;
+mod target_facts;
 mod upgrade_support;
 
 use std::future::Future;
@@ -143,6 +150,7 @@ pub use status_observer::{Checksum, Observer, Status};
 pub use target::{
     ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, ProcessEnv, Program, RunDefaults, Start, Target,
 };
+pub use target_facts::TargetFacts;
 pub use upgrade_support::{Compatibility, Downgrade};
 
 /// A future that can be sent to another thread. It makes traits with async methods usable as objects.

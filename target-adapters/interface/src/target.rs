@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::{
     Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, ClusterOptions, CommandFault,
-    Compatibility, FaultCommands, MessageNetwork, Node, Observer, Relay, Remark, Role,
+    Compatibility, FaultCommands, MessageNetwork, Node, Observer, Relay, Remark, Role, TargetFacts,
 };
 
 /// How long a start or a recovery may take if the target does not say.
@@ -18,6 +18,16 @@ pub const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
 
 /// How many nodes a cluster has if neither the user nor the target says.
 pub const DEFAULT_NODES: usize = 5;
+
+/// Declares methods that each state one fact, with that fact's default.
+macro_rules! single_facts {
+    ($(fn $name:ident(&self) -> $type:ty;)*) => {$(
+        #[doc = concat!("The older way to state [`TargetFacts::", stringify!($name), "`].")]
+        fn $name(&self) -> $type {
+            TargetFacts::default().$name
+        }
+    )*};
+}
 
 /// A system under test.
 pub trait Target: Send + Sync {
@@ -27,14 +37,44 @@ pub trait Target: Send + Sync {
     /// What it is, in one line.
     fn summary(&self) -> &'static str;
 
-    /// Whether it is one of Partita's own servers. Only they have defects, and options for snapshots and lease reads.
-    fn is_ours(&self) -> bool {
-        false
-    }
-
-    /// The Debian package that contains the program of its nodes, if there is one.
-    fn package(&self) -> Option<&'static str> {
-        None
+    /// What the system promises, needs and can do. It is asked for repeatedly, so it should be cheap.
+    ///
+    /// The default collects them from the older methods that have the names of the fields, so those must not call it. If you implement
+    /// this method, Partita ignores them. A target that wraps another should forward this one: only built-in targets answer both ways.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "it serves those who implement the older methods"
+    )]
+    fn facts(&self) -> TargetFacts<'_> {
+        TargetFacts {
+            is_ours: self.is_ours(),
+            package: self.package(),
+            relays_messages: self.relays_messages(),
+            has_leader: self.has_leader(),
+            has_one_leader_a_term: self.has_one_leader_a_term(),
+            logs_one_leader_a_term: Some(self.logs_one_leader_a_term()),
+            serves_all_objects: self.serves_all_objects(),
+            reads_locally: self.reads_locally(),
+            isolations: self.isolations(),
+            usual_nodes: self.usual_nodes(),
+            roles: self.roles(),
+            works_alone: self.works_alone(),
+            run_defaults: self.run_defaults(),
+            image: self.image(),
+            is_durable: self.is_durable(),
+            needs_own_addresses: self.needs_own_addresses(),
+            start_limit: self.start_limit(),
+            recovery_limit: self.recovery_limit(),
+            convergence_limit: Some(self.convergence_limit()),
+            definition: self.definition(),
+            variants: self.variants(),
+            attached: self.attached(),
+            can_be_attached: self.can_be_attached(),
+            faults: self.faults(),
+            administers: self.administers(),
+            is_maintained: self.is_maintained(),
+            ends_when_removed: self.ends_when_removed(),
+        }
     }
 
     /// A new instance for one cluster, if the target keeps state per cluster. Registered targets are shared by all clusters of
@@ -49,35 +89,13 @@ pub trait Target: Send + Sync {
         self.for_cluster()
     }
 
-    /// Whether its nodes have no networking code, and exchange messages on standard input and output. Only such a target has
-    /// a latency, and arguments and names for its nodes.
-    fn relays_messages(&self) -> bool {
-        false
-    }
-
-    /// Starts the relay of such a target, before its nodes, observer and clients.
+    /// Starts the relay of a target that [has one](TargetFacts::relays_messages), before its nodes, observer and clients.
     ///
     /// # Errors
     /// When it can't be started.
     fn relay(&self, cluster: &[Node], network: Arc<dyn MessageNetwork>) -> io::Result<Arc<dyn Relay>> {
         let _ = (cluster, network);
         Err(io::ErrorKind::Unsupported.into())
-    }
-
-    /// Whether a healthy cluster has exactly one leader, and all nodes know it.
-    fn has_leader(&self) -> bool {
-        true
-    }
-
-    /// Whether nodes' statuses name at most one leader per term. If so, Partita checks that.
-    fn has_one_leader_a_term(&self) -> bool {
-        false
-    }
-
-    /// Whether nodes' logs name at most one leader per term. Logs show every leader, while a status shows only one that leads
-    /// when it is polled.
-    fn logs_one_leader_a_term(&self) -> bool {
-        self.has_one_leader_a_term()
     }
 
     /// The functions that clients can call on this type of object; none if the target has no such objects.
@@ -89,46 +107,10 @@ pub trait Target: Send + Sync {
         true
     }
 
-    /// Whether the nodes serve all types of objects that the target offers. If not, only the user knows which they serve, and
-    /// Partita tries no other.
-    fn serves_all_objects(&self) -> bool {
-        true
-    }
-
-    /// Whether clients can read the state of the node they ask, without involving other nodes.
-    fn reads_locally(&self) -> bool {
-        false
-    }
-
-    /// The isolation levels that clients can ask for (`--isolation`), the default first; none if the system has no such choice.
-    fn isolations(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    /// The default number of nodes.
-    fn usual_nodes(&self) -> usize {
-        DEFAULT_NODES
-    }
-
-    /// The roles of its nodes, in the order of the nodes; none if all nodes are alike. Faults can be aimed at a role.
-    fn roles(&self) -> &'static [Role] {
-        &[]
-    }
-
-    /// Whether a single node keeps all the promises of a cluster. Hunts then try that, too.
-    fn works_alone(&self) -> bool {
-        false
-    }
-
-    /// The target's defaults for options of a run.
-    fn run_defaults(&self) -> RunDefaults {
-        RunDefaults::default()
-    }
-
-    /// The same, if they depend on the type of the objects that clients use.
+    /// The [defaults for a run](TargetFacts::run_defaults), if they depend on the type of the objects that clients use.
     fn run_defaults_for(&self, object: &str) -> RunDefaults {
         let _ = object;
-        self.run_defaults()
+        self.facts().run_defaults
     }
 
     /// Finds the program of the nodes, and its version.
@@ -137,41 +119,10 @@ pub trait Target: Send + Sync {
     /// When it is missing or does not run. The text says how to fix that.
     fn locate(&self, options: &Options) -> Result<Program, String>;
 
-    /// The container image in which its [`command`](Target::command) runs, if not on this machine's files: a name that the local
-    /// engine knows, or the absolute path of an archive.
-    fn image(&self) -> Option<&str> {
-        None
-    }
-
     /// Which changes between these two releases the nodes support. The fault `upgrade` makes them.
     fn compatibility(&self, from: &Program, to: &Program) -> Compatibility {
         let _ = (from, to);
         Compatibility::FORWARD
-    }
-
-    /// Whether its nodes are expected to keep their data when they are killed. If not, the default faults kill none.
-    fn is_durable(&self) -> bool {
-        true
-    }
-
-    /// Whether every node needs its own IP address, because it uses more ports than the two that a [`Node`] has.
-    fn needs_own_addresses(&self) -> bool {
-        false
-    }
-
-    /// How long the nodes may take to form a cluster after their start.
-    fn start_limit(&self) -> Duration {
-        DEFAULT_LIMIT
-    }
-
-    /// How long the cluster may take to recover after all faults are healed.
-    fn recovery_limit(&self) -> Duration {
-        DEFAULT_LIMIT
-    }
-
-    /// How long final reads wait for a change on nodes that have not converged, if eventual consistency is checked.
-    fn convergence_limit(&self) -> Duration {
-        self.recovery_limit()
     }
 
     /// Writes the files that `node` needs, such as its configuration, into its directory before its first start.
@@ -200,37 +151,12 @@ pub trait Target: Send + Sync {
         ProcessEnv::default()
     }
 
-    /// The text of the target's definition file, if it has one. It is stored with the run.
-    fn definition(&self) -> Option<&str> {
-        None
-    }
-
-    /// The name and summary of each variant that its definition has.
-    fn variants(&self) -> &[(String, String)] {
-        &[]
-    }
-
-    /// The names and addresses of the nodes, if the target is a cluster that is already running.
-    fn attached(&self) -> &[(String, SocketAddr)] {
-        &[]
-    }
-
-    /// Whether Partita can test a cluster that it did not start (`--attach`), given only the nodes' client addresses.
-    fn can_be_attached(&self) -> bool {
-        false
-    }
-
     /// Gives the target a directory for files about a node that Partita did not start.
     fn attach(&self, node: &Node, data: &Path) {
         let _ = (node, data);
     }
 
-    /// The faults for which the user gave commands.
-    fn faults(&self) -> &'static [CommandFault] {
-        &[]
-    }
-
-    /// The commands of such a fault for `node`.
+    /// The commands of one of [the user's faults](TargetFacts::faults) for `node`.
     fn fault_commands(&self, fault: &str, cluster: &[Node], node: &Node) -> Option<FaultCommands> {
         let _ = (fault, cluster, node);
         None
@@ -314,21 +240,6 @@ pub trait Target: Send + Sync {
         timeout: Duration,
     ) -> Result<Box<dyn Observer>, ClientError>;
 
-    /// What the [`Administrator`] can do.
-    fn administers(&self) -> &'static [Capability] {
-        &[]
-    }
-
-    /// Whether the [`Administrator`] can [compact and defragment](Administrator::maintain).
-    fn is_maintained(&self) -> bool {
-        false
-    }
-
-    /// Whether a node's program ends by itself when the node is removed from the cluster.
-    fn ends_when_removed(&self) -> bool {
-        false
-    }
-
     /// Creates an administrator, which uses the control addresses; `None` if the target has no calls for one.
     ///
     /// # Errors
@@ -340,6 +251,46 @@ pub trait Target: Send + Sync {
     ) -> Result<Option<Box<dyn Administrator>>, ClientError> {
         let _ = (cluster, timeout);
         Ok(None)
+    }
+
+    single_facts! {
+        fn is_ours(&self) -> bool;
+        fn package(&self) -> Option<&'static str>;
+        fn relays_messages(&self) -> bool;
+        fn has_leader(&self) -> bool;
+        fn has_one_leader_a_term(&self) -> bool;
+        fn serves_all_objects(&self) -> bool;
+        fn reads_locally(&self) -> bool;
+        fn isolations(&self) -> &'static [&'static str];
+        fn usual_nodes(&self) -> usize;
+        fn roles(&self) -> &'static [Role];
+        fn works_alone(&self) -> bool;
+        fn run_defaults(&self) -> RunDefaults;
+        fn image(&self) -> Option<&str>;
+        fn is_durable(&self) -> bool;
+        fn needs_own_addresses(&self) -> bool;
+        fn start_limit(&self) -> Duration;
+        fn recovery_limit(&self) -> Duration;
+        fn definition(&self) -> Option<&str>;
+        fn variants(&self) -> &[(String, String)];
+        fn attached(&self) -> &[(String, SocketAddr)];
+        fn can_be_attached(&self) -> bool;
+        fn faults(&self) -> &'static [CommandFault];
+        fn administers(&self) -> &'static [Capability];
+        fn is_maintained(&self) -> bool;
+        fn ends_when_removed(&self) -> bool;
+    }
+
+    /// The older way to state `logs_one_leader_a_term` of [`TargetFacts`].
+    #[expect(clippy::disallowed_methods, reason = "`facts` calls this method")]
+    fn logs_one_leader_a_term(&self) -> bool {
+        self.has_one_leader_a_term()
+    }
+
+    /// The older way to state `convergence_limit` of [`TargetFacts`].
+    #[expect(clippy::disallowed_methods, reason = "`facts` calls this method")]
+    fn convergence_limit(&self) -> Duration {
+        self.recovery_limit()
     }
 }
 

@@ -122,7 +122,7 @@ impl DefinedTarget {
     }
 
     fn role_spec(&self, node: usize) -> &'static RoleSpec {
-        &self.definition.roles[Role::of(self.roles(), node).unwrap_or(0)]
+        &self.definition.roles[Role::of(self.definition.placeholders.roles, node).unwrap_or(0)]
     }
 
     fn serves_clients(&self, node: usize) -> bool {
@@ -228,7 +228,7 @@ impl DefinedTarget {
         let start = Launch {
             command_spec,
             log: self.clients_log(&cluster[node]),
-            limit: self.start_limit(),
+            limit: self.facts().start_limit,
             behavior: Arc::clone(&self.state.behavior),
         };
         let exchanges = Arc::clone(&self.state.exchanges);
@@ -271,6 +271,13 @@ impl Target for DefinedTarget {
         can_be_attached: true,
         administers: self.definition.changes.capabilities,
         ends_when_removed: self.definition.changes.ends_when_removed,
+        roles: self.definition.placeholders.roles,
+        variants: &self.definition.variants,
+        run_defaults: self.definition.run_defaults,
+        definition: Some(&self.definition.copy),
+        image: self.definition.image.as_deref(),
+        attached: &self.definition.attached,
+        faults: self.definition.faults,
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {
@@ -278,14 +285,6 @@ impl Target for DefinedTarget {
         offered
             .find(|(name, _)| *name == object)
             .map_or(&[], |(_, functions)| functions)
-    }
-
-    fn roles(&self) -> &'static [Role] {
-        self.definition.placeholders.roles
-    }
-
-    fn variants(&self) -> &[(String, String)] {
-        &self.definition.variants
     }
 
     fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
@@ -297,28 +296,12 @@ impl Target for DefinedTarget {
         Some(Arc::new(DefinedTarget { state, ..*self }))
     }
 
-    fn run_defaults(&self) -> crate::RunDefaults {
-        self.definition.run_defaults
-    }
-
-    fn definition(&self) -> Option<&str> {
-        Some(&self.definition.copy)
-    }
-
     fn exchanges(&self) -> Vec<(String, String)> {
         self.state.exchanges.take()
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
         self.definition.locate(options.binary.as_deref())
-    }
-
-    fn image(&self) -> Option<&str> {
-        self.definition.image.as_deref()
-    }
-
-    fn attached(&self) -> &[(String, SocketAddr)] {
-        &self.definition.attached
     }
 
     fn attach(&self, node: &Node, data: &Path) {
@@ -329,12 +312,12 @@ impl Target for DefinedTarget {
         lock(&self.state.data).insert(node.name.clone(), data.to_owned());
     }
 
-    fn faults(&self) -> &'static [CommandFault] {
-        self.definition.faults
-    }
-
     fn fault_commands(&self, fault: &str, cluster: &[Node], node: &Node) -> Option<FaultCommands> {
-        let number = self.faults().iter().position(|known| known.name == fault)?;
+        let number = self
+            .definition
+            .faults
+            .iter()
+            .position(|known| known.name == fault)?;
         let commands = self.definition.fault_commands[number].each_ref();
         let [inject, heal, probe] = commands.map(|command| self.command_spec(command, cluster, node));
         Some(FaultCommands {
@@ -361,7 +344,7 @@ impl Target for DefinedTarget {
             std::fs::write(path, self.text(text, cluster, node))?;
         }
         match &node_spec.setup {
-            Some(setup) => set_up(&self.command_spec(setup, cluster, node), self.start_limit()),
+            Some(setup) => set_up(&self.command_spec(setup, cluster, node), self.facts().start_limit),
             None => Ok(()),
         }
     }
@@ -377,7 +360,7 @@ impl Target for DefinedTarget {
     ) -> Vec<String> {
         self.attach(node, data);
         let command = &self.node_spec(cluster, node, start).command;
-        if self.image().is_some() {
+        if self.definition.image.is_some() {
             // The program is not on this machine.
             return self.with_context(cluster, node, |context| {
                 self.definition.placeholders.words(command, context)
@@ -385,8 +368,8 @@ impl Target for DefinedTarget {
         }
         let mut words = self.command_spec(command, cluster, node).words;
         // Another role may have another program.
-        let is_replaced =
-            self.roles().is_empty() || command.first() == self.definition.roles[0].plain.command.first();
+        let is_replaced = self.facts().roles.is_empty()
+            || command.first() == self.definition.roles[0].plain.command.first();
         if options.binary.is_some() && is_replaced {
             words[0] = program.path.display().to_string();
         }

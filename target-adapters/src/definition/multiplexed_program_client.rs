@@ -215,7 +215,7 @@ impl SharedClient {
         let program = self.target.running_program(&self.interpreter.cluster)?;
         let program = Arc::clone(self.program.insert(program));
         program
-            .query(self.request("open"), self.target.start_limit())
+            .query(self.request("open"), self.target.facts().start_limit)
             .await??;
         Ok(())
     }

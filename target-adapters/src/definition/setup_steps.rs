@@ -192,7 +192,7 @@ impl DefinedTarget {
             true => not_yet(why),
             false => Undone::Failed(format!("{} failed: {why}", step.name)),
         };
-        let limit = self.start_limit();
+        let limit = self.facts().start_limit;
         // Unlike a request, a command can't tell that it came too early.
         if matches!(step.query, Query::Command(_)) && !step.is_retried && self.serves_clients(node) {
             let connected = within(limit, tcp::connect(cluster[node].control, source)).await;

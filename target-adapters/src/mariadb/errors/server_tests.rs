@@ -211,7 +211,7 @@ async fn every_object_works() {
         return;
     };
     let node = node_at(server.at);
-    for isolation in SERVER.isolations() {
+    for isolation in SERVER.facts().isolations {
         let key = Value::from(*isolation);
         for (object, f, argument, outcome, expected) in [
             ("register", "read", "null", Outcome::Ok, "null"),

@@ -1,0 +1,148 @@
+//! The description of a fault. A new fact is a field here, and never a method of `Fault`.
+
+use std::ops::RangeInclusive;
+
+use super::{Capability, Category, LENGTHS_MS, Setting, Shape};
+use crate::containers::Access;
+use crate::sandbox::NetworkKind;
+
+/// What [`Fault::facts`](super::Fault::facts) says about a fault. It will get more fields, so start from the default, or from
+/// another fault's facts, and set those that differ.
+///
+/// By default a fault lasts for 0.1 to 3 s, and is possible on every network that Partita creates. Everything else is false or empty.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct FaultFacts {
+    /// Shapes that are never drawn at random. They have to be asked for by name, like a single node.
+    pub shapes_on_request: &'static [Shape],
+    /// What it attacks. This decides whether it is in the [set](super::SETS) `disk` or `clock`.
+    pub category: Category,
+    /// Whether it is in the default [set](super::SETS), `standard`.
+    pub is_standard: bool,
+    /// Whether it is one of the basic ways to take a node out of service. These expose most bugs, so a hunt injects them more often.
+    pub is_outage: bool,
+    /// How good a first test of recovery from a crash it is: the highest is the best, and 0 is none.
+    pub crash_rank: u8,
+    /// Whether it makes nodes write files that they rarely write. Random schedules aim [failpoints](super::Failpoint) at that.
+    pub rewrites_files: bool,
+    /// Whether it waits for a [`Failpoint`](super::Failpoint) in its settings. Only the built-in faults do.
+    pub takes_failpoints: bool,
+    /// How long it lasts, in milliseconds: one of these ranges is drawn, then a time within it.
+    pub lengths_ms: &'static [RangeInclusive<u64>],
+    /// Whether the nodes' data must be on [disks that can be made to fail](crate::Cluster::mount_disks).
+    pub needs_disks: bool,
+    /// Whether these disks must be strict: they promise only what POSIX does, under every fault of the run. Systems that rely on
+    /// what common file systems add don't survive that, so it is in no [set](super::SETS).
+    pub needs_strict_disks: bool,
+    /// Whether clients must reach the nodes over TCP, and not through a relay of messages.
+    pub needs_connections: bool,
+    /// Whether the nodes need [clocks that can be changed](crate::Cluster::prepare_clocks).
+    pub changes_clocks: bool,
+    /// The networks on which it is possible.
+    pub networks: &'static [NetworkKind],
+    /// What it needs of [containers that already run](crate::containers); `None` if it is not possible on them, unless
+    /// [`networks`](FaultFacts::networks) has [`NetworkKind::Attached`].
+    pub on_containers: Option<Access>,
+    /// Whether links can be given instead of a shape.
+    pub takes_grudges: bool,
+    /// Whether it can be injected again before the first one is healed. Otherwise the second waits.
+    pub overlaps_itself: bool,
+    /// What the operator of the target must be able to do.
+    pub needs: Option<Capability>,
+    /// Whether the operator of the target must be able to [compact and defragment](super::Administrator::maintain).
+    pub needs_maintenance: bool,
+    /// Whether it needs [another program](crate::CommandSpec::other) for the nodes.
+    pub needs_other_program: bool,
+    /// Whether it runs a second copy of a node, which needs a target whose messages Partita relays. Only Byzantine fault
+    /// tolerant protocols survive that, and only in a large enough cluster. So it is in no [set](super::SETS), and neither `hunt` nor
+    /// `shrink` changes the number of nodes.
+    pub runs_twins: bool,
+    /// Whether a correct server may end itself because of it, or lose acknowledged data.
+    pub is_harsh: bool,
+    /// Whether it lasts for its planned time. Otherwise it is healed as soon as it was injected.
+    pub lasts: bool,
+    /// Whether it only makes things take longer. While it is in force, a moment that is over in microseconds on one machine lasts
+    /// as long as between several.
+    pub slows: bool,
+    /// Whether a node that it hits can't work with the others while it lasts, so that they must replace a leader.
+    pub isolates: bool,
+    /// The settings that can be given, instead of being drawn from its seed.
+    pub settings: &'static [Setting],
+    /// The shapes that Jepsen draws, if it has this fault. `--nemesis-flip-flop` prefers them.
+    #[doc(hidden)]
+    pub jepsen_shapes: &'static [&'static str],
+    /// The release that added a built-in fault, counting from 0 and only those that added any. The sets of an older plan did not
+    /// have the fault, and an older definition may have a fault of its own with this name.
+    #[doc(hidden)]
+    pub since: u32,
+}
+
+impl Default for FaultFacts {
+    fn default() -> Self {
+        FaultFacts {
+            shapes_on_request: &[],
+            category: Category::Other,
+            is_standard: false,
+            is_outage: false,
+            crash_rank: 0,
+            rewrites_files: false,
+            takes_failpoints: false,
+            lengths_ms: LENGTHS_MS,
+            needs_disks: false,
+            needs_strict_disks: false,
+            needs_connections: false,
+            changes_clocks: false,
+            networks: NetworkKind::ALL,
+            on_containers: None,
+            takes_grudges: false,
+            overlaps_itself: false,
+            needs: None,
+            needs_maintenance: false,
+            needs_other_program: false,
+            runs_twins: false,
+            is_harsh: false,
+            lasts: true,
+            slows: false,
+            isolates: false,
+            settings: &[],
+            jepsen_shapes: &[],
+            since: 0,
+        }
+    }
+}
+
+/// Makes the older methods for single facts answer from `facts`, because users' programs call them on built-in faults.
+macro_rules! older_methods {
+    () => {
+        older_methods! {
+            fn shapes_on_request(&self) -> &'static [$crate::fault::Shape];
+            fn category(&self) -> $crate::fault::Category;
+            fn is_standard(&self) -> bool;
+            fn is_outage(&self) -> bool;
+            fn crash_rank(&self) -> u8;
+            fn rewrites_files(&self) -> bool;
+            fn takes_failpoints(&self) -> bool;
+            fn lengths_ms(&self) -> &'static [std::ops::RangeInclusive<u64>];
+            fn needs_disks(&self) -> bool;
+            fn needs_strict_disks(&self) -> bool;
+            fn needs_connections(&self) -> bool;
+            fn networks(&self) -> &'static [$crate::sandbox::NetworkKind];
+            fn on_containers(&self) -> Option<$crate::containers::Access>;
+            fn takes_grudges(&self) -> bool;
+            fn overlaps_itself(&self) -> bool;
+            fn needs(&self) -> Option<$crate::fault::Capability>;
+            fn needs_maintenance(&self) -> bool;
+            fn needs_other_program(&self) -> bool;
+            fn runs_twins(&self) -> bool;
+            fn is_harsh(&self) -> bool;
+            fn lasts(&self) -> bool;
+            fn slows(&self) -> bool;
+            fn isolates(&self) -> bool;
+            fn settings(&self) -> &'static [$crate::fault::Setting];
+        }
+        fn bends_clocks(&self) -> bool { self.facts().changes_clocks }
+    };
+    ($(fn $name:ident(&self) -> $type:ty;)+) => { $(fn $name(&self) -> $type { self.facts().$name })+ };
+}
+
+pub(super) use older_methods;

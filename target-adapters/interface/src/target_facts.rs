@@ -1,0 +1,123 @@
+//! The description of a target. A new fact is a field here, and never a method of `Target`.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use crate::{Capability, CommandFault, DEFAULT_LIMIT, DEFAULT_NODES, Role, RunDefaults};
+
+/// What [`Target::facts`](crate::Target::facts) says about a system. It will get more fields, so start from the default, or from
+/// another target's facts, and set those that differ.
+///
+/// By default a system has a leader, is durable, serves all its objects, has [`DEFAULT_NODES`] nodes, and starts and recovers within
+/// [`DEFAULT_LIMIT`]. Everything else is false or empty.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct TargetFacts<'a> {
+    /// Whether it is one of Partita's own servers. Only they have defects, and options for snapshots and lease reads.
+    pub is_ours: bool,
+    /// The Debian package that contains the program of its nodes, if there is one.
+    pub package: Option<&'static str>,
+    /// Whether its nodes have no networking code, and exchange messages on standard input and output. Only such a target has
+    /// a latency, and arguments and names for its nodes.
+    pub relays_messages: bool,
+    /// Whether a healthy cluster has exactly one leader, and all nodes know it.
+    pub has_leader: bool,
+    /// Whether nodes' statuses name at most one leader per term. If so, Partita checks that.
+    pub has_one_leader_a_term: bool,
+    /// Whether nodes' logs name at most one leader per term. Logs show every leader, while a status shows only one that leads
+    /// when it is polled. `None` means the same as `has_one_leader_a_term`.
+    pub logs_one_leader_a_term: Option<bool>,
+    /// Whether the nodes serve all types of objects that the target offers. If not, only the user knows which they serve, and
+    /// Partita tries no other.
+    pub serves_all_objects: bool,
+    /// Whether clients can read the state of the node they ask, without involving other nodes.
+    pub reads_locally: bool,
+    /// The isolation levels that clients can ask for (`--isolation`), the default first; none if the system has no such choice.
+    pub isolations: &'static [&'static str],
+    /// The default number of nodes.
+    pub usual_nodes: usize,
+    /// The roles of its nodes, in the order of the nodes; none if all nodes are alike. Faults can be aimed at a role.
+    pub roles: &'static [Role],
+    /// Whether a single node keeps all the promises of a cluster. Hunts then try that, too.
+    pub works_alone: bool,
+    /// The target's defaults for options of a run.
+    pub run_defaults: RunDefaults,
+    /// The container image in which its [`command`](crate::Target::command) runs, if not on this machine's files: a name that the local
+    /// engine knows, or the absolute path of an archive.
+    pub image: Option<&'a str>,
+    /// Whether its nodes are expected to keep their data when they are killed. If not, the default faults kill none.
+    pub is_durable: bool,
+    /// Whether every node needs its own IP address, because it uses more ports than the two that a [`Node`](crate::Node) has.
+    pub needs_own_addresses: bool,
+    /// How long the nodes may take to form a cluster after their start.
+    pub start_limit: Duration,
+    /// How long the cluster may take to recover after all faults are healed.
+    pub recovery_limit: Duration,
+    /// How long final reads wait for a change on nodes that have not converged, if eventual consistency is checked. `None` means
+    /// the same as `recovery_limit`.
+    pub convergence_limit: Option<Duration>,
+    /// The text of the target's definition file, if it has one. It is stored with the run.
+    pub definition: Option<&'a str>,
+    /// The name and summary of each variant that its definition has.
+    pub variants: &'a [(String, String)],
+    /// The names and addresses of the nodes, if the target is a cluster that is already running.
+    pub attached: &'a [(String, SocketAddr)],
+    /// Whether Partita can test a cluster that it did not start (`--attach`), given only the nodes' client addresses.
+    pub can_be_attached: bool,
+    /// The faults for which the user gave commands.
+    pub faults: &'static [CommandFault],
+    /// What the [`Administrator`](crate::Administrator) can do.
+    pub administers: &'static [Capability],
+    /// Whether the administrator can [compact and defragment](crate::Administrator::maintain).
+    pub is_maintained: bool,
+    /// Whether a node's program ends by itself when the node is removed from the cluster.
+    pub ends_when_removed: bool,
+}
+
+impl Default for TargetFacts<'_> {
+    fn default() -> Self {
+        TargetFacts {
+            is_ours: false,
+            package: None,
+            relays_messages: false,
+            has_leader: true,
+            has_one_leader_a_term: false,
+            logs_one_leader_a_term: None,
+            serves_all_objects: true,
+            reads_locally: false,
+            isolations: &[],
+            usual_nodes: DEFAULT_NODES,
+            roles: &[],
+            works_alone: false,
+            run_defaults: RunDefaults::default(),
+            image: None,
+            is_durable: true,
+            needs_own_addresses: false,
+            start_limit: DEFAULT_LIMIT,
+            recovery_limit: DEFAULT_LIMIT,
+            convergence_limit: None,
+            definition: None,
+            variants: &[],
+            attached: &[],
+            can_be_attached: false,
+            faults: &[],
+            administers: &[],
+            is_maintained: false,
+            ends_when_removed: false,
+        }
+    }
+}
+
+impl TargetFacts<'_> {
+    /// The field of this name, or its default.
+    #[doc(hidden)]
+    pub fn logs_one_leader_a_term(&self) -> bool {
+        self.logs_one_leader_a_term.unwrap_or(self.has_one_leader_a_term)
+    }
+
+    /// The field of this name, or its default.
+    #[doc(hidden)]
+    pub fn convergence_limit(&self) -> Duration {
+        self.convergence_limit.unwrap_or(self.recovery_limit)
+    }
+}
