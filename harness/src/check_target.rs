@@ -61,10 +61,10 @@ pub(crate) struct TargetCheck {
 pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     let began = Instant::now();
     let target = crate::target_and_fault_lookup::target(&system.target).map_err(Failure::Usage)?;
-    let usual = if target.roles().is_empty() {
+    let usual = if target.facts().roles.is_empty() {
         3
     } else {
-        target.usual_nodes()
+        target.facts().usual_nodes
     };
     let nodes = system.nodes.unwrap_or(usual).to_string();
     let binary = system.binary.as_ref().map(|path| path.display().to_string());
@@ -88,7 +88,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
             .map_err(Failure::Usage)
     };
     let calm = plan("none")?;
-    let own: Vec<_> = target.faults().iter().map(|fault| fault.name).collect();
+    let own: Vec<_> = target.facts().faults.iter().map(|fault| fault.name).collect();
     // Asked first, as it reports what is wrong before anything starts.
     let built_in = (calm.has_containers() || !deployment::of(&calm).is_shared()).then_some("all");
     let faults: Vec<_> = built_in.into_iter().chain(own).collect();

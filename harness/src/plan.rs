@@ -174,7 +174,7 @@ impl Plan {
         let mut plan = Plan::resolve(options)?;
         let options = &mut plan.options;
         options.workload = Some(plan.workload.name().to_owned());
-        if plan.target.is_ours() {
+        if plan.target.facts().is_ours {
             options.snapshot_entries.get_or_insert(SNAPSHOT_ENTRIES);
         }
         options.lease_reads |= plan.defect.is_some_and(Defect::needs_leases);
@@ -206,7 +206,7 @@ impl Plan {
         let workload = workload(options.workload.as_deref(), target, !options.attach.is_empty())?;
         let unset = target_defaults::settle(&mut options, target.run_defaults_for(workload.object()));
         check_settings(&options, workload)?;
-        if options.reads == Reads::Local && !target.reads_locally() {
+        if options.reads == Reads::Local && !target.facts().reads_locally {
             bail!(
                 "target `{}` has no local reads: leave out --reads local",
                 target.name()
@@ -220,9 +220,9 @@ impl Plan {
             ("--defect", options.defect.is_some()),
         ];
         if let Some((option, _)) = own_options.iter().find(|(_, given)| *given)
-            && !target.is_ours()
+            && !target.facts().is_ours
         {
-            let ours = target_and_fault_lookup::targets().filter(|target| target.is_ours());
+            let ours = target_and_fault_lookup::targets().filter(|target| target.facts().is_ours);
             let ours: Vec<_> = ours.map(|target| target.name()).collect();
             bail!(
                 "`{option}` is for our own servers ({}), not for `{}`",
@@ -282,7 +282,7 @@ impl Plan {
         let mut faults = self.planned().map(|(fault, _)| fault);
         SandboxOptions {
             network: self.network,
-            prefer_switch: faults.any(|fault| !fault.networks().contains(&NetworkKind::Netns)),
+            prefer_switch: faults.any(|fault| !fault.facts().networks.contains(&NetworkKind::Netns)),
             tcp: self.tcp,
         }
     }
@@ -345,7 +345,7 @@ impl Plan {
         // No set has the name of a fault.
         self.nemesis
             .iter()
-            .filter_map(|asked| fault::find_with(self.target.faults(), nemesis_syntax::named(asked).0))
+            .filter_map(|asked| fault::find_with(self.target.facts().faults, nemesis_syntax::named(asked).0))
     }
 
     /// Describes the faults that were asked for but did not fit into the time limit, if there are any.
@@ -368,14 +368,16 @@ impl Plan {
     /// The names of the planned faults for which nodes must keep their data on disks that can be made to fail.
     pub(crate) fn disk_faults(&self) -> BTreeSet<&'static str> {
         self.planned()
-            .filter(|(fault, planned)| fault.needs_disks() || Failpoint::of(&planned.settings).is_some())
+            .filter(|(fault, planned)| {
+                fault.facts().needs_disks || Failpoint::of(&planned.settings).is_some()
+            })
             .map(|(fault, _)| fault.name())
             .collect()
     }
 
     /// Is a fault planned that changes the clocks of nodes?
     pub(crate) fn changes_clocks(&self) -> bool {
-        self.planned().any(|(fault, _)| fault.bends_clocks())
+        self.planned().any(|(fault, _)| fault.facts().changes_clocks)
     }
 }
 
@@ -383,7 +385,7 @@ impl Plan {
 fn entries(faults: &[PlannedFault], target: &dyn Target) -> anyhow::Result<Vec<&'static dyn Fault>> {
     let entry = |planned: &PlannedFault| {
         let names = fault::all().map(|fault| fault.name());
-        fault::find_with(target.faults(), &planned.fault)
+        fault::find_with(target.facts().faults, &planned.fault)
             .with_context(|| unknown("fault", &planned.fault, names))
     };
     faults.iter().map(entry).collect()
@@ -403,7 +405,7 @@ fn check_own_faults(target: &dyn Target) -> anyhow::Result<()> {
         let is_fault = fault::find(name).is_some() && !NEWER.contains(&name);
         is_fault || fault::Set::find(name).is_some() || name == nemesis_syntax::NONE
     };
-    match target.faults().iter().find(|fault| is_ours(fault.name)) {
+    match target.facts().faults.iter().find(|fault| is_ours(fault.name)) {
         None => Ok(()),
         Some(CommandFault { name, .. }) => bail!(
             "the definition of `{}` has [fault.{name}], and Partita has a `{name}` of its own: name it differently, as in [fault.my-{name}]",
@@ -465,7 +467,7 @@ fn workload(
 
 /// The isolation level asked for, or the default of a target that has any.
 fn isolation(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<Option<&'static str>> {
-    let known = target.isolations();
+    let known = target.facts().isolations;
     let Some(asked) = asked else {
         return Ok(known.first().copied());
     };

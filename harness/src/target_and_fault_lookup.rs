@@ -136,7 +136,12 @@ pub(crate) fn folder_of_definition(text: &str) -> Option<toml::Spanned<String>> 
 /// As [`fault::check`], with a suggestion for a misspelt name.
 #[cfg(target_os = "linux")]
 pub(crate) fn check_settings(fault: &dyn Fault, settings: &Settings) -> Result<(), String> {
-    let known: Vec<&str> = fault.settings().iter().map(|setting| setting.name).collect();
+    let known: Vec<&str> = fault
+        .facts()
+        .settings
+        .iter()
+        .map(|setting| setting.name)
+        .collect();
     let mut unknown_names = settings
         .iter()
         .map(|(name, _)| name)

@@ -79,8 +79,8 @@ fn offered(definition: &str) -> anyhow::Result<String> {
     let mut text = format!("{}: {}\n{can}", target.name(), target.summary());
     let plain = definition
         .rsplit_once(':')
-        .filter(|(_, last)| target.variants().iter().any(|(name, _)| name == last));
-    for (number, (name, summary)) in target.variants().iter().enumerate() {
+        .filter(|(_, last)| target.facts().variants.iter().any(|(name, _)| name == last));
+    for (number, (name, summary)) in target.facts().variants.iter().enumerate() {
         let heading = if number == 0 { "variants:\n" } else { "" };
         let _ = writeln!(
             text,
@@ -139,7 +139,7 @@ fn text(only: Option<&str>, columns: Option<usize>) -> String {
         for (name, summary) in &rows {
             let fault = fault::find(name).filter(|_| kind == "faults");
             let note = fault.map(|fault| {
-                let shapes = fault.shapes().iter().chain(fault.shapes_on_request());
+                let shapes = fault.shapes().iter().chain(fault.facts().shapes_on_request);
                 let shapes = shapes.map(|shape| shape.name);
                 let why = fault.impossible().map(|why| format!(" Not here: {why}."));
                 let why = why.or_else(|| Some(format!(" Here by {}.", fault.means()?)));
@@ -167,9 +167,9 @@ fn json(only: Option<&str>) -> serde_json::Value {
         let rows = rows.into_iter().map(|(name, summary)| {
             let mut row = serde_json::json!({ "name": name, "summary": summary });
             if let Some(fault) = fault::find(&name).filter(|_| kind == "faults") {
-                let shapes = fault.shapes().iter().chain(fault.shapes_on_request());
+                let shapes = fault.shapes().iter().chain(fault.facts().shapes_on_request);
                 let shapes: Vec<&str> = shapes.map(|shape| shape.name).collect();
-                let settings: Vec<_> = fault.settings().iter().map(setting).collect();
+                let settings: Vec<_> = fault.facts().settings.iter().map(setting).collect();
                 row["shapes"] = shapes.into();
                 row["settings"] = settings.into();
             }
@@ -202,7 +202,7 @@ fn setting(setting: &Setting) -> serde_json::Value {
 /// The settings of a fault, with their allowed values.
 fn settings_of(fault: &dyn Fault) -> String {
     let describe = |setting: &Setting| format!("{} ({})", setting.name, setting.allowed);
-    match fault.settings() {
+    match fault.facts().settings {
         [] => String::new(),
         settings => {
             let out: Vec<String> = settings.iter().map(describe).collect();
@@ -215,7 +215,7 @@ fn settings_of(fault: &dyn Fault) -> String {
 fn settings() -> Vec<(String, String)> {
     let mut found: Vec<(Setting, Vec<&str>)> = Vec::new();
     for fault in fault::all() {
-        for setting in fault.settings() {
+        for setting in fault.facts().settings {
             match found.iter_mut().find(|(known, _)| known == setting) {
                 Some((_, faults)) => faults.push(fault.name()),
                 None => found.push((*setting, vec![fault.name()])),
@@ -232,7 +232,7 @@ fn settings() -> Vec<(String, String)> {
 
 /// Says so if not every network can do the fault.
 fn needed_network(fault: &dyn Fault) -> String {
-    let networks = fault.networks();
+    let networks = fault.facts().networks;
     if networks == NetworkKind::ALL {
         return String::new();
     }
@@ -272,7 +272,7 @@ pub(crate) fn registered(only: Option<&str>) -> Vec<(&'static str, Vec<(String, 
     // Shapes that many faults share are listed once.
     let common = fault::common_shapes();
     let faults = fault::all().flat_map(|fault| {
-        let own = fault.shapes().iter().chain(fault.shapes_on_request());
+        let own = fault.shapes().iter().chain(fault.facts().shapes_on_request);
         let own = own.filter(|shape| !common.contains(shape));
         let shapes = own.map(|shape| row(&format!("{}:{}", fault.name(), shape.name), shape.summary));
         std::iter::once(row(fault.name(), fault.summary())).chain(shapes)

@@ -32,9 +32,9 @@ pub(super) enum Track {
 
 impl Track {
     pub(super) fn of(fault: &dyn Fault) -> Track {
-        match fault.category() {
+        match fault.facts().category {
             Category::Partition => Track::Cuts,
-            _ if fault.is_outage() => Track::Outages,
+            _ if fault.facts().is_outage => Track::Outages,
             _ => Track::Others,
         }
     }

@@ -20,14 +20,14 @@ pub(super) fn first_faults(
             .iter()
             .flat_map(|it| it.shapes.iter().map(|shape| (it.fault, shape.as_str())));
         let ranked = all.filter(|&(fault, shape)| rank(fault, shape) > 0);
-        ranked.max_by_key(|&(fault, shape)| (rank(fault, shape), fault.is_standard()))
+        ranked.max_by_key(|&(fault, shape)| (rank(fault, shape), fault.facts().is_standard))
     };
-    let cut = best(|fault, shape| match fault.category() {
+    let cut = best(|fault, shape| match fault.facts().category {
         Category::Partition => fault.shape_facts(shape).election_rank,
         _ => 0,
     });
     let crash = best(|fault, shape| match fault.shape_facts(shape).hits_all {
-        true => fault.crash_rank(),
+        true => fault.facts().crash_rank,
         false => 0,
     });
     // Times are in percent of the load, because a system with slow elections gets longer episodes. The winner of an

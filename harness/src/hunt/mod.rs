@@ -68,7 +68,7 @@ pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usiz
         return Ok(1);
     }
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let default = match plan.target.is_ours() {
+    let default = match plan.target.facts().is_ours {
         // Our cores say nothing about theirs.
         _ if deployment.has_agents() => 1,
         true => OURS_PER_CORE * cores,
@@ -206,7 +206,7 @@ impl Hunt {
             snapshot_entries: schedule.snapshot_entries,
             time_limit_ms: schedule.time_limit_ms.unwrap_or(self.plan.time_limit_ms),
             faults: schedule.faults.clone(),
-            invariants: self.plan.target.is_ours() && !self.plan.names_other_programs(),
+            invariants: self.plan.target.facts().is_ours && !self.plan.names_other_programs(),
             // Short enough to type.
             seed: rng.random::<u32>().into(),
             ..Options::clone(&self.plan)

@@ -82,7 +82,7 @@ fn draw_slowness(
     mut kinds: Vec<PossibleFault>,
     load_ms: u64,
 ) -> Option<PlannedFault> {
-    kinds.retain(|kind| kind.fault.slows());
+    kinds.retain(|kind| kind.fault.facts().slows);
     for PossibleFault { fault, shapes } in &mut kinds {
         // On all nodes if possible: a race has two sides.
         *shapes = preferring(shapes.clone(), |shape| fault.shape_facts(shape).hits_all);
@@ -92,7 +92,8 @@ fn draw_slowness(
         .iter()
         .find(|kind| kind.fault.name() == fault.fault)?
         .fault
-        .settings();
+        .facts()
+        .settings;
     let times = settings
         .iter()
         .filter(|it| it.name.rsplit('_').next() == Some("ms"));

@@ -58,7 +58,7 @@ pub(crate) struct SearchSpace {
 /// When our disks, which have the failpoints, are not possible here.
 pub(crate) fn check_failpoints(plan: &Plan) -> anyhow::Result<()> {
     let crashes_disk =
-        |name: &str| fault::find(name).is_some_and(|it| it.needs_disks() && it.crash_rank() > 0);
+        |name: &str| fault::find(name).is_some_and(|it| it.facts().needs_disks && it.facts().crash_rank > 0);
     if plan.nemesis.iter().any(|it| it == failpoints::SET)
         && !plan.asked().iter().any(|(name, _)| crashes_disk(name))
         && let Some((_, why)) = plan.left_out.iter().find(|(name, _)| crashes_disk(name))
@@ -81,7 +81,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     let may_resize = is_varied("nodes")
         && !are_named
         && !plan.has_twins()
-        && plan.target.roles().is_empty()
+        && plan.target.facts().roles.is_empty()
         && !deployment::of(plan).is_shared()
         && usual >= NODES[0];
     if may_resize {
@@ -94,7 +94,8 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
             options.nodes = node_names(nodes);
         }
         let faults = Plan::new(options)?.kinds()?.into_iter().map(|kind| {
-            let fault = fault::find_with(plan.target.faults(), &kind.name).context("an unknown fault")?;
+            let fault =
+                fault::find_with(plan.target.facts().faults, &kind.name).context("an unknown fault")?;
             Ok(PossibleFault {
                 fault,
                 shapes: kind.shapes,
@@ -103,20 +104,20 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         Ok((nodes, faults.collect::<anyhow::Result<_>>()?))
     };
     // Planning fails if a fault that was named needs more nodes.
-    let single_node = (may_resize && plan.target.works_alone()).then(|| cluster(1).ok());
+    let single_node = (may_resize && plan.target.facts().works_alone).then(|| cluster(1).ok());
     let focus = match &plan.nemesis[..] {
         [only] if only == failpoints::SET => Focus::OnlyFailpoints,
         // Most of their defects need overlapping faults, so themes would only take time from those.
-        asked if plan.target.is_ours() && !asked.iter().any(|it| it == failpoints::SET) => Focus::Never,
+        asked if plan.target.facts().is_ours && !asked.iter().any(|it| it == failpoints::SET) => Focus::Never,
         _ => Focus::Sometimes,
     };
     let scaled = |name: &str, by: [f64; 4]| if is_varied(name) { by.to_vec() } else { vec![1.0] };
     let clients = scaled("concurrency", CLIENTS).into_iter();
     let mut snapshot_entries = vec![plan.snapshot_entries];
-    if is_varied("snapshot_entries") && plan.target.is_ours() {
+    if is_varied("snapshot_entries") && plan.target.facts().is_ours {
         snapshot_entries.push(Some(SNAPSHOT_ENTRIES));
     }
-    let may_vary = is_varied("workload") && plan.target.serves_all_objects();
+    let may_vary = is_varied("workload") && plan.target.facts().serves_all_objects;
     let others = name_lookup::workloads().filter(|workload| may_vary && workload.remembers());
     let others = others.filter(|workload| workload.name() != plan.workload.name());
     // Planning fails for a workload that does not fit the target or the options.
@@ -157,7 +158,7 @@ pub(super) mod tests {
     fn a_hunt_for_failpoints_is_refused_without_disks() {
         let refusal = |nemesis: &str, has_fuse: bool| {
             let mut plan = crate::plan::tests::plan(nemesis);
-            for fault in fault::all().filter(|it| it.needs_disks() && !has_fuse) {
+            for fault in fault::all().filter(|it| it.facts().needs_disks && !has_fuse) {
                 plan.left_out
                     .insert(fault.name().into(), "there is no /dev/fuse".into());
             }

@@ -40,7 +40,7 @@ impl<'a> HuntSummary<'a> {
             directory: &hunt.dir.path,
             never_took: hunt.never_took(),
             undecided: hunt.undecided,
-            has_leader: hunt.plan.target.has_leader(),
+            has_leader: hunt.plan.target.facts().has_leader,
             found,
             is_interrupted,
         }

@@ -44,23 +44,27 @@ fn crashes(rng: &mut Random, space: &SearchSpace, random: &Schedule) -> Option<S
     let (nodes, kinds) = alone.or(space.clusters.first())?;
     let having = |has: &dyn Fn(&PossibleFault) -> bool| kinds.iter().filter(|it| has(it)).collect::<Vec<_>>();
     // Otherwise the user or the machine has ruled out our disks.
-    having(&|it| it.fault.needs_disks() && it.fault.crash_rank() > 0).first()?;
+    having(&|it| it.fault.facts().needs_disks && it.fault.facts().crash_rank > 0).first()?;
     // One fault for the whole episode, because only those of one name wait for each other.
     let outages = having(&|it| failpoints::is_aimed(it.fault));
-    let weight = |it: &&PossibleFault| if it.fault.crash_rank() > 0 { 6 } else { 1 };
+    let weight = |it: &&PossibleFault| if it.fault.facts().crash_rank > 0 { 6 } else { 1 };
     let outage = outages.choose_weighted(rng, weight).ok()?;
     let causes = having(&|it| failpoints::is_cause(it.fault));
     let causes: Vec<_> = causes.iter().map(|it| it.fault).collect();
 
     let mut faults = Vec::new();
-    let changes = having(&|it| it.fault.rewrites_files() && it.fault.lasts());
+    let changes = having(&|it| it.fault.facts().rewrites_files && it.fault.facts().lasts);
     let change = changes.choose(rng).filter(|_| rng.random_ratio(1, 8));
     let first_ms = FIRST_CRASH_MS.min(space.load_ms / 2);
     // The last one leaves time for clients to see what it did.
     let end_ms = (space.load_ms - space.load_ms / 8).max(first_ms + 1);
     for at_ms in (first_ms..end_ms).step_by(*CRASH_EVERY_MS.choose(rng)?) {
         // A crash has done its work at once, and a pause only once others have moved on.
-        let longest_ms = if outage.fault.crash_rank() > 0 { 100 } else { 2_000 };
+        let longest_ms = if outage.fault.facts().crash_rank > 0 {
+            100
+        } else {
+            2_000
+        };
         let until_ms = space.load_ms.min(at_ms + rng.random_range(10..longest_ms));
         // The first shape is the plainest: one node.
         let all = outage

@@ -193,7 +193,7 @@ fn of_runs(
             .map_err(|wrong| source.error(target.span(), &format!("{wrong:#}")))?;
         let options = Options::parse(["run", &named].into_iter().chain(runs.options.split_whitespace()));
         let is_started =
-            options.is_ok_and(|options| options.attach.is_empty()) && found.attached().is_empty();
+            options.is_ok_and(|options| options.attach.is_empty()) && found.facts().attached.is_empty();
         if is_started {
             partita_targets::check_has_nodes(&named).map_err(|why| source.error(target.span(), &why))?;
         }

@@ -39,13 +39,13 @@ impl Options {
 impl Plan {
     /// Says so if links between containers are cut for long. TCP may then stay silent for as long again, and we can't shorten that.
     pub(crate) fn long_cut_of_containers(&self) -> Option<String> {
-        let cuts = self
-            .planned()
-            .filter(|(fault, _)| self.has_containers() && fault.on_containers() == Some(Access::Network));
+        let cuts = self.planned().filter(|(fault, _)| {
+            self.has_containers() && fault.facts().on_containers == Some(Access::Network)
+        });
         let longest = cuts
             .map(|(_, planned)| Duration::from_millis(planned.for_ms))
             .max()?;
-        (2 * longest > self.target.recovery_limit()).then(|| {
+        (2 * longest > self.target.facts().recovery_limit).then(|| {
             format!(
                 "after a fault of {} s, TCP in containers may wait for as long again",
                 longest.as_secs()
@@ -56,7 +56,7 @@ impl Plan {
     /// What its faults need of containers.
     pub(crate) fn container_access(&self) -> BTreeSet<Access> {
         self.planned()
-            .filter_map(|(fault, _)| fault.on_containers())
+            .filter_map(|(fault, _)| fault.facts().on_containers)
             .collect()
     }
 }
@@ -67,7 +67,7 @@ impl Plan {
 /// When the target or another option does not go with that.
 pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Result<()> {
     if options.attach.is_empty() {
-        let defined = target.attached().iter().cloned();
+        let defined = target.facts().attached.iter().cloned();
         options.attach = defined
             .map(|(node, address)| AttachedNode::Address {
                 node,
@@ -94,7 +94,7 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
         _ if options.attach.is_empty() => return Ok(()),
         _ => {}
     }
-    if !target.can_be_attached() {
+    if !target.facts().can_be_attached {
         bail!(
             "target `{}` can't be tested on a cluster that already runs, because its clients need more than one address of each node",
             target.name()

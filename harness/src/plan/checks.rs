@@ -18,7 +18,7 @@ pub(super) fn at_level(
     let what = format!("workload `{}`", workload.name());
     let models: anyhow::Result<Vec<_>> = name_lookup::checks(workload).map(name_lookup::model).collect();
     let models = models.with_context(|| format!("the {what}"))?;
-    if let (None, Some(name)) = (options.consistency, target.run_defaults().consistency) {
+    if let (None, Some(name)) = (options.consistency, target.facts().run_defaults.consistency) {
         let level: Result<Consistency, _> = name.parse().map_err(anyhow::Error::msg);
         let level = level.with_context(|| format!("`consistency` in [run] of `{}`", target.name()))?;
         options.consistency = models.iter().any(|model| level.concerns(model)).then_some(level);

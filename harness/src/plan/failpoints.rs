@@ -23,12 +23,12 @@ pub(crate) enum Activity<'a> {
 
 /// Whether a fault is one of those that are aimed at failpoints.
 pub(crate) fn is_aimed(fault: &dyn Fault) -> bool {
-    fault.is_outage() && fault.takes_failpoints() && !fault.rewrites_files()
+    fault.facts().is_outage && fault.facts().takes_failpoints && !fault.facts().rewrites_files
 }
 
 /// Whether a failpoint can be `during` this fault.
 pub(crate) fn is_cause(fault: &dyn Fault) -> bool {
-    fault.rewrites_files() && !fault.lasts()
+    fault.facts().rewrites_files && !fault.facts().lasts
 }
 
 /// One of these causes, or plain load.
@@ -86,7 +86,7 @@ pub(super) fn aim(seed: u64, schedule: &mut [PlannedFault], faults: &[&'static d
             }
             planned.settings = draw(rng, activity);
         }
-        rejoins_ms = match fault.rewrites_files() && fault.lasts() {
+        rejoins_ms = match fault.facts().rewrites_files && fault.facts().lasts {
             true => planned.at_ms + planned.for_ms,
             false => 0,
         };

@@ -25,7 +25,7 @@ pub(super) fn as_planned(condition: Option<&Condition>, settings: &Settings) -> 
 impl Constraints<'_> {
     /// Refuses a condition that can never hold.
     pub(super) fn check_condition(&self, when: Option<&When>, settings: &Settings) -> anyhow::Result<()> {
-        if when == Some(&When::Leader) && !self.target.has_leader() {
+        if when == Some(&When::Leader) && !self.target.facts().has_leader {
             bail!("when = \"leader\": target `{}` has no leader", self.target.name());
         }
         let Some(failpoint) = Failpoint::of(settings) else {

@@ -29,7 +29,7 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
     {
         bail!("--hosts: expected destinations of ssh, as in db1,tester@db2");
     }
-    if target.relays_messages() || target.image().is_some() {
+    if target.facts().relays_messages || target.facts().image.is_some() {
         bail!(
             "the nodes of `{}` run only on this machine: leave out --hosts",
             target.name()
@@ -64,7 +64,11 @@ pub(crate) fn connected() -> &'static [Host] {
 /// Why a host can't have a fault. A process that only starts runs need not ask them.
 pub(super) fn obstacle(fault: &dyn Fault) -> Option<String> {
     // The clients are on this machine.
-    let here = fault.needs_connections().then(|| fault.impossible()).flatten();
+    let here = fault
+        .facts()
+        .needs_connections
+        .then(|| fault.impossible())
+        .flatten();
     here.or_else(|| connected().iter().find_map(|host| host.why_not(fault.name())))
 }
 

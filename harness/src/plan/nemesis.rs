@@ -58,7 +58,7 @@ pub(super) fn draw(options: &Options, constraints: &Constraints<'_>) -> anyhow::
         let faults = flip_flop::draw(options, kinds);
         return Ok(Drawn { faults, left_out });
     }
-    if options.nemesis_interval_ms.is_none() && !constraints.target.is_ours() {
+    if options.nemesis_interval_ms.is_none() && !constraints.target.facts().is_ours {
         let has_shapes = |name: &str| {
             options
                 .nemesis
@@ -106,38 +106,39 @@ impl Constraints<'_> {
             NetworkChoice::Proxy => Some(NetworkKind::Proxy),
             NetworkChoice::Attached => Some(NetworkKind::Attached),
         };
-        match network.filter(|kind| !fault.networks().contains(kind)) {
-            Some(_) if self.has_containers && fault.on_containers().is_some() => {}
+        match network.filter(|kind| !fault.facts().networks.contains(kind)) {
+            Some(_) if self.has_containers && fault.facts().on_containers.is_some() => {}
             Some(_) if self.has_containers => return Some("Partita did not start these containers".into()),
             Some(network) => return Some(fault::why_unsupported_network(fault, network)),
             None => {}
         }
         let lacking = fault
-            .needs()
-            .filter(|need| !self.target.administers().contains(need));
+            .facts()
+            .needs
+            .filter(|need| !self.target.facts().administers.contains(need));
         let call = lacking.map(|need| match need {
             Capability::Members => "change its members",
             Capability::Leadership => "transfer its leadership",
             Capability::Snapshots => "make a node take a snapshot",
             Capability::EmptyDisks => "take back a member that lost its disk",
         });
-        let lacks_maintenance = fault.needs_maintenance() && !self.target.is_maintained();
+        let lacks_maintenance = fault.facts().needs_maintenance && !self.target.facts().is_maintained;
         if let Some(call) = call.or(lacks_maintenance.then_some("compact or defragment")) {
             let target = self.target.name();
             return Some(format!("target `{target}` has no known call to {call}"));
         }
-        if fault.runs_twins() && !self.target.relays_messages() {
+        if fault.facts().runs_twins && !self.target.facts().relays_messages {
             return Some("it needs nodes whose messages Partita carries, as for target `maelstrom`".into());
         }
-        if fault.needs_connections() && self.target.relays_messages() {
+        if fault.facts().needs_connections && self.target.facts().relays_messages {
             return Some("the clients of this target have no connections".into());
         }
-        if fault.needs_other_program() && !self.has_other_program {
+        if fault.facts().needs_other_program && !self.has_other_program {
             return Some("it needs another program for the nodes: --binary-b".into());
         }
         let of_all_shapes = match shape {
-            Some(_) if !fault.runs_twins() => None,
-            _ => fault::why_no_shape(fault, self.nodes.len(), self.target.has_leader()),
+            Some(_) if !fault.facts().runs_twins => None,
+            _ => fault::why_no_shape(fault, self.nodes.len(), self.target.facts().has_leader),
         };
         of_all_shapes.or_else(|| (self.obstacle)(fault).filter(|_| !self.has_containers))
     }
@@ -147,7 +148,7 @@ impl Constraints<'_> {
         if set.name != DEFAULT {
             return Ok(&[]);
         }
-        let names = self.target.run_defaults().without_faults;
+        let names = self.target.facts().run_defaults.without_faults;
         let known: Vec<&str> = set.faults().map(|fault| fault.name()).collect();
         match names.iter().find(|name| !known.contains(&name.as_str())) {
             Some(name) => bail!(
@@ -191,9 +192,11 @@ impl Constraints<'_> {
                 let unpromised = self.unpromised(set)?;
                 for fault in set.faults() {
                     let is_unpromised = unpromised.iter().any(|name| name == fault.name());
-                    let is_spared =
-                        set.name == DEFAULT && fault.crash_rank() > 0 && !self.target.is_durable();
-                    let may_miss = fault.needs_connections() && self.target.definition().is_some();
+                    let is_spared = set.name == DEFAULT
+                        && fault.facts().crash_rank > 0
+                        && !self.target.facts().is_durable;
+                    let may_miss =
+                        fault.facts().needs_connections && self.target.facts().definition.is_some();
                     let spared = is_spared.then_some(SPARED).or(may_miss.then_some(BRIEF));
                     let spared = spared.or(is_unpromised.then_some(UNPROMISED));
                     match spared.map(str::to_owned).or_else(|| self.lacks(fault, None)) {
@@ -208,7 +211,7 @@ impl Constraints<'_> {
                 continue;
             }
             let (name, shape) = named(asked);
-            let fault = fault::find_with(self.target.faults(), name);
+            let fault = fault::find_with(self.target.facts().faults, name);
             let fault = fault.with_context(|| self.no_fault(name, before))?;
             if let Some(why) = self.lacks(fault, shape) {
                 bail!("fault `{name}` is not possible here: {why}; or leave it out");
@@ -255,7 +258,7 @@ impl Constraints<'_> {
                 )
             };
         }
-        let own = self.target.faults().iter().map(|fault| fault.name);
+        let own = self.target.facts().faults.iter().map(|fault| fault.name);
         let names = fault::all().map(|fault| fault.name());
         let sets = SETS.iter().map(|set| set.name);
         unknown("fault", name, own.chain(names).chain(sets).chain([NONE]))
@@ -263,7 +266,7 @@ impl Constraints<'_> {
 
     /// A fault in one shape, or in all shapes that are possible here.
     fn kind(&self, fault: &dyn Fault, shape: Option<&str>) -> anyhow::Result<FaultKind> {
-        let mut shapes = fault::shapes(fault, self.nodes.len(), self.target.has_leader());
+        let mut shapes = fault::shapes(fault, self.nodes.len(), self.target.facts().has_leader);
         let (shape, role) = shape.map(fault::split_role).unzip();
         let shape = shape.filter(|shape| !shape.is_empty() || role == Some(None));
         let grudge = shape.and_then(|shape| Some((shape, fault::grudge(fault, shape, self.nodes)?)));
@@ -272,13 +275,17 @@ impl Constraints<'_> {
             shapes = vec![links.to_owned()];
         } else if let Some(shape) = shape {
             let is_named = fault::takes_names(fault) && self.nodes.iter().any(|node| node == shape);
-            let on_request = fault.shapes_on_request().iter().map(|known| known.name);
+            let on_request = fault.facts().shapes_on_request.iter().map(|known| known.name);
             shapes.extend(on_request.clone().map(str::to_owned));
             let drawn = fault.shapes().iter().map(|known| known.name);
             let is_known = drawn.chain(on_request).any(|known| known == shape);
             if is_known
-                && let Some(why) =
-                    fault::why_unsupported_shape(fault, shape, self.nodes.len(), self.target.has_leader())
+                && let Some(why) = fault::why_unsupported_shape(
+                    fault,
+                    shape,
+                    self.nodes.len(),
+                    self.target.facts().has_leader,
+                )
             {
                 let (name, nodes, target) = (fault.name(), self.nodes.len(), self.target.name());
                 bail!(
@@ -289,18 +296,18 @@ impl Constraints<'_> {
                 let kind = format!("shape of `{}` for {} nodes", fault.name(), self.nodes.len());
                 let names = self.nodes.iter().filter(|_| fault::takes_names(fault));
                 let names = shapes.iter().chain(names).map(String::as_str);
-                let by_hand = fault.takes_grudges().then_some("or links, as in n1>n2+n3");
+                let by_hand = fault.facts().takes_grudges.then_some("or links, as in n1>n2+n3");
                 bail!(unknown(&kind, shape, names.chain(by_hand)));
             }
             shapes = vec![shape.to_owned()];
         }
         if let Some(role) = role.flatten() {
-            shapes = faults_by_role::aim(fault, shapes, role, self.target.roles(), self.nodes.len())?;
+            shapes = faults_by_role::aim(fault, shapes, role, self.target.facts().roles, self.nodes.len())?;
         }
         Ok(FaultKind {
             name: fault.name().to_owned(),
             shapes,
-            lengths_ms: fault.lengths_ms().to_vec(),
+            lengths_ms: fault.facts().lengths_ms.to_vec(),
         })
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
             options.latency_dist != LatencyDistribution::default(),
         ),
     ];
-    let is_relayed = target.relays_messages();
+    let is_relayed = target.facts().relays_messages;
     if let Some((option, _)) = for_relayed.iter().find(|(_, given)| *given && !is_relayed) {
         bail!(
             "`{option}` is for Maelstrom's nodes, not for `{}`: leave it out",
@@ -43,7 +43,7 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
     if !options.node_names.is_empty() {
         options.nodes = std::mem::take(&mut options.node_names);
     } else if options.nodes.is_empty() {
-        options.nodes = node_names(target.usual_nodes());
+        options.nodes = node_names(target.facts().usual_nodes);
     }
     let (count, most) = (
         options.nodes.len(),
@@ -52,7 +52,7 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
     if count > most {
         bail!("--nodes {count} is out of range: 1 to {most}");
     }
-    let sizes = Role::sizes(target.roles());
+    let sizes = Role::sizes(target.facts().roles);
     if !sizes.contains(&count) {
         let how = if sizes.start() == sizes.end() {
             "exactly"
@@ -103,7 +103,7 @@ impl Plan {
         let planned = self.planned().map(|(fault, _)| fault);
         planned
             .chain(self.asked_by_name())
-            .any(|fault| fault.runs_twins())
+            .any(|fault| fault.facts().runs_twins)
     }
 }
 

@@ -302,7 +302,7 @@ fn a_definition_keeps_its_own_fault_if_ours_of_that_name_is_newer() {
         asked(&format!("{} --nemesis {name}", file.display()))
     };
     let plan = with_own("compact").unwrap();
-    assert!(!plan.planned().next().unwrap().0.needs_maintenance());
+    assert!(!plan.planned().next().unwrap().0.facts().needs_maintenance);
     let refusal = with_own("kill").unwrap_err().to_string();
     assert!(refusal.contains("name it differently"), "{refusal}");
 }

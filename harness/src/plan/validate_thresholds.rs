@@ -29,7 +29,7 @@ impl Plan {
         {
             bail!("--max-msgs-per-op {most} is out of range: 0 or more");
         }
-        let no_messages = (!self.target.relays_messages()).then(|| {
+        let no_messages = (!self.target.facts().relays_messages).then(|| {
             let target = self.target.name();
             format!("the messages of `{target}` are not counted, only those of Maelstrom's nodes")
         });

@@ -132,7 +132,7 @@ impl Operator {
 
     /// Removes a node. Its program may then end by itself, if the target's programs do.
     async fn remove_member(&self, node: usize) -> Changed {
-        if self.launcher.target.ends_when_removed() {
+        if self.launcher.target.facts().ends_when_removed {
             self.cluster.excuse(node, Some("it was removed from the cluster"));
         }
         let changed = self.change(Change::Remove(node)).await;
@@ -208,7 +208,7 @@ impl Administrator for Operator {
     }
 
     fn is_maintained(&self) -> bool {
-        self.launcher.target.is_maintained()
+        self.launcher.target.facts().is_maintained
     }
 
     fn maintain(&self, node: usize, task: Maintenance) -> BoxFuture<'_, Result<String, Changed>> {
@@ -219,7 +219,7 @@ impl Administrator for Operator {
     }
 
     fn faults(&self) -> &'static [CommandFault] {
-        self.launcher.target.faults()
+        self.launcher.target.facts().faults
     }
 
     fn commands(&self, fault: &str, node: usize) -> Option<FaultCommands> {

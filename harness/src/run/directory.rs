@@ -49,7 +49,7 @@ pub(crate) fn create(
     for node in &plan.nodes {
         fs::create_dir_all(node_directory(&directory, node).join("data")).with_context(cannot)?;
     }
-    if let Some(definition) = plan.target.definition() {
+    if let Some(definition) = plan.target.facts().definition {
         fs::write(directory.join(DEFINITION), definition).with_context(cannot)?;
     }
     let text = plan_text(plan, Options::clone(plan))?;
@@ -65,7 +65,7 @@ pub(crate) fn create(
 /// `plan.toml` with these options.
 fn plan_text(plan: &Plan, mut options: Options) -> anyhow::Result<String> {
     // The run keeps its own copy of the definition, in case the original changes.
-    if plan.target.definition().is_some() {
+    if plan.target.facts().definition.is_some() {
         DEFINITION.clone_into(&mut options.target);
     }
     toml::to_string(&options).context("can't serialize the plan")

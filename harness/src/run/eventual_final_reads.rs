@@ -278,7 +278,7 @@ fn uncounted_messages(sent: u64, idle_rate: f64, took: Duration, operations: u64
 
 /// Runs the rounds, which the clients must be working on.
 pub(super) async fn wait(run: &RunContext<'_>, live: &LiveCluster, rounds: &Rounds) -> Convergence {
-    let patience = run.target.convergence_limit().max(PATIENCE_MIN);
+    let patience = run.target.facts().convergence_limit().max(PATIENCE_MIN);
     let patience = patience.max(Duration::from_millis(run.plan.operation_timeout_ms).saturating_mul(2));
     let start = Instant::now();
     let relay = live.faults.cluster.relay();

@@ -100,7 +100,7 @@ async fn recover(
     }
     // A node that ended by itself is not started again, so the cluster can't become whole.
     let limit = match cluster.unexpected_exits().is_empty() {
-        true => run.target.recovery_limit(),
+        true => run.target.facts().recovery_limit,
         false => GRACE,
     };
     let not_ready = tokio::select! {
@@ -152,7 +152,7 @@ async fn resume_load(
     }
     let _lap = run.times.lap("resumed load");
     operations.resume(overwrites, Pace::new(run.plan.seed, FINAL_RATE));
-    let (began, limit) = (Instant::now(), run.target.recovery_limit());
+    let (began, limit) = (Instant::now(), run.target.facts().recovery_limit);
     // Past the limit, clients go on only until they have tried often enough to rule out chance.
     let has_failed = || began.elapsed() >= limit && !service().open_failures().is_empty();
     let patience = || match is_invalid(live, online) {
@@ -190,7 +190,7 @@ async fn resume_load(
 }
 
 fn changes_members(fault: &str) -> bool {
-    fault::find(fault).is_some_and(|fault| fault.needs() == Some(Capability::Members))
+    fault::find(fault).is_some_and(|fault| fault.facts().needs == Some(Capability::Members))
 }
 
 /// Why final reads end before all are answered.
@@ -235,7 +235,7 @@ async fn final_reads(
     };
     operations.finally(generator, Pace::new(run.plan.seed, rate));
     let (stop, stopped) = watch::channel(false);
-    let limit = run.target.recovery_limit();
+    let limit = run.target.facts().recovery_limit;
     let is_certain = || !observed.not_recovered.is_empty() || is_invalid(live, online);
     let succeeded = || operations.failed_reads(|unread| unread.succeeded);
     let period = GRACE.max(live.clients.factory.options.timeout);

@@ -46,7 +46,7 @@ fn question(run: &RunContext<'_>) -> Option<CommandSpec> {
         || plan
             .binary
             .as_deref()
-            .map_or(plan.target.is_ours(), Path::is_absolute)
+            .map_or(plan.target.facts().is_ours, Path::is_absolute)
     {
         return None;
     }
@@ -56,7 +56,7 @@ fn question(run: &RunContext<'_>) -> Option<CommandSpec> {
         ..CommandSpec::default()
     };
     if plan.binary.is_none() {
-        if plan.target.definition().is_none() {
+        if plan.target.facts().definition.is_none() {
             return Some(command(
                 &programs.options.own_program,
                 ["agent", "--version-of", plan.target.name()],
@@ -74,7 +74,7 @@ fn question(run: &RunContext<'_>) -> Option<CommandSpec> {
             });
         }
     }
-    let folder = plan.target.definition().and_then(folder_of_definition);
+    let folder = plan.target.facts().definition.and_then(folder_of_definition);
     let is_copied = folder.is_some_and(|folder| programs.first.path.starts_with(folder.get_ref()));
     let program = programs.first.path.to_str().filter(|_| !is_copied)?;
     Some(command(Path::new("sh"), ["-c", CHECKSUM, program]))

@@ -83,10 +83,10 @@ impl StatusPoller {
         StatusPoller {
             observer,
             cluster,
-            fixed_roles: target.roles(),
-            has_leader: target.has_leader(),
-            unique_leader_by_status: target.has_one_leader_a_term(),
-            unique_leader_by_logs: target.logs_one_leader_a_term(),
+            fixed_roles: target.facts().roles,
+            has_leader: target.facts().has_leader,
+            unique_leader_by_status: target.facts().has_one_leader_a_term,
+            unique_leader_by_logs: target.facts().logs_one_leader_a_term(),
             seen: Mutex::new(seen),
         }
     }

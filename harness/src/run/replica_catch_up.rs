@@ -71,7 +71,7 @@ pub(super) async fn inspect(
     let limit = if is_invalid {
         GRACE
     } else {
-        run.target.recovery_limit()
+        run.target.facts().recovery_limit
     };
     let (behind, is_stuck) = wait(run, live, followed, limit).await;
     if !run.deployment.is_shared() {
@@ -106,7 +106,7 @@ async fn wait(
     let knows_since = followed.is_some() && !live.status.progress().shows_followers;
     let mut by_checksum = followed.unwrap_or_else(|| ReplicaProgress::new(run.plan.nodes.iter()));
     // A definition's position is one in the common log. A built-in target without a leader may give that of a node's own.
-    let are_comparable = run.target.definition().is_some() && !run.target.has_leader();
+    let are_comparable = run.target.facts().definition.is_some() && !run.target.facts().has_leader;
     // Goals never rise, because some systems keep writing by themselves. They fall if a new leader counts anew.
     let mut goals = [u64::MAX; 2];
     loop {

@@ -77,7 +77,7 @@ impl<'a> RunContext<'a> {
     pub(crate) fn summary(&self) -> Summary {
         let (plan, sandbox) = (self.plan, &self.sandbox);
         let name = self.directory.file_name().unwrap_or_default();
-        let why = match plan.target.relays_messages() {
+        let why = match plan.target.facts().relays_messages {
             true => "Partita carries the nodes' messages, and faults act on each",
             false => sandbox.why(),
         };

@@ -58,7 +58,9 @@ pub(super) async fn prepare_hosts(
     if !plan.disk_faults().is_empty() {
         let options = disk::Options::default();
         let disks = match cluster.mount_disks(options)? {
-            disk::DiskSupport::Everything if plan.planned().any(|(fault, _)| fault.needs_strict_disks()) => {
+            disk::DiskSupport::Everything
+                if plan.planned().any(|(fault, _)| fault.facts().needs_strict_disks) =>
+            {
                 cluster.make_disks_strict();
                 format!(
                     "strict: the controller can undo data for {} s unless its file was synced, and names unless their directory was",
@@ -140,7 +142,7 @@ pub(super) async fn start_nodes(
         node_diagnostics::unexpected_exits(cluster).into_iter().next()
     };
     let ready = async {
-        let limit = target.start_limit();
+        let limit = target.facts().start_limit;
         let deadline = Instant::now() + limit;
         while let Err(why) = target.found(nodes, source, INITIALIZE_TIMEOUT).await {
             if let Some(why) = hopeless() {

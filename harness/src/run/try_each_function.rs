@@ -56,7 +56,7 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
     let prefix = run.deployment.key_prefix();
     let mut tried = Vec::new();
     for (object, steps) in object::ALL.iter().map(|object| (object.name, object.example)) {
-        if !target.serves_all_objects() && object != run.workload.object() {
+        if !target.facts().serves_all_objects && object != run.workload.object() {
             continue;
         }
         let offered = target.functions(object);
@@ -70,7 +70,7 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
     }
     let answers = status.poll_all().await;
     let states = nodes.iter().zip(answers).map(|(node, answer)| match answer {
-        Ok(status) if target.has_leader() => format!("{}: {}", node.name, node_status::state(&status)),
+        Ok(status) if target.facts().has_leader => format!("{}: {}", node.name, node_status::state(&status)),
         Ok(_) => format!("{}: answers", node.name),
         Err(why) => format!("{}: {why}", node.name),
     });

@@ -269,7 +269,7 @@ impl Search<'_> {
         self.change("less time", |plan| plan_reductions::end_after(plan, violated_ms))?;
         self.leave_out()?;
         // With fewer nodes, a pair of twins can break a correct protocol too, and a role may lack what it needs.
-        let may_resize = !self.best.has_twins() && self.best.target.roles().is_empty();
+        let may_resize = !self.best.has_twins() && self.best.target.facts().roles.is_empty();
         for nodes in [3, 4].into_iter().filter(|_| may_resize) {
             if self.best.nodes.len() > nodes
                 && self.change(&format!("{nodes} nodes"), |plan| {

@@ -194,7 +194,7 @@ fn packages_of_targets_are_documented_and_installed_by_ci() {
         .find_map(|line| line.strip_prefix("packages="))
         .unwrap();
     for target in partita_targets::ALL {
-        let (name, Some(package)) = (target.name(), target.package()) else {
+        let (name, Some(package)) = (target.name(), target.facts().package) else {
             continue;
         };
         let [name, quoted] = [name, package].map(|word| format!("`{word}`"));

@@ -23,7 +23,7 @@ pub(crate) async fn spoil(sandbox: &Sandbox, run_dir: &Path) {
     let mut stage = Stage::set(sandbox, run_dir).await;
     for (id, name) in (1_000..).step_by(10).zip(TRAFFIC) {
         let fault = fault::find(name).unwrap();
-        if !fault.networks().contains(&stage.cluster().kind()) {
+        if !fault.facts().networks.contains(&stage.cluster().kind()) {
             let refused = stage.inject(name, "one", id, id).await;
             assert_eq!(refused.outcome, FaultOutcome::Skipped);
             assert!(

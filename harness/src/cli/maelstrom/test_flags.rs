@@ -211,7 +211,7 @@ impl TestFlags {
         // faults may have some that need namespaces.
         let needs_no_namespace = |name: &&str| {
             let fault = name.split(':').next().and_then(fault::find);
-            *name == "none" || fault.is_some_and(|fault| fault.networks().contains(&NetworkKind::Proxy))
+            *name == "none" || fault.is_some_and(|fault| fault.facts().networks.contains(&NetworkKind::Proxy))
         };
         if faults.iter().all(needs_no_namespace) {
             words.add("network", NetworkKind::Proxy);

@@ -68,7 +68,7 @@ fn what_a_target_has_no_call_for_is_refused_by_name_and_left_out_of_all() {
 
 #[test]
 fn what_this_machine_cannot_do_is_left_out_of_a_set_and_refused_by_name() {
-    let no_fuse: Obstacle = |fault| fault.needs_disks().then(|| "there is no /dev/fuse".into());
+    let no_fuse: Obstacle = |fault| fault.facts().needs_disks.then(|| "there is no /dev/fuse".into());
     for set in ["all", "hard", "disk"] {
         let plan = ask("raft", &[set], no_fuse).unwrap();
         assert_eq!(plan.left_out["power-cut"], "there is no /dev/fuse", "{set}");

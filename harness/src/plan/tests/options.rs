@@ -63,7 +63,7 @@ fn changed(argument: &Arg, schedule: &Path) -> Plan {
     // Some options are for targets of their own kind: databases.
     let databases = partita_targets::ALL
         .iter()
-        .filter(|target| !target.isolations().is_empty());
+        .filter(|target| !target.facts().isolations.is_empty());
     let database = databases.map(|target| target.name().to_owned()).next();
     let lines: Vec<_> = lines.collect();
     let for_databases = lines

@@ -67,7 +67,7 @@ fn recovered(&Evidence { plan, observed, .. }: &Evidence<'_>) -> String {
         nodes => nodes.join(", "),
     };
     let mut text = format!("after all faults were healed, the clients of {nodes} were served");
-    if plan.target.has_leader() {
+    if plan.target.facts().has_leader {
         text += ", all nodes agreed on one leader";
     }
     text + match observed.has_read_all {
@@ -92,7 +92,7 @@ fn blame_clients(
         let has_served = history.operations().any(|it| it.outcome == Outcome::Ok);
         return (!has_served).then(|| format!("not judged, because no operation ever succeeded: {why}"));
     };
-    if plan.target.definition().is_some()
+    if plan.target.facts().definition.is_some()
         && (!broken_clients::never_succeeded(plan, history, observed).is_empty()
             || unparsed_read_responses::without_result(history).next().is_some())
     {

@@ -100,11 +100,11 @@ impl Deployment for Attached {
 
 /// Waits until each container has taken a connection. Later errors would name only the port that stands for it on this machine.
 async fn wait_for_ports(cluster: &Cluster, target: &dyn Target, programs: &Programs) -> anyhow::Result<()> {
-    let (began, limit) = (Instant::now(), target.start_limit());
+    let (began, limit) = (Instant::now(), target.facts().start_limit);
     // A role may serve no clients, so there the target says when a node is ready.
     while let Some(node) = cluster
         .container_never_reached()
-        .filter(|_| target.roles().is_empty())
+        .filter(|_| target.facts().roles.is_empty())
     {
         let mut why = cluster.lost_agent();
         if why.is_none() && began.elapsed() >= limit {

@@ -8,7 +8,7 @@ use crate::plan::Plan;
 
 pub(crate) fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<()> {
     for fault in plan.asked_by_name() {
-        if !fault.networks().contains(&sandbox.kind()) && !plan.has_containers() {
+        if !fault.facts().networks.contains(&sandbox.kind()) && !plan.has_containers() {
             bail!(
                 "fault `{}` is not possible here: {} ({}); or leave it out",
                 fault.name(),
@@ -17,7 +17,7 @@ pub(crate) fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<(
             );
         }
     }
-    if plan.target.needs_own_addresses() && sandbox.kind() == NetworkKind::Proxy {
+    if plan.target.facts().needs_own_addresses && sandbox.kind() == NetworkKind::Proxy {
         bail!(
             "target `{}` needs an address for each node, which requires network namespaces, and here: {}",
             plan.target.name(),

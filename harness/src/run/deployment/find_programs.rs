@@ -53,12 +53,14 @@ impl Programs {
             .map(|path| named("--binary-b", path))
             .transpose()?;
         if let Some(other) = &other
-            && plan.asked_by_name().any(|fault| fault.needs_other_program())
+            && plan
+                .asked_by_name()
+                .any(|fault| fault.facts().needs_other_program)
             && let Err(why) = Compatibility::of(plan.target, &first, other).upgrade
         {
             return Err(Failure::Usage(anyhow!("--binary-b: {why}")));
         }
-        let image = plan.target.image().filter(|_| !deployment.is_shared());
+        let image = plan.target.facts().image.filter(|_| !deployment.is_shared());
         let image = image
             .map(Image::open)
             .transpose()

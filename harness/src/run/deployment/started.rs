@@ -43,7 +43,7 @@ impl Deployment for Started {
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
         let has_agents = self.has_agents();
         Box::pin(async move {
-            Ok(match plan.target.relays_messages() {
+            Ok(match plan.target.facts().relays_messages {
                 true => Cluster::relayed(sandbox, &plan.nodes, directory)?,
                 false if !has_agents => Cluster::start_network(sandbox, &plan.nodes, directory).await?,
                 false => {
@@ -64,7 +64,8 @@ impl Deployment for Started {
         let started = cluster.start(node, launcher.command(node, Start::Member)?);
         let image = launcher
             .target
-            .image()
+            .facts()
+            .image
             .map(|image| format!(", in the image `{image}`"));
         started
             .map(drop)
@@ -78,7 +79,7 @@ impl Deployment for Started {
         };
         let tails = Vec::from_iter((0..cluster.len()).map(tail)).join("\n");
         let mut remarks = node_diagnostics::of_failed_start(cluster, target);
-        if self.has_agents() && !target.is_ours() {
+        if self.has_agents() && !target.facts().is_ours {
             remarks.push_str("Only the files that a node's command names are copied to its host; install the rest there.\n");
         }
         format!("{} did not start: {why}\n{remarks}{tails}", target.name())

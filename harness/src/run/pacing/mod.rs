@@ -61,8 +61,8 @@ impl<'a> FaultDriver<'a> {
             longest: plan.longest_ms(),
             rate: plan.rate,
             // The default rate and the drawn times are made for our own servers.
-            is_rate_open: plan.unset.rate && !plan.target.is_ours(),
-            measures: plan.target.has_leader() && !plan.target.is_ours(),
+            is_rate_open: plan.unset.rate && !plan.target.facts().is_ours,
+            measures: plan.target.facts().has_leader && !plan.target.facts().is_ours,
         };
         let mut driver = FaultDriver {
             run,
@@ -248,7 +248,7 @@ impl<'a> FaultDriver<'a> {
         let isolates = plan
             .planned()
             .nth(position)
-            .is_some_and(|(fault, _)| fault.isolates());
+            .is_some_and(|(fault, _)| fault.facts().isolates);
         let mut nodes = value.nodes.iter().filter_map(|node| cluster.find(node));
         Impact {
             deposed: deposed(value, plan.nodes.len()).filter(|_| isolates),
