@@ -393,16 +393,9 @@ fn entries(faults: &[PlannedFault], target: &dyn Target) -> anyhow::Result<Vec<&
 
 /// Refuses faults that the user has named like one of ours: what `--nemesis` says must have one meaning.
 fn check_own_faults(target: &dyn Target) -> anyhow::Result<()> {
-    // Definitions that are older than these faults may use their names, which then keep the user's meaning.
-    const NEWER: [&str; 5] = [
-        "compact",
-        "defragment",
-        "slow-consumer",
-        "strict-power-cut",
-        "twins",
-    ];
+    // A definition may be older than a later fault. Its own fault of that name keeps the user's meaning.
     let is_ours = |name| {
-        let is_fault = fault::find(name).is_some() && !NEWER.contains(&name);
+        let is_fault = fault::find(name).is_some_and(|fault| fault.facts().since == 0);
         is_fault || fault::Set::find(name).is_some() || name == nemesis_syntax::NONE
     };
     match target.facts().faults.iter().find(|fault| is_ours(fault.name)) {

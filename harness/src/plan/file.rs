@@ -12,11 +12,6 @@ use super::options::FORMAT;
 use super::{FAULTS_MAX, Options, Plan};
 use crate::target_and_fault_lookup;
 
-/// The faults that joined sets after plans were first stored: one list for each release that added some.
-///
-/// Nothing in a plan tells them from faults that it had no time for, or that were taken out, and those must still be missed.
-const JOINED_SETS: &[&[&str]] = &[&["compact", "defragment", "slow-consumer"]];
-
 impl Options {
     /// Parses a `plan.toml` without validating it.
     ///
@@ -82,9 +77,10 @@ impl Plan {
         Ok(plan)
     }
 
-    /// A plan that names no fault of a release, not even as left out, is older, and its sets did not ask for them.
+    /// A plan that names no fault of a release, not even as left out, is older, and its sets did not ask for them. Nothing
+    /// else tells them from faults that it had no time for, or that were taken out, and those must still be missed.
     fn leave_out_newer_faults(&mut self) {
-        for joined in JOINED_SETS.iter().rev() {
+        for joined in Set::additions().iter().rev() {
             let is_named = |name: &&str| {
                 self.left_out.contains_key(*name) || self.faults_of((name, None)).next().is_some()
             };
@@ -196,19 +192,14 @@ mod tests {
             let mut plan = Plan::new(Options::parse(line.split(' ')).unwrap()).unwrap();
             plan.faults.retain(|it| it.fault != "compact");
             assert_eq!(missed(&plan), ["compact"], "a plan of today");
-            plan.faults.retain(|it| !JOINED_SETS[0].contains(&&*it.fault));
-            plan.left_out.retain(|name, _| !JOINED_SETS[0].contains(&&**name));
+            plan.faults
+                .retain(|it| !Set::additions()[0].contains(&&*it.fault));
+            plan.left_out
+                .retain(|name, _| !Set::additions()[0].contains(&&**name));
             assert_eq!(missed(&plan), [""; 0]);
             plan.faults.retain(|it| it.fault != "kill");
             assert_eq!(missed(&plan), ["kill"]);
         }
-    }
-
-    #[test]
-    fn a_fault_that_joins_a_set_is_listed_as_newer() {
-        let all = Set::find("all").unwrap().faults();
-        let first = all.filter(|fault| !JOINED_SETS.concat().contains(&fault.name()));
-        assert_eq!(first.count(), 35, "add it to JOINED_SETS");
     }
 
     #[test]

@@ -14,8 +14,6 @@ use super::Options;
 
 /// Jepsen's default interval, in milliseconds.
 pub(super) const INTERVAL_MS: u64 = 10_000;
-/// Jepsen's shapes of a partition.
-const PARTITIONS: [&str; 4] = ["isolate-one", "minority-third", "halves", "majorities-ring"];
 
 /// Faults that were asked for by name are independent of each other. Those of sets take turns, as they would be too many at once.
 pub(super) fn draw(options: &Options, kinds: Vec<FaultKind>) -> Vec<PlannedFault> {
@@ -28,18 +26,13 @@ pub(super) fn draw(options: &Options, kinds: Vec<FaultKind>) -> Vec<PlannedFault
     for mut kind in kinds {
         let mut asked = named.iter().filter(|(name, _)| *name == kind.name);
         let is_named = asked.clone().next().is_some();
-        if kind.name == "partition" && asked.all(|(_, shape)| shape.is_none()) {
-            let is_possible = |shape: &&str| {
-                let nodes = options.nodes.len();
-                let lacks = |it| fault::why_unsupported_shape(it, shape, nodes, false);
-                fault::find(&kind.name).and_then(lacks).is_none()
-            };
-            let shapes: Vec<_> = PARTITIONS
-                .into_iter()
-                .filter(is_possible)
-                .map(str::to_owned)
-                .collect();
-            // A single node can only be cut off from its clients.
+        if let Some(fault) = fault::find(&kind.name).filter(|_| asked.all(|(_, shape)| shape.is_none())) {
+            let nodes = options.nodes.len();
+            let is_possible =
+                |shape: &&str| fault::why_unsupported_shape(fault, shape, nodes, false).is_none();
+            let shapes = fault.facts().jepsen_shapes.iter().copied();
+            let shapes: Vec<_> = shapes.filter(is_possible).map(str::to_owned).collect();
+            // Jepsen lacks most faults, and a single node can only be cut off from its clients.
             if !shapes.is_empty() {
                 kind.shapes = shapes;
             }
@@ -130,6 +123,7 @@ mod tests {
 
     #[test]
     fn partitions_have_jepsens_shapes_and_take_half_of_the_time() {
+        const PARTITIONS: [&str; 4] = ["isolate-one", "minority-third", "halves", "majorities-ring"];
         for (nodes, expected) in [(2, &[0][..]), (3, &[0, 2]), (5, &[0, 1, 2, 3])] {
             let faults = faults(&format!(
                 "--nemesis partition --time-limit 1h --nodes {nodes} --seed 1"
