@@ -57,16 +57,42 @@ pub(crate) fn command(words: &[String]) -> String {
 
 /// Quotes a word for a shell, if necessary.
 pub(crate) fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:=,@%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
+    // A word with NUL can't reach a program, but may still be shown.
+    let quoter = shlex::Quoter::new().allow_nul(true);
+    // shlex also quotes these, which no shell interprets in an argument. `kill,pause` and `n1=host` read better without.
+    let masked = word.replace([',', '=', '%'], "_");
+    if quoter.quote(&masked).is_ok_and(|quoted| quoted == masked) {
+        return word.to_owned();
     }
+    quoter.quote(word).expect("only NUL is ever refused").into_owned()
 }
+
 /// What is wrong with a command line, without the usage text.
 pub(crate) fn first_line(error: &clap::Error) -> String {
     let text = error.to_string();
     let line = text.lines().next().unwrap_or_default();
     line.trim_start_matches("error: ").to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plain_words_are_not_quoted() {
+        for word in ["kill,pause", "n1=me@host:22", "50%", "./a_b-c+d"] {
+            assert_eq!(quoted(word), word);
+        }
+        assert_eq!(quoted("partition:n1>n2,kill"), "'partition:n1>n2,kill'");
+    }
+
+    #[test]
+    fn a_shell_reads_quoted_words_unchanged() {
+        let words = [
+            "", "a b", "it's", "é'$x\"", "a\\b", "{a,b}", "~", "k=~", "*", "#", "a\nb", "^a!",
+        ];
+        let script = format!("printf '%s|' {}", words.map(quoted).join(" "));
+        let output = std::process::Command::new("sh").args(["-c", &script]).output();
+        assert_eq!(output.unwrap().stdout, (words.join("|") + "|").as_bytes());
+    }
 }

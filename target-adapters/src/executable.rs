@@ -54,8 +54,9 @@ fn check_with(program: &Path, search: &OsStr) -> Result<(), String> {
     let name = program.display();
     if program.components().count() == 1 {
         // Nodes start in their own directories, where a relative path means something else.
-        let mut folders = std::env::split_paths(search).filter(|folder| folder.is_absolute());
-        return if folders.any(|folder| state(&folder.join(program)).is_ok()) {
+        let folders = std::env::split_paths(search).filter(|folder| folder.is_absolute());
+        let search = std::env::join_paths(folders).ok().filter(|it| !it.is_empty());
+        return if which::which_in(program, search, "/").is_ok() {
             Ok(())
         } else {
             Err(format!(

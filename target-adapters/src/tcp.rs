@@ -97,11 +97,10 @@ pub(crate) mod tests {
     pub(crate) fn program(name: &str, packaged: &str, package: &str) -> Option<PathBuf> {
         let variable = format!("PARTITA_TEST_{}", name.to_uppercase().replace(['-', '.'], "_"));
         let named = std::env::var_os(variable).map(PathBuf::from);
-        let search = std::env::var_os("PATH").unwrap_or_default();
         let found = named
             .into_iter()
             .chain([packaged.into()])
-            .chain(std::env::split_paths(&search).map(|folder| folder.join(name)))
+            .chain(which::which(name))
             .find(|path| path.is_file());
         partita_skip::skip_without(&format!("{name} (apt-get install {package})"), found.is_some());
         found

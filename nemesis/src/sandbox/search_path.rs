@@ -1,6 +1,5 @@
 //! Finds the programs that a sandbox uses, such as iptables.
 
-use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 use crate::namespaces::Unsupported;
@@ -28,10 +27,9 @@ impl SearchPath {
 
     /// The first executable file of this name.
     pub fn find(&self, program: &str) -> Option<PathBuf> {
-        self.0.iter().map(|folder| folder.join(program)).find(|path| {
-            path.metadata()
-                .is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
-        })
+        // One by one, because a folder's name may contain the separator of `PATH`.
+        let mut paths = self.0.iter().map(|folder| folder.join(program));
+        paths.find_map(|path| which::which_in(path, None::<&str>, ".").ok())
     }
 }
 
@@ -61,6 +59,8 @@ pub(crate) fn find(search: &SearchPath) -> Result<Vec<Iptables>, Unsupported> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     fn folder(programs: &[&str]) -> tempfile::TempDir {

@@ -60,10 +60,7 @@ fn used(pages: &[PathBuf]) -> Option<String> {
 
 /// Playwright wants a path.
 fn program(name: &str) -> PathBuf {
-    let found = std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
-        .map(|folder| folder.join(name))
-        .find(|path| path.is_file());
-    found.unwrap_or_else(|| name.into())
+    which::which(name).unwrap_or_else(|_| name.into())
 }
 
 #[test]

@@ -150,7 +150,10 @@ impl Definition {
     }
 
     fn how_to_install(&self, needed: &Requirement, why: &str) -> String {
-        let value = |name: &str, _| quoted(&self.placeholders.of_definition(name).unwrap_or_default()).into();
+        let value = |name: &str, _| {
+            let value = self.placeholders.of_definition(name).unwrap_or_default();
+            shlex::try_quote(&value).unwrap_or_default().into_owned().into()
+        };
         let (name, what, install) = (self.name, &needed.what, needed.install.fill(value));
         let why = why.lines().next().unwrap_or_default();
         format!("`{name}` needs {what} ({why}). To install it:\n  {install}")
@@ -174,16 +177,5 @@ impl Definition {
                 .trim()
                 .to_owned()),
         }
-    }
-}
-
-/// A path as one word of a shell.
-fn quoted(path: &str) -> String {
-    match path
-        .chars()
-        .all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c))
-    {
-        true => path.to_owned(),
-        false => format!("'{}'", path.replace('\'', "'\\''")),
     }
 }

@@ -43,14 +43,7 @@ fn newest(releases: &Path) -> Option<PathBuf> {
 
 /// Resolves the search path and links, because the tools are beside the real file.
 fn resolved(path: &Path) -> PathBuf {
-    let search = std::env::var_os("PATH").unwrap_or_default();
-    let found = match path.components().count() {
-        1 => std::env::split_paths(&search)
-            .map(|folder| folder.join(path))
-            .find(|path| path.is_file()),
-        _ => None,
-    };
-    let path = found.unwrap_or_else(|| path.to_owned());
+    let path = which::which(path).unwrap_or_else(|_| path.to_owned());
     path.canonicalize().unwrap_or(path)
 }
 

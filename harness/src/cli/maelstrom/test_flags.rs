@@ -172,8 +172,7 @@ impl TestFlags {
 
         // For Maelstrom a bare name is a file here, and for `run` a program on the search path.
         let here = Path::new(".").join(&self.bin);
-        let folders = std::env::var_os("PATH").unwrap_or_default();
-        let is_installed = std::env::split_paths(&folders).any(|folder| folder.join(&self.bin).is_file());
+        let is_installed = which::which(&self.bin).is_ok();
         let program = if is_installed && !here.exists() {
             &self.bin
         } else {
