@@ -152,6 +152,7 @@ pub struct History {
     pub notes: Vec<String>,
     /// What of the input is missing or was not understood, and could hide a violation; a clause each. Any of these makes a
     /// pass weak.
+    #[doc(hidden)]
     pub doubts: Vec<String>,
     /// The function of each event of another tool's nemesis, after its position as it was read.
     #[doc(hidden)]
