@@ -69,6 +69,19 @@ pub(crate) fn workload(name: &str) -> anyhow::Result<&'static dyn Workload> {
         .with_context(|| unknown("workload", name, names()))
 }
 
+/// How the manual spells an entry of one of the [`LISTS`]. Commands take both spellings; stored files and JSON keep `name`.
+#[cfg(target_os = "linux")]
+pub(crate) fn spelling<'a>(list: &str, name: &'a str) -> &'a str {
+    match (list, name) {
+        ("sets", "calm") => "none",
+        ("targets", "etcd-leased") => "etcd:leased",
+        ("targets", "patroni-synchronous") => "patroni:synchronous",
+        // A workload that the program added may have taken the name.
+        ("workloads", "list-append") if workloads().all(|it| it.name() != "list") => "list",
+        _ => name,
+    }
+}
+
 /// The deliberate bug of this name.
 pub(crate) fn defect(name: &str) -> anyhow::Result<&'static Defect> {
     let names = || Defect::all().map(|defect| defect.name);

@@ -45,6 +45,7 @@ fn summary_text(target: &dyn Target, version: &str, seen: &SmokeTest, possible: 
 pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
     let mut text = "\nworkloads\n".to_owned();
     for workload in name_lookup::workloads() {
+        let name = name_lookup::spelling("workloads", workload.name());
         let offered = target.functions(workload.object());
         let mut missing = workload
             .functions()
@@ -52,13 +53,12 @@ pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
             .filter(|f| !offered.contains(f))
             .peekable();
         if missing.peek().is_none() {
-            let _ = writeln!(text, "  yes  {}", workload.name());
+            let _ = writeln!(text, "  yes  {name}");
         } else {
             let missing: Vec<_> = missing.map(|f| format!("`{f}`")).collect();
             let _ = writeln!(
                 text,
-                "  no   {}: needs {} on a {}",
-                workload.name(),
+                "  no   {name}: needs {} on a {}",
                 missing.join(", "),
                 workload.object()
             );

@@ -73,9 +73,11 @@ fn names(arg: &Arg) -> Vec<PossibleValue> {
         _ => &[],
     };
     let rows = lists.iter().flat_map(|list| registered(Some(list)));
-    let rows = rows.flat_map(|(_, rows)| rows);
-    rows.map(|(name, summary)| PossibleValue::new(name).help(summary))
-        .collect()
+    let rows = rows.flat_map(|(list, rows)| rows.into_iter().map(move |row| (list, row)));
+    rows.map(|(list, (name, summary))| {
+        PossibleValue::new(crate::name_lookup::spelling(list, &name).to_owned()).help(summary)
+    })
+    .collect()
 }
 
 #[cfg(test)]

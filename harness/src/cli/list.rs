@@ -13,7 +13,7 @@ use super::terminal::{BOLD, hanging, table_width};
 use super::{Failure, check_target, print, print_json};
 use crate::consistency::Consistency;
 use crate::failure::usage;
-use crate::name_lookup::{self, LISTS};
+use crate::name_lookup::{self, LISTS, spelling};
 use crate::plan::{self, Plan};
 use crate::target_and_fault_lookup;
 
@@ -76,7 +76,11 @@ fn offered(definition: &str) -> anyhow::Result<String> {
     let possible = plan::Options::parse(["run", definition, "--nemesis", "all"]).and_then(Plan::new)?;
     let target = possible.target;
     let can = check_target::possibilities(target, &possible);
-    let mut text = format!("{}: {}\n{can}", target.name(), target.summary());
+    let mut text = format!(
+        "{}: {}\n{can}",
+        spelling("targets", target.name()),
+        target.summary()
+    );
     let plain = definition
         .rsplit_once(':')
         .filter(|(_, last)| target.facts().variants.iter().any(|(name, _)| name == last));
@@ -133,6 +137,7 @@ fn text(only: Option<&str>, columns: Option<usize>) -> String {
     let mut out = String::new();
     for (kind, rows) in listed(only) {
         let _ = writeln!(out, "{BOLD}{kind}{BOLD:#}");
+        let rows = Vec::from_iter(rows.iter().map(|(name, summary)| (spelling(kind, name), summary)));
         let longest = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
         // Names take a third of a line at most; the text of a longer one begins below it.
         let width = columns.map_or(longest, |columns| longest.min(columns / 3));
@@ -253,7 +258,7 @@ fn catalogue(defects: impl Iterator<Item = &'static partita_protocols::Defect>) 
             defect.seen,
             shows_as(defect),
             defect.faults.join(" or "),
-            defect.workload,
+            spelling("workloads", defect.workload),
         );
     }
     out
@@ -341,6 +346,27 @@ mod tests {
     }
 
     #[test]
+    fn text_has_the_manuals_spelling_and_json_the_stored_one() {
+        for (kind, shown, stored) in [
+            ("sets", "none", "calm"),
+            ("workloads", "list", "list-append"),
+            ("targets", "etcd:leased", "etcd-leased"),
+            ("targets", "patroni:synchronous", "patroni-synchronous"),
+        ] {
+            let text = text(kind, None);
+            let has_row = |name| text.contains(&format!("\n  {name} "));
+            assert!(has_row(shown) && !has_row(stored), "{text}");
+            let json = json(Some(kind));
+            let rows = json["kinds"][kind].as_array().unwrap();
+            assert!(rows.iter().any(|row| row["name"] == stored), "{stored}");
+            if kind == "targets" {
+                assert_eq!(target_and_fault_lookup::target(shown).unwrap().name(), stored);
+            }
+        }
+        assert!(text("models", None).contains("\n  list-append "));
+    }
+
+    #[test]
     fn definitions_are_found_here_and_one_folder_below() {
         let here = tempfile::tempdir().unwrap();
         let write = |path: &str, text: &str| {
@@ -376,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_tell_what_can_be_set() {
+    fn faults_list_their_settings() {
         let out = text("faults", None);
         let line = |name: &str| {
             out.lines()

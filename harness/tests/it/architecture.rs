@@ -176,8 +176,6 @@ fn the_docs_list_everything_that_is_registered() {
         .collect();
     assert!(names.len() >= 20, "{listed}");
     for name in names {
-        // The empty set of faults has two names, and the manual uses one.
-        let name = if name == "calm" { "none" } else { name };
         assert!(
             pages.contains(&format!("\n| `{name}` | ")),
             "no page in docs/ has a row for `{name}`"
@@ -200,7 +198,7 @@ fn packages_of_targets_are_documented_and_installed_by_ci() {
         let [name, quoted] = [name, package].map(|word| format!("`{word}`"));
         let mut rows = page.lines().filter(|line| line.starts_with("| "));
         assert!(
-            rows.any(|row| row.contains(&name) && row.contains(&quoted)),
+            rows.any(|row| row.replace(':', "-").contains(&name) && row.contains(&quoted)),
             "docs/targets.md does not say that {name} needs {quoted}"
         );
         let mut installed = packages.trim_matches('"').split(' ');

@@ -46,7 +46,7 @@ const NOT_RUN: &[(&str, &str)] = &[
         "nats --nodes 3 --workload plain-register",
         "`known_bugs` shows it",
     ),
-    ("etcd-leased --nodes 3", "`known_bugs` shows it"),
+    ("etcd:leased --nodes 3", "`known_bugs` shows it"),
     ("partita run patroni", "`postgres` shows it"),
     ("pip install", "it downloads another release of Patroni"),
     ("partita run consul", "`shipped_definitions` runs it"),
