@@ -8,7 +8,7 @@ use std::time::Duration;
 use partita::checker::{
     Anomaly, CheckContext, CheckResult, History, HistoryChecker, InputError, Outcome, Verdict,
 };
-use partita::fault::{Fault, FaultOutcome, Healed, Injected, PlannedFault, Shape};
+use partita::fault::{Fault, FaultFacts, FaultOutcome, Healed, Injected, PlannedFault, Shape};
 use partita::model::Model;
 use partita::target::*;
 use partita::workload::{Generator, Workload};
@@ -29,6 +29,12 @@ impl Target for Added {
 
     fn summary(&self) -> &'static str {
         "our own Raft under another name"
+    }
+
+    fn facts(&self) -> TargetFacts<'_> {
+        let mut facts = TargetFacts::default();
+        facts.run_defaults.concurrency = Some(9);
+        facts
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {
@@ -129,6 +135,15 @@ impl Fault for AddedFault {
         "Pauses the first node."
     }
 
+    fn facts(&self) -> FaultFacts {
+        let mut facts = FaultFacts::default();
+        facts.shapes_on_request = &[Shape {
+            name: "lowest",
+            summary: "the same node",
+        }];
+        facts
+    }
+
     fn shapes(&self) -> &'static [Shape] {
         &[Shape {
             name: "first",
@@ -196,8 +211,11 @@ fn a_test_runs_a_cluster_and_gives_a_command_that_repeats_it() {
     );
     // It has every command, and knows the target.
     let (starter, _) = command.split_once(" run ").unwrap();
-    let listed = Command::new(starter).args(["list", "targets"]).output().unwrap();
+    let listed = Command::new(starter).arg("list").output().unwrap();
     assert!(printed(&listed).contains("\n  added "), "{}", printed(&listed));
+    assert!(printed(&listed).contains("\n  added-pause:lowest "));
+    let plan = std::fs::read_to_string(run.directory().join("plan.toml")).unwrap();
+    assert!(plan.contains("\nconcurrency = 9\n"), "{plan}");
     let verdict = std::fs::read_to_string(run.directory().join("verdict.json")).unwrap();
     for added in [r#""model": "added-register""#, r#""added-pause": {"#] {
         assert!(verdict.contains(added), "{verdict}");

@@ -19,6 +19,7 @@ mod disks;
 mod doc_commands;
 mod doc_links;
 mod early_verdict;
+mod facts;
 mod failpoints;
 mod fault_pacing;
 mod foreign_histories;

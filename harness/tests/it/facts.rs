@@ -1,0 +1,170 @@
+//! `Target` and `Fault` grow by facts and not by methods, and their older methods keep working.
+
+#![expect(clippy::disallowed_methods, reason = "users' programs call the older methods")]
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
+use std::path::Path;
+use std::time::Duration;
+
+use partita::fault::{Category, Context, Fault, Injected, PlannedFault, Shape};
+use partita::target::*;
+use partita_nemesis::containers::Access;
+use partita_nemesis::fault::{self, Setting};
+use partita_nemesis::sandbox::NetworkKind;
+
+use crate::support::root;
+
+#[test]
+fn the_traits_get_no_more_methods() {
+    let read = |path| std::fs::read_to_string(root().join(path)).unwrap();
+    let disallowed = read("clippy.toml");
+    for (name, file, older_count, expected) in [
+        (
+            "Target",
+            "target-adapters/interface/src/target.rs",
+            27,
+            "name summary facts for_cluster for_cluster_with relay functions has_keys run_defaults_for locate \
+             compatibility prepare command surroundings attach fault_commands exchanges remarks advice helper \
+             found after_start client observer administrator",
+        ),
+        (
+            "Fault",
+            "nemesis/src/fault/mod.rs",
+            25,
+            "name summary shapes facts least_nodes shape_facts impossible impossible_with means go_together \
+             inject",
+        ),
+    ] {
+        let source = read(file);
+        let (_, body) = source.split_once(&format!("pub trait {name}:")).unwrap();
+        let lines = body.lines().take_while(|line| *line != "}");
+        let methods = lines.filter_map(|line| line.trim().strip_prefix("fn ")?.split(['(', '<']).next());
+        let (older, others): (BTreeSet<_>, _) =
+            methods.partition(|method| disallowed.contains(&format!("::{name}::{method}\"")));
+        assert_eq!(
+            (older.len(), others),
+            (older_count, expected.split(' ').collect()),
+            "add a field to {name}Facts instead"
+        );
+    }
+}
+
+/// Forwards the older methods, and knows nothing of `facts`.
+struct Wrapper<T>(T);
+
+macro_rules! forward {
+    ($($name:ident($($argument:ident: $of:ty),*) -> $type:ty;)*) => {
+        $(fn $name(&self, $($argument: $of),*) -> $type { self.0.$name($($argument),*) })*
+    };
+}
+
+impl Target for Wrapper<&dyn Target> {
+    forward! {
+        functions(object: &str) -> &'static [&'static str];
+        locate(options: &Options) -> Result<Program, String>;
+        command(program: &Program, options: &Options, all: &[Node], node: &Node, data: &Path, start: Start) -> Vec<String>;
+        client(all: &[Node], node: usize, name: &str, options: ClientOptions) -> Result<Box<dyn Client>, ClientError>;
+        observer(all: &[Node], source: Option<IpAddr>, timeout: Duration) -> Result<Box<dyn Observer>, ClientError>;
+        name() -> &'static str;
+        summary() -> &'static str;
+        is_ours() -> bool;
+        package() -> Option<&'static str>;
+        relays_messages() -> bool;
+        has_leader() -> bool;
+        has_one_leader_a_term() -> bool;
+        logs_one_leader_a_term() -> bool;
+        serves_all_objects() -> bool;
+        reads_locally() -> bool;
+        isolations() -> &'static [&'static str];
+        usual_nodes() -> usize;
+        roles() -> &'static [Role];
+        works_alone() -> bool;
+        run_defaults() -> RunDefaults;
+        image() -> Option<&str>;
+        is_durable() -> bool;
+        needs_own_addresses() -> bool;
+        start_limit() -> Duration;
+        recovery_limit() -> Duration;
+        convergence_limit() -> Duration;
+        definition() -> Option<&str>;
+        variants() -> &[(String, String)];
+        attached() -> &[(String, SocketAddr)];
+        can_be_attached() -> bool;
+        faults() -> &'static [CommandFault];
+        administers() -> &'static [Capability];
+        is_maintained() -> bool;
+        ends_when_removed() -> bool;
+    }
+}
+
+impl Fault for Wrapper<&dyn Fault> {
+    forward! {
+        name() -> &'static str;
+        summary() -> &'static str;
+        shapes() -> &'static [Shape];
+        shapes_on_request() -> &'static [Shape];
+        category() -> Category;
+        is_standard() -> bool;
+        is_outage() -> bool;
+        crash_rank() -> u8;
+        rewrites_files() -> bool;
+        takes_failpoints() -> bool;
+        lengths_ms() -> &'static [RangeInclusive<u64>];
+        needs_disks() -> bool;
+        needs_strict_disks() -> bool;
+        needs_connections() -> bool;
+        bends_clocks() -> bool;
+        networks() -> &'static [NetworkKind];
+        on_containers() -> Option<Access>;
+        takes_grudges() -> bool;
+        overlaps_itself() -> bool;
+        needs() -> Option<Capability>;
+        needs_maintenance() -> bool;
+        needs_other_program() -> bool;
+        runs_twins() -> bool;
+        is_harsh() -> bool;
+        lasts() -> bool;
+        slows() -> bool;
+        isolates() -> bool;
+        settings() -> &'static [Setting];
+    }
+
+    fn inject<'a>(&'a self, context: &'a Context, planned: &'a PlannedFault) -> BoxFuture<'a, Injected> {
+        self.0.inject(context, planned)
+    }
+}
+
+#[test]
+fn a_wrapper_with_the_older_methods_has_the_targets_facts() {
+    let kafka = root().join("target-adapters/definitions/kafka/kafka.toml");
+    let defined = partita_targets::read(&kafka).unwrap();
+    for target in partita_targets::ALL.iter().copied().chain([defined]) {
+        let mut expected = target.facts();
+        expected.convergence_limit.get_or_insert(expected.recovery_limit);
+        expected
+            .logs_one_leader_a_term
+            .get_or_insert(expected.has_one_leader_a_term);
+        assert_eq!(format!("{:?}", Wrapper(target).facts()), format!("{expected:?}"));
+    }
+    assert_ne!(defined.run_defaults_for("log"), RunDefaults::default());
+    let target = |name| partita_targets::find(name).unwrap();
+    assert!(target("etcd").logs_one_leader_a_term() && !target("etcd").has_one_leader_a_term());
+    assert_eq!(target("maelstrom").convergence_limit(), Duration::from_secs(10));
+}
+
+#[test]
+fn a_wrapper_with_the_older_methods_has_the_faults_facts() {
+    let by_commands: &dyn Fault = &CommandFault {
+        name: "clock-reset",
+        summary: "Resets a clock.",
+    };
+    for fault in fault::ALL.iter().copied().chain([by_commands]) {
+        let mut expected = fault.facts();
+        // These have no older method.
+        (expected.since, expected.jepsen_shapes) = (0, &[]);
+        assert_eq!(format!("{:?}", Wrapper(fault).facts()), format!("{expected:?}"));
+    }
+    assert!(by_commands.isolates() && by_commands.category() == Category::Clock);
+}
