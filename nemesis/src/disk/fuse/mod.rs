@@ -1,5 +1,10 @@
 //! The FUSE protocol: requests are read from a device, and replies written to it (`fuse(4)`, `linux/fuse.h`). This implements
-//! only what our disk needs. A crate for all of it would add eleven dependencies and seven percent of compile time.
+//! only what our disk needs.
+//!
+//! The crate `fuser` (0.21) does not fit, because our disk gives each file two numbers. Its node ID changes at a power cut, so that
+//! the kernel drops its pages and old handles go stale. Its inode number stays, as on a real disk. `fuser`'s replies to LOOKUP and
+//! CREATE use `FileAttr::ino` for both. Correcting that in GETATTR is not enough: `stat` and `statx` with `AT_STATX_DONT_SYNC` then
+//! report different inode numbers for one file.
 
 mod reply;
 mod request;
