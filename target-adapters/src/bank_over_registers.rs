@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn money_moves_if_it_is_there_and_nobody_comes_between() {
+    async fn a_transfer_needs_funds_and_no_conflict() {
         let mut accounts = BankClient {
             registers: Box::<Registers>::default(),
         };
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_no_transfer_is_refused() {
+    async fn a_malformed_transfer_is_refused() {
         let mut accounts = BankClient {
             registers: Box::<Registers>::default(),
         };

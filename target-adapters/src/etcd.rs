@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_compare_and_set_tells_what_it_saw() {
+    fn a_refused_compare_and_set_reports_the_observed_value() {
         let (key, value) = (Value::from("x"), Value::pair(1.into(), 2.into()));
         let answer: GatewayResponse = serde_json::from_value(json!({
             "header": { "revision": "7" },
@@ -484,7 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn values_come_back_as_they_went() {
+    fn values_round_trip() {
         for value in [
             Value::Null,
             5.into(),

@@ -177,7 +177,7 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn what_finds_no_connection_was_certainly_not_sent() {
+    async fn a_failure_to_connect_is_definite() {
         let (at, _hole) = black_hole().await;
         let client = client(Duration::from_millis(400), None).unwrap();
         let answer = post(&client, at, "/", &1).await;
@@ -185,7 +185,7 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_sent_and_not_answered_may_have_happened() {
+    async fn an_unanswered_request_is_indefinite() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let at = listener.local_addr().unwrap();
         let client = client(Duration::from_millis(400), None).unwrap();

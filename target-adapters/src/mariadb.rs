@@ -239,7 +239,7 @@ impl Target for MariaDb {
                 create_tables(&self.login(first)?, first.control, source),
             )
             .await;
-            created.map_err(|why| format!("the tables could not be made: {why}"))
+            created.map_err(|why| format!("the tables could not be created: {why}"))
         })
     }
 
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_founds_the_cluster_and_the_others_join_one_after_another() {
+    fn the_first_node_bootstraps_and_the_others_join_in_turn() {
         let cluster = crate::tests::cluster();
         let program = Program {
             path: "/usr/sbin/mariadbd".into(),

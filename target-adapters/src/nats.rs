@@ -101,7 +101,7 @@ impl Target for Nats {
         Box::pin(async move {
             tokio::time::timeout(timeout, make_stream(cluster, source))
                 .await
-                .map_err(|_| "the stream could not be made: timed out".to_owned())?
+                .map_err(|_| "the stream could not be created: timed out".to_owned())?
         })
     }
 
@@ -178,7 +178,7 @@ async fn make_stream(cluster: &[Node], source: Option<IpAddr>) -> Result<(), Str
         Reply::Text(text) => match serde_json::from_slice::<Created>(&text) {
             Ok(Created { error: None }) => Ok(()),
             Ok(Created { error: Some(error) }) => {
-                Err(format!("the stream could not be made: {}", error.description))
+                Err(format!("the stream could not be created: {}", error.description))
             }
             Err(error) => Err(format!("an answer that can't be read: {error}")),
         },

@@ -448,7 +448,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_reaches_no_node_has_certainly_not_happened() {
+    async fn a_request_that_reaches_no_node_fails() {
         let (at, _hole) = http::tests::black_hole().await;
         let mut cluster = crate::tests::cluster();
         for node in &mut cluster {

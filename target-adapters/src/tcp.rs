@@ -93,7 +93,7 @@ pub(crate) mod tests {
 
     /// The program of this name on the search path, or where its package puts it; the environment may name another, by
     /// which the tests run with another release: `PARTITA_TEST_NATS_SERVER=/path/to/nats-server`. If there is none, the
-    /// test must be skipped, which it says, or fails where all was to be there.
+    /// test is reported as skipped, or fails if tools are required.
     pub(crate) fn program(name: &str, packaged: &str, package: &str) -> Option<PathBuf> {
         let variable = format!("PARTITA_TEST_{}", name.to_uppercase().replace(['-', '.'], "_"));
         let named = std::env::var_os(variable).map(PathBuf::from);

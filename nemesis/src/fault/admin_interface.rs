@@ -89,7 +89,7 @@ pub(super) fn acknowledged_leader(statuses: &[Option<Status>]) -> Option<(String
 }
 
 /// The names of the members that report exactly this list of members, if they are a majority of it.
-pub(super) fn who_agrees<'a>(
+pub(super) fn agreeing_majority<'a>(
     nodes: &[&'a str],
     statuses: &[Option<Status>],
     members: &[String],
@@ -138,11 +138,11 @@ mod tests {
     }
 
     #[test]
-    fn members_are_what_a_majority_of_them_says() {
+    fn a_majority_of_members_must_report_the_same_members() {
         let nodes = ["n1", "n2", "n3", "n4"];
         let [three, four] = [&["n1", "n2", "n3"][..], &nodes].map(|members| says("n1", 1, members));
         let agree = |statuses: [&Option<Status>; 4]| {
-            who_agrees(&nodes, &statuses.map(Clone::clone), &names(&["n1", "n2", "n3"]))
+            agreeing_majority(&nodes, &statuses.map(Clone::clone), &names(&["n1", "n2", "n3"]))
         };
         assert_eq!(agree([&three, &four, &three, &four]), Some(vec!["n1", "n3"]));
         assert_eq!(agree([&three, &four, &four, &three]), None, "n4 has no say");

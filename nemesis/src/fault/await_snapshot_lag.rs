@@ -11,14 +11,13 @@ use tokio::time::Instant;
 use super::Context;
 use super::admin_interface::acknowledged_leader;
 
-/// It is given up after this: other faults of the name wait.
+/// The wait ends after this, because other faults of the same name are blocked.
 const TIMEOUT: Duration = Duration::from_secs(4);
-/// And when nothing has been applied for so long: then no snapshot is coming.
-const STANDSTILL: Duration = Duration::from_millis(1_500);
+/// It also ends when nothing has been applied for this long: then no snapshot is coming.
+const STALL_TIMEOUT: Duration = Duration::from_millis(1_500);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Waits until the leader has taken two snapshots that hold what one of these nodes has not. Says in words what became
-/// of it.
+/// Waits until the leader has taken two snapshots with entries that one of these nodes lacks. Describes the outcome.
 pub(super) async fn until_snapshot(context: &Context, nodes: &[usize]) -> String {
     let begun = Instant::now();
     let mut progress = (0, begun);
@@ -45,7 +44,7 @@ pub(super) async fn until_snapshot(context: &Context, nodes: &[usize]) -> String
                 progress = (leader.applied, Instant::now());
             }
         }
-        if begun.elapsed() >= TIMEOUT || progress.1.elapsed() >= STANDSTILL {
+        if begun.elapsed() >= TIMEOUT || progress.1.elapsed() >= STALL_TIMEOUT {
             return "it was not seen to need a snapshot".to_owned();
         }
         tokio::time::sleep(POLL_INTERVAL).await;

@@ -17,7 +17,7 @@ pub(super) const RATE: Builtin = Builtin {
     ..STREAMS
 };
 
-/// Down to a packet every second or two, up to what nobody would call narrow.
+/// Down to a packet every second or two, up to a rate that hardly limits.
 const BYTES_PER_SECOND: Setting = Setting {
     name: "bytes_per_second",
     summary: "bytes per second through each link",

@@ -59,7 +59,7 @@ const ZEROS: &str = "zeros";
 /// With fewer nodes there is no minority whose disks may be corrupted.
 pub(super) const CORRUPTING_NODES: usize = 3;
 
-/// How long a server may take to make up its mind about what it found.
+/// How long a server may take to react to the damage.
 const REACTION_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 

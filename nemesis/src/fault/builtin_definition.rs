@@ -7,7 +7,7 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 
 use super::facts::older_methods;
-use super::injection_context::{ByHand, Hit, Injection};
+use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::{
     BoxFuture, Capability, Category, Context, Failpoint, Fault, FaultFacts, Injected, LENGTHS_MS, Setting,
     Shape, ShapeFacts,
@@ -29,7 +29,7 @@ pub(super) struct Builtin {
     pub(super) shapes_on_request: Shapes,
     pub(super) jepsen_shapes: &'static [&'static str],
     /// What a plan may name in place of a shape.
-    pub(super) by_hand: ByHand,
+    pub(super) explicit_victims: ExplicitVictims,
     pub(super) least_nodes: usize,
     pub(super) lengths_ms: &'static [RangeInclusive<u64>],
     pub(super) networks: &'static [NetworkKind],
@@ -72,7 +72,7 @@ impl Builtin {
         shapes: nodes::PROCESS,
         shapes_on_request: shapes![],
         jepsen_shapes: &[],
-        by_hand: ByHand::Node,
+        explicit_victims: ExplicitVictims::Node,
         least_nodes: 1,
         lengths_ms: LENGTHS_MS,
         networks: NetworkKind::ALL,
@@ -114,7 +114,7 @@ impl Builtin {
         if let Some(time) = def.and_then(|def| (self.wait)(context, def)) {
             tokio::time::sleep(time).await;
         }
-        let hit = Hit::aim(self, def, self.by_hand, context, planned).await?;
+        let hit = Hit::aim(self, def, self.explicit_victims, context, planned).await?;
         for &node in hit.victims.iter().filter(|_| self.needs_disk.is_some()) {
             let name = cluster.name(node);
             match cluster.node(node).disk_support() {
@@ -163,13 +163,16 @@ impl Fault for Builtin {
             changes_clocks: self.category == Category::Clock,
             networks: self.networks,
             on_containers: self.on_containers,
-            takes_grudges: matches!(self.by_hand, ByHand::Links | ByHand::Twin),
+            takes_grudges: matches!(
+                self.explicit_victims,
+                ExplicitVictims::Links | ExplicitVictims::Twin
+            ),
             // The network keeps the changes of each fault apart.
-            overlaps_itself: self.by_hand == ByHand::Links,
+            overlaps_itself: self.explicit_victims == ExplicitVictims::Links,
             needs: self.needs,
             needs_maintenance: self.needs_maintenance,
             needs_other_program: self.needs_other_program,
-            runs_twins: self.by_hand == ByHand::Twin,
+            runs_twins: self.explicit_victims == ExplicitVictims::Twin,
             is_harsh: self.is_harsh,
             lasts: self.lasts,
             slows: self.slows,

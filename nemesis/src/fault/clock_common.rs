@@ -44,7 +44,7 @@ fn asked_for(settings: &Settings) -> Option<&'static [ClockKind]> {
     })
 }
 
-/// What becomes of each clock of a node that is hit.
+/// The change to each clock of a victim.
 type ClockChanges = BTreeMap<ClockKind, ClockFault>;
 
 /// Why the clocks that are asked for can't be changed on this machine where others can, and what to do about it.
@@ -137,7 +137,7 @@ fn draw_for(
                 other.name()
             ));
         }
-        // By lots of its own: the next node is to draw what it would have drawn.
+        // With a separate generator, so that the next node's values don't change.
         let mut rng = random(seed, &format!("clocks of {name}"));
         let mut change = |&kind: &ClockKind| {
             let change = drawn.get(&kind).copied();
@@ -184,14 +184,14 @@ fn as_data(node: &str, kind: ClockKind, change: ClockFault) -> ClockChange {
     }
 }
 
-/// Draws a length of time from as far apart as these, in nanoseconds: every order of magnitude is as likely.
+/// Draws a duration in this range, in nanoseconds. Every order of magnitude is equally likely.
 pub(super) fn span(rng: &mut Random, least: f64, most: f64) -> i64 {
     let power = rng.random_range(least.ln()..most.ln());
     power.exp() as i64
 }
 
 /// Draws whether it is ahead or behind.
-pub(super) fn either_way(rng: &mut Random, length: i64) -> i64 {
+pub(super) fn with_random_sign(rng: &mut Random, length: i64) -> i64 {
     if rng.random_bool(0.5) { length } else { -length }
 }
 
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn which_clock_can_be_asked_for_and_changes_nothing_else_that_is_drawn() {
+    fn choosing_a_clock_changes_no_other_random_value() {
         let mut seen = std::collections::BTreeSet::new();
         for seed in 0..40 {
             let drawn = draw_for(seed, &Settings::default(), &victims(&ClockKind::ALL), draw_any).unwrap();
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn what_became_of_a_clock_is_reported_in_numbers() {
+    fn a_clock_change_is_reported_in_numbers() {
         let told = |change| {
             let told = as_data("n1", ClockKind::Wall, change);
             assert_eq!((told.node.as_str(), told.clock.as_str()), ("n1", "wall"));

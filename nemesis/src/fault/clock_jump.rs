@@ -4,7 +4,7 @@ use partita_generator::Random;
 use partita_generator::settings::Settings;
 
 use super::builtin_definition::Builtin;
-use super::clock_common::{self, CLOCK, CLOCK_FAULT, WALL, either_way, span};
+use super::clock_common::{self, CLOCK, CLOCK_FAULT, WALL, span, with_random_sign};
 use super::{Allowed, Setting};
 use crate::clock::{ClockFault, ClockKind};
 
@@ -34,7 +34,7 @@ const LEAST_SEEN_MS: i64 = 10;
 const LEAST: f64 = 1e8;
 /// An hour.
 const MOST: f64 = 3.6e12;
-/// What a monotonic clock is ahead it has to creep back.
+/// A monotonic clock can't jump back, so it loses its lead slowly.
 const MOST_MONOTONIC: f64 = 2e9;
 
 /// A monotonic clock can't be set by just anything.
@@ -61,7 +61,7 @@ fn draw(kind: ClockKind, rng: &mut Random, settings: &Settings) -> ClockFault {
     let drawn = match kind {
         ClockKind::Wall => {
             let length = span(rng, LEAST, MOST);
-            either_way(rng, length)
+            with_random_sign(rng, length)
         }
         ClockKind::Monotonic => span(rng, LEAST, MOST_MONOTONIC),
     };

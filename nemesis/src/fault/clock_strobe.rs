@@ -5,7 +5,7 @@ use partita_generator::settings::Settings;
 use rand::RngExt;
 
 use super::builtin_definition::Builtin;
-use super::clock_common::{self, CLOCK, CLOCK_FAULT, either_way, span};
+use super::clock_common::{self, CLOCK, CLOCK_FAULT, span, with_random_sign};
 use crate::clock::{ClockFault, ClockKind};
 
 pub(super) const CLOCK_STROBE: Builtin = Builtin {
@@ -28,7 +28,7 @@ fn draw(kind: ClockKind, rng: &mut Random, _: &Settings) -> ClockFault {
         ClockKind::Wall => {
             let length = span(rng, LEAST, MOST);
             ClockFault::Strobe {
-                by: either_way(rng, length),
+                by: with_random_sign(rng, length),
                 half,
             }
         }

@@ -21,7 +21,7 @@ const HEAD_START: Duration = Duration::from_millis(30);
 /// How long it is held at most once the fault has begun. Some faults need the node to go on: a thread stops only after its call.
 const HOLD_MAX: Duration = Duration::from_millis(250);
 /// How long the call may come after its cause is over.
-const AFTERMATH: Duration = Duration::from_millis(300);
+const WAIT_AFTER_CAUSE: Duration = Duration::from_millis(300);
 const WITHIN_SECONDS: usize = 10;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -38,7 +38,7 @@ const SYNTAX: &str = "a failpoint is written as in \"before write of *.wal\", or
 pub struct Failpoint {
     text: String,
     chosen: ChosenCall,
-    /// The fault that is to make the node write.
+    /// The fault that makes the node write.
     cause: Option<String>,
     within: Duration,
 }
@@ -175,7 +175,7 @@ impl Failpoint {
             if caused.outcome == FaultOutcome::Skipped {
                 return format!("`{}` was skipped: {}", planned.fault, caused.evidence);
             }
-            sleep(AFTERMATH).await;
+            sleep(WAIT_AFTER_CAUSE).await;
             format!("`{}` was over", planned.fault)
         }));
         let why = tokio::select! {
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_one_is_refused_with_what_was_expected() {
+    fn an_invalid_failpoint_is_refused_with_the_expected_syntax() {
         for (text, expected) in [
             ("", "expected `before` or `after`"),
             ("after read", "expected `write`, `fsync` or `rename`"),

@@ -39,7 +39,7 @@ impl Flapping {
                     cluster.impose(id, interference, links.clone()).await
                 };
                 if let Err(error) = changed {
-                    // The probe that follows the healing sees what came of it.
+                    // The probe after healing checks the result.
                     tracing::warn!("flapping: {error}");
                 }
                 is_cut = !is_cut;
@@ -48,7 +48,7 @@ impl Flapping {
         Flapping { stop, task }
     }
 
-    /// Cuts no more; how often it has cut. What is cut now stays so.
+    /// Stops flapping, and returns the number of cuts. Links that are cut stay cut.
     pub(super) async fn end(mut self) -> u32 {
         self.stop.send_replace(true);
         (&mut self.task).await.unwrap_or_default()

@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 async fn inject(hit: Hit<'_>) -> Injection {
     let (context, cluster, administrator) = (hit.context, hit.cluster, hit.administrator()?);
-    // Such a store truncates its log by itself. What an operator can make it shed is its history.
+    // Such a store truncates its log by itself. An operator can only compact its history.
     if administrator.is_maintained() {
         return maintenance::inject(
             hit,
@@ -96,7 +96,7 @@ async fn statuses_with_snapshots(context: &Context, nodes: &[usize]) -> Vec<Opti
     }
 }
 
-/// What shows that a node has a snapshot of now: its index grew, or was that of the last applied entry.
+/// Evidence that a node has a current snapshot: its index grew, or was that of the last applied entry.
 fn taken(before: Option<&Status>, now: Option<&Status>) -> Option<String> {
     let index = now?.snapshot_index?;
     let (old, applied) = before.map_or((None, u64::MAX), |before| (before.snapshot_index, before.applied));

@@ -22,7 +22,7 @@ pub(super) type Injection = Result<Injected, String>;
 
 /// What a plan may name in place of one of a fault's shapes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum ByHand {
+pub(super) enum ExplicitVictims {
     Nothing,
     /// A node, or any shape of processes.
     Node,
@@ -41,7 +41,7 @@ pub(super) struct Hit<'a> {
     /// Decides everything that the settings leave open.
     pub(super) seed: u64,
     pub(super) settings: &'a Settings,
-    /// The shape as the plan has it, and its definition; `None` if the victims were named by hand.
+    /// The shape as the plan has it, and its definition; `None` if the victims were named explicitly.
     shape: &'a str,
     pub(super) def: Option<&'static ShapeDef>,
     pub(super) victims: Vec<usize>,
@@ -56,7 +56,7 @@ impl<'a> Hit<'a> {
     pub(super) async fn aim(
         fault: &dyn Fault,
         def: Option<&'static ShapeDef>,
-        by_hand: ByHand,
+        explicit_victims: ExplicitVictims,
         context: &'a Context,
         planned: &'a PlannedFault,
     ) -> Result<Hit<'a>, String> {
@@ -66,8 +66,10 @@ impl<'a> Hit<'a> {
         }
         let named = cluster
             .find(shape)
-            .filter(|_| matches!(by_hand, ByHand::Node | ByHand::Twin));
-        let def = def.or(nodes::PROCESS.find(shape).filter(|_| by_hand == ByHand::Node));
+            .filter(|_| matches!(explicit_victims, ExplicitVictims::Node | ExplicitVictims::Twin));
+        let def = def.or(nodes::PROCESS
+            .find(shape)
+            .filter(|_| explicit_victims == ExplicitVictims::Node));
         let needs_leader =
             fault.shape_facts(shape).needs_leader || fault.facts().needs == Some(Capability::Leadership);
         let (roles, leaders) = roles_and_leaders(context, needs_leader).await;

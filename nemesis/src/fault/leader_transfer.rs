@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::admin_interface::acknowledged_leader;
 use super::builtin_definition::Builtin;
-use super::injection_context::{ByHand, Hit, Injection, nothing_to_heal};
+use super::injection_context::{ExplicitVictims, Hit, Injection, nothing_to_heal};
 use super::{Capability, Changed};
 use crate::fault_evidence::Evidence;
 use crate::shape::nodes;
@@ -16,7 +16,7 @@ pub(super) const TRANSFER: Builtin = Builtin {
     summary: "Tells the leader to hand leadership over to another node. Nothing to heal.",
     nodes_were: "asked to hand over its leadership",
     shapes: nodes::TRANSFER,
-    by_hand: ByHand::Nothing,
+    explicit_victims: ExplicitVictims::Nothing,
     least_nodes: 2,
     needs: Some(Capability::Leadership),
     lasts: false,

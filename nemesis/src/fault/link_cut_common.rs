@@ -7,7 +7,7 @@ use partita_history::counted;
 
 use super::builtin_definition::Builtin;
 use super::flapping_partition::Flapping;
-use super::injection_context::{ByHand, Hit, Injection};
+use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::{Category, await_snapshot_lag};
 use crate::cluster::Cluster;
 use crate::containers::Access;
@@ -20,7 +20,7 @@ pub(super) const CUT: Builtin = Builtin {
     category: Category::Partition,
     shapes: links::CUT,
     shapes_on_request: links::CUT_ON_REQUEST,
-    by_hand: ByHand::Links,
+    explicit_victims: ExplicitVictims::Links,
     isolates: true,
     on_containers: Some(Access::Network),
     ..Builtin::PLAIN

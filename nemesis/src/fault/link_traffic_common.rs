@@ -7,7 +7,7 @@ use partita_generator::{Random, random};
 use rand::RngExt as _;
 
 use super::builtin_definition::Builtin;
-use super::injection_context::{ByHand, Hit, Injection};
+use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::{Allowed, BoxFuture, Setting};
 use crate::containers::Access;
 use crate::network::{Interference, Share};
@@ -17,7 +17,7 @@ use crate::shape::links;
 /// The defaults of a fault that also works on a stream of bytes.
 pub(super) const STREAMS: Builtin = Builtin {
     shapes: links::TRAFFIC,
-    by_hand: ByHand::Links,
+    explicit_victims: ExplicitVictims::Links,
     networks: &[NetworkKind::Switch, NetworkKind::Proxy],
     on_containers: Some(Access::Network),
     ..Builtin::PLAIN

@@ -53,7 +53,7 @@ const BEHIND: Setting = Setting {
     },
 };
 
-/// Most of what goes wrong does so at the current revision.
+/// Most bugs show at the current revision.
 const DRAWN_BEHIND: [u64; 6] = [0, 0, 0, 1, 5, 50];
 
 /// Gives all victims the tasks, one after the other.

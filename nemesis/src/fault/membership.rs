@@ -10,9 +10,9 @@ use partita_generator::random;
 use rand::RngExt as _;
 use tokio::time::Instant;
 
-use super::admin_interface::{Administrator, who_agrees};
+use super::admin_interface::{Administrator, agreeing_majority};
 use super::builtin_definition::Builtin;
-use super::injection_context::{ByHand, Hit, Injection};
+use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::kill::{self, Killed};
 use super::{BoxFuture, Capability, Changed, Context};
 use crate::fault_evidence::Evidence;
@@ -23,7 +23,7 @@ pub(super) const MEMBERSHIP: Builtin = Builtin {
     summary: "Removes members, deletes their data and restarts them. Healing adds them again.",
     nodes_were: "removed from the cluster",
     shapes: nodes::MEMBERSHIP,
-    by_hand: ByHand::Nothing,
+    explicit_victims: ExplicitVictims::Nothing,
     needs: Some(Capability::Members),
     is_outage: true,
     rewrites_files: true,
@@ -45,14 +45,14 @@ const KNOWN: Duration = Duration::from_secs(2);
 const HEALING: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Where a node stands that is to be a member again.
+/// The state of a node that must become a member again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Absence {
-    /// Its removal was asked for, and nobody knows what came of it.
+    /// Its removal was requested, and the outcome is unknown.
     Uncertain,
     /// It is certain that it was removed; it still has its data.
     Removed,
-    /// It was started anew, with nothing.
+    /// It was restarted without data.
     Empty,
 }
 
@@ -142,10 +142,10 @@ pub async fn restore_members(context: &Context) -> Vec<String> {
     }
 }
 
-/// How a change ended that was asked for until it was done.
+/// The outcome of a change, after all retries.
 enum Asked {
     Done,
-    /// None of the answers leaves it open whether anything happened.
+    /// Every response was definite.
     Never(String),
     Perhaps(String),
 }
@@ -250,7 +250,7 @@ impl<'a> MemberChanges<'a> {
         let claim = format!("that the members are {}", members.join(", "));
         loop {
             let statuses = self.context.observer.look().await;
-            if let Some(agreeing) = who_agrees(&nodes, &statuses, &members) {
+            if let Some(agreeing) = agreeing_majority(&nodes, &statuses, &members) {
                 return self.evidence.note(format!("{} say {claim}", agreeing.join(", ")));
             }
             if Instant::now() >= deadline {
@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_once_unknown_is_not_known_by_a_later_refusal() {
+    async fn an_unknown_outcome_stays_unknown_after_a_refusal() {
         let [unknown, rejected] = [
             Changed::Unknown("timed out".into()),
             Changed::Rejected("another change is under way".into()),

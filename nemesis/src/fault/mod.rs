@@ -489,7 +489,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_unique_and_kebab_case_and_everything_says_what_it_is() {
+    fn names_are_unique_and_kebab_case_and_have_summaries() {
         let names: BTreeSet<_> = ALL.iter().map(|fault| fault.name()).collect();
         assert_eq!(names.len(), ALL.len());
         for fault in ALL {
@@ -512,7 +512,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_cluster_is_not_planned_what_it_cannot_have() {
+    fn shapes_depend_on_cluster_size_and_leader() {
         let shapes = |nodes, has_leader| shapes(find("partition").unwrap(), nodes, has_leader);
         assert!(shapes(5, true).contains(&"majorities-ring".to_owned()));
         assert!(!shapes(3, true).contains(&"majorities-ring".to_owned()));
@@ -529,9 +529,9 @@ mod tests {
     }
 
     #[test]
-    fn what_may_be_planned_is_what_can_be_picked() {
+    fn a_shape_is_supported_exactly_if_it_can_pick_victims() {
         for nodes in 1..=5 {
-            let spoilable = (nodes - 1) / 2 > 0;
+            let has_minority = (nodes - 1) / 2 > 0;
             for fault in ALL {
                 for shape in fault.shapes() {
                     let picks = |shapes: Shapes| {
@@ -541,7 +541,7 @@ mod tests {
                     let can = match fault.name() {
                         "partition" | "reject" => picks(links::CUT),
                         "transfer" => picks(crate::shape::nodes::TRANSFER),
-                        "bit-rot" | "lost-disk" => spoilable && picks(crate::shape::nodes::PROCESS),
+                        "bit-rot" | "lost-disk" => has_minority && picks(crate::shape::nodes::PROCESS),
                         "twins" => nodes >= 3,
                         _ if fault.facts().takes_grudges => picks(links::TRAFFIC),
                         _ => continue,

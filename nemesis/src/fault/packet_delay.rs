@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_set_changes_nothing_else_that_is_drawn() {
+    fn a_setting_changes_no_other_random_value() {
         let drawn_with = |seed: u64, settings: &[(&str, Value)]| {
             let settings: Settings = settings.iter().cloned().collect();
             match draw(&mut random(seed, "delay"), &settings) {

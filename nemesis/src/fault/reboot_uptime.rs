@@ -19,13 +19,13 @@ pub(super) const OTHER_BOOT: Builtin = Builtin {
     ..Builtin::PLAIN
 };
 
-/// Up since then, in seconds: from a machine that has just come up to one that nobody has touched for three years.
+/// The range of uptimes, in seconds: from a fresh boot to three years.
 const UP_LEAST: f64 = 2.0;
 const UP_MOST: f64 = 1e8;
-/// By this much at least it differs from what it was, in seconds.
+/// The smallest change of the uptime, in seconds.
 const DIFFERENCE_LEAST: i64 = 60;
 
-/// By how much the time since boot is to be ahead of ours. It never becomes negative, which the kernel does not allow.
+/// The offset of the node's uptime from ours. The uptime never becomes negative, which the kernel does not allow.
 fn draw(seed: u64, ours: i64) -> i64 {
     let ahead = span(&mut random(seed, "boot"), UP_LEAST, UP_MOST) - ours;
     if ahead.abs() < DIFFERENCE_LEAST {
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_boot_is_never_before_the_first_nor_that_of_ours() {
+    fn the_new_uptime_is_positive_and_differs_from_ours() {
         for (seed, ours) in (0..3_000).zip([1, 100, 5_000_000].into_iter().cycle()) {
             let ahead = draw(seed, ours);
             assert!(

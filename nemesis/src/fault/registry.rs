@@ -7,7 +7,7 @@ use partita_target::CommandFault;
 
 use super::{ALL, Fault, Set};
 
-/// Those that the program brought.
+/// The faults that the program added.
 static ADDED: OnceLock<Vec<&'static dyn Fault>> = OnceLock::new();
 
 /// Adds faults of your own for the rest of the process. Call it once, before any fault is looked up.

@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn every_setting_says_what_it_is_and_allows_something() {
+    fn every_setting_has_a_summary_and_valid_values() {
         for fault in ALL {
             let names: BTreeSet<_> = fault
                 .facts()
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_unknown_of_another_type_or_out_of_range_is_refused_with_what_there_is() {
+    fn invalid_settings_are_refused_with_the_allowed_values() {
         for (fault, name, value, expected) in [
             (
                 "loss",

@@ -1,6 +1,6 @@
 //! A client stops receiving, so that a node's sends to it block. What the client sends still arrives.
 //!
-//! Clients share an address, so the fault hits one connection to each of its nodes. A client that gives up and connects anew
+//! Clients share an address, so the fault hits one connection to each of its nodes. A client that gives up and reconnects
 //! is free of it.
 
 use std::io;
@@ -38,7 +38,7 @@ pub(super) const SLOW_CONSUMER: Builtin = Builtin {
 
 /// How long to look for a connection on which a node has something to send.
 const TIMEOUT: Duration = Duration::from_millis(1_500);
-/// It looks at least so often, because on a busy machine one look can take all that time.
+/// The fewest attempts, because on a busy machine one attempt can take all that time.
 const TRIES: usize = 5;
 /// A connection that had no data for this long is not worth stalling.
 const IDLE: Duration = Duration::from_millis(500);

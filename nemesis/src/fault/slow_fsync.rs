@@ -42,7 +42,7 @@ const MS: Setting = Setting {
     },
 };
 
-/// From what a busy disk takes to more than the patience of most servers.
+/// From what a busy disk takes to more than the timeouts of most servers.
 const DELAYS_MS: [u64; 3] = [20, 200, 1_000];
 
 fn drawn_ms(seed: u64) -> u64 {

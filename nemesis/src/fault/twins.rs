@@ -12,7 +12,7 @@ use rand::seq::SliceRandom;
 use tokio::time::{Instant, sleep};
 
 use super::builtin_definition::Builtin;
-use super::injection_context::{ByHand, Hit, Injection};
+use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::{Allowed, Context, Setting};
 use crate::cluster::{Cluster, Twin};
 use crate::fault_evidence::Evidence;
@@ -27,7 +27,7 @@ pub(super) const TWINS: Builtin = Builtin {
     nodes_were: "given a twin",
     shapes: shapes![nodes::BUSIEST],
     shapes_on_request: shapes![nodes::ONE],
-    by_hand: ByHand::Twin,
+    explicit_victims: ExplicitVictims::Twin,
     least_nodes: 3,
     // The half without a leader must have time to elect one, and to serve its clients.
     lengths_ms: &[1_500..=3_000],
@@ -108,7 +108,7 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
         period = Some(since);
     }
     let status = wait(&twin, SILENCE_LIMIT, is_exercised).await;
-    let mut spoken = who_spoke(cluster, node, &twin);
+    let mut spoken = probe_both_copies(cluster, node, &twin);
     let all = counted(status.replayed + status.missed, "earlier message");
     spoken.note(format!(
         "the twin had read {} of the node's {all}",
@@ -119,7 +119,7 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
     let heal = move |context: Context, _| async move {
         let cluster = &context.cluster;
         // What the copies said is only reported here: it does not decide whether the fault is healed.
-        let mut evidence = Evidence::new(true, who_spoke(cluster, node, &twin).to_string());
+        let mut evidence = Evidence::new(true, probe_both_copies(cluster, node, &twin).to_string());
         evidence.add(twin.end().await);
         let lifted = cluster.lift(id).await.map(drop);
         if let Some(period) = period {
@@ -188,7 +188,7 @@ fn is_exercised(status: &TwinStatus) -> bool {
 }
 
 /// Certain if both copies have sent messages to peers while clients were at work, and no peer got any from both.
-fn who_spoke(cluster: &Cluster, node: usize, twin: &Twin) -> Evidence {
+fn probe_both_copies(cluster: &Cluster, node: usize, twin: &Twin) -> Evidence {
     let status = twin.status();
     let [first, second] = &status.sent;
     let are_disjoint = first.keys().all(|peer| !second.contains_key(peer));

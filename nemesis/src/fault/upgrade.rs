@@ -21,7 +21,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     if let Some(administrator) = &context.administrator {
         administrator.can_upgrade()?;
     }
-    let mut nodes = if bears_mixed_programs(context) {
+    let mut nodes = if can_mix_releases(context) {
         hit.running()?
     } else {
         let runs = |&node: &usize| cluster.status(node).pid().is_some();
@@ -72,15 +72,15 @@ async fn keep(context: &Context, upgraded: &[usize]) -> Evidence {
     roll(context, &others, true).await
 }
 
-fn bears_mixed_programs(context: &Context) -> bool {
+fn can_mix_releases(context: &Context) -> bool {
     let administrator = context.administrator.as_deref();
     administrator.is_none_or(Administrator::bears_mixed_programs)
 }
 
-/// Restarts nodes with their other program, or with their own: one after another, or all at once if they bear nothing
-/// else.
+/// Restarts nodes with their other program, or with their own: one after another, or all at once if releases can't be
+/// mixed.
 async fn roll(context: &Context, nodes: &[usize], other: bool) -> Evidence {
-    let at_once = if bears_mixed_programs(context) {
+    let at_once = if can_mix_releases(context) {
         1
     } else {
         nodes.len().max(1)

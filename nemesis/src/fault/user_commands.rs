@@ -7,7 +7,7 @@ use partita_generator::faults::PlannedFault;
 use partita_target::{BoxFuture, CommandFault};
 
 use super::facts::older_methods;
-use super::injection_context::{ByHand, Hit, Injection};
+use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::{Category, Context, Fault, FaultFacts, Injected, Shape};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
@@ -52,7 +52,7 @@ impl Fault for CommandFault {
 }
 
 async fn inject(fault: &CommandFault, context: &Context, planned: &PlannedFault) -> Injection {
-    let hit = Hit::aim(fault, None, ByHand::Node, context, planned).await?;
+    let hit = Hit::aim(fault, None, ExplicitVictims::Node, context, planned).await?;
     let (id, administrator) = (hit.id, context.administrator.as_ref());
     let work = |&node: &usize| {
         let commands = administrator?.commands(fault.name, node)?;

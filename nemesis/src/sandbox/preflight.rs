@@ -71,7 +71,7 @@ fn attempt(
 
 /// A switch between two ends, with all that it is going to need.
 fn open_switch() -> Result<Switch, String> {
-    lay_pair().map_err(|error| format!("make interfaces: {error}"))?;
+    create_veth_pair().map_err(|error| format!("make interfaces: {error}"))?;
     let interfaces = BTreeMap::from([
         (Endpoint::Clients, VETH.to_owned()),
         (Endpoint::Node(0), OTHER_VETH.to_owned()),
@@ -83,7 +83,7 @@ const VETH: &str = "veth0";
 const OTHER_VETH: &str = "veth1";
 
 /// A pair of interfaces, both ends here.
-fn lay_pair() -> io::Result<()> {
+fn create_veth_pair() -> io::Result<()> {
     netlink::set_up("lo")?;
     netlink::add_veth(VETH, OTHER_VETH, Path::new("/proc/self/ns/net"))?;
     netlink::set_up(VETH)?;
@@ -93,7 +93,7 @@ fn lay_pair() -> io::Result<()> {
 /// All that a network is going to need of the tools, and of the kernel.
 fn exercise(tools: &Iptables) -> Result<(), String> {
     let lay = || -> io::Result<()> {
-        lay_pair()?;
+        create_veth_pair()?;
         netlink::add_bridge("br0")?;
         netlink::set_master(VETH, "br0")
     };

@@ -9,7 +9,7 @@ use crate::network::Iptables;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SearchPath(Vec<PathBuf>);
 
-/// Where `iptables` lies. Ordinary users often lack these folders in `PATH`.
+/// Where `iptables` is installed. Ordinary users often lack these folders in `PATH`.
 const ADMINISTRATORS: [&str; 3] = ["/usr/sbin", "/sbin", "/usr/local/sbin"];
 
 impl SearchPath {
@@ -41,7 +41,7 @@ const RESTORERS: [&str; 3] = [
     "iptables-nft-restore",
 ];
 
-/// Every set of tools found here, best first. Whether one works is for a trial to say.
+/// Every set of tools found here, best first. The preflight checks which of them works.
 pub(crate) fn find(search: &SearchPath) -> Result<Vec<Iptables>, Unsupported> {
     let tools: Vec<Iptables> = RESTORERS
         .iter()

@@ -85,7 +85,7 @@ pub async fn run(
         }
     }
     if result.is_ok() {
-        // Each fault has healed its own; what it could not heal it has said.
+        // Each fault has healed itself, or reported that it could not.
         safety_net.all_went_well.store(true, Relaxed);
     }
     result
@@ -134,7 +134,7 @@ impl Drop for SafetyNet {
 /// A fault that had to wait longer than this for the last one of its name is late.
 const LATE: Duration = Duration::from_millis(50);
 /// How long the cluster is left alone before a fault that is late.
-const RESPITE: Duration = Duration::from_millis(700);
+const RECOVERY_PAUSE: Duration = Duration::from_millis(700);
 
 /// One fault of the schedule, from its planned time to its healing.
 struct ScheduledFault {
@@ -199,10 +199,10 @@ impl ScheduledFault {
         };
         if waited.elapsed() > LATE && turn.as_deref() != Some(&true) {
             // The one before took longer than planned: the cluster must still work again before the next.
-            let _ = stopped_before(&mut stop, Instant::now() + RESPITE).await;
+            let _ = stopped_before(&mut stop, Instant::now() + RECOVERY_PAUSE).await;
         }
         if *stop.borrow() {
-            // It came while the others were waited for: what is injected now hits the end of the run.
+            // The stop came during the wait for other faults. A fault injected now would hit the end of the run.
             return self.skip(began, "the run ended before it began".into());
         }
         let (mut began, clock_read) = (self.now(), std::time::Instant::now());
@@ -222,7 +222,7 @@ impl ScheduledFault {
             *was_in_vain = failpoint.is_some() && injected.outcome == FaultOutcome::Skipped;
         }
         if let Some(imposed) = context.cluster.imposed_at(self.planned.id) {
-            // It may have waited for a leader, a failpoint, or for nodes to lag, before it did what it does.
+            // It may have waited for a leader, a failpoint, or for nodes to lag, before it took effect.
             let waited = imposed.saturating_duration_since(clock_read).as_nanos();
             began += u64::try_from(waited).unwrap_or_default();
         }
@@ -293,7 +293,7 @@ async fn stopped_before(stop: &mut watch::Receiver<bool>, time: Instant) -> bool
     tokio::time::timeout_at(time, stopped(stop)).await.is_ok()
 }
 
-/// Waits for the stop. If nobody is left who could give it, that is forever.
+/// Waits for the stop signal; forever if its sender is gone.
 async fn stopped(stop: &mut watch::Receiver<bool>) {
     if stop.wait_for(|stop| *stop).await.is_err() {
         std::future::pending::<()>().await;
@@ -325,7 +325,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_plan_names_must_be_there_before_anything_is_done() {
+    fn unknown_names_in_a_plan_are_refused_before_any_fault() {
         let checked = |fault: &str, settings: &[(&str, Value)]| {
             let planned = PlannedFault {
                 id: 3,

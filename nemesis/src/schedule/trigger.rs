@@ -11,7 +11,7 @@ use crate::fault::{Context, LEADER};
 const TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Returns as soon as it holds. `Err` says that it did not come to hold in time.
+/// Returns as soon as the condition holds, or an error at the timeout.
 pub(crate) async fn wait(when: &When, context: &Context) -> Result<(), String> {
     let waited = tokio::time::timeout(TIMEOUT, hold(when, context)).await;
     waited.map_err(|_| format!("it did not hold within {} s", TIMEOUT.as_secs()))
@@ -24,7 +24,7 @@ async fn hold(when: &When, context: &Context) {
     };
     loop {
         let holds = match &mut logs {
-            Some(logs) => logs.have_it(),
+            Some(logs) => logs.has_match(),
             None => {
                 let roles = context.observer.roles().await;
                 roles.values().any(|role| role == LEADER) == (*when == When::Leader)
@@ -52,7 +52,7 @@ impl<'a> Logs<'a> {
         Logs { cluster, text, read }
     }
 
-    fn have_it(&mut self) -> bool {
+    fn has_match(&mut self) -> bool {
         let mut found = false;
         for (node, (offset, line)) in self.read.iter_mut().enumerate() {
             if let Some((new, end)) = self.cluster.node(node).read_log(Some(*offset)) {
@@ -85,11 +85,11 @@ mod tests {
         let mut file = std::fs::File::create(cluster.folder(0).join("node.log")).unwrap();
         writeln!(file, "took a snapshot").unwrap();
         let mut logs = Logs::from_now_on(&cluster, "snapshot");
-        assert!(!logs.have_it(), "that was before");
+        assert!(!logs.has_match(), "that was before");
         write!(file, "begins a snap").unwrap();
-        assert!(!logs.have_it());
+        assert!(!logs.has_match());
         writeln!(file, "shot").unwrap();
-        assert!(logs.have_it());
-        assert!(!logs.have_it(), "it is reported once");
+        assert!(logs.has_match());
+        assert!(!logs.has_match(), "it is reported once");
     }
 }

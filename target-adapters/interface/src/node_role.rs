@@ -11,7 +11,7 @@ pub struct Role {
 }
 
 impl Role {
-    /// A role of so many nodes, or of the remaining ones.
+    /// A role of this many nodes, or of the remaining ones.
     pub const fn new(name: &'static str, nodes: Option<usize>) -> Role {
         Role { name, nodes }
     }

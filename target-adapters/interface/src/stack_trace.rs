@@ -1,6 +1,6 @@
 //! Reads stack traces in logs. The line that says why a program failed is seldom its last.
 
-/// A program that has logged more than so many ordinary lines after a trace has survived it.
+/// A program that has logged more than this many ordinary lines after a trace has survived it.
 const LINES_AFTER_MAX: usize = 8;
 /// How many of the last traces, and of the ordinary lines after them, explain an exit. One error often causes another.
 const QUOTED_MAX: usize = 2;

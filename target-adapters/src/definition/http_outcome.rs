@@ -136,7 +136,7 @@ impl Call {
                 no_result(request, answer)
             };
         }
-        if is_understood && !is_error && self.may_look_past_it(json) {
+        if is_understood && !is_error && self.may_have_wrong_pointer(json) {
             let answer = describe(answer.status, &answer.body);
             return Completion::unknown(request, format!("{}: {answer}", Completion::NO_RESULT_YET));
         }
@@ -170,7 +170,7 @@ impl Call {
 
     /// If a missing member means "no value", a wrong pointer makes every write look lost. So after a write, that is believed
     /// only if the pointer has found a value before.
-    fn may_look_past_it(&self, answer: &Json) -> bool {
+    fn may_have_wrong_pointer(&self, answer: &Json) -> bool {
         let is_missing = self
             .value
             .as_ref()

@@ -34,7 +34,7 @@ mod validated;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -58,9 +58,8 @@ use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;
 use crate::server_launcher_common::process;
 use crate::{
-    Administrator, BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, CommandFault,
-    DEFAULT_LIMIT, FaultCommands, Node, Observer, Options, ProcessEnv, Program, Reads, Remark, Role, Start,
-    Target, lock,
+    Administrator, BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, DEFAULT_LIMIT,
+    FaultCommands, Node, Observer, Options, ProcessEnv, Program, Reads, Remark, Role, Start, Target, lock,
 };
 
 /// A target that a file defines. Clones share their state.

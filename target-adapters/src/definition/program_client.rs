@@ -51,15 +51,15 @@ pub(super) struct Launch {
 pub(super) struct ReadBehavior {
     /// One has answered an operation whose first byte was sent ahead.
     waits_for_the_rest: AtomicBool,
-    /// One has not. It may treat the result of a single `read` as a whole line.
-    stumbled: AtomicBool,
+    /// One has failed to. It may treat the result of a single `read` as a whole line.
+    misreads_early_byte: AtomicBool,
     /// One has reported the value that a refused compare-and-set observed.
     pub(super) has_observed: Arc<AtomicBool>,
 }
 
 impl ReadBehavior {
-    fn bears_a_byte_ahead(&self) -> bool {
-        self.waits_for_the_rest.load(Relaxed) || !self.stumbled.load(Relaxed)
+    fn accepts_early_byte(&self) -> bool {
+        self.waits_for_the_rest.load(Relaxed) || !self.misreads_early_byte.load(Relaxed)
     }
 }
 
@@ -118,7 +118,7 @@ impl ProgramClient {
         }
         if let Some(running) = &mut self.running
             && let Some(deadline) = running.starts_until
-            && self.start.behavior.bears_a_byte_ahead()
+            && self.start.behavior.accepts_early_byte()
         {
             running.is_ahead = running.is_ahead || running.write(b"{", RESTART_PAUSE).await.is_ok();
             // Any error shows up again, and is reported, with the operation.
@@ -128,8 +128,8 @@ impl ProgramClient {
 
     async fn perform_op(&mut self, request: Request<'_>) -> Completion {
         // It has not received any operation, so a new process can take this one.
-        if self.running.take_if(Running::has_stumbled).is_some() {
-            self.start.behavior.stumbled.store(true, Relaxed);
+        if self.running.take_if(Running::has_misread_early_byte).is_some() {
+            self.start.behavior.misreads_early_byte.store(true, Relaxed);
         }
         let running = match self.running.take() {
             Some(running) => Ok(running),
@@ -166,7 +166,7 @@ impl ProgramClient {
             Ok(_) if was_ahead => self.start.behavior.waits_for_the_rest.store(true, Relaxed),
             // It may also end over that byte just before the rest is sent, and so never read the operation.
             Err(error) if took_the_byte || (was_ahead && matches!(error, OpError::Indefinite(_))) => {
-                self.start.behavior.stumbled.store(true, Relaxed)
+                self.start.behavior.misreads_early_byte.store(true, Relaxed)
             }
             _ => {}
         }
@@ -234,7 +234,7 @@ impl Running {
     }
 
     /// Whether it read the byte that was sent ahead, and then exited or wrote something.
-    fn has_stumbled(&mut self) -> bool {
+    fn has_misread_early_byte(&mut self) -> bool {
         self.is_ahead
             && !waits(&self.stdin)
             && (waits(self.stdout.get_ref()) || matches!(self.child.try_wait(), Ok(Some(_))))

@@ -67,7 +67,7 @@ impl LifeCycle {
 }
 
 /// Why a step is not done.
-enum Undone {
+enum StepError {
     /// It did nothing, or may be repeated.
     NotYet(String),
     Failed(String),
@@ -126,8 +126,8 @@ impl DefinedTarget {
                     progress.saved.extend(saved);
                     *done(&mut progress) += 1;
                 }
-                Err(Undone::NotYet(why)) => return Err(why),
-                Err(Undone::Failed(why)) => return Err(self.fail(why)),
+                Err(StepError::NotYet(why)) => return Err(why),
+                Err(StepError::Failed(why)) => return Err(self.fail(why)),
             }
         }
         Ok(())
@@ -149,8 +149,8 @@ impl DefinedTarget {
             loop {
                 match self.attempt(step, cluster, node, source).await {
                     Ok(_) => break,
-                    Err(Undone::NotYet(why)) => drop(wait(Some(why))),
-                    Err(Undone::Failed(why)) => {
+                    Err(StepError::NotYet(why)) => drop(wait(Some(why))),
+                    Err(StepError::Failed(why)) => {
                         // If the node was killed meanwhile, this is dropped before it goes on.
                         sleep(PAUSE).await;
                         let why = format!("at {}, {why}", cluster[node].name);
@@ -186,11 +186,11 @@ impl DefinedTarget {
         cluster: &[Node],
         node: usize,
         source: Option<IpAddr>,
-    ) -> Result<Saved, Undone> {
-        let not_yet = |why| Undone::NotYet(format!("waiting for {}: {why}", step.name));
+    ) -> Result<Saved, StepError> {
+        let not_yet = |why| StepError::NotYet(format!("waiting for {}: {why}", step.name));
         let failed = |why| match step.is_retried {
             true => not_yet(why),
-            false => Undone::Failed(format!("{} failed: {why}", step.name)),
+            false => StepError::Failed(format!("{} failed: {why}", step.name)),
         };
         let limit = self.facts().start_limit;
         // Unlike a request, a command can't tell that it came too early.

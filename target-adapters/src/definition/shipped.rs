@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn each_is_unpacked_whole_and_mended_if_it_was_changed() {
+    fn each_is_unpacked_completely_and_restored_if_changed() {
         let home = tempfile::tempdir().unwrap();
         for shipped in SHIPPED {
             let source = Path::new(env!("CARGO_MANIFEST_DIR"))

@@ -274,9 +274,9 @@ fn refused(status: u16, bytes: &[u8]) -> ChangeError {
 }
 
 /// Treats the error that says "already done" as success.
-fn unless_already(so_already: &str, answer: Result<(), ChangeError>) -> Result<(), ChangeError> {
+fn unless_already(already_done_error: &str, answer: Result<(), ChangeError>) -> Result<(), ChangeError> {
     match answer {
-        Err(Changed::Unknown(why)) if why.contains(so_already) => Ok(()),
+        Err(Changed::Unknown(why)) if why.contains(already_done_error) => Ok(()),
         other => other,
     }
 }
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_so_already_is_done() {
+    fn a_change_that_was_already_made_succeeds() {
         let answer = |text: &str| Err(refused(404, format!(r#"{{"message":"{text}"}}"#).as_bytes()));
         assert_eq!(unless_already(NO_MEMBER, answer(NO_MEMBER)), Ok(()));
         assert_eq!(unless_already(MEMBER_ALREADY, answer(MEMBER_ALREADY)), Ok(()));
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn of_several_leaders_the_latest_is_asked_and_the_most_advanced_other_is_to_follow() {
+    fn the_latest_leader_hands_over_to_the_most_advanced_follower() {
         let replies = vec![
             (0, says(11, 11, 4, 90)),
             (1, says(12, 12, 5, 100)),
@@ -384,7 +384,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_cannot_be_asked_has_changed_nothing() {
+    async fn an_unreachable_cluster_is_not_changed() {
         let mut cluster = crate::tests::cluster();
         for node in &mut cluster {
             node.control = crate::tcp::tests::free_address();

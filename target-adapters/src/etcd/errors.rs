@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_listed_may_have_happened() {
+    fn unlisted_errors_are_indefinite() {
         for text in [
             "etcdserver: request timed out, possibly due to previous leader failure",
             "etcdserver: request timed out, waiting for the applied index took too long",

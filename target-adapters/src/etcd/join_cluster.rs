@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn who_founds_names_all_and_who_joins_waits() {
+    fn an_initial_member_lists_all_nodes_and_a_joining_one_waits() {
         let joining = joining(Path::new("d"));
         let etcd = || vec!["etcd".to_owned(), "--name".into(), "n3".into()];
         let founds = joining.bootstrap(etcd()).join(" ");
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn etcd_is_started_until_it_has_become_a_member_and_then_its_end_is_ours() {
+    async fn etcd_is_restarted_until_it_joins_and_then_its_exit_is_passed_on() {
         let folder = tempfile::tempdir().unwrap();
         let nodes = [("n1", peer().await), ("n2", "http://127.0.0.1:1".into())];
         let joining = Joining {

@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn only_an_answer_with_a_time_to_live_is_one() {
+    fn a_keepalive_response_needs_a_time_to_live() {
         assert!(is_alive(br#"{"result":{"header":{},"ID":"1","TTL":"4"}}"#));
         for not_alive in [
             r#"{"result":{"header":{},"ID":"1"}}"#,

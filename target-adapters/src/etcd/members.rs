@@ -69,7 +69,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_member_is_known_by_where_it_is() {
+    fn a_member_is_identified_by_its_address() {
         let members = serde_json::from_str::<Members>(LIST).unwrap().members;
         let cluster = crate::tests::cluster();
         let at = |node: &Node| member_at(&members, &peer_url(node)).unwrap();

@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_tells_of_the_leader_and_of_the_members_that_have_started() {
+    fn the_status_has_the_leader_and_the_started_members() {
         let status: StatusBody = serde_json::from_str(
             r#"{"header":{"cluster_id":"10085893469561783784","member_id":"5196493097583935852","revision":"1","raft_term":"2"},
                 "version":"3.4.23","dbSize":"20480","leader":"10523257317450872127","raftIndex":"8","raftTerm":"2",

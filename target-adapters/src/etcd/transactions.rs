@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_sees_what_was_there_and_what_it_did_itself() {
+    fn a_transaction_reads_earlier_values_and_its_own_writes() {
         let done = |parts: &str, writes: &str, seen: &str| Ok((parts.into(), writes.into(), seen.into()));
         assert_eq!(
             evaluated(r#"[["r","x",null],["append","x",2],["append","x",3],["r","x",null],["r","z",null]]"#),
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_transaction_depends_on_is_read_first_and_compared() {
+    fn the_read_set_is_fetched_first_and_compared() {
         let transaction =
             value(r#"[["w","a",1],["r","a",null],["r","x",null],["append","l",2],["if","a",3]]"#);
         let keys = to_read(&transaction);

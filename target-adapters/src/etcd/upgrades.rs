@@ -225,35 +225,39 @@ mod tests {
 
     #[test]
     fn minor_releases_follow_each_other() {
-        let bears = |from: &str, to: &str| compatibility(&etcd(from), &etcd(to));
-        assert_eq!(bears("3.5.16", "3.5.23"), Compatibility::FULL);
-        assert_eq!(bears("3.5.23", "3.5.16"), Compatibility::FULL);
+        let supported = |from: &str, to: &str| compatibility(&etcd(from), &etcd(to));
+        assert_eq!(supported("3.5.16", "3.5.23"), Compatibility::FULL);
+        assert_eq!(supported("3.5.23", "3.5.16"), Compatibility::FULL);
         for (from, to) in [
             ("3.4.23", "3.5.16"),
             ("3.5.23", "3.6.0"),
             ("3.6.15", "3.7.0-rc.0"),
         ] {
-            let bears = bears(from, to);
-            assert_eq!((bears.upgrade, bears.mixed), (Ok(()), true), "{from} to {to}");
-            assert_eq!(bears.downgrade, Downgrade::OnRequest, "{from} to {to}");
+            let supported = supported(from, to);
+            assert_eq!(
+                (supported.upgrade, supported.mixed),
+                (Ok(()), true),
+                "{from} to {to}"
+            );
+            assert_eq!(supported.downgrade, Downgrade::OnRequest, "{from} to {to}");
         }
         assert!(
-            bears("3.5.23", "3.7.2")
+            supported("3.5.23", "3.7.2")
                 .upgrade
                 .unwrap_err()
                 .contains("from 3.5 to 3.7")
         );
         assert!(
-            bears("3.5.23", "3.4.34")
+            supported("3.5.23", "3.4.34")
                 .upgrade
                 .unwrap_err()
                 .contains("--binary-b")
         );
-        assert_eq!(bears("my own", "3.5.0"), Compatibility::FORWARD);
+        assert_eq!(supported("my own", "3.5.0"), Compatibility::FORWARD);
     }
 
     #[test]
-    fn a_cluster_says_whether_it_was_told_to_go_back() {
+    fn the_status_shows_whether_a_downgrade_is_enabled() {
         let says = |text: &str| is_downgrading(&serde_json::from_str(text).unwrap(), Minor(3, 6));
         assert!(says(
             r#"{"downgradeInfo":{"enabled":true,"targetVersion":"3.6.0"}}"#
@@ -264,28 +268,28 @@ mod tests {
         assert!(!says(r#"{"downgradeInfo":{}}"#) && !says("{}"));
     }
 
-    fn tells(server: &str, cluster: &str, storage: &str) -> Versions {
+    fn reported_versions(server: &str, cluster: &str, storage: &str) -> Versions {
         let body = json!({ "etcdserver": server, "etcdcluster": cluster, "storage": storage });
         serde_json::from_value(body).unwrap()
     }
 
     #[test]
-    fn a_cluster_takes_older_nodes_as_long_as_it_has_one_or_when_it_was_told_to() {
-        let new = || tells("3.7.2", "3.6.0", "3.6.0");
-        let old = tells("3.6.15", "3.6.0", "3.6.0");
+    fn older_nodes_may_join_a_mixed_or_downgraded_cluster() {
+        let new = || reported_versions("3.7.2", "3.6.0", "3.6.0");
+        let old = reported_versions("3.6.15", "3.6.0", "3.6.0");
         assert_eq!(
             downgrade_step(&[new(), old, new()], Minor(3, 6)),
             DowngradeStep::None
         );
         assert_eq!(downgrade_step(&[new(), new()], Minor(3, 6)), DowngradeStep::Call);
-        let before_3_6 = || tells("3.5.16", "3.4.0", "");
+        let before_3_6 = || reported_versions("3.5.16", "3.4.0", "");
         assert_eq!(
             downgrade_step(&[before_3_6(), before_3_6()], Minor(3, 4)),
             DowngradeStep::NoCall
         );
 
-        let risen = tells("3.7.2", "3.7.0", "3.7.0");
-        let halfway = tells("3.7.2", "3.6.0", "3.7.0");
+        let risen = reported_versions("3.7.2", "3.7.0", "3.7.0");
+        let halfway = reported_versions("3.7.2", "3.6.0", "3.7.0");
         assert!(is_downgraded(&[new(), new()], 2, Minor(3, 6)));
         assert!(!is_downgraded(&[new()], 2, Minor(3, 6)), "one is silent");
         assert!(!is_downgraded(&[new(), risen], 2, Minor(3, 6)));

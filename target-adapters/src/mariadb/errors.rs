@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_is_in_order_and_says_where_it_was_read() {
+    fn the_table_is_sorted_and_cites_its_sources() {
         assert!(ERRORS.is_sorted_by(|one, next| one.code < next.code));
         assert!(
             ERRORS
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_listed_may_have_been_committed() {
+    fn unlisted_errors_are_indefinite() {
         assert!(refusal(DEADLOCK, (5, 5, 5)).is_some());
         let (shutdown, disk_full) = (1053, 1021);
         for number in [ERROR_DURING_COMMIT, shutdown, disk_full, 0] {

@@ -235,7 +235,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_belongs_to_a_group_is_a_row_of_its_own() {
+    fn each_key_of_a_group_has_its_own_row() {
         let rows = [
             row(None, &"x".into()),
             row(Some(&"x".into()), &Value::Null),
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_held_is_read_as_it_was_written() {
+    fn stored_values_round_trip() {
         assert_eq!(decode(None), Ok(Value::Null));
         assert_eq!(decode(Some("7".into())), Ok(Value::Int(7)));
         assert_eq!(decode(Some("{".into())), Err("{".into()));

@@ -25,7 +25,7 @@ pub(super) const TEMPORARY_FOLDER: &str = "tmp";
 /// A marker file. It is beside the data directory, because a node that loses its disk must not bootstrap a second cluster.
 const STARTED: &str = "started";
 /// Its contents: how the node was last started.
-const FOUNDING: &str = "to found the cluster";
+const BOOTSTRAPPING: &str = "to found the cluster";
 const JOINING: &str = "to join the cluster";
 
 /// An account that may connect from anywhere, made where privileges are not in force yet.
@@ -129,7 +129,7 @@ impl Startup {
         }
         fs::create_dir_all(&database)?;
         fs::create_dir_all(self.data.join(TEMPORARY_FOLDER))?;
-        fs::write(marker, if bootstraps { FOUNDING } else { JOINING })?;
+        fs::write(marker, if bootstraps { BOOTSTRAPPING } else { JOINING })?;
         Err(not_started(&server, &process(&server).exec()))
     }
 
@@ -188,7 +188,7 @@ impl Startup {
 fn may_bootstrap(last: Option<&str>, has_database: bool) -> bool {
     match last {
         None => true,
-        Some(last) => last == FOUNDING && has_database,
+        Some(last) => last == BOOTSTRAPPING && has_database,
     }
 }
 
@@ -237,10 +237,10 @@ mod tests {
     }
 
     #[test]
-    fn no_node_founds_a_second_cluster() {
+    fn no_node_bootstraps_a_second_cluster() {
         assert!(may_bootstrap(None, false));
-        assert!(may_bootstrap(Some(FOUNDING), true), "killed before it had");
-        assert!(!may_bootstrap(Some(FOUNDING), false), "it lost its disk");
+        assert!(may_bootstrap(Some(BOOTSTRAPPING), true), "killed before it had");
+        assert!(!may_bootstrap(Some(BOOTSTRAPPING), false), "it lost its disk");
         assert!(
             !may_bootstrap(Some(JOINING), true),
             "killed while it got everything"
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_is_found_among_what_the_server_says() {
+    fn the_position_is_found_in_the_servers_output() {
         let uuid = "0559db14-fc48-11f1-b42b-bb3950ffddb3";
         let said = |number: &str| {
             format!("[Note] InnoDB: 1\n[Note] WSREP: Recovered position: {uuid}:{number}\n[Note] more\n")

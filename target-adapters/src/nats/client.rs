@@ -20,7 +20,7 @@ const EXPECTED: &str = "Nats-Expected-Last-Subject-Sequence";
 
 /// How long to wait for a message in flight to reach the stream, and how many times.
 const ARRIVAL_WAIT: Duration = Duration::from_millis(50);
-const ARRIVAL_LOOKS: u32 = 3;
+const ARRIVAL_POLLS: u32 = 3;
 
 pub(super) struct NatsClient {
     at: SocketAddr,
@@ -103,7 +103,7 @@ impl NatsClient {
         deadline: Instant,
     ) -> OpError {
         let question = json!({ "seq": sequence + 1, "next_by_subj": subject });
-        for _ in 0..ARRIVAL_LOOKS {
+        for _ in 0..ARRIVAL_POLLS {
             match self.get_message(&question, deadline).await {
                 Ok(Some(next)) if next.text != text.as_bytes() => return OpError::Unavailable(why),
                 Ok(Some(_)) => {

@@ -49,7 +49,7 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Has the server closed it, as far as is known here?
+    /// Whether the server is known to have closed it.
     pub(super) fn is_closed(&mut self) -> bool {
         loop {
             match self.stream.try_read_buf(&mut self.received) {

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_server_sends_is_malformed() {
+    fn malformed_input_is_refused() {
         let long = "x".repeat(LINE_BYTES_MAX + 1);
         let cases = [
             "\r\n",

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_tells_who_leads_the_stream() {
+    fn the_status_has_the_streams_leader() {
         let cluster = crate::tests::cluster();
         let reported = |text: &str| {
             let reported = serde_json::from_str(text).unwrap();

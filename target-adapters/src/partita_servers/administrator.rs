@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_so_already_is_done_and_all_else_that_is_refused_is_not() {
+    fn a_refusal_counts_as_done_only_if_the_change_was_already_made() {
         assert!(is_already_done(Change::Add(1), "the node is a member already"));
         assert!(is_already_done(Change::Remove(1), "it is no member"));
         assert!(!is_already_done(Change::Remove(1), "it is the last member"));

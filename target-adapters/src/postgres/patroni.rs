@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn no_release_is_asked_for_less_patience_than_it_allows() {
+    fn timeouts_respect_each_releases_minimum() {
         for (release, expected) in [
             ("2.1.7", (5, 2)),
             ("3.1.2", (5, 2)),

@@ -202,7 +202,7 @@ mod tests {
     use super::*;
     use crate::tests::cluster;
 
-    fn told(columns: [&str; 6]) -> Result<Status, String> {
+    fn status_from(columns: [&str; 6]) -> Result<Status, String> {
         let cluster = cluster();
         let column = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         status(
@@ -215,7 +215,7 @@ mod tests {
 
     #[test]
     fn a_primary_leads_itself_and_a_replica_names_whom_it_follows() {
-        let primary = told(["f", "2", "800", "900", "", "16777216"]).unwrap();
+        let primary = status_from(["f", "2", "800", "900", "", "16777216"]).unwrap();
         assert_eq!(
             (primary.role.as_str(), primary.term, primary.leader.as_deref()),
             ("leader", 2, Some("n2"))
@@ -224,12 +224,12 @@ mod tests {
             (primary.commit, primary.applied, primary.log_bytes),
             (800, 900, 16_777_216)
         );
-        let replica = told(["t", "2", "800", "700", "10.0.0.1:8000", "1"]).unwrap();
+        let replica = status_from(["t", "2", "800", "700", "10.0.0.1:8000", "1"]).unwrap();
         assert_eq!(
             (replica.role.as_str(), replica.leader.as_deref(), replica.applied),
             ("follower", Some("n1"), 700)
         );
-        assert!(told(["t", "0", "800", "700", "", "1"]).is_err());
+        assert!(status_from(["t", "0", "800", "700", "", "1"]).is_err());
     }
 
     #[test]

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_of_a_write_is_open_unless_it_is_a_refusal() {
+    fn a_write_error_is_indefinite_unless_it_is_a_refusal() {
         let value = Value::pair(1.into(), 2.into());
         let interpreted = |f, error: &str| interpreted(f, &value, Reply::Error(error.into())).outcome;
         for f in ["write", "cas"] {

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_server_sends_is_malformed() {
+    fn malformed_input_is_refused() {
         let deep = "*1\r\n".repeat(100_000);
         let cases = [
             "\r\n",

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_cut_off_or_of_two_minds_knows_no_leader() {
+    fn a_disconnected_or_inconsistent_node_reports_no_leader() {
         let cluster = cluster();
         let leader = |info: &str, flags: &str, ip: &str| {
             let status = status(&cluster, &cluster[0], info, &view(flags, ip));

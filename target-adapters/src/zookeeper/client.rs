@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_leave_nothing_open_where_nothing_was_to_change() {
+    fn errors_of_reads_are_definite() {
         let (marshalling, session_expired) = (-5, -112);
         let is_open = |kind, code| matches!(refused(kind, code), OpError::Indefinite(_));
         for kind in [OpCode::Create, OpCode::SetData] {
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_has_its_own_lawful_path() {
+    fn every_key_has_its_own_valid_path() {
         let keys = [
             Value::from("a/b"),
             Value::from("."),

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_is_in_order_and_says_where_it_was_read() {
+    fn the_table_is_sorted_and_cites_its_sources() {
         assert!(ERRORS.is_sorted_by(|one, next| one.code > next.code));
         assert!(ERRORS.iter().all(|error| error.source.contains(".java")));
     }

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_written_is_read() {
+    fn values_round_trip() {
         let record = Writer::default().int(-2).long(1 << 40).bytes(b"/x").flag(true);
         let bytes = record.finish();
         let mut reader = Reader(&bytes);
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn what_ends_too_soon_or_lies_about_its_length_is_none() {
+    fn truncated_input_and_wrong_lengths_are_refused() {
         assert_eq!(Reader(&[0, 0, 0]).int(), None);
         assert_eq!(Reader(&[0, 0, 0, 9, 1]).bytes(), None);
         assert_eq!(Reader(&[255, 255, 255, 0]).bytes(), None);

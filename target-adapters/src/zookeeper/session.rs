@@ -60,7 +60,7 @@ impl Session {
         }
     }
 
-    /// Has the server closed it, as far as is known here?
+    /// Whether the server is known to have closed it.
     pub(super) fn is_closed(&self) -> bool {
         tcp::is_closed(&self.stream)
     }

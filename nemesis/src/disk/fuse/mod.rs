@@ -41,7 +41,7 @@ pub(crate) trait FileSystem: Send + Sync + 'static {
 pub(crate) struct Session(Arc<File>);
 
 impl Session {
-    /// Greets the kernel, which has mounted the device, and serves in so many threads until it is unmounted.
+    /// Answers INIT on a mounted device, and serves in this many threads until it is unmounted.
     pub(crate) fn begin(device: File, threads: usize, served: impl FileSystem) -> io::Result<Session> {
         greet(&device)?;
         let (device, served) = (Arc::new(device), Arc::new(served));

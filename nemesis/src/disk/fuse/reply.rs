@@ -38,7 +38,7 @@ impl Reply {
             };
             // The kernel no longer knows a request that was interrupted, nor any after it has unmounted.
             if let Err(error) = sent {
-                tracing::debug!("nobody took an answer of a disk: {error}");
+                tracing::debug!("the kernel refused a disk's reply: {error}");
             }
         }
     }
@@ -68,7 +68,7 @@ fn header(error: i32, unique: u64, length: usize) -> Vec<u8> {
         .0
 }
 
-/// The answer to INIT: what of the kernel's abilities we use, and the limits.
+/// The answer to INIT: the kernel's features that we use, and the limits.
 pub(super) fn init(unique: u64, kernel: &Kernel) -> Vec<u8> {
     const ASYNC_READ: u32 = 1 << 0;
     const BIG_WRITES: u32 = 1 << 5;
@@ -90,7 +90,7 @@ pub(super) fn init(unique: u64, kernel: &Kernel) -> Vec<u8> {
     message
 }
 
-/// Has the kernel drop all pages and attributes of an inode. It is no answer to anything, so it has no number.
+/// Makes the kernel drop all pages and attributes of an inode. This is a notification, so it has no request ID.
 pub(super) fn invalidate(device: &File, inode: u64) -> io::Result<()> {
     const INVALIDATE_INODE: i32 = 2;
     let from_the_start_to_the_end = [0, 0];
@@ -129,7 +129,7 @@ impl Attributes {
         let narrow = |wide: u64| u32::try_from(wide).unwrap_or(u32::MAX);
         let nanoseconds = |time: i64| u32::try_from(time).unwrap_or(0);
         words
-            // Programs see the number that it has beneath, as in listings: that one outlasts a power cut.
+            // Programs see the backing file's inode number, as in listings, because it survives a power cut.
             .u64s(&[it.ino(), it.size(), it.blocks()])
             .u64s(&[it.atime(), it.mtime(), it.ctime()].map(i64::cast_unsigned))
             .u32s(&[it.atime_nsec(), it.mtime_nsec(), it.ctime_nsec()].map(nanoseconds))
@@ -175,7 +175,7 @@ pub(crate) struct DirectoryEntry {
     pub(crate) kind: u32,
 }
 
-/// The answer to READDIR: as many entries, from this one on, as fit into so many bytes.
+/// The answer to READDIR: as many entries, from this one on, as fit into `size` bytes.
 pub(crate) fn directory(entries: &[DirectoryEntry], from: u64, size: u32) -> Vec<u8> {
     let size = usize::try_from(size).unwrap_or(usize::MAX);
     let from = usize::try_from(from).unwrap_or(usize::MAX);

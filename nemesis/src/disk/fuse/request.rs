@@ -106,7 +106,7 @@ pub(crate) enum Operation<'a> {
         offset: i64,
         whence: i32,
     },
-    /// One that a program asked for and is refused, by a name that its author knows.
+    /// A call that we refuse, by its name in the system's API.
     Unsupported(&'static str),
     /// An unknown one. The kernel does without it, or returns an error to the caller.
     Other,
@@ -121,7 +121,7 @@ pub(crate) struct Kernel {
     pub(crate) flags: u32,
 }
 
-/// Which attributes are to become what.
+/// The new values of attributes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct SetAttributes {
     pub(crate) mode: Option<u32>,

@@ -7,9 +7,9 @@ use super::super::parse;
 use super::super::validated::Clients;
 use super::*;
 
-/// What an operation came to, as far as a verdict depends on it.
+/// The outcome of an operation, as far as a verdict depends on it.
 #[derive(Debug, PartialEq)]
-enum Came {
+enum Class {
     Ok(Value),
     Fail(Option<Value>),
     Info,
@@ -46,17 +46,17 @@ fn tried(call: &Call, (object, f): (&str, &str), answer: &HttpResponse) -> Attem
     call.interpret(object, request, answer)
 }
 
-fn came(call: &Call, of: (&str, &str), answer: &HttpResponse) -> Came {
+fn classified(call: &Call, of: (&str, &str), answer: &HttpResponse) -> Class {
     let (Attempt::Done(done) | Attempt::Unreachable(done) | Attempt::Redirect(done)) =
         tried(call, of, answer);
     let error = done.error.unwrap_or_default();
     match (done.outcome, done.value.as_unreadable()) {
-        _ if error.starts_with(Completion::NO_RESULT) => Came::NoResult,
-        (Outcome::Ok, Some(bytes)) => Came::Unreadable(bytes.into()),
-        (Outcome::Ok, None) => Came::Ok(done.value),
-        (Outcome::Fail, _) => Came::Fail(done.observed),
-        _ if error.contains(Completion::UNCLEAR) => Came::Unclear,
-        _ => Came::Info,
+        _ if error.starts_with(Completion::NO_RESULT) => Class::NoResult,
+        (Outcome::Ok, Some(bytes)) => Class::Unreadable(bytes.into()),
+        (Outcome::Ok, None) => Class::Ok(done.value),
+        (Outcome::Fail, _) => Class::Fail(done.observed),
+        _ if error.contains(Completion::UNCLEAR) => Class::Unclear,
+        _ => Class::Info,
     }
 }
 
@@ -71,23 +71,23 @@ fn framed(status: u16, body: impl AsRef<[u8]>) -> HttpResponse {
 
 /// Asks one call for each row, in their order.
 #[track_caller]
-fn holds(of: (&str, &str), keys: &str, rows: &[(u16, &str, Came)]) {
+fn holds(of: (&str, &str), keys: &str, rows: &[(u16, &str, Class)]) {
     let call = call(of.0, of.1, keys);
     for (status, body, expected) in rows {
         assert_eq!(
-            &came(&call, of, &framed(*status, body)),
+            &classified(&call, of, &framed(*status, body)),
             expected,
             "{of:?} {keys}: {status} {body}"
         );
     }
 }
 
-fn ok(json: &str) -> Came {
-    Came::Ok(Value::from_json(json).unwrap())
+fn ok(json: &str) -> Class {
+    Class::Ok(Value::from_json(json).unwrap())
 }
 
-fn bytes(text: &str) -> Came {
-    Came::Unreadable(text.into())
+fn bytes(text: &str) -> Class {
+    Class::Unreadable(text.into())
 }
 
 const READ: (&str, &str) = ("register", "read");
@@ -106,19 +106,19 @@ fn a_write_in_doubt_is_info() {
                 r#"{"error":null,"errors":[],"Err":"OK","status":"stored"}"#,
                 ok("1"),
             ),
-            (409, "", Came::Fail(None)),
-            (200, r#"{"error":"not the leader"}"#, Came::Fail(None)),
-            (503, "not the leader: stepped down", Came::Info),
-            (409, "later", Came::Info),
-            (201, "", Came::Info),
-            (202, "", Came::Info),
-            (404, "", Came::Info),
-            (302, "", Came::Info),
-            (500, "oops", Came::Info),
-            (200, r#"{"error":"disk"}"#, Came::Unclear),
-            (200, r#"{"status":"TIMED_OUT"}"#, Came::Unclear),
-            (200, r#"{"ok":false}"#, Came::Unclear),
-            (200, "false", Came::Unclear),
+            (409, "", Class::Fail(None)),
+            (200, r#"{"error":"not the leader"}"#, Class::Fail(None)),
+            (503, "not the leader: stepped down", Class::Info),
+            (409, "later", Class::Info),
+            (201, "", Class::Info),
+            (202, "", Class::Info),
+            (404, "", Class::Info),
+            (302, "", Class::Info),
+            (500, "oops", Class::Info),
+            (200, r#"{"error":"disk"}"#, Class::Unclear),
+            (200, r#"{"status":"TIMED_OUT"}"#, Class::Unclear),
+            (200, r#"{"ok":false}"#, Class::Unclear),
+            (200, "false", Class::Unclear),
         ],
     );
     holds(WRITE, "done = 202", &[(202, "", ok("1"))]);
@@ -127,10 +127,10 @@ fn a_write_in_doubt_is_info() {
         "ok = \"/stored\"",
         &[
             (200, r#"{"stored":true,"error":"a copy lags"}"#, ok("1")),
-            (200, r#"{"stored":false}"#, Came::Fail(None)),
-            (200, r#"{"stored":null}"#, Came::Unclear),
-            (200, "{}", Came::Unclear),
-            (200, "<html>", Came::Unclear),
+            (200, r#"{"stored":false}"#, Class::Fail(None)),
+            (200, r#"{"stored":null}"#, Class::Unclear),
+            (200, "{}", Class::Unclear),
+            (200, "<html>", Class::Unclear),
         ],
     );
     holds(
@@ -138,8 +138,8 @@ fn a_write_in_doubt_is_info() {
         "ok = \"/result = done\"",
         &[
             (200, r#"{"result":"done"}"#, ok("1")),
-            (200, r#"{"result":"refused"}"#, Came::Fail(None)),
-            (200, r#"{"result":"timeout"}"#, Came::Unclear),
+            (200, r#"{"result":"refused"}"#, Class::Fail(None)),
+            (200, r#"{"result":"timeout"}"#, Class::Unclear),
         ],
     );
 }
@@ -169,12 +169,12 @@ fn a_read_is_understood_absent_unreadable_or_an_error() {
             (200, "", bytes("")),
             (200, "7.5", bytes("7.5")),
             (200, r#"{"value":7}"#, bytes(r#"{"value":7}"#)),
-            (200, r#"{"error":"no quorum"}"#, Came::Unclear),
-            (200, "ERROR: request timed out", Came::Unclear),
-            (200, "<html>", Came::Unclear),
-            (200, "Key not found", Came::NoResult),
-            (204, "", Came::NoResult),
-            (202, "7", Came::Info),
+            (200, r#"{"error":"no quorum"}"#, Class::Unclear),
+            (200, "ERROR: request timed out", Class::Unclear),
+            (200, "<html>", Class::Unclear),
+            (200, "Key not found", Class::NoResult),
+            (204, "", Class::NoResult),
+            (202, "7", Class::Info),
         ],
     );
     holds(
@@ -183,18 +183,18 @@ fn a_read_is_understood_absent_unreadable_or_an_error() {
         &[
             (200, r#"{"value":null}"#, ok("null")),
             (200, r#"{"value":null,"error":"not found"}"#, ok("null")),
-            (200, r#"{"value":0,"error":"lost the lease"}"#, Came::Unclear),
+            (200, r#"{"value":0,"error":"lost the lease"}"#, Class::Unclear),
             (200, r#"{"value":"7?"}"#, bytes(r#"{"value":"7?"}"#)),
             (
                 200,
                 r#"{"error":null,"value":7?}"#,
                 bytes(r#"{"error":null,"value":7?}"#),
             ),
-            (200, r#"{"val":7}"#, Came::NoResult),
-            (200, "", Came::NoResult),
-            (404, "", Came::NoResult),
-            (500, r#"{"error":"no such key: x"}"#, Came::NoResult),
-            (500, r#"{"error":"leader not found"}"#, Came::Info),
+            (200, r#"{"val":7}"#, Class::NoResult),
+            (200, "", Class::NoResult),
+            (404, "", Class::NoResult),
+            (500, r#"{"error":"no such key: x"}"#, Class::NoResult),
+            (500, r#"{"error":"leader not found"}"#, Class::Info),
         ],
     );
     holds(
@@ -204,7 +204,7 @@ fn a_read_is_understood_absent_unreadable_or_an_error() {
             (200, r#"{"value":"gone"}"#, ok("null")),
             (200, r#"{"value":7,"state":"gone"}"#, ok("7")),
             (410, r#"{"error":"gone"}"#, ok("null")),
-            (503, "the leader is gone", Came::Info),
+            (503, "the leader is gone", Class::Info),
         ],
     );
     holds(
@@ -214,13 +214,13 @@ fn a_read_is_understood_absent_unreadable_or_an_error() {
             (200, r#"{"kvs":[{"value":"Nw=="}]}"#, ok("7")),
             (200, r#"{"header":{}}"#, ok("null")),
             (200, r#"{"error":"Key not found"}"#, ok("null")),
-            (200, r#"{"error":"too slow"}"#, Came::Unclear),
+            (200, r#"{"error":"too slow"}"#, Class::Unclear),
             (
                 200,
                 r#"{"kvs":[{"value":"N?=="}]}"#,
                 bytes(r#"{"kvs":[{"value":"N?=="}]}"#),
             ),
-            (200, r#"{"kvs":[{"val":"Nw=="}]}"#, Came::NoResult),
+            (200, r#"{"kvs":[{"val":"Nw=="}]}"#, Class::NoResult),
             (200, r#"{"kvs":[{"val"#, bytes(r#"{"kvs":[{"val"#)),
         ],
     );
@@ -234,8 +234,8 @@ fn the_beginning_of_an_answer_is_no_damaged_value() {
             ..framed(200, body)
         };
         assert_eq!(
-            came(&call("register", "read", keys), READ, &answer),
-            Came::Unclear
+            classified(&call("register", "read", keys), READ, &answer),
+            Class::Unclear
         );
     }
 }
@@ -248,10 +248,10 @@ fn a_refused_compare_and_set_is_a_read() {
         keys,
         &[
             (200, r#"{"swapped":true}"#, ok("[1,2]")),
-            (200, "{}", Came::Unclear),
+            (200, "{}", Class::Unclear),
             // So far the pointer may be wrong.
-            (200, r#"{"swapped":false,"seen":"5?"}"#, Came::NoResult),
-            (200, r#"{"swapped":false,"seen":5}"#, Came::Fail(Some(5.into()))),
+            (200, r#"{"swapped":false,"seen":"5?"}"#, Class::NoResult),
+            (200, r#"{"swapped":false,"seen":5}"#, Class::Fail(Some(5.into()))),
             (200, r#"{"swapped":false,"seen":"5?"}"#, bytes("5?")),
         ],
     );
@@ -259,9 +259,9 @@ fn a_refused_compare_and_set_is_a_read() {
         CAS,
         &format!("{keys}\nmissing_is_false = true"),
         &[
-            (200, "{}", Came::Fail(Some(Value::Null))),
-            (200, r#"{"error":"leadership lost"}"#, Came::Unclear),
-            (200, "", Came::Unclear),
+            (200, "{}", Class::Fail(Some(Value::Null))),
+            (200, r#"{"error":"leadership lost"}"#, Class::Unclear),
+            (200, "", Class::Unclear),
         ],
     );
 }
@@ -289,9 +289,9 @@ fn every_type_of_object_takes_only_what_can_have_been_written() {
     holds(
         ("set", "add"),
         "value = \"/new\"",
-        &[(200, r#"{"new":true}"#, ok("[1,1]")), (200, "{}", Came::Unclear)],
+        &[(200, r#"{"new":true}"#, ok("[1,1]")), (200, "{}", Class::Unclear)],
     );
-    holds(("set", "remove"), null, &[(404, "", Came::Info)]);
+    holds(("set", "remove"), null, &[(404, "", Class::Info)]);
     holds(("counter", "read"), null, &[(404, "", ok("0"))]);
     holds(
         ("queue", "dequeue"),
@@ -301,12 +301,12 @@ fn every_type_of_object_takes_only_what_can_have_been_written() {
     holds(
         ("lock", "acquire"),
         "",
-        &[(200, "7", ok("7")), (200, "held", Came::Unclear)],
+        &[(200, "7", ok("7")), (200, "held", Class::Unclear)],
     );
     holds(
         ("ids", "generate"),
         "",
-        &[(200, "5f0a", ok("\"5f0a\"")), (200, "", Came::Unclear)],
+        &[(200, "5f0a", ok("\"5f0a\"")), (200, "", Class::Unclear)],
     );
     holds(
         ("accounts", "read"),
@@ -328,7 +328,7 @@ fn every_type_of_object_takes_only_what_can_have_been_written() {
                 ok(r#"[["r","x",[1]],["append","x",3]]"#),
             ),
             (200, damaged, bytes(damaged)),
-            (200, r#"[["r","x",[1]]]"#, Came::NoResult),
+            (200, r#"[["r","x",[1]]]"#, Class::NoResult),
         ],
     );
 }
@@ -365,7 +365,7 @@ const WHOLE: &[((&str, &str), &str, &str)] = &[
 ];
 
 /// Overwrites, drops or inserts bytes: so values are damaged, and members renamed or lost.
-fn harmed(body: &str, at: prop::sample::Index, drop: usize, insert: &[u8]) -> Vec<u8> {
+fn damaged(body: &str, at: prop::sample::Index, drop: usize, insert: &[u8]) -> Vec<u8> {
     let mut body = body.as_bytes().to_vec();
     let at = at.index(body.len());
     body.splice(at..body.len().min(at + drop), insert.iter().copied());
@@ -381,31 +381,31 @@ proptest! {
 
     /// If a read drops out of the history, the stale value that it held goes with it.
     #[test]
-    fn a_harmed_read_is_judged_or_keeps_the_run_from_passing(
+    fn a_damaged_read_is_judged_or_keeps_the_run_from_passing(
         (of, keys, body) in prop::sample::select(WHOLE),
         at: prop::sample::Index,
         drop in 0..12_usize,
         insert in insertion(),
     ) {
         let call = call(of.0, of.1, keys);
-        prop_assert!(matches!(came(&call, of, &framed(200, body)), Came::Ok(_)));
-        let body = harmed(body, at, drop, &insert);
-        match came(&call, of, &framed(200, &body)) {
-            Came::Unreadable(_) | Came::NoResult => {}
+        prop_assert!(matches!(classified(&call, of, &framed(200, body)), Class::Ok(_)));
+        let body = damaged(body, at, drop, &insert);
+        match classified(&call, of, &framed(200, &body)) {
+            Class::Unreadable(_) | Class::NoResult => {}
             // It goes to the checker, and nothing in it was made up.
-            Came::Ok(value) => prop_assert!(!value.is_null() || keys.contains("null = \"\""), "{value}"),
+            Class::Ok(value) => prop_assert!(!value.is_null() || keys.contains("null = \"\""), "{value}"),
             // The summary counts it.
-            Came::Unclear => prop_assert!(error_heuristics::is_error(&extract_from_response::json(&body))),
+            Class::Unclear => prop_assert!(error_heuristics::is_error(&extract_from_response::json(&body))),
             other => prop_assert!(false, "{other:?}"),
         }
     }
 
     /// A write that happened and is taken for failed makes a correct system look broken.
     #[test]
-    fn a_harmed_acknowledgement_is_no_refusal(at: prop::sample::Index, drop in 0..20_usize, insert in insertion()) {
-        let body = harmed(r#"{"stored":true,"index":7}"#, at, drop, &insert);
-        let came = came(&call("register", "write", "ok = \"/stored\""), WRITE, &framed(200, &body));
+    fn a_damaged_acknowledgement_is_no_refusal(at: prop::sample::Index, drop in 0..20_usize, insert in insertion()) {
+        let body = damaged(r#"{"stored":true,"index":7}"#, at, drop, &insert);
+        let classified = classified(&call("register", "write", "ok = \"/stored\""), WRITE, &framed(200, &body));
         let says_no = extract_from_response::json(&body).get("stored").is_some_and(|stored| extract_from_response::text(stored) == "0");
-        prop_assert!(matches!(came, Came::Ok(_) | Came::Unclear) || says_no, "{came:?}");
+        prop_assert!(matches!(classified, Class::Ok(_) | Class::Unclear) || says_no, "{classified:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! The table of errors, tried on the etcd that is installed: each error that can be provoked, and what came of it.
+//! The table of errors, tried on the etcd that is installed: each error that can be provoked, and its outcome.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use super::{ERRORS, refusal};
 use crate::http;
 use crate::tcp::tests::{PATIENCE, Process, free_address, program};
 
-/// What nothing that a client does brings about in time, or at all.
+/// Errors that a client can't provoke quickly, or at all.
 const NOT_PROVOKED: &[&str] = &[
     "etcdserver: not capable",
     "etcdserver: too many requests",
@@ -27,7 +27,7 @@ const NOT_PROVOKED: &[&str] = &[
     "etcdserver: leader changed",
 ];
 
-/// After so long nodes have elected a leader, and have done what they were asked for while they stood still.
+/// Long enough for nodes to elect a leader, and to serve the requests that arrived while they were paused.
 const SETTLED: Duration = Duration::from_millis(1500);
 
 /// A node of etcd, on loopback.
@@ -118,7 +118,7 @@ impl Server {
 struct Seen(BTreeSet<&'static str>);
 
 impl Seen {
-    /// This error was to come.
+    /// Asserts that this error occurred.
     fn take(&mut self, expected: &str, answer: Result<Value, String>) {
         let text = answer.expect_err(expected);
         let error = ERRORS.iter().find(|error| text.contains(error.code));
@@ -259,7 +259,7 @@ async fn refused_alone(server: &Server, seen: &mut Seen) {
     }
 }
 
-/// What a leader says when the only other member, to whom it is to hand over, stands still; and, after that, a node that
+/// The errors of a leader that hands over to the only other member, which is paused; and then those of a node that
 /// knows no leader.
 async fn without_follower(leader: &Server, follower: &Server, id: &Value, seen: &mut Seen) {
     let deadline = Instant::now() + PATIENCE;
@@ -313,7 +313,7 @@ async fn without_follower(leader: &Server, follower: &Server, id: &Value, seen: 
     seen.take("context deadline exceeded", not_proposed);
 }
 
-/// What is refused when users must say who they are.
+/// The errors when authentication is on.
 async fn unauthenticated(server: &Server, seen: &mut Seen) {
     for name in ["root", "guest"] {
         let user = json!({ "name": name, "password": "r" });

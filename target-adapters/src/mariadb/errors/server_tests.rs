@@ -1,4 +1,4 @@
-//! The table of errors, tried on the MariaDB that is installed: each, and what came of the transaction.
+//! The table of errors, tried on the MariaDB that is installed: each, and the outcome of the transaction.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

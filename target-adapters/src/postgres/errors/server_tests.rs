@@ -1,4 +1,4 @@
-//! The table of answers, tried on the PostgreSQL that is installed: each error that a server can be brought to, and what became of
+//! The table of answers, tried on the PostgreSQL that is installed: each error that can be provoked, and the outcome of
 //! the transaction.
 
 use std::path::{Path, PathBuf};
@@ -171,13 +171,13 @@ async fn answers_to_commit_are_as_the_table_has_them() {
         .collect();
     assert_eq!(rows, [["1", "1"], ["2", "0"], ["3", "7"], ["4", "7"]]);
 
-    what_is_not_committed_is_certain(&server, &one).await;
+    a_failure_before_commit_is_definite(&server, &one).await;
     a_connection_that_breaks_during_commit_leaves_it_open(&server, &one).await;
 }
 
 /// As a system does that only speaks the protocol: YugabyteDB has the functions of the log, and refuses them.
 #[tokio::test]
-async fn a_server_that_refuses_to_tell_its_state_is_there_all_the_same() {
+async fn a_server_that_refuses_the_status_query_is_still_up() {
     let Some(program) = installed() else { return };
     let server = Server::start(&program).await;
     let connection = server.connect().await;
@@ -200,7 +200,7 @@ async fn a_server_that_refuses_to_tell_its_state_is_there_all_the_same() {
 }
 
 /// A client that waits for a lock gives up, and what it wrote does not appear.
-async fn what_is_not_committed_is_certain(server: &Server, other: &Connection) {
+async fn a_failure_before_commit_is_definite(server: &Server, other: &Connection) {
     let written = server.perform("write", 1.into(), PATIENCE).await;
     assert_eq!(written, Completion::ok(1.into()));
     let rows = "SELECT key FROM partita_registers_1 FOR UPDATE";

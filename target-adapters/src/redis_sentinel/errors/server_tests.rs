@@ -1,4 +1,4 @@
-//! The table of refusals, tried on the Redis that is installed: each, and what came of it for a write and for a
+//! The table of refusals, tried on the Redis that is installed: each, and its outcome for a write and for a
 //! compare-and-set.
 
 use std::collections::BTreeSet;

@@ -18,7 +18,7 @@ use crate::{Options, Start, Target};
 const NOT_PROVOKED: &[i32] = &[-5, -112, -119, -124, -127];
 
 /// Copies Debian's jars into `lib/`, without the list by which Debian's finds its neighbours.
-const LAY_OUT: &str = r#"
+const INSTALL_SCRIPT: &str = r#"
 import os, shutil, sys, zipfile
 debian, folder = sys.argv[1:]
 os.makedirs(folder + "/lib"); os.makedirs(folder + "/conf")
@@ -34,13 +34,13 @@ for jar in filter(os.path.exists, needed):
     shutil.copy(jar, folder + "/lib/")
 "#;
 
-/// Nothing where ZooKeeper or Python is missing, which is said.
+/// `None`, and the test is skipped, if ZooKeeper or Python is missing.
 fn unpacked(folder: &Path) -> Option<PathBuf> {
     let debian = find("zookeeper.jar", JAR, "zookeeper")?;
     let python = find("python3", "/usr/bin/python3", "python3")?;
     let root = folder.join("apache-zookeeper-3.8.0-bin");
     let laid_out = Command::new(python)
-        .args(["-c", LAY_OUT])
+        .args(["-c", INSTALL_SCRIPT])
         .args([&debian, &root])
         .status();
     assert!(laid_out.unwrap().success());
