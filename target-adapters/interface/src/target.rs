@@ -372,6 +372,7 @@ pub struct RunDefaults {
     /// `--consistency`, for the workloads that have this kind of level.
     pub consistency: Option<&'static str>,
     /// Faults that the default set leaves out, because the system does not promise to stay consistent under them.
+    #[doc(hidden)]
     pub without_faults: &'static [String],
 }
 
