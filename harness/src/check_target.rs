@@ -60,10 +60,10 @@ pub(crate) struct TargetCheck {
 pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     let began = Instant::now();
     let target = crate::target_and_fault_lookup::target(&system.target).map_err(Failure::Usage)?;
-    let usual = if target.roles().is_empty() {
+    let usual = if target.facts().roles.is_empty() {
         3
     } else {
-        target.usual_nodes()
+        target.facts().usual_nodes
     };
     let plan = Plan::new(RunRequest {
         target: system.target.clone(),
@@ -77,7 +77,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         ..RunRequest::default()
     });
     let plan = plan.map_err(Failure::Usage)?;
-    let own: Vec<_> = target.faults().iter().map(|fault| fault.name).collect();
+    let own: Vec<_> = target.facts().faults.iter().map(|fault| fault.name).collect();
     // Asked first, as it reports what is wrong before anything starts.
     let built_in = (!matches!(plan.placement, Placement::Addresses(_))).then_some("all");
     let faults = built_in.into_iter().chain(own).map(str::to_owned).collect();

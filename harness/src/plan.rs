@@ -225,7 +225,7 @@ impl Plan {
     fn settle(mut self) -> anyhow::Result<Plan> {
         let options = &mut self.options;
         options.workload = Some(self.workload.name().to_owned());
-        if self.target.is_ours() {
+        if self.target.facts().is_ours {
             options.snapshot_entries.get_or_insert(SNAPSHOT_ENTRIES);
         }
         options.lease_reads |= self.defect.is_some_and(Defect::needs_leases);
@@ -281,7 +281,7 @@ impl Plan {
         let mut faults = self.planned().map(|(fault, _)| fault);
         SandboxOptions {
             network: self.network,
-            prefer_switch: faults.any(|fault| !fault.networks().contains(&NetworkKind::Netns)),
+            prefer_switch: faults.any(|fault| !fault.facts().networks.contains(&NetworkKind::Netns)),
             tcp: self.tcp,
         }
     }
@@ -340,7 +340,7 @@ impl Plan {
         // No set has the name of a fault.
         self.nemesis
             .iter()
-            .filter_map(|asked| fault::find_with(self.target.faults(), nemesis_syntax::named(asked).0))
+            .filter_map(|asked| fault::find_with(self.target.facts().faults, nemesis_syntax::named(asked).0))
     }
 
     /// Describes the faults that were asked for but did not fit into the time limit, if there are any.
@@ -363,14 +363,16 @@ impl Plan {
     /// The names of the planned faults for which nodes must keep their data on disks that can be made to fail.
     pub(crate) fn disk_faults(&self) -> BTreeSet<&'static str> {
         self.planned()
-            .filter(|(fault, planned)| fault.needs_disks() || Failpoint::of(&planned.settings).is_some())
+            .filter(|(fault, planned)| {
+                fault.facts().needs_disks || Failpoint::of(&planned.settings).is_some()
+            })
             .map(|(fault, _)| fault.name())
             .collect()
     }
 
     /// Is a fault planned that changes the clocks of nodes?
     pub(crate) fn changes_clocks(&self) -> bool {
-        self.planned().any(|(fault, _)| fault.bends_clocks())
+        self.planned().any(|(fault, _)| fault.facts().changes_clocks)
     }
 }
 
@@ -378,7 +380,7 @@ impl Plan {
 fn entries(faults: &[PlannedFault], target: &dyn Target) -> anyhow::Result<Vec<&'static dyn Fault>> {
     let entry = |planned: &PlannedFault| {
         let names = fault::all().map(|fault| fault.name());
-        fault::find_with(target.faults(), &planned.fault)
+        fault::find_with(target.facts().faults, &planned.fault)
             .with_context(|| unknown("fault", &planned.fault, names))
     };
     faults.iter().map(entry).collect()
@@ -386,19 +388,12 @@ fn entries(faults: &[PlannedFault], target: &dyn Target) -> anyhow::Result<Vec<&
 
 /// Refuses faults that the user has named like one of ours: what `--nemesis` says must have one meaning.
 fn check_own_faults(target: &dyn Target) -> anyhow::Result<()> {
-    // Definitions that are older than these faults may use their names, which then keep the user's meaning.
-    const NEWER: [&str; 5] = [
-        "compact",
-        "defragment",
-        "slow-consumer",
-        "strict-power-cut",
-        "twins",
-    ];
+    // A definition may be older than a later fault. Its own fault of that name keeps the user's meaning.
     let is_ours = |name| {
-        let is_fault = fault::find(name).is_some() && !NEWER.contains(&name);
+        let is_fault = fault::find(name).is_some_and(|fault| fault.facts().since == 0);
         is_fault || fault::Set::find(name).is_some() || name == nemesis_syntax::NONE
     };
-    match target.faults().iter().find(|fault| is_ours(fault.name)) {
+    match target.facts().faults.iter().find(|fault| is_ours(fault.name)) {
         None => Ok(()),
         Some(CommandFault { name, .. }) => bail!(
             "the definition of `{}` has [fault.{name}], and Partita has a `{name}` of its own: name it differently, as in [fault.my-{name}]",

@@ -89,7 +89,7 @@ impl Target for Etcd {
         // If the lease ended, nobody could tell whether a transaction's writes depend on keys that were lost with it.
         objects: if self.is_leased { &[REGISTER] } else { &[REGISTER, MULTI_REGISTER, MULTI_LIST, ACCOUNTS, MVCC] },
         // Its status does not show that: a new leader first reports an old term.
-        logs_one_leader_a_term: true,
+        logs_one_leader_a_term: Some(true),
         // The lease has the same id in every run.
         can_be_attached: !self.is_leased,
         reads_locally: true,
@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_compare_and_set_tells_what_it_saw() {
+    fn a_refused_compare_and_set_reports_the_observed_value() {
         let (key, value) = (Value::from("x"), Value::pair(1.into(), 2.into()));
         let answer: GatewayResponse = serde_json::from_value(json!({
             "header": { "revision": "7" },
@@ -484,7 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn values_come_back_as_they_went() {
+    fn values_round_trip() {
         for value in [
             Value::Null,
             5.into(),

@@ -13,7 +13,7 @@ use super::terminal::{BOLD, hanging, table_width};
 use super::{Failure, check_target, print, print_json};
 use crate::consistency::Consistency;
 use crate::failure::usage;
-use crate::name_lookup::{self, LISTS};
+use crate::name_lookup::{self, LISTS, spelling};
 use crate::plan::{Plan, RunRequest};
 use crate::target_and_fault_lookup;
 
@@ -80,11 +80,15 @@ fn offered(definition: &str) -> anyhow::Result<String> {
     })?;
     let target = possible.target;
     let can = check_target::possibilities(target, &possible);
-    let mut text = format!("{}: {}\n{can}", target.name(), target.summary());
+    let mut text = format!(
+        "{}: {}\n{can}",
+        spelling("targets", target.name()),
+        target.summary()
+    );
     let plain = definition
         .rsplit_once(':')
-        .filter(|(_, last)| target.variants().iter().any(|(name, _)| name == last));
-    for (number, (name, summary)) in target.variants().iter().enumerate() {
+        .filter(|(_, last)| target.facts().variants.iter().any(|(name, _)| name == last));
+    for (number, (name, summary)) in target.facts().variants.iter().enumerate() {
         let heading = if number == 0 { "variants:\n" } else { "" };
         let _ = writeln!(
             text,
@@ -137,13 +141,14 @@ fn text(only: Option<&str>, columns: Option<usize>) -> String {
     let mut out = String::new();
     for (kind, rows) in listed(only) {
         let _ = writeln!(out, "{BOLD}{kind}{BOLD:#}");
+        let rows = Vec::from_iter(rows.iter().map(|(name, summary)| (spelling(kind, name), summary)));
         let longest = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
         // Names take a third of a line at most; the text of a longer one begins below it.
         let width = columns.map_or(longest, |columns| longest.min(columns / 3));
         for (name, summary) in &rows {
             let fault = fault::find(name).filter(|_| kind == "faults");
             let note = fault.map(|fault| {
-                let shapes = fault.shapes().iter().chain(fault.shapes_on_request());
+                let shapes = fault.shapes().iter().chain(fault.facts().shapes_on_request);
                 let shapes = shapes.map(|shape| shape.name);
                 let why = fault.impossible().map(|why| format!(" Not here: {why}."));
                 let why = why.or_else(|| Some(format!(" Here by {}.", fault.means()?)));
@@ -171,9 +176,9 @@ fn json(only: Option<&str>) -> serde_json::Value {
         let rows = rows.into_iter().map(|(name, summary)| {
             let mut row = serde_json::json!({ "name": name, "summary": summary });
             if let Some(fault) = fault::find(&name).filter(|_| kind == "faults") {
-                let shapes = fault.shapes().iter().chain(fault.shapes_on_request());
+                let shapes = fault.shapes().iter().chain(fault.facts().shapes_on_request);
                 let shapes: Vec<&str> = shapes.map(|shape| shape.name).collect();
-                let settings: Vec<_> = fault.settings().iter().map(setting).collect();
+                let settings: Vec<_> = fault.facts().settings.iter().map(setting).collect();
                 row["shapes"] = shapes.into();
                 row["settings"] = settings.into();
             }
@@ -206,7 +211,7 @@ fn setting(setting: &Setting) -> serde_json::Value {
 /// The settings of a fault, with their allowed values.
 fn settings_of(fault: &dyn Fault) -> String {
     let describe = |setting: &Setting| format!("{} ({})", setting.name, setting.allowed);
-    match fault.settings() {
+    match fault.facts().settings {
         [] => String::new(),
         settings => {
             let out: Vec<String> = settings.iter().map(describe).collect();
@@ -219,7 +224,7 @@ fn settings_of(fault: &dyn Fault) -> String {
 fn settings() -> Vec<(String, String)> {
     let mut found: Vec<(Setting, Vec<&str>)> = Vec::new();
     for fault in fault::all() {
-        for setting in fault.settings() {
+        for setting in fault.facts().settings {
             match found.iter_mut().find(|(known, _)| known == setting) {
                 Some((_, faults)) => faults.push(fault.name()),
                 None => found.push((*setting, vec![fault.name()])),
@@ -236,7 +241,7 @@ fn settings() -> Vec<(String, String)> {
 
 /// Says so if not every network can do the fault.
 fn needed_network(fault: &dyn Fault) -> String {
-    let networks = fault.networks();
+    let networks = fault.facts().networks;
     if networks == NetworkKind::ALL {
         return String::new();
     }
@@ -257,7 +262,7 @@ fn catalogue(defects: impl Iterator<Item = &'static partita_protocols::Defect>) 
             defect.seen,
             shows_as(defect),
             defect.faults.join(" or "),
-            defect.workload,
+            spelling("workloads", defect.workload),
         );
     }
     out
@@ -276,7 +281,7 @@ pub(crate) fn registered(only: Option<&str>) -> Vec<(&'static str, Vec<(String, 
     // Shapes that many faults share are listed once.
     let common = fault::common_shapes();
     let faults = fault::all().flat_map(|fault| {
-        let own = fault.shapes().iter().chain(fault.shapes_on_request());
+        let own = fault.shapes().iter().chain(fault.facts().shapes_on_request);
         let own = own.filter(|shape| !common.contains(shape));
         let shapes = own.map(|shape| row(&format!("{}:{}", fault.name(), shape.name), shape.summary));
         std::iter::once(row(fault.name(), fault.summary())).chain(shapes)
@@ -345,6 +350,27 @@ mod tests {
     }
 
     #[test]
+    fn text_has_the_manuals_spelling_and_json_the_stored_one() {
+        for (kind, shown, stored) in [
+            ("sets", "none", "calm"),
+            ("workloads", "list", "list-append"),
+            ("targets", "etcd:leased", "etcd-leased"),
+            ("targets", "patroni:synchronous", "patroni-synchronous"),
+        ] {
+            let text = text(kind, None);
+            let has_row = |name| text.contains(&format!("\n  {name} "));
+            assert!(has_row(shown) && !has_row(stored), "{text}");
+            let json = json(Some(kind));
+            let rows = json["kinds"][kind].as_array().unwrap();
+            assert!(rows.iter().any(|row| row["name"] == stored), "{stored}");
+            if kind == "targets" {
+                assert_eq!(target_and_fault_lookup::target(shown).unwrap().name(), stored);
+            }
+        }
+        assert!(text("models", None).contains("\n  list-append "));
+    }
+
+    #[test]
     fn definitions_are_found_here_and_one_folder_below() {
         let here = tempfile::tempdir().unwrap();
         let write = |path: &str, text: &str| {
@@ -380,7 +406,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_tell_what_can_be_set() {
+    fn faults_list_their_settings() {
         let out = text("faults", None);
         let line = |name: &str| {
             out.lines()

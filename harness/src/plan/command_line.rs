@@ -43,11 +43,11 @@ impl Plan {
         request
             .workload
             .take_if(|name| fitting.is_ok_and(|fitting| fitting[0].name() == *name));
-        let level = target.run_defaults().consistency;
+        let level = target.facts().run_defaults.consistency;
         omit(&mut request.consistency, level.and_then(|name| name.parse().ok()));
         request
             .isolation
-            .take_if(|level| target.isolations().first() == Some(&level.as_str()));
+            .take_if(|level| target.facts().isolations.first() == Some(&level.as_str()));
         if !self.schedule.is_empty() || is_attached && self.nemesis.is_empty() {
             request.nemesis = RunRequest::default().nemesis;
         }

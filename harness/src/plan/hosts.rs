@@ -23,7 +23,7 @@ pub(super) fn placement(options: &RunRequest, target: &dyn Target) -> anyhow::Re
     {
         bail!("--hosts: expected destinations of ssh, as in db1,tester@db2");
     }
-    if target.relays_messages() || target.image().is_some() {
+    if target.facts().relays_messages || target.facts().image.is_some() {
         bail!(
             "the nodes of `{}` run only on this machine: leave out --hosts",
             target.name()

@@ -34,7 +34,7 @@ pub(super) fn settle(
             options.latency_dist != LatencyDistribution::default(),
         ),
     ];
-    let is_relayed = target.relays_messages();
+    let is_relayed = target.facts().relays_messages;
     if let Some((option, _)) = for_relayed.iter().find(|(_, given)| *given && !is_relayed) {
         bail!(
             "`{option}` is for Maelstrom's nodes, not for `{}`: leave it out",
@@ -57,7 +57,7 @@ pub(super) fn settle(
             problem
         });
     }
-    let sizes = Role::sizes(target.roles());
+    let sizes = Role::sizes(target.facts().roles);
     if !sizes.contains(&count) {
         let how = if sizes.start() == sizes.end() {
             "exactly"
@@ -82,7 +82,7 @@ pub(super) fn settle(
 pub(super) fn usual(target: &dyn Target, placement: &Placement) -> Vec<String> {
     node_names(match placement {
         Placement::Hosts { destinations, .. } => destinations.len(),
-        _ => target.usual_nodes(),
+        _ => target.facts().usual_nodes,
     })
 }
 
@@ -112,7 +112,7 @@ impl Plan {
         let planned = self.planned().map(|(fault, _)| fault);
         planned
             .chain(self.asked_by_name())
-            .any(|fault| fault.runs_twins())
+            .any(|fault| fault.facts().runs_twins)
     }
 }
 

@@ -42,7 +42,7 @@ impl Plan {
         let defaults = Defaults::new(&options, target.run_defaults_for(workload.object()));
         options.nemesis_interval_ms = options.nemesis_interval_ms.or(defaults.nemesis_interval_ms);
         check_settings(&options, workload)?;
-        if options.reads == Reads::Local && !target.reads_locally() {
+        if options.reads == Reads::Local && !target.facts().reads_locally {
             bail!(
                 "target `{}` has no local reads: leave out --reads local",
                 target.name()
@@ -56,9 +56,9 @@ impl Plan {
             ("--defect", options.defect.is_some()),
         ];
         if let Some((option, _)) = own_options.iter().find(|(_, given)| *given)
-            && !target.is_ours()
+            && !target.facts().is_ours
         {
-            let ours = target_and_fault_lookup::targets().filter(|target| target.is_ours());
+            let ours = target_and_fault_lookup::targets().filter(|target| target.facts().is_ours);
             let ours: Vec<_> = ours.map(|target| target.name()).collect();
             bail!(
                 "`{option}` is for our own servers ({}), not for `{}`",
@@ -166,7 +166,7 @@ fn workload(
 
 /// The isolation level asked for, or the default of a target that has any.
 fn isolation(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<Option<&'static str>> {
-    let known = target.isolations();
+    let known = target.facts().isolations;
     let Some(asked) = asked else {
         return Ok(known.first().copied());
     };

@@ -176,8 +176,6 @@ fn the_docs_list_everything_that_is_registered() {
         .collect();
     assert!(names.len() >= 20, "{listed}");
     for name in names {
-        // The empty set of faults has two names, and the manual uses one.
-        let name = if name == "calm" { "none" } else { name };
         assert!(
             pages.contains(&format!("\n| `{name}` | ")),
             "no page in docs/ has a row for `{name}`"
@@ -194,13 +192,13 @@ fn packages_of_targets_are_documented_and_installed_by_ci() {
         .find_map(|line| line.strip_prefix("packages="))
         .unwrap();
     for target in partita_targets::ALL {
-        let (name, Some(package)) = (target.name(), target.package()) else {
+        let (name, Some(package)) = (target.name(), target.facts().package) else {
             continue;
         };
         let [name, quoted] = [name, package].map(|word| format!("`{word}`"));
         let mut rows = page.lines().filter(|line| line.starts_with("| "));
         assert!(
-            rows.any(|row| row.contains(&name) && row.contains(&quoted)),
+            rows.any(|row| row.replace(':', "-").contains(&name) && row.contains(&quoted)),
             "docs/targets.md does not say that {name} needs {quoted}"
         );
         let mut installed = packages.trim_matches('"').split(' ');
@@ -426,7 +424,7 @@ const CYCLES: &[(&str, &str, &str)] = &[
     ),
     (
         "target-adapters/interface",
-        "administrator command_fault target upgrade_support",
+        "administrator command_fault target target_facts upgrade_support",
         "they are one interface: `Target` returns these types, whose released methods take a `Target` or its `Program`",
     ),
 ];

@@ -15,6 +15,7 @@ use crate::shape::shapes;
 
 pub(super) const COMPACT: Builtin = Builtin {
     name: "compact",
+    since: 1,
     summary: "Makes the cluster discard its history before the current revision, or a recent one. Nothing to heal.",
     nodes_were: "told to compact the history",
     shapes: shapes![ONE, LEADER],
@@ -32,6 +33,7 @@ pub(super) const COMPACT: Builtin = Builtin {
 
 pub(super) const DEFRAGMENT: Builtin = Builtin {
     name: "defragment",
+    since: 1,
     summary: "Makes nodes rewrite their database files, and serve no requests meanwhile. Nothing to heal.",
     nodes_were: "told to defragment",
     shapes: shapes![ONE, ALL, LEADER],
@@ -51,7 +53,7 @@ const BEHIND: Setting = Setting {
     },
 };
 
-/// Most of what goes wrong does so at the current revision.
+/// Most bugs show at the current revision.
 const DRAWN_BEHIND: [u64; 6] = [0, 0, 0, 1, 5, 50];
 
 /// Gives all victims the tasks, one after the other.

@@ -1,6 +1,5 @@
 //! Finds the programs that a sandbox uses, such as iptables.
 
-use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 use crate::namespaces::Unsupported;
@@ -10,7 +9,7 @@ use crate::network::Iptables;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SearchPath(Vec<PathBuf>);
 
-/// Where `iptables` lies. Ordinary users often lack these folders in `PATH`.
+/// Where `iptables` is installed. Ordinary users often lack these folders in `PATH`.
 const ADMINISTRATORS: [&str; 3] = ["/usr/sbin", "/sbin", "/usr/local/sbin"];
 
 impl SearchPath {
@@ -28,10 +27,9 @@ impl SearchPath {
 
     /// The first executable file of this name.
     pub fn find(&self, program: &str) -> Option<PathBuf> {
-        self.0.iter().map(|folder| folder.join(program)).find(|path| {
-            path.metadata()
-                .is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
-        })
+        // One by one, because a folder's name may contain the separator of `PATH`.
+        let mut paths = self.0.iter().map(|folder| folder.join(program));
+        paths.find_map(|path| which::which_in(path, None::<&str>, ".").ok())
     }
 }
 
@@ -43,7 +41,7 @@ const RESTORERS: [&str; 3] = [
     "iptables-nft-restore",
 ];
 
-/// Every set of tools found here, best first. Whether one works is for a trial to say.
+/// Every set of tools found here, best first. The preflight checks which of them works.
 pub(crate) fn find(search: &SearchPath) -> Result<Vec<Iptables>, Unsupported> {
     let tools: Vec<Iptables> = RESTORERS
         .iter()
@@ -61,6 +59,8 @@ pub(crate) fn find(search: &SearchPath) -> Result<Vec<Iptables>, Unsupported> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     fn folder(programs: &[&str]) -> tempfile::TempDir {

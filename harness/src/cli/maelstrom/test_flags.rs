@@ -147,8 +147,7 @@ impl TestFlags {
 
         // For Maelstrom a bare name is a file here, and for `run` a program on the search path.
         let here = Path::new(".").join(&self.bin);
-        let folders = std::env::var_os("PATH").unwrap_or_default();
-        let is_installed = std::env::split_paths(&folders).any(|folder| folder.join(&self.bin).is_file());
+        let is_installed = which::which(&self.bin).is_ok();
         let program = if is_installed && !here.exists() {
             &self.bin
         } else {
@@ -192,7 +191,7 @@ impl TestFlags {
         // faults may have some that need namespaces.
         let needs_no_namespace = |name: &&str| {
             let fault = name.split(':').next().and_then(fault::find);
-            *name == "none" || fault.is_some_and(|fault| fault.networks().contains(&NetworkKind::Proxy))
+            *name == "none" || fault.is_some_and(|fault| fault.facts().networks.contains(&NetworkKind::Proxy))
         };
         if faults.iter().all(needs_no_namespace) {
             request.network = NetworkKind::Proxy.to_string();

@@ -59,12 +59,18 @@ impl Programs {
             .map(|path| named("binary-b", path))
             .transpose()?;
         if let Some(other) = &other
-            && plan.asked_by_name().any(|fault| fault.needs_other_program())
+            && plan
+                .asked_by_name()
+                .any(|fault| fault.facts().needs_other_program)
             && let Err(why) = Compatibility::of(plan.target, &first, other).upgrade
         {
             return Err(unusable("binary-b", why));
         }
-        let image = plan.target.image().filter(|_| !plan.placement.is_attached());
+        let image = plan
+            .target
+            .facts()
+            .image
+            .filter(|_| !plan.placement.is_attached());
         let image = image
             .map(Image::open)
             .transpose()

@@ -44,7 +44,9 @@ impl Deployment for Started {
                     let given = Vec::from_iter(given.into_iter().flatten().cloned());
                     Cluster::on_hosts(sandbox, &plan.nodes, directory, agents, &given).await?
                 }
-                _ if plan.target.relays_messages() => Cluster::relayed(sandbox, &plan.nodes, directory)?,
+                _ if plan.target.facts().relays_messages => {
+                    Cluster::relayed(sandbox, &plan.nodes, directory)?
+                }
                 _ => Cluster::start_network(sandbox, &plan.nodes, directory).await?,
             })
         })
@@ -55,7 +57,8 @@ impl Deployment for Started {
         let started = cluster.start(node, launcher.command(node, Start::Member)?);
         let image = launcher
             .target
-            .image()
+            .facts()
+            .image
             .map(|image| format!(", in the image `{image}`"));
         started
             .map(drop)
@@ -69,7 +72,7 @@ impl Deployment for Started {
         };
         let tails = Vec::from_iter((0..cluster.len()).map(tail)).join("\n");
         let mut remarks = node_diagnostics::of_failed_start(cluster, target);
-        if *self == Started::OnHosts && !target.is_ours() {
+        if *self == Started::OnHosts && !target.facts().is_ours {
             remarks.push_str("Only the files that a node's command names are copied to its host; install the rest there.\n");
         }
         format!("{} did not start: {why}\n{remarks}{tails}", target.name())
