@@ -174,7 +174,6 @@ pub(crate) fn transfer(value: &Value) -> Option<(&Value, &Value, i64)> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::time::Duration;
 
     use super::*;
     use crate::BoxFuture;
@@ -222,7 +221,7 @@ mod tests {
             value: &value,
         };
         let done = accounts
-            .execute(request, Instant::now() + Duration::from_secs(5))
+            .execute(request, Instant::now() + partita_skip::wait_limit())
             .await;
         done.unwrap_or_else(|error| error.complete(request))
     }

@@ -179,7 +179,10 @@ mod tests {
             (Failing(OpError::Indefinite), Outcome::Info, Duration::ZERO),
         ] {
             let began = Instant::now();
-            let completion = driver.into_client(Duration::from_secs(30)).perform(request).await;
+            let completion = driver
+                .into_client(partita_skip::wait_limit())
+                .perform(request)
+                .await;
             assert_eq!(
                 (completion.outcome, completion.error),
                 (outcome, Some("why".into()))

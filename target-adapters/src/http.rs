@@ -186,16 +186,20 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn what_was_sent_and_not_answered_may_have_happened() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let at = listener.local_addr().unwrap();
-        let client = client(Duration::from_millis(400), None).unwrap();
-        let read = async {
-            let (mut stream, _) = listener.accept().await.unwrap();
-            let mut request = [0; 1024];
-            assert!(stream.read(&mut request).await.unwrap() > 0);
-            stream
-        };
-        let (answer, _stream) = tokio::join!(post(&client, at, "/", &1), read);
-        assert!(matches!(answer, Err(OpError::Indefinite(why)) if why == "timed out"));
+        for factor in partita_skip::doubling_factors() {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let client = client(factor * Duration::from_millis(400), None).unwrap();
+            let read = async {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                (stream.read(&mut [0; 1024]).await.unwrap(), stream)
+            };
+            let (answer, (bytes, _stream)) =
+                tokio::join!(post(&client, listener.local_addr().unwrap(), "/", &1), read);
+            // A slow machine may reach the timeout before it has sent anything.
+            if bytes > 0 {
+                return assert!(matches!(answer, Err(OpError::Indefinite(why)) if why == "timed out"));
+            }
+        }
+        panic!("the request was never sent");
     }
 }

@@ -88,9 +88,6 @@ pub(crate) mod tests {
     use super::*;
     use crate::Node;
 
-    /// How long a server may take for anything that is waited for.
-    pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
-
     /// The program of this name on the search path, or where its package puts it; the environment may name another, by
     /// which the tests run with another release: `PARTITA_TEST_NATS_SERVER=/path/to/nats-server`. If there is none, the
     /// test must be skipped, which it says, or fails where all was to be there.
@@ -148,7 +145,7 @@ pub(crate) mod tests {
 
     /// Waits until somebody listens there.
     pub(crate) async fn listens(at: SocketAddr) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + partita_skip::wait_limit();
         while let Err(error) = connect(at, None).await {
             assert!(Instant::now() < deadline, "{at}: {error}");
             sleep(Duration::from_millis(50)).await;

@@ -76,7 +76,7 @@ mod tests {
             &options(Some(early)),
             false,
             1,
-            Duration::from_secs(60),
+            partita_skip::wait_limit(),
         )
         .unwrap();
         assert_eq!(trial.found.len(), 1);

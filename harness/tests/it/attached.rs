@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{
     assert_run_documented, free_port, json, partita, printed, root, run, skip_without, turn,
 };
@@ -127,10 +128,10 @@ fn arguments(time: &str, nemesis: &str) -> Vec<String> {
     words.map(str::to_owned).to_vec()
 }
 
-fn test(runs: &Path, target: &[&str], more: &[String]) -> (Option<i32>, serde_json::Value) {
+fn test(expected: i32, runs: &Path, target: &[&str], more: &[String]) -> (Option<i32>, serde_json::Value) {
     let more = more.iter().map(String::as_str);
     let arguments: Vec<_> = target.iter().copied().chain(more).collect();
-    let output = run(runs, &arguments);
+    let output = run_for(expected, runs, &arguments);
     (output.status.code(), json(&output))
 }
 
@@ -142,7 +143,7 @@ fn a_cluster_that_already_runs_is_tested_again_and_again_and_broken_by_its_users
     let definition = etcd.definition(PROBE);
     let definition = definition.to_str().unwrap();
 
-    let (code, told) = test(&runs, &[definition], &arguments("12s", "freeze-server:one"));
+    let (code, told) = test(0, &runs, &[definition], &arguments("12s", "freeze-server:one"));
     assert_eq!(code, Some(0), "{told:#}");
     assert_run_documented(&told);
     assert!(
@@ -154,6 +155,7 @@ fn a_cluster_that_already_runs_is_tested_again_and_again_and_broken_by_its_users
     // What is there by now is no violation.
     let attach = etcd.addresses(",", "");
     let (code, told) = test(
+        0,
         &runs,
         &["etcd", "--attach", &attach],
         &arguments("5s", "standard"),
@@ -163,8 +165,7 @@ fn a_cluster_that_already_runs_is_tested_again_and_again_and_broken_by_its_users
     let replayed = partita(&["replay", "--json", "--runs-dir"])
         .arg(&runs)
         .arg(told["run_dir"].as_str().unwrap())
-        .output()
-        .unwrap();
+        .output_for(0);
     assert_eq!(replayed.status.code(), Some(0), "{}", printed(&replayed));
 
     let checked = partita(&["check-target", definition]).output().unwrap();
@@ -180,6 +181,7 @@ fn a_fault_whose_probe_sees_nothing_does_not_count_and_is_healed() {
     let runs = etcd.home.path().join("runs");
     let definition = etcd.definition("false");
     let (code, told) = test(
+        3,
         &runs,
         &[definition.to_str().unwrap()],
         &arguments("12s", "freeze-server:one"),
@@ -212,7 +214,7 @@ fn a_run_that_is_ended_at_once_heals_the_cluster() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let deadline = Instant::now() + Duration::from_secs(30);
+    let deadline = Instant::now() + partita_skip::wait_limit();
     while etcd.stopped() < 3 {
         assert!(Instant::now() < deadline, "nothing was injected");
         std::thread::sleep(Duration::from_millis(20));

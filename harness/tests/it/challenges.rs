@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use crate::longer_runs::{exited_with, until_enough};
 use crate::support::{partita, printed, root, skip_without, small_turn};
 
 /// Each workload, with its row of `ci/challenges`.
@@ -51,12 +52,35 @@ fn follow(workload: &str, language: &str, home: &Path, codes: &[i32]) {
     assert!(commands.len() >= codes.len(), "{text}");
     for (command, &code) in commands.iter().zip(codes) {
         let command = command.replacen("partita ", "\"$0\" ", 1);
-        let command = command.replace("--time-limit 5", "--time-limit 2");
-        let mut shell = Command::new("sh");
-        shell.args(["-c", &command, env!("CARGO_BIN_EXE_partita")]);
-        shell.current_dir(home).env("XDG_STATE_HOME", home);
-        assert_exit(&shell.output().unwrap(), code);
+        until_enough(|factor| {
+            let command = command.replace("--time-limit 5", &format!("--time-limit {}", 2 * factor));
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &command, env!("CARGO_BIN_EXE_partita")]);
+            shell.current_dir(home).env("XDG_STATE_HOME", home);
+            exited_with(code, shell.output().unwrap())
+        });
     }
+}
+
+/// Runs a row of `ci/challenges`, and again for longer if it is wrong with one of the `inconclusive` verdicts.
+fn expect_row(row: &str, home: &Path, inconclusive: &[&str]) {
+    until_enough(|factor| {
+        let output = Command::new(root().join("ci/challenges"))
+            .args(["--short", row])
+            .env("SHORT_SECONDS", (3 * factor).to_string())
+            .env("PARTITA", env!("CARGO_BIN_EXE_partita"))
+            .env("OUTPUT", home)
+            .env("XDG_STATE_HOME", home)
+            .output()
+            .unwrap();
+        let table = String::from_utf8_lossy(&output.stdout);
+        if !output.status.success() && table.split_whitespace().any(|word| inconclusive.contains(&word)) {
+            return Err(printed(&output));
+        }
+        assert_exit(&output, 0);
+        assert_eq!(table.matches(" ok ").count(), 1, "{table}");
+        Ok(())
+    });
 }
 
 #[test]
@@ -66,17 +90,9 @@ fn each_example_passes_and_a_bug_in_it_is_explained() {
         return;
     }
     for_each_workload(|workload, row, home| {
-        let mut script = Command::new(root().join("ci/challenges"));
-        script.args(["--short", &format!("{row}|bug-{workload}")]);
-        script.env("PARTITA", env!("CARGO_BIN_EXE_partita"));
-        let output = script
-            .env("OUTPUT", home)
-            .env("XDG_STATE_HOME", home)
-            .output()
-            .unwrap();
-        assert_exit(&output, 0);
-        let table = String::from_utf8_lossy(&output.stdout);
-        assert_eq!(table.matches(" ok ").count(), 2, "{table}");
+        expect_row(row, home, &["unknown"]);
+        // A short run may also show the bug by another anomaly than the one that the row names.
+        expect_row(&format!("bug-{workload}"), home, &["unknown", "valid", "invalid"]);
     });
 }
 

@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{partita, printed, root, skip_without, turn};
 
 /// Runs `plain-watch` on the toy store with this bug, and holds it to an exit code and a text.
@@ -42,8 +43,7 @@ fn ends(bug: &str, code: i32, text: &str) {
             "--runs-dir",
         ])
         .args([&home.path().join("runs"), &definition])
-        .output()
-        .unwrap();
+        .output_for(code);
     assert_eq!(output.status.code(), Some(code), "{}", printed(&output));
     assert!(printed(&output).contains(text), "{}", printed(&output));
 }

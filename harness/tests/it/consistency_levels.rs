@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::support::{json, partita, printed, root, run, small_turn};
+use crate::longer_runs::run_for;
+use crate::support::{json, partita, printed, root, small_turn};
 
 /// A second client misses an addition, and has it in the end.
 const LATE: &str = r#"{"process":1,"type":"invoke","f":"add","value":7}
@@ -100,7 +101,7 @@ fn final_reads_ask_every_node_even_with_one_client() {
     let words = ["maelstrom", "--binary", node.to_str().unwrap()]
         .into_iter()
         .chain(options.split(' '));
-    let output = run(home.path(), &words.collect::<Vec<_>>());
+    let output = run_for(0, home.path(), &words.collect::<Vec<_>>());
     let reason = json(&output)["reason"].as_str().unwrap().to_owned();
     assert!(
         output.status.success() && reason.starts_with("eventually consistent: "),
@@ -159,7 +160,7 @@ fn nothing_is_called_lost_while_a_node_does_not_answer() {
             node.to_str().unwrap(),
         ];
         let words = words.into_iter().chain(more).chain(options.split(' '));
-        let output = run(home.path(), &words.collect::<Vec<_>>());
+        let output = run_for(code, home.path(), &words.collect::<Vec<_>>());
         let is_told = json(&output)["reason"].as_str().unwrap().contains(text);
         assert!(
             output.status.code() == Some(code) && is_told,

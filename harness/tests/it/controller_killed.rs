@@ -72,7 +72,7 @@ fn schedule() -> String {
     let table = |(number, fault): (usize, &serde_json::Value)| {
         let at_ms = 200 + 150 * number;
         format!(
-            "[[schedule]]\nfaults = [{}]\nat_ms = {at_ms}\nevery_ms = 2500\nfor_ms = [500, 2000]\n",
+            "[[schedule]]\nfaults = [{}]\nat_ms = {at_ms}\nuntil_ms = 60000\nevery_ms = 2500\nfor_ms = [500, 2000]\n",
             fault["fault"]
         )
     };
@@ -119,7 +119,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
             "--nodes",
             "3",
             "--time-limit",
-            "60s",
+            &format!("{}s", partita_skip::beyond_wait_limit().as_secs()),
             "--schedule",
         ])
         .arg(&tracks)
@@ -154,7 +154,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
             .unwrap();
         assert_eq!(cleaned.status.code(), Some(0), "{whole}: {}", printed(&cleaned));
         let needle = directory.display().to_string();
-        let deadline = Instant::now() + Duration::from_secs(10);
+        let deadline = Instant::now() + partita_skip::wait_limit();
         let mut left = processes_with(&needle);
         while !left.is_empty() && Instant::now() < deadline {
             std::thread::sleep(Duration::from_millis(20));

@@ -2,11 +2,8 @@
 
 use std::process::{Command, Output};
 
+use crate::longer_runs::until_enough;
 use crate::support::{copy_for_all, json, partita, printed, root, run, skip_without, turn};
-
-/// Runs tried before a bug counts as not found. Chance decides whether one run meets a bug: what a fault hits
-/// depends on the moment.
-const TRIES: u64 = 4;
 
 /// Whether the run told of an anomaly, whole.
 pub(crate) fn tells_an_anomaly(output: &Output) -> bool {
@@ -28,23 +25,25 @@ pub(crate) fn tells_an_anomaly(output: &Output) -> bool {
 /// Checks that a run with this nemesis finds the defect.
 pub(crate) fn found(defect: &str, nemesis: &str) {
     let _turn = turn();
-    let found = (1..=TRIES).any(|seed| {
+    until_enough(|factor| {
         let runs = tempfile::tempdir().unwrap();
         let mut command = partita(&["run", "--json", "--defect", defect, "--nemesis", nemesis]);
         command
             .args([
                 "--time-limit",
-                "25s",
+                &format!("{}s", 25 * factor),
                 "--on-violation",
                 "stop",
                 "--seed",
-                &seed.to_string(),
+                &factor.to_string(),
             ])
             .arg("--runs-dir")
             .arg(runs.path());
-        tells_an_anomaly(&command.output().unwrap())
+        let output = command.output().unwrap();
+        tells_an_anomaly(&output)
+            .then_some(())
+            .ok_or_else(|| printed(&output))
     });
-    assert!(found, "{defect} was not found in {TRIES} runs under {nemesis}");
 }
 
 /// Otherwise their faults are skipped, and the bugs that they are for are not found.
@@ -116,7 +115,7 @@ fn an_ordinary_user_finds_stale_reads_too() {
     let home = tempfile::tempdir().unwrap();
     std::fs::set_permissions(home.path(), std::os::unix::fs::PermissionsExt::from_mode(0o777)).unwrap();
     let program = copy_for_all(home.path());
-    let found = (1..=TRIES).any(|seed| {
+    until_enough(|factor| {
         let output = Command::new("setpriv")
             .args(["--reuid=65534", "--regid=65534", "--clear-groups"])
             .arg(&program)
@@ -128,15 +127,16 @@ fn an_ordinary_user_finds_stale_reads_too() {
                 "--nemesis",
                 "partition:isolate-leader,partition:handover",
                 "--time-limit",
-                "25s",
+                &format!("{}s", 25 * factor),
                 "--on-violation",
                 "stop",
             ])
-            .args(["--seed", &seed.to_string(), "--runs-dir"])
+            .args(["--seed", &factor.to_string(), "--runs-dir"])
             .arg(home.path().join("runs"))
             .output()
             .unwrap();
         tells_an_anomaly(&output)
+            .then_some(())
+            .ok_or_else(|| printed(&output))
     });
-    assert!(found, "stale reads were not found in {TRIES} runs");
 }

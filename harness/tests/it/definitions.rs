@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{has_netns, json, partita, printed, root, run, skip_without, turn};
 
 /// Where the definitions lie that come with Partita.
@@ -44,9 +45,9 @@ const FAULTS: [&str; 10] = [
     "3",
 ];
 
-fn test(runs: &Path, definition: &Path, more: &[&str]) -> (Option<i32>, serde_json::Value) {
+fn test(expected: i32, runs: &Path, definition: &Path, more: &[&str]) -> (Option<i32>, serde_json::Value) {
     let arguments = [&[definition.to_str().unwrap()], &FAULTS[..], more].concat();
-    let output = run(runs, &arguments);
+    let output = run_for(expected, runs, &arguments);
     (output.status.code(), json(&output))
 }
 
@@ -68,7 +69,7 @@ fn a_run_can_be_repeated_without_its_definition() {
     let home = tempfile::tempdir().unwrap();
     let runs = home.path().join("runs");
     let definition = sample(home.path(), "python", ("", ""));
-    let (code, told) = test(&runs, &definition, &[]);
+    let (code, told) = test(1, &runs, &definition, &[]);
     assert_eq!(code, Some(1), "{told:#}");
     assert_eq!(told["target"], "mykv");
     assert!(told["anomalies"][0]["name"].is_string(), "{told:#}");
@@ -77,8 +78,7 @@ fn a_run_can_be_repeated_without_its_definition() {
     let replayed = partita(&["replay", "--json", "--runs-dir"])
         .arg(&runs)
         .arg(told["run_dir"].as_str().unwrap())
-        .output()
-        .unwrap();
+        .output_for(1);
     assert_eq!(
         replayed.status.code(),
         Some(1),
@@ -153,9 +153,9 @@ fn etcd_by_a_definition_is_found_to_be_what_the_built_in_target_finds() {
     }
     let home = tempfile::tempdir().unwrap();
     let definition = definitions().join("etcd-gateway.toml");
-    let (code, told) = test(home.path(), &definition, &[]);
+    let (code, told) = test(0, home.path(), &definition, &[]);
     assert_eq!(code, Some(0), "{told:#}");
-    let (code, told) = test(home.path(), &definition, &["--reads", "local"]);
+    let (code, told) = test(1, home.path(), &definition, &["--reads", "local"]);
     assert_eq!(code, Some(1), "{told:#}");
 }
 
@@ -177,7 +177,7 @@ fn all_that_a_definition_can_say_of_a_cluster_is_put_to_use() {
         "--seed",
         "5",
     ];
-    let output = run(home.path(), &arguments);
+    let output = run_for(0, home.path(), &arguments);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     for fault in ["membership", "transfer", "snapshot"] {

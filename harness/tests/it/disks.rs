@@ -4,7 +4,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use crate::defects::found;
-use crate::support::{copy_for_all, json, printed, root, run, skip_optional, skip_without, turn};
+use crate::longer_runs::LongerRuns as _;
+use crate::support::{copy_for_all, json, partita, printed, root, skip_optional, skip_without, turn};
 
 pub(crate) fn disks_can_fail() -> bool {
     let device = std::fs::File::options().read(true).write(true).open("/dev/fuse");
@@ -26,7 +27,10 @@ fn a_sound_server_keeps_its_promises_through_power_cuts() {
         "--seed",
         "1",
     ];
-    let output = run(runs.path(), &arguments);
+    let output = partita(&["run", "--json", "--runs-dir"])
+        .arg(runs.path())
+        .args(arguments)
+        .output_with_faults("power-cut");
     // A slow machine may do too little; it must not lose anything.
     assert!(
         matches!(output.status.code(), Some(0 | 3)),
@@ -47,7 +51,7 @@ fn a_power_cut_finds_unsynced_acks() {
 
 /// Cuts the power of a node that keeps its data in a mapped file, in a run that may have few descriptors. Returns the exit
 /// code, and what was printed as one line.
-fn mapped(quirk: &str) -> Option<(i32, String)> {
+fn mapped(expected: i32, quirk: &str) -> Option<(i32, String)> {
     let _turn = turn();
     let python = Command::new("python3").arg("--version").output();
     if skip_optional("root and /dev/fuse", disks_can_fail()) || skip_without("python3", python.is_ok()) {
@@ -71,37 +75,35 @@ fn mapped(quirk: &str) -> Option<(i32, String)> {
         .env("XDG_STATE_HOME", runs.path())
         .env("QUIRK", quirk)
         .env("PYTHONDONTWRITEBYTECODE", "1")
-        .output()
-        .unwrap();
+        .output_for(expected);
     let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
     Some((output.status.code().unwrap(), text))
 }
 
 #[test]
 fn a_power_cut_takes_the_unsynced_pages_of_a_mapped_file_and_leaves_no_error() {
-    let Some((code, text)) = mapped("") else { return };
+    let Some((code, text)) = mapped(0, "") else { return };
     assert!(code == 0 && !text.contains("were refused"), "{text}");
 }
 
 #[test]
 fn a_node_may_have_more_files_than_we_have_descriptors() {
-    let Some((code, text)) = mapped("many-files") else {
+    let Some((code, text)) = mapped(0, "many-files") else {
         return;
     };
-    // A slow machine may do too little.
-    assert!(matches!(code, 0 | 3), "{text}");
+    assert_eq!(code, 0, "{text}");
 }
 
 #[test]
 fn calls_that_the_disk_refuses_are_named_and_not_held_against_the_node() {
-    let Some((code, text)) = mapped("tries-xattr") else {
+    let Some((code, text)) = mapped(0, "tries-xattr") else {
         return;
     };
     assert!(
         code == 0 && text.contains("setxattr, which Partita's file system"),
         "{text}"
     );
-    let Some((code, text)) = mapped("needs-xattr") else {
+    let Some((code, text)) = mapped(255, "needs-xattr") else {
         return;
     };
     assert!(code == 255 && text.contains("were refused setxattr"), "{text}");

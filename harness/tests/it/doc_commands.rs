@@ -208,7 +208,8 @@ fn shell(command: &str, folder: &Path, programs: &Path) -> Output {
         |name: &str, folder: &str| std::env::var_os(name).map_or_else(|| home.join(folder), PathBuf::from);
     Command::new("timeout")
         // Nothing is timed here: this only ends what hangs.
-        .args(["400", "bash", "-c", command])
+        .arg(partita_skip::wait_limit().as_secs().to_string())
+        .args(["bash", "-c", command])
         .current_dir(folder)
         .env("HOME", folder)
         .env("CARGO_HOME", tool("CARGO_HOME", ".cargo"))

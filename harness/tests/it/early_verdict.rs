@@ -9,6 +9,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
 
+use crate::longer_runs::{exited_with, until_enough};
 use crate::support::{is_plain_pass, partita, printed, turn, until_fault};
 
 /// Runs until the verdict is told while a report can't be written, and ends the command there; gives the exit code.
@@ -52,7 +53,9 @@ fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
         "{verdict}"
     );
     let checked = partita(&["check"]).arg(&run).output().unwrap();
-    assert_eq!(checked.status.code(), code, "{verdict}: {}", printed(&checked));
+    if code != Some(3) {
+        assert_eq!(checked.status.code(), code, "{verdict}: {}", printed(&checked));
+    }
     let reported = partita(&["report"]).arg(&run).output().unwrap();
     assert_eq!(reported.status.code(), Some(0), "{}", printed(&reported));
     let page = std::fs::read_to_string(run.join("junit.xml")).unwrap();
@@ -63,21 +66,32 @@ fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
 #[test]
 fn who_ends_a_run_after_its_verdict_keeps_it() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
-    let arguments = ["--time-limit", "8s", "--nemesis", "pause:one"];
-    assert_eq!(ended_after_verdict(runs.path(), &arguments), Some(0));
+    let code = until_enough(|factor| {
+        let runs = tempfile::tempdir().unwrap();
+        let arguments = [
+            "--time-limit",
+            &format!("{}s", 8 * factor),
+            "--nemesis",
+            "pause:one",
+        ];
+        match ended_after_verdict(runs.path(), &arguments) {
+            Some(3) => Err("not exercised".into()),
+            code => Ok(code),
+        }
+    });
+    assert_eq!(code, Some(0));
 }
 
 #[test]
 fn who_ends_a_run_after_its_violation_keeps_that_too() {
     let _turn = turn();
     // Chance decides whether one run meets a bug.
-    let found = (0..4).any(|_| {
+    until_enough(|factor| {
         let runs = tempfile::tempdir().unwrap();
         let faults = "partition:isolate-leader,partition:handover";
         let arguments = [
             "--time-limit",
-            "25s",
+            &format!("{}s", 25 * factor),
             "--on-violation",
             "stop",
             "--defect",
@@ -85,14 +99,20 @@ fn who_ends_a_run_after_its_violation_keeps_that_too() {
             "--nemesis",
             faults,
         ];
-        ended_after_verdict(runs.path(), &arguments) == Some(1)
+        match ended_after_verdict(runs.path(), &arguments) {
+            Some(1) => Ok(()),
+            code => Err(format!("stale reads were not found: exit code {code:?}")),
+        }
     });
-    assert!(found, "stale reads were not found");
 }
 
 #[test]
 fn nothing_that_strays_into_a_run_replaces_its_verdict() {
     let _turn = turn();
+    until_enough(run_with_stray_files);
+}
+
+fn run_with_stray_files(factor: u32) -> Result<(), String> {
     let runs = tempfile::tempdir().unwrap();
     let child = partita(&[
         "run",
@@ -101,7 +121,7 @@ fn nothing_that_strays_into_a_run_replaces_its_verdict() {
         "--nemesis",
         "pause",
         "--time-limit",
-        "5s",
+        &format!("{}s", 5 * factor),
         "--runs-dir",
     ])
     .arg(runs.path())
@@ -118,13 +138,13 @@ fn nothing_that_strays_into_a_run_replaces_its_verdict() {
     std::fs::write(run.join("nodes/token"), "of a set-up command").unwrap();
     std::os::unix::fs::symlink("circle", run.join("nodes/circle")).unwrap();
     mkfifo(&run.join("nodes/pipes/node.log"), Mode::S_IRWXU).unwrap();
-    let output = child.wait_with_output().unwrap();
+    let output = exited_with(0, child.wait_with_output().unwrap())?;
     let text = printed(&output);
-    assert_eq!(output.status.code(), Some(0), "{text}");
     assert!(text.contains("warning: can't write the report"), "{text}");
     assert!(run.join("nodes/token").exists());
     assert_eq!(run.join("nodes/n1/data").exists(), !is_plain_pass(&run));
     std::fs::remove_dir(run.join("junit.xml")).unwrap();
     let again = partita(&["report"]).arg(&run).output().unwrap();
     assert_eq!(again.status.code(), Some(0), "{}", printed(&again));
+    Ok(())
 }

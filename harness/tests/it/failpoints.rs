@@ -3,10 +3,11 @@
 use std::process::Command;
 
 use crate::disks::disks_can_fail;
+use crate::longer_runs::until_enough;
 use crate::support::{partita, printed, root, skip_optional, skip_without, turn};
 
 /// Runs the node under these faults, each with its failpoint. Returns the exit code, and what was printed as one line.
-fn run(faults: &[(&str, &str)], seconds: &str) -> Option<(i32, String)> {
+fn run(faults: &[(&str, &str)]) -> Option<(i32, String)> {
     let _turn = turn();
     let python = Command::new("python3").arg("--version").output();
     if skip_optional("root and /dev/fuse", disks_can_fail()) || skip_without("python3", python.is_ok()) {
@@ -19,23 +20,29 @@ fn run(faults: &[(&str, &str)], seconds: &str) -> Option<(i32, String)> {
     let schedule = home.path().join("schedule.toml");
     std::fs::write(&schedule, faults.iter().map(table).collect::<Vec<_>>().concat()).unwrap();
     let options = "run maelstrom --workload g-set --nodes 1 --rate 100 --min-ok 1 --time-limit";
-    let output = partita(&options.split(' ').collect::<Vec<_>>())
-        .args([seconds, "--binary"])
-        .arg(root().join("harness/tests/nodes/acks_first.py"))
-        .arg("--schedule")
-        .arg(schedule)
-        .arg("--runs-dir")
-        .arg(home.path().join("runs"))
-        .output()
-        .unwrap();
-    let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
-    Some((output.status.code().unwrap(), text))
+    until_enough(|factor| {
+        let output = partita(&options.split(' ').collect::<Vec<_>>())
+            .args([&format!("{}s", 3 * factor), "--binary"])
+            .arg(root().join("harness/tests/nodes/acks_first.py"))
+            .arg("--schedule")
+            .arg(&schedule)
+            .arg("--runs-dir")
+            .arg(home.path().join("runs"))
+            .output()
+            .unwrap();
+        let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+        match output.status.code().unwrap() {
+            // The node has not come as far as the failpoint.
+            3 if !text.contains("kill injected") => Err(text),
+            code => Ok(Some((code, text))),
+        }
+    })
 }
 
 #[test]
 #[ignore = "tier 2: it waits in vain for the lost element"]
 fn a_kill_before_a_write_loses_it() {
-    let Some((code, text)) = run(&[("kill:one", "before write 2 of log")], "3s") else {
+    let Some((code, text)) = run(&[("kill:one", "before write 2 of log")]) else {
         return;
     };
     assert!(
@@ -51,7 +58,7 @@ fn a_kill_after_a_write_loses_nothing_and_a_call_that_does_not_come_is_no_error(
         ("kill:one", "after write 9 of log"),
         ("power-cut:one", "before fsync of *.wal"),
     ];
-    let Some((code, text)) = run(&faults, "3s") else {
+    let Some((code, text)) = run(&faults) else {
         return;
     };
     for expected in [

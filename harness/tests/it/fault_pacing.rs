@@ -4,7 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::{json, partita, printed, run, skip_without, turn};
+use crate::longer_runs::{LongerRuns as _, run_for};
+use crate::support::{json, partita, printed, skip_without, turn};
 
 /// A correct store whose nodes share one folder. A node leads while it renews a lease there, and another takes over 2.5 s
 /// after that has stopped. `STALE` makes it a store that answers one read wrongly, and then no more.
@@ -95,7 +96,8 @@ fn faults_outlast_a_slow_election_and_the_run_keeps_their_times() {
         return;
     };
     let runs = home.path().join("runs");
-    let output = run(
+    let output = run_for(
+        0,
         &runs,
         &[&definition, "--nemesis", "kill:leader", "--time-limit", "15s"],
     );
@@ -109,7 +111,7 @@ fn faults_outlast_a_slow_election_and_the_run_keeps_their_times() {
     assert!(faults[0]["for_ms"].as_integer().unwrap() > 4_000, "{faults}");
 
     let mut replay = partita(&["replay", "--json", "--runs-dir"]);
-    let output = replay.arg(&runs).arg(&directory).output().unwrap();
+    let output = replay.arg(&runs).arg(&directory).output_for(0);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let again = PathBuf::from(json(&output)["runs"][0]["run_dir"].as_str().unwrap());
     assert_eq!(planned(&again), faults);
@@ -132,7 +134,7 @@ fn reads_that_can_not_succeed_do_not_hold_a_certain_verdict() {
         "--time-limit",
         "5s",
     ];
-    let output = run(&home.path().join("runs"), &arguments);
+    let output = run_for(1, &home.path().join("runs"), &arguments);
     assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let checks = json(&output)["checks"].to_string();
     for part in [

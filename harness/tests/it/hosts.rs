@@ -11,6 +11,7 @@ use nix::unistd::Pid;
 
 use crate::bed::{Bed, SSH};
 use crate::formats::assert_documented;
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{
     assert_run_documented, assert_survived, has_netns, json, partita, printed, processes_with, root,
     skip_optional, skip_without, turn, until,
@@ -92,8 +93,7 @@ fn a_definition_runs_behind_an_agent_and_leaves_nothing() {
         home.path(),
         "--hosts far --nemesis pause:all,delay:all-clients --time-limit 10s",
     )
-    .output()
-    .unwrap();
+    .output_with_faults("pause,delay");
     let told = assert_survived(&output, "pause,delay");
     assert_run_documented(&told);
     let log = fs::read_to_string(home.path().join("runs/latest/nodes/n1/node.log")).unwrap();

@@ -8,6 +8,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 use crate::formats::assert_documented;
+use crate::longer_runs::{exited_with, until_enough};
 use crate::support::{json, partita, printed, processes_with, turn, until_fault};
 
 /// A short hunt on three nodes with its directory in `home`, one episode at a time.
@@ -22,6 +23,10 @@ fn hunt(home: &Path, arguments: &[&str]) -> Output {
 #[test]
 fn a_violation_ends_the_hunt_and_its_plan_fails_again() {
     let _turn = turn();
+    until_enough(hunt_local_reads);
+}
+
+fn hunt_local_reads(factor: u32) -> Result<(), String> {
     let home = tempfile::tempdir().unwrap();
     // It shows whenever a follower is cut off.
     let defect = [
@@ -33,7 +38,7 @@ fn a_violation_ends_the_hunt_and_its_plan_fails_again() {
         "--nemesis",
         "partition",
         "--time-limit",
-        "6s",
+        &format!("{}s", 6 * factor),
         "--shrink-time",
         "1s",
     ];
@@ -41,16 +46,19 @@ fn a_violation_ends_the_hunt_and_its_plan_fails_again() {
         home.path(),
         &[&defect[..], &["--time", "90s", "--seed", "1"]].concat(),
     );
-    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
+    let output = exited_with(1, output)?;
     let result = json(&output);
     assert_documented("partita hunt --json", &result);
     let found = &result["found"];
-    assert!(found["again"].as_u64() > Some(0), "{found}");
+    if found["again"].as_u64().unwrap() == 0 {
+        return Err(format!("the one repetition has missed the bug: {found}"));
+    }
     assert_eq!(found["runs"], 1, "--shrink-time has room for no more");
     let run = Path::new(found["run_dir"].as_str().unwrap());
     assert!(run.join("plan.toml").is_file() && run.join("report.html").is_file());
     assert!(home.path().join("hunt/small-plan.toml").is_file());
     assert!(!home.path().join("hunt/shrinking").exists());
+    Ok(())
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use crate::bed::{Bed, DOCKER};
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{assert_survived, has_netns, partita, printed, root, skip_optional, skip_without, turn};
 
 /// Writes `oci.tar.gz`, an image in the OCI layout with etcd and a shell. Its second layer deletes, hides and replaces what the first
@@ -56,10 +57,13 @@ fn a_node_sees_the_layers_of_its_image_and_nothing_gets_out() {
             "--json",
             "--nodes=1",
             "--nemesis=kill:all",
-            "--time-limit=6s",
+            "--time-limit",
+            "6s",
             "--rate=50",
         ]);
-        run.env("LEAK", "host").current_dir(&home).output().unwrap()
+        run.env("LEAK", "host")
+            .current_dir(&home)
+            .output_with_faults("kill")
     };
     assert_survived(&run("./oci.tar.gz"), "kill");
     let log = fs::read_to_string(home.path().join("runs/latest/nodes/n1/node.log")).unwrap();

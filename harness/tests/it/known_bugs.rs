@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use crate::disks::disks_can_fail;
-use crate::support::{has_netns, json, printed, run, skip_optional, turn};
+use crate::longer_runs::run_for;
+use crate::support::{has_netns, json, printed, skip_optional, turn};
 
 /// A cut that is longer than Sentinel's patience and its election together.
 const LEADER_ISOLATED: &str = r#"
@@ -51,9 +52,9 @@ fn redis_can_be_tested() -> bool {
         && !skip_optional("network namespaces", has_netns())
 }
 
-fn redis(runs: &Path, arguments: &[&str]) -> std::process::Output {
+fn redis(expected: i32, runs: &Path, arguments: &[&str]) -> std::process::Output {
     let common = ["redis-sentinel", "--nodes", "3", "--seed", "1", "--rate", "200"];
-    run(runs, &[&common, arguments].concat())
+    run_for(expected, runs, &[&common, arguments].concat())
 }
 
 #[test]
@@ -67,6 +68,7 @@ fn redis_sentinel_loses_writes_that_an_isolated_master_acknowledged() {
     let schedule = runs.path().join("schedule.toml");
     std::fs::write(&schedule, LEADER_ISOLATED).unwrap();
     let output = redis(
+        1,
         runs.path(),
         &["--time-limit", "11s", "--schedule", schedule.to_str().unwrap()],
     );
@@ -85,7 +87,7 @@ fn redis_sentinel_is_linearizable_while_its_master_stays() {
         return;
     }
     let runs = tempfile::tempdir().unwrap();
-    let output = redis(runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
+    let output = redis(0, runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 
@@ -96,7 +98,7 @@ fn nats_can_be_tested() -> bool {
 }
 
 /// Without compare-and-set, which NATS 2.9 gets wrong by itself (nats-server issue 4320).
-fn nats(runs: &Path, arguments: &[&str]) -> std::process::Output {
+fn nats(expected: i32, runs: &Path, arguments: &[&str]) -> std::process::Output {
     let common = [
         "nats",
         "--workload",
@@ -108,7 +110,7 @@ fn nats(runs: &Path, arguments: &[&str]) -> std::process::Output {
         "--rate",
         "200",
     ];
-    run(runs, &[&common, arguments].concat())
+    run_for(expected, runs, &[&common, arguments].concat())
 }
 
 #[test]
@@ -122,6 +124,7 @@ fn nats_loses_in_a_power_cut_what_it_acknowledged() {
     let schedule = runs.path().join("schedule.toml");
     std::fs::write(&schedule, POWER_CUT).unwrap();
     let output = nats(
+        1,
         runs.path(),
         &["--time-limit", "10s", "--schedule", schedule.to_str().unwrap()],
     );
@@ -141,7 +144,7 @@ fn nats_is_linearizable_while_nothing_happens() {
         return;
     }
     let runs = tempfile::tempdir().unwrap();
-    let output = nats(runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
+    let output = nats(0, runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 
@@ -150,9 +153,9 @@ fn etcd_says(version: &str) -> bool {
     told.is_ok_and(|told| String::from_utf8_lossy(&told.stdout).contains(version))
 }
 
-fn etcd_leased(runs: &Path, arguments: &[&str]) -> std::process::Output {
+fn etcd_leased(expected: i32, runs: &Path, arguments: &[&str]) -> std::process::Output {
     let common = ["etcd-leased", "--nodes", "3", "--seed", "1", "--rate", "200"];
-    run(runs, &[&common, arguments].concat())
+    run_for(expected, runs, &[&common, arguments].concat())
 }
 
 #[test]
@@ -168,6 +171,7 @@ fn an_old_leader_of_etcd_3_4_ends_a_lease_that_the_new_one_keeps() {
     let schedule = runs.path().join("schedule.toml");
     std::fs::write(&schedule, LEADER_STALLED).unwrap();
     let output = etcd_leased(
+        1,
         runs.path(),
         &[
             "--time-limit",
@@ -195,7 +199,7 @@ fn a_lease_of_etcd_stays_while_nothing_happens() {
         return;
     }
     let runs = tempfile::tempdir().unwrap();
-    let output = etcd_leased(runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
+    let output = etcd_leased(0, runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 
@@ -227,7 +231,7 @@ fn what_one_node_of_etcd_has_may_be_stale() {
         "--on-violation",
         "stop",
     ];
-    let output = run(runs.path(), &[&common[..], &local].concat());
+    let output = run_for(1, runs.path(), &[&common[..], &local].concat());
     assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     assert_ne!(
         json(&output)["anomalies"],

@@ -13,6 +13,7 @@ use partita::model::Model;
 use partita::target::*;
 use partita::workload::{Generator, Workload};
 
+use crate::longer_runs::until_enough;
 use crate::support::{json, printed, turn};
 
 /// Our own Raft, as if somebody had added it.
@@ -169,15 +170,22 @@ impl Fault for AddedFault {
 #[test]
 fn a_test_runs_a_cluster_and_gives_a_command_that_repeats_it() {
     let _turn = turn();
-    let run = partita::test(&Added)
-        .nodes(3)
-        .workload(&AddedWorkload { extra_checks: &[] })
-        .model(REGISTER)
-        .fault(&AddedFault)
-        .nemesis("added-pause")
-        .time_limit(Duration::from_secs(5))
-        .seed(7)
-        .run();
+    let (run, seconds) = until_enough(|factor| {
+        let seconds = u64::from(5 * factor);
+        let run = partita::test(&Added)
+            .nodes(3)
+            .workload(&AddedWorkload { extra_checks: &[] })
+            .model(REGISTER)
+            .fault(&AddedFault)
+            .nemesis("added-pause")
+            .time_limit(Duration::from_secs(seconds))
+            .seed(7)
+            .run();
+        match run.is_valid() || run.is_invalid() {
+            true => Ok((run, seconds)),
+            false => Err(run.to_string()),
+        }
+    });
     assert!(run.is_valid(), "{run}");
     let text = run.to_string();
     let report = run.directory().join("report.html");
@@ -190,7 +198,7 @@ fn a_test_runs_a_cluster_and_gives_a_command_that_repeats_it() {
     let command = command.lines().next().unwrap().trim();
     assert!(
         command.ends_with(
-            " run added --nodes 3 --workload added-register --nemesis added-pause --time-limit 5s --seed 7"
+            &format!(" run added --nodes 3 --workload added-register --nemesis added-pause --time-limit {seconds}s --seed 7")
         ),
         "{text}"
     );
@@ -237,17 +245,23 @@ impl HistoryChecker for WriteQuota {
 #[test]
 fn a_check_of_ones_own_decides_a_run_and_is_known_to_every_command() {
     let _turn = turn();
-    let run = partita::test(&Added)
-        .nodes(3)
-        .workload(&AddedWorkload {
-            extra_checks: &["large-quota", "small-quota"],
-        })
-        .model(REGISTER)
-        .checker(&WriteQuota("large-quota", usize::MAX))
-        .checker(&WriteQuota("small-quota", 1))
-        .nemesis("none")
-        .time_limit(Duration::from_secs(2))
-        .run();
+    let run = until_enough(|factor| {
+        let run = partita::test(&Added)
+            .nodes(3)
+            .workload(&AddedWorkload {
+                extra_checks: &["large-quota", "small-quota"],
+            })
+            .model(REGISTER)
+            .checker(&WriteQuota("large-quota", usize::MAX))
+            .checker(&WriteQuota("small-quota", 1))
+            .nemesis("none")
+            .time_limit(factor * Duration::from_secs(2))
+            .run();
+        match run.is_invalid() {
+            true => Ok(run),
+            false => Err(run.to_string()),
+        }
+    });
     let (text, directory) = (run.to_string(), run.directory());
     let has_anomaly = |text: &str| {
         text.to_lowercase().contains("write over quota") && text.contains("One write too many succeeded.")

@@ -4,8 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use crate::longer_runs::run_for;
 use crate::support::{
-    has_netns, json, partita, printed, root, run, skip_optional, skip_without, turn, write_certificates,
+    has_netns, json, partita, printed, root, skip_optional, skip_without, turn, write_certificates,
 };
 
 const DEFINITION: &str = r#"
@@ -73,10 +74,10 @@ fn folder() -> Option<tempfile::TempDir> {
     Some(folder)
 }
 
-fn run_variant(folder: &Path, variant: &str, options: &str) -> Output {
+fn run_variant(expected: i32, folder: &Path, variant: &str, options: &str) -> Output {
     let definition = format!("{}/sealed.toml{variant}", folder.display());
     let arguments = [definition.as_str()].into_iter().chain(options.split(' '));
-    run(&folder.join("runs"), &Vec::from_iter(arguments))
+    run_for(expected, &folder.join("runs"), &Vec::from_iter(arguments))
 }
 
 #[test]
@@ -84,6 +85,7 @@ fn nodes_are_unsealed_once_for_each_start_and_faults_hit_their_role() {
     let _turn = turn();
     let Some(folder) = folder() else { return };
     let output = run_variant(
+        0,
         folder.path(),
         "",
         "--nemesis kill:all@gateway --time-limit 8s --min-ok 1",
@@ -111,6 +113,7 @@ fn a_step_that_fails_after_a_restart_is_not_held_against_the_system() {
     let _turn = turn();
     let Some(folder) = folder() else { return };
     let output = run_variant(
+        3,
         folder.path(),
         ":once-only",
         "--nemesis kill:n3 --time-limit 6s --min-ok 1",
@@ -125,7 +128,7 @@ fn a_start_that_fails_names_its_step() {
     let _turn = turn();
     let Some(folder) = folder() else { return };
     let failure = |variant, expected: &str| {
-        let output = run_variant(folder.path(), variant, "--nemesis none");
+        let output = run_variant(255, folder.path(), variant, "--nemesis none");
         let text = printed(&output);
         assert!(
             output.status.code() == Some(255) && text.contains(expected),

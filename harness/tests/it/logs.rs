@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{partita, printed, root, skip_without, small_turn};
 
 /// Runs a workload on the toy broker with this bug, and holds it to an exit code and a text.
@@ -36,8 +37,7 @@ fn ends(workload: &str, bug: &str, code: i32, text: &str) {
         ])
         .args(["--rate", "300", "--concurrency", "3", "--runs-dir"])
         .args([&runs, &definition])
-        .output()
-        .unwrap();
+        .output_for(code);
     assert_eq!(output.status.code(), Some(code), "{}", printed(&output));
     assert!(printed(&output).contains(text), "{}", printed(&output));
 }

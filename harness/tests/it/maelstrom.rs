@@ -3,14 +3,13 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{
-    assert_run_documented, has_netns, json, partita, printed, root, run, skip_without, turn,
-};
+use crate::longer_runs::{LongerRuns as _, run_for};
+use crate::support::{assert_run_documented, has_netns, json, partita, printed, root, skip_without, turn};
 
-fn test(runs: &Path, node: &str, more: &[&str]) -> (Option<i32>, serde_json::Value) {
+fn test(expected: i32, runs: &Path, node: &str, more: &[&str]) -> (Option<i32>, serde_json::Value) {
     let node = root().join("harness").join(node);
     let arguments = ["maelstrom", "--binary", node.to_str().unwrap(), "--nodes", "3"];
-    let output = run(runs, &[&arguments, more].concat());
+    let output = run_for(expected, runs, &[&arguments, more].concat());
     assert!(
         output.status.code().is_some_and(|code| code < 2),
         "{}",
@@ -39,7 +38,7 @@ fn a_raft_without_networking_code_survives_cuts_and_kills() {
         "--seed",
         "3",
     ];
-    let (code, told) = test(home.path(), "examples/maelstrom/raft.py", &faults);
+    let (code, told) = test(0, home.path(), "examples/maelstrom/raft.py", &faults);
     assert_eq!(code, Some(0), "{told}");
     assert_run_documented(&told);
 }
@@ -62,7 +61,7 @@ fn a_leader_that_answers_reads_alone_is_found_out() {
         "--seed",
         "1",
     ];
-    let (code, told) = test(home.path(), "tests/nodes/stale_raft.py", &faults);
+    let (code, told) = test(1, home.path(), "tests/nodes/stale_raft.py", &faults);
     assert_eq!(code, Some(1), "{told}");
     let run = Path::new(told["run_dir"].as_str().unwrap());
     let messages = std::fs::read_to_string(run.join("messages.json")).unwrap();
@@ -87,7 +86,7 @@ fn a_leader_that_answers_reads_alone_is_found_out() {
 }
 
 /// Runs the node with one copy and this quirk. Returns the exit code, what was printed as one line, and the verdict's file.
-fn with_quirk(quirk: &str, more: &[&str]) -> Option<(i32, String, serde_json::Value)> {
+fn with_quirk(expected: i32, quirk: &str, more: &[&str]) -> Option<(i32, String, serde_json::Value)> {
     let _turn = turn();
     if skip() {
         return None;
@@ -107,8 +106,7 @@ fn with_quirk(quirk: &str, more: &[&str]) -> Option<(i32, String, serde_json::Va
     let output = command
         .env("QUIRK", quirk)
         .env_remove("PYTHONUNBUFFERED")
-        .output()
-        .unwrap();
+        .output_for(expected);
     let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
     let verdict = std::fs::read(runs.path().join("latest/verdict.json")).expect(&text);
     Some((
@@ -120,7 +118,7 @@ fn with_quirk(quirk: &str, more: &[&str]) -> Option<(i32, String, serde_json::Va
 
 #[test]
 fn every_request_to_a_correct_node_is_answered() {
-    let Some((code, text, verdict)) = with_quirk("", &[]) else {
+    let Some((code, text, verdict)) = with_quirk(0, "", &[]) else {
         return;
     };
     assert_eq!(code, 0, "{text}");
@@ -132,6 +130,7 @@ fn every_request_to_a_correct_node_is_answered() {
 #[test]
 fn followers_may_turn_every_client_away() {
     let Some((code, text, _)) = with_quirk(
+        0,
         "leader-only",
         &["--nemesis", "none", "--nodes", "3", "--concurrency", "6"],
     ) else {
@@ -155,7 +154,7 @@ fn a_breach_of_the_protocol_is_named_and_is_neither_a_violation_nor_a_pass() {
             "n1 wrote a line to standard output that is not a message: `{'src': 'n1'",
         ),
     ] {
-        let Some((code, text, _)) = with_quirk(quirk, &[]) else {
+        let Some((code, text, _)) = with_quirk(3, quirk, &[]) else {
             return;
         };
         assert!(code == 3 && text.contains(named), "{quirk}: {text}");
@@ -165,7 +164,7 @@ fn a_breach_of_the_protocol_is_named_and_is_neither_a_violation_nor_a_pass() {
 
 #[test]
 fn a_log_line_on_standard_output_is_only_mentioned() {
-    let Some((code, text, _)) = with_quirk("chatter", &[]) else {
+    let Some((code, text, _)) = with_quirk(0, "chatter", &[]) else {
         return;
     };
     assert!(
@@ -176,7 +175,7 @@ fn a_log_line_on_standard_output_is_only_mentioned() {
 
 #[test]
 fn a_node_that_never_flushes_is_told_so_and_not_waited_for() {
-    let Some((code, text, _)) = with_quirk("no-flush", &[]) else {
+    let Some((code, text, _)) = with_quirk(255, "no-flush", &[]) else {
         return;
     };
     assert!(code == 255 && text.contains("flush standard output"), "{text}");
@@ -188,7 +187,7 @@ fn a_node_that_never_flushes_is_told_so_and_not_waited_for() {
 
 #[test]
 fn a_value_that_nobody_could_have_written_is_a_violation() {
-    let Some((code, text, _)) = with_quirk("damaged", &[]) else {
+    let Some((code, text, _)) = with_quirk(1, "damaged", &[]) else {
         return;
     };
     assert!(code == 1 && text.contains('#'), "{text}");
@@ -196,7 +195,7 @@ fn a_value_that_nobody_could_have_written_is_a_violation() {
 
 #[test]
 fn a_definite_error_for_a_write_that_happened_is_the_nodes_fault() {
-    let Some((code, text, verdict)) = with_quirk("denies", &[]) else {
+    let Some((code, text, verdict)) = with_quirk(1, "denies", &[]) else {
         return;
     };
     assert!(code == 1 && !text.contains("look at the clients first"), "{text}");
@@ -210,7 +209,7 @@ fn a_definite_error_for_a_write_that_happened_is_the_nodes_fault() {
 
 #[test]
 fn a_violation_after_a_kill_of_a_node_without_files_comes_with_a_hint() {
-    let Some((code, text, _)) = with_quirk("", &["--nemesis", "kill:n1", "--nodes", "2"]) else {
+    let Some((code, text, _)) = with_quirk(1, "", &["--nemesis", "kill:n1", "--nodes", "2"]) else {
         return;
     };
     assert!(

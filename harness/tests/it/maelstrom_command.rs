@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{assert_run_documented, json, partita, printed, root, skip_without, turn};
 
 fn example(name: &str) -> String {
@@ -11,10 +12,10 @@ fn example(name: &str) -> String {
     path.display().to_string()
 }
 
-fn test(home: &Path, node: &str, flags: &str) -> Output {
+fn test(expected: i32, home: &Path, node: &str, flags: &str) -> Output {
     let mut command = partita(&["maelstrom", "test", "--bin", node]);
     command.args(flags.split_whitespace()).current_dir(home);
-    command.output().unwrap()
+    command.output_for(expected)
 }
 
 fn skip() -> bool {
@@ -68,6 +69,7 @@ fn flags_become_options_of_run() {
         ),
     ] {
         let output = test(
+            0,
             home.path(),
             "/bin/cat",
             &format!("--print-command --seed 7 {flags}"),
@@ -99,7 +101,7 @@ fn flags_become_options_of_run() {
         ),
         ("--rate 0 --max-msgs-per-op 30", "--rate 0 sends no requests"),
     ] {
-        let output = test(home.path(), "/bin/cat", flags);
+        let output = test(254, home.path(), "/bin/cat", flags);
         assert!(
             output.status.code() == Some(254) && printed(&output).contains(why),
             "{}",
@@ -125,8 +127,7 @@ fn a_link_named_maelstrom_fills_the_store() {
         )
         .env("XDG_STATE_HOME", home.path())
         .current_dir(home.path())
-        .output()
-        .unwrap();
+        .output_for(0);
     let (text, stdout) = (printed(&output), String::from_utf8_lossy(&output.stdout));
     assert_eq!(output.status.code(), Some(0), "{text}");
     assert!(
@@ -175,7 +176,7 @@ fn a_threshold_that_is_missed_fails_the_run_and_its_replay() {
     }
     let home = tempfile::tempdir().unwrap();
     let flags = "-w broadcast --node-count 2 --time-limit 1 --rate 30 --seed 1 --json --max-msgs-per-op 0 --test-count 3";
-    let output = test(home.path(), &example("broadcast.py"), flags);
+    let output = test(1, home.path(), &example("broadcast.py"), flags);
     let told = json(&output);
     assert_eq!(output.status.code(), Some(1), "{told}");
     assert!(
@@ -231,7 +232,7 @@ fn exit_codes_are_maelstroms() {
         ),
         ("false", "-w echo", 255, "Test crashed!"),
     ] {
-        let output = test(home.path(), node, flags);
+        let output = test(code, home.path(), node, flags);
         let text = printed(&output);
         assert!(
             output.status.code() == Some(code) && text.contains(closing),
@@ -241,5 +242,5 @@ fn exit_codes_are_maelstroms() {
         assert_eq!(results.ends_with(":valid? true}\n"), code == 0, "{results}");
     }
     let flags = "-w echo --node-count 2 --time-limit 2 --nemesis partition --json";
-    assert_run_documented(&json(&test(home.path(), &echo, flags)));
+    assert_run_documented(&json(&test(0, home.path(), &echo, flags)));
 }

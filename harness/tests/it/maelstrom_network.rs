@@ -5,10 +5,11 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-use crate::support::{json, printed, root, run, skip_without, turn};
+use crate::longer_runs::run_for;
+use crate::support::{json, printed, root, skip_without, turn};
 
 /// Runs the node that numbers its messages. `None` if the test is skipped.
-fn numbered(runs: &Path, options: &str) -> Option<Output> {
+fn numbered(expected: i32, runs: &Path, options: &str) -> Option<Output> {
     let _turn = turn();
     if skip_without(
         "python3",
@@ -20,7 +21,7 @@ fn numbered(runs: &Path, options: &str) -> Option<Output> {
     let mut arguments = vec!["maelstrom", "--binary", node.to_str().unwrap(), "--seed", "1"];
     arguments.extend(["--operation-timeout", "5m", "--min-ok", "0"]);
     arguments.extend(options.split_whitespace());
-    Some(run(runs, &arguments))
+    Some(run_for(expected, runs, &arguments))
 }
 
 /// What a node had seen when it served its last request.
@@ -39,7 +40,7 @@ fn missing(seen: &Value) -> u64 {
 fn a_burst_to_nodes_that_are_still_starting_arrives_once_and_not_early() {
     let runs = tempfile::tempdir().unwrap();
     let options = "--node-names n0,db-1,z --node-arg burst --node-arg 2000 --latency 300ms --nemesis none --time-limit 1s";
-    let Some(output) = numbered(runs.path(), options) else {
+    let Some(output) = numbered(0, runs.path(), options) else {
         return;
     };
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
@@ -57,7 +58,7 @@ fn without_namespaces_a_partition_loses_messages_on_its_links_and_no_others() {
     let runs = tempfile::tempdir().unwrap();
     let options = "--nodes 3 --node-arg steady --network proxy --nemesis partition:n1>n2 --nemesis-interval 1s \
                    --time-limit 4s --rate 60";
-    let Some(output) = numbered(runs.path(), options) else {
+    let Some(output) = numbered(0, runs.path(), options) else {
         return;
     };
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
@@ -91,7 +92,7 @@ fn forty_nodes_are_partitioned_in_every_shape() {
         "--nodes 40 --node-arg steady --latency 20ms --latency-dist exponential --rate 20 --nemesis {faults} \
          --nemesis-interval 1s --time-limit 15s"
     );
-    let Some(output) = numbered(runs.path(), &options) else {
+    let Some(output) = numbered(0, runs.path(), &options) else {
         return;
     };
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
@@ -102,7 +103,7 @@ fn forty_nodes_are_partitioned_in_every_shape() {
 fn a_run_in_which_the_relay_gives_up_has_no_verdict() {
     let runs = tempfile::tempdir().unwrap();
     let options = "--nodes 1 --node-arg endless --nemesis none --time-limit 1s";
-    let Some(output) = numbered(runs.path(), options) else {
+    let Some(output) = numbered(255, runs.path(), options) else {
         return;
     };
     let text = printed(&output);

@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{json, partita, printed, root, skip_without, small_turn, until};
 
 struct Tested {
@@ -49,11 +50,7 @@ fn test(words: &str, code: i32) -> Tested {
     let mut command = partita(&["maelstrom", "test", "--bin"]);
     command.arg(root().join("harness/tests/nodes/habits.py"));
     command.args("--node-count 1 --time-limit 1 --rate 100 --seed 1".split(' '));
-    let output = command
-        .args(words.split(' '))
-        .current_dir(&home)
-        .output()
-        .unwrap();
+    let output = command.args(words.split(' ')).current_dir(&home).output_for(code);
     assert_eq!(output.status.code(), Some(code), "{}", printed(&output));
     let text = Vec::from_iter(printed(&output).split_whitespace()).join(" ");
     Tested { home, text }

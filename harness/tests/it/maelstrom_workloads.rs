@@ -3,10 +3,11 @@
 
 use std::process::Command;
 
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{partita, printed, root, skip_without, small_turn};
 
 /// Runs one node. Returns the exit code, and what was printed as one line.
-fn run(node: &str, workload: &str, more: &[&str]) -> Option<(i32, String)> {
+fn run(expected: i32, node: &str, workload: &str, more: &[&str]) -> Option<(i32, String)> {
     let _turn = small_turn();
     if skip_without(
         "python3",
@@ -42,13 +43,14 @@ fn run(node: &str, workload: &str, more: &[&str]) -> Option<(i32, String)> {
         .arg("--binary")
         .arg(root().join("harness").join(node))
         .args(more);
-    let output = command.arg("--runs-dir").arg(runs.path()).output().unwrap();
+    let output = command.arg("--runs-dir").arg(runs.path()).output_for(expected);
     let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
     Some((output.status.code().unwrap(), text))
 }
 
-fn strict(workload: &str, serves: &str, mistake: &str) -> Option<(i32, String)> {
+fn strict(expected: i32, workload: &str, serves: &str, mistake: &str) -> Option<(i32, String)> {
     run(
+        expected,
         "tests/nodes/strict.py",
         workload,
         &["--node-arg", serves, "--node-arg", mistake],
@@ -60,7 +62,7 @@ fn strict(workload: &str, serves: &str, mistake: &str) -> Option<(i32, String)> 
 fn nodes_get_only_what_maelstrom_would_send() {
     let all = "echo unique-ids broadcast g-set g-counter pn-counter lin-kv txn-rw-register txn-list-append";
     for workload in all.split(' ') {
-        let Some((code, text)) = strict(workload, workload, "none") else {
+        let Some((code, text)) = strict(0, workload, workload, "none") else {
             return;
         };
         assert!(code == 0 && !text.contains("note:"), "{workload}: {text}");
@@ -82,7 +84,7 @@ fn wrong_answers_are_named() {
         ),
         ("txn-rw-register", "zero", 0, "read 0, which no client writes"),
     ] {
-        let Some((code, text)) = strict(workload, workload, mistake) else {
+        let Some((code, text)) = strict(expected, workload, workload, mistake) else {
             return;
         };
         assert!(code == expected && text.contains(named), "{mistake}: {text}");
@@ -91,7 +93,7 @@ fn wrong_answers_are_named() {
 
 #[test]
 fn a_cas_that_is_refused_although_the_value_was_right_is_a_violation() {
-    let Some((code, text)) = strict("lin-kv", "lin-kv", "other-value") else {
+    let Some((code, text)) = strict(1, "lin-kv", "lin-kv", "other-value") else {
         return;
     };
     assert!(code == 1 && text.contains("refused"), "{text}");
@@ -99,7 +101,7 @@ fn a_cas_that_is_refused_although_the_value_was_right_is_a_violation() {
 
 #[test]
 fn an_unsupported_request_and_its_stack_trace_are_shown() {
-    let Some((code, text)) = strict("unique-ids", "echo", "none") else {
+    let Some((code, text)) = strict(3, "unique-ids", "echo", "none") else {
         return;
     };
     assert!(
@@ -114,7 +116,7 @@ fn an_unsupported_request_and_its_stack_trace_are_shown() {
 
 #[test]
 fn the_workload_of_a_node_is_guessed_when_it_fails() {
-    let Some((code, text)) = run("examples/maelstrom/unique_ids.py", "register", &[]) else {
+    let Some((code, text)) = run(3, "examples/maelstrom/unique_ids.py", "register", &[]) else {
         return;
     };
     assert!(code == 3 && text.contains("try --workload unique-ids."), "{text}");

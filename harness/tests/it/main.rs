@@ -36,6 +36,7 @@ mod late_or_lost;
 mod library;
 mod life_cycle;
 mod logs;
+mod longer_runs;
 mod maelstrom;
 mod maelstrom_command;
 mod maelstrom_network;

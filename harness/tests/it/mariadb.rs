@@ -3,7 +3,8 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::support::{has_netns, json, printed, run, skip_optional, turn};
+use crate::longer_runs::run_for;
+use crate::support::{has_netns, json, printed, skip_optional, turn};
 
 fn can_be_tested() -> bool {
     let there = Path::new("/usr/sbin/mariadbd").is_file();
@@ -34,7 +35,7 @@ fn one_server_is_strict_serializable_though_it_is_killed() {
         "--seed",
         "1",
     ];
-    let output = run(runs.path(), &[&arguments[..], &["--nemesis", "kill"]].concat());
+    let output = run_for(0, runs.path(), &[&arguments[..], &["--nemesis", "kill"]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     assert_eq!(
         json(&output)["facts"]["target version"]
@@ -65,7 +66,8 @@ fn galera_loses_money_unless_transactions_are_isolated() {
             "--seed",
             "1",
         ];
-        let output = run(
+        let output = run_for(
+            code,
             runs.path(),
             &[&arguments[..], &["--isolation", isolation]].concat(),
         );

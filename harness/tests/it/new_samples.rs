@@ -4,7 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{json, partita, printed, run, skip_optional, skip_without, turn};
+use crate::longer_runs::run_for;
+use crate::support::{json, partita, printed, skip_optional, skip_without, turn};
 
 /// Does what a sample says of its bug: a line becomes what is called its cure.
 fn cure(folder: &Path) {
@@ -41,17 +42,17 @@ fn check(language: &str, rate: &str) {
     assert!(text.contains("\n  partita run mykv/mykv.toml "), "{text}");
 
     let definition = home.path().join("mykv/mykv.toml");
-    let test = || {
+    let test = |expected| {
         let faults = ["--nemesis", "partition:isolate-one,kill:one", "--seed", "3"];
         let amount = ["--nodes", "3", "--time-limit", "8s", "--rate", rate];
         let arguments = [&[definition.to_str().unwrap()], &faults[..], &amount[..]].concat();
-        let output = run(&home.path().join("runs"), &arguments);
+        let output = run_for(expected, &home.path().join("runs"), &arguments);
         (output.status.code(), json(&output))
     };
-    let (code, told) = test();
+    let (code, told) = test(1);
     assert_eq!(code, Some(1), "{told:#}");
     cure(&home.path().join("mykv"));
-    let (code, told) = test();
+    let (code, told) = test(0);
     assert_eq!(code, Some(0), "{told:#}");
 }
 

@@ -3,7 +3,8 @@
 use std::path::Path;
 use std::process::{Output, Stdio};
 
-use crate::support::{json, partita, printed, processes_with, run, turn};
+use crate::longer_runs::{exited_with, until_enough};
+use crate::support::{json, partita, printed, processes_with, run, turn, until};
 
 /// A matrix of simulated cells, which take seconds, and the canaries that are given.
 fn simulations(home: &Path, cells: &str, canaries: &str) -> String {
@@ -92,11 +93,18 @@ fn the_nightly_that_is_shipped_can_be_read() {
 #[test]
 fn a_night_that_was_killed_is_taken_up_and_its_run_ends_with_it() {
     let _turn = turn();
+    until_enough(kill_and_resume_night);
+}
+
+fn kill_and_resume_night(factor: u32) -> Result<(), String> {
     let home = tempfile::tempdir().unwrap();
     let file = simulations(home.path(), "\"raft\"", CAUGHT);
-    let runs = "\n[[runs]]\ntargets = [\"raft\"]\nworkloads = [\"register\"]\nfaults = [\"kill:one\"]\nseeds = 2\n\
-                options = \"--nodes 3 --time-limit 8s --rate 500 --network proxy\"\n";
-    let text = std::fs::read_to_string(&file).unwrap() + runs;
+    let runs = format!(
+        "\n[[runs]]\ntargets = [\"raft\"]\nworkloads = [\"register\"]\nfaults = [\"kill:one\"]\nseeds = 2\n\
+                options = \"--nodes 3 --time-limit {}s --rate 500 --network proxy\"\n",
+        8 * factor
+    );
+    let text = std::fs::read_to_string(&file).unwrap() + &runs;
     std::fs::write(&file, text).unwrap();
     let night = home.path().join("night");
     let mut child = partita(&["matrix", &file, "--seed", "7", "--dir"])
@@ -126,9 +134,7 @@ fn a_night_that_was_killed_is_taken_up_and_its_run_ends_with_it() {
     child.wait().unwrap();
     // Its controller and nodes are killed with it.
     let name = night.join("runs").display().to_string();
-    while !processes_with(&name).is_empty() {
-        std::thread::sleep(std::time::Duration::from_millis(20));
-    }
+    until("the run is gone", || processes_with(&name).is_empty());
     let kept = std::fs::read_dir(night.join("cells")).unwrap().count();
     assert!(kept >= 1, "the canary was done before");
     let listed = partita(&["matrix", "--dry-run", "--resume"]).arg(&night).output();
@@ -139,7 +145,7 @@ fn a_night_that_was_killed_is_taken_up_and_its_run_ends_with_it() {
         .arg(&night)
         .output()
         .unwrap();
-    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
+    let output = exited_with(0, output)?;
     let told = json(&output);
     let names: Vec<_> = told["cells"]
         .as_array()
@@ -166,17 +172,22 @@ fn a_night_that_was_killed_is_taken_up_and_its_run_ends_with_it() {
         told["cells"],
         "what is done is not done again"
     );
+    Ok(())
 }
 
 #[test]
 fn a_run_comes_again_from_its_plan() {
     let _turn = turn();
+    until_enough(run_and_replay);
+}
+
+fn run_and_replay(factor: u32) -> Result<(), String> {
     let home = tempfile::tempdir().unwrap();
     let asked = [
         "--nodes",
         "3",
         "--time-limit",
-        "8s",
+        &format!("{}s", 8 * factor),
         "--rate",
         "500",
         "--nemesis",
@@ -187,13 +198,13 @@ fn a_run_comes_again_from_its_plan() {
         "3",
     ];
     let first = run(home.path(), &asked);
-    assert_eq!(first.status.code(), Some(0), "{}", printed(&first));
+    let first = exited_with(0, first)?;
     let directory = json(&first)["run_dir"].as_str().unwrap().to_owned();
     let replayed = partita(&["replay", &directory, "--json", "--runs-dir"])
         .arg(home.path())
         .output()
         .unwrap();
-    assert_eq!(replayed.status.code(), Some(0), "{}", printed(&replayed));
+    let replayed = exited_with(0, replayed)?;
     let replayed = json(&replayed);
     assert_eq!(
         (&replayed["verdict_again"], &replayed["original"]["verdict"]),
@@ -216,4 +227,5 @@ fn a_run_comes_again_from_its_plan() {
         .output()
         .unwrap();
     assert_eq!(wrong.status.code(), Some(254), "{}", printed(&wrong));
+    Ok(())
 }

@@ -7,6 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::formats::assert_documented;
+use crate::longer_runs::run_for;
 use crate::support::{assert_run_documented, json, partita, printed, processes_with, run, turn, until_fault};
 
 /// Runs tried before a bug counts as not seen: chance decides what a fault meets.
@@ -85,7 +86,7 @@ fn a_run_without_a_violation_is_not_ended() {
         "--seed",
         "3",
     ];
-    let output = run(runs.path(), &arguments);
+    let output = run_for(0, runs.path(), &arguments);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     assert_eq!(told["ended"], "time limit", "{told}");

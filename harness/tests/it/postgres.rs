@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::support::{free_port, has_netns, json, partita, printed, run, skip_optional, turn};
+use crate::longer_runs::{LongerRuns as _, run_for};
+use crate::support::{free_port, has_netns, json, partita, printed, skip_optional, turn};
 
 /// The folder of the newest installed release's programs.
 fn programs() -> Option<PathBuf> {
@@ -20,7 +21,7 @@ fn can_be_tested() -> bool {
     !skip_optional("PostgreSQL (apt-get install postgresql)", programs().is_some())
 }
 
-fn transactions(runs: &Path, arguments: &[&str]) -> Output {
+fn transactions(expected: i32, runs: &Path, arguments: &[&str]) -> Output {
     let common = [
         "postgres",
         "--workload",
@@ -30,7 +31,7 @@ fn transactions(runs: &Path, arguments: &[&str]) -> Output {
         "--time-limit",
         "10s",
     ];
-    run(runs, &[&common, arguments].concat())
+    run_for(expected, runs, &[&common, arguments].concat())
 }
 
 #[test]
@@ -41,7 +42,7 @@ fn serializable_transactions_are_so_though_the_server_is_killed() {
         return;
     }
     let runs = tempfile::tempdir().unwrap();
-    let output = transactions(runs.path(), &["--nemesis", "kill"]);
+    let output = transactions(0, runs.path(), &["--nemesis", "kill"]);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     let version = told["facts"]["target version"].as_str().unwrap();
@@ -58,7 +59,7 @@ fn repeatable_read_allows_write_skew_and_nothing_else() {
     }
     let runs = tempfile::tempdir().unwrap();
     let common = ["--isolation", "repeatable-read", "--nemesis", "none"];
-    let output = transactions(runs.path(), &common);
+    let output = transactions(1, runs.path(), &common);
     assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let found = json(&output)["anomalies"].as_array().unwrap().clone();
     let is_allowed = |name: &str| {
@@ -74,7 +75,7 @@ fn repeatable_read_allows_write_skew_and_nothing_else() {
         "{found:#?}"
     );
     let snapshots = [&common[..], &["--consistency", "snapshot-isolation"]].concat();
-    let output = transactions(runs.path(), &snapshots);
+    let output = transactions(0, runs.path(), &snapshots);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 
@@ -117,7 +118,7 @@ impl Server {
             .stdout(File::create(&log).unwrap())
             .stderr(Stdio::null());
         let process = command.spawn().unwrap();
-        let deadline = Instant::now() + Duration::from_secs(30);
+        let deadline = Instant::now() + partita_skip::wait_limit();
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
             assert!(
                 Instant::now() < deadline,
@@ -177,7 +178,7 @@ fn a_server_that_already_runs_is_tested_as_the_environment_says() {
             .arg(runs.path())
             .env("PGUSER", "somebody")
             .env("PGDATABASE", "postgres");
-        let output = command.output().unwrap();
+        let output = command.output_for(0);
         assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     }
     assert!(server.process.try_wait().unwrap().is_none(), "it still runs");
@@ -230,8 +231,7 @@ fn an_ordinary_role_with_a_password_is_enough_though_logins_are_slow() {
             ("PGPASSWORD", "secret"),
             ("PGDATABASE", "postgres"),
         ])
-        .output()
-        .unwrap();
+        .output_for(0);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let lacks = json(&output)["facts"]["status of the nodes"].to_string();
     assert!(lacks.contains("pg_monitor"), "{lacks}");
@@ -306,7 +306,7 @@ fn patroni_loses_commits_that_an_isolated_primary_acknowledged() {
         "--seed",
         "1",
     ];
-    let output = run(runs.path(), &[&common[..], &schedule].concat());
+    let output = run_for(1, runs.path(), &[&common[..], &schedule].concat());
     assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let names: Vec<_> = json(&output)["anomalies"].as_array().unwrap().clone();
     assert!(

@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use crate::longer_runs::{exited_with, until_enough};
 use crate::support::{is_plain_pass, json, printed, root, run, skip_without, turn};
 
 const CALLS: &str = r#"
@@ -31,6 +32,19 @@ fn expect(flaw: &str, tables: &[&str], options: &[&str], verdict: &str, phrases:
         return;
     }
     let _turn = turn();
+    until_enough(|factor| attempt(factor, flaw, tables, options, verdict, phrases));
+}
+
+/// One run, with all its times multiplied. The check demands only what has worked often enough before the fault, and a node that
+/// restarts slowly can miss the recovery limit before its flaw shows.
+fn attempt(
+    factor: u32,
+    flaw: &str,
+    tables: &[&str],
+    options: &[&str],
+    verdict: &str,
+    phrases: &[&str],
+) -> Result<(), String> {
     let folder = tempfile::tempdir().unwrap();
     let save = |name: &str, text: &str| {
         let path = folder.path().join(name);
@@ -39,35 +53,43 @@ fn expect(flaw: &str, tables: &[&str], options: &[&str], verdict: &str, phrases:
     };
     let definition = format!(
         "folder = '{}'\n[node]\ncommand = 'python3 failing_store.py {{name}} {{address}} {{data}} {{shared}} {flaw}'\n\
-         [cluster]\nrecovery_limit = '{}'\n[run]\nnodes = 3\nconcurrency = 3\nrate = 60\ntime_limit = '7s'\n{}",
+         [cluster]\nrecovery_limit = '{}s'\n[run]\nnodes = 3\nconcurrency = 3\nrate = 60\ntime_limit = '{}s'\n{}",
         root().join("harness/tests/nodes").display(),
-        if verdict == "valid" { "60s" } else { "5s" },
+        if verdict == "valid" {
+            partita_skip::wait_limit().as_secs()
+        } else {
+            u64::from(5 * factor)
+        },
+        7 * factor,
         tables.join("\n")
     );
     let definition = save("store.toml", &definition);
     let schedule = save(
         "kill.toml",
-        "[[schedule]]\nfaults = ['kill:n2']\nat_ms = 3000\nfor_ms = 200",
+        &format!(
+            "[[schedule]]\nfaults = ['kill:n2']\nat_ms = {}\nfor_ms = 200",
+            3000 * factor
+        ),
     );
     let arguments = [&[&definition, "--schedule", &schedule][..], options].concat();
     let output = run(&folder.path().join("runs"), &arguments);
+    let output = match verdict {
+        "invalid" => exited_with(1, output)?,
+        _ => output,
+    };
     let result = json(&output);
     let mut checks = result["checks"].as_array().into_iter().flatten();
     let check = checks.find(|check| check["checker"] == "recovery");
-    let check = check.unwrap_or_else(|| panic!("{}", printed(&output)));
-    assert_eq!(check["verdict"], verdict, "{}", printed(&output));
-    assert_eq!(
-        output.status.code() == Some(1),
-        verdict == "invalid",
-        "{}",
-        printed(&output)
-    );
-    let reason = check["reason"].as_str().unwrap();
-    for phrase in phrases {
-        assert!(reason.contains(phrase), "no `{phrase}` in: {reason}");
+    let is_false_alarm = verdict == "valid" && !matches!(output.status.code(), Some(0 | 2 | 3));
+    assert!(!is_false_alarm, "{}", printed(&output));
+    let check = check.filter(|check| check["verdict"] == verdict);
+    let reason = check.ok_or_else(|| printed(&output))?["reason"].as_str().unwrap();
+    if let Some(phrase) = phrases.iter().find(|phrase| !reason.contains(*phrase)) {
+        return Err(format!("no `{phrase}` in: {reason}"));
     }
     let run = folder.path().join("runs/latest");
     assert_eq!(run.join("nodes/n2/data").exists(), !is_plain_pass(&run));
+    Ok(())
 }
 
 const CAUSE: &str = "after `kill` of n2 at ";

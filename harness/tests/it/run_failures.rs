@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
+use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{
     has_netns, json, partita, printed, processes_with, run, skip_without, turn, until_fault,
 };
@@ -267,7 +268,11 @@ fn a_release_that_ends_after_an_upgrade_is_distinguished_from_the_one_before() {
         "--seed",
         "1",
     ];
-    let output = run(runs.path(), &[&arguments[..], &["--binary-b", &other]].concat());
+    let output = run_for(
+        1,
+        runs.path(),
+        &[&arguments[..], &["--binary-b", &other]].concat(),
+    );
     let text = printed(&output);
     assert_eq!(output.status.code(), Some(1), "{text}");
     let checks = json(&output)["checks"].to_string();
@@ -331,7 +336,7 @@ fn a_run_that_is_interrupted_while_its_nodes_start_leaves_none() {
     let directory = runs.path().display().to_string();
     let slow = script(runs.path(), "slow", "#!/bin/sh\nsleep 1000\n");
     let child = start(runs.path(), &["--binary", &slow]);
-    let deadline = Instant::now() + Duration::from_secs(60);
+    let deadline = Instant::now() + partita_skip::wait_limit();
     // Three nodes, and the controller.
     while processes_with(&directory).len() < 4 {
         assert!(Instant::now() < deadline, "nodes do not start");
@@ -386,7 +391,7 @@ fn nothing_outlives_a_killed_controller(network: &str) {
         printed(&cleaned)
     );
     assert!(!runs.path().join("latest/nodes/n1/data").exists());
-    let deadline = Instant::now() + Duration::from_secs(5);
+    let deadline = Instant::now() + partita_skip::wait_limit();
     while !processes_with(&directory).is_empty() {
         assert!(
             Instant::now() < deadline,
@@ -472,7 +477,8 @@ fn a_cluster_that_answers_nothing_in_the_end_has_not_recovered() {
         "3s",
         "--binary",
     ];
-    let output = run(
+    let output = run_for(
+        1,
         runs.path(),
         &[&arguments[..], &[program.to_str().unwrap()]].concat(),
     );
@@ -508,7 +514,6 @@ fn a_relative_binary_is_found_from_where_it_was_given() {
         .arg(runs.path())
         .args(arguments)
         .current_dir(runs.path())
-        .output()
-        .unwrap();
+        .output_for(0);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }

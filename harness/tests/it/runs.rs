@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
+use crate::longer_runs::{LongerRuns as _, exited_with, run_for, until_enough};
 use crate::support::{assert_run_documented, has_netns, json, partita, printed, run, skip_without, turn};
 
 /// Asserts a valid run, and gives what it printed.
 fn valid(runs: &Path, arguments: &[&str]) -> serde_json::Value {
-    let output = run(runs, arguments);
+    let output = run_for(0, runs, arguments);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     assert_eq!(told["verdict"], "valid");
@@ -166,7 +167,7 @@ fn etcd_survives_partitions_and_kills() {
             "--rate",
             "200",
         ]);
-        let output = command.arg("--runs-dir").arg(runs.path()).output().unwrap();
+        let output = command.arg("--runs-dir").arg(runs.path()).output_for(0);
         assert_eq!(
             output.status.code(),
             Some(0),
@@ -216,7 +217,7 @@ fn etcd_survives_changes_of_members_and_of_the_leader_and_compactions() {
         "--schedule",
     ]);
     command.arg(schedule).arg("--runs-dir");
-    let output = command.arg(runs.path()).output().unwrap();
+    let output = command.arg(runs.path()).output_for(0);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     for fault in ["membership", "transfer", "snapshot"] {
@@ -278,7 +279,7 @@ fn zookeeper_is_a_target() {
         let mut command = partita(&asked);
         command.args(["--json", "--nemesis", "partition:isolate-one,kill:one"]);
         command.args(network).arg("--runs-dir").arg(runs.path());
-        command.output().unwrap()
+        command.output_for(0)
     };
     // Its nodes need addresses of their own.
     let output = command(&["--network", "proxy"]);
@@ -305,14 +306,14 @@ fn zookeeper_is_a_target() {
 fn two_runs_side_by_side_leave_each_other_alone() {
     let _turn = turn();
     let runs = tempfile::tempdir().unwrap();
-    let start = |seed: &str| {
+    let start = |seed: &str, factor: u32| {
         let mut command = partita(&[
             "run",
             "--json",
             "--nodes",
             "3",
             "--time-limit",
-            "6s",
+            &format!("{}s", 6 * factor),
             "--nemesis",
             "kill",
         ]);
@@ -325,10 +326,11 @@ fn two_runs_side_by_side_leave_each_other_alone() {
             .spawn()
             .unwrap()
     };
-    let both = [start("4"), start("4")].map(|child| child.wait_with_output().unwrap());
-    for output in &both {
-        assert_eq!(output.status.code(), Some(0), "{}", printed(output));
-    }
+    let both = until_enough(|factor| {
+        let outputs = [start("4", factor), start("4", factor)].map(|child| child.wait_with_output().unwrap());
+        let [one, other] = outputs.map(|output| exited_with(0, output));
+        Ok([one?, other?])
+    });
     assert_ne!(json(&both[0])["run_dir"], json(&both[1])["run_dir"]);
 }
 

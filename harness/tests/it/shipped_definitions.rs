@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{has_netns, json, partita, printed, skip_optional, turn};
 
 /// What the command prints where nothing is installed.
@@ -71,7 +72,7 @@ fn a_definition_may_have_the_name_of_a_newer_target() {
 }
 
 /// The exit code of a run, unless the system is not installed.
-fn verdict(line: &str) -> Option<(i32, String)> {
+fn verdict(expected: i32, line: &str) -> Option<(i32, String)> {
     let _turn = turn();
     if skip_optional("network namespaces", has_netns()) {
         return None;
@@ -81,8 +82,7 @@ fn verdict(line: &str) -> Option<(i32, String)> {
     let output = command
         .args(line.split(' '))
         .current_dir(folder.path())
-        .output()
-        .unwrap();
+        .output_for(expected);
     let text = printed(&output);
     if let Some((_, install)) = text.rsplit_once("To install it:") {
         skip_optional(install.trim(), false);
@@ -93,7 +93,7 @@ fn verdict(line: &str) -> Option<(i32, String)> {
 }
 
 fn expect(code: i32, line: &str) {
-    if let Some((got, text)) = verdict(line) {
+    if let Some((got, text)) = verdict(code, line) {
         assert_eq!(got, code, "{text}");
     }
 }

@@ -1,5 +1,6 @@
 //! `partita simulate`: many seeds, one again, and what becomes of a violation.
 
+use crate::longer_runs::{exited_with, until_enough};
 use crate::support::{json, partita, printed};
 
 fn simulate(arguments: &[&str]) -> std::process::Output {
@@ -89,12 +90,20 @@ fn a_guided_search_finds_the_same_on_any_number_of_threads_and_says_how_to_repea
 
 #[test]
 fn calibrate_puts_guided_runs_beside_usual_ones() {
-    let directory = tempfile::tempdir().unwrap();
-    let words = "calibrate --guided --defect forgotten-votes --seeds 6 --time-limit 3s --json --runs-dir";
-    let words: Vec<&str> = words.split(' ').collect();
-    let output = partita(&words).arg(directory.path()).output().unwrap();
-    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
-    let calibration = json(&output);
+    let calibration = until_enough(|factor| {
+        let directory = tempfile::tempdir().unwrap();
+        let words = format!(
+            "calibrate --guided --defect forgotten-votes --seeds 6 --time-limit {}s --json --runs-dir",
+            3 * factor
+        );
+        let words: Vec<&str> = words.split(' ').collect();
+        let output = partita(&words).arg(directory.path()).output().unwrap();
+        let calibration = json(&exited_with(0, output)?);
+        match (0..2).all(|row| calibration["searched"][row]["found"] == 6) {
+            true => Ok(calibration),
+            false => Err(calibration.to_string()),
+        }
+    });
     let rows = calibration["searched"].as_array().unwrap().iter();
     let found: Vec<_> = rows
         .map(|row| (row["faults"].as_str().unwrap(), row["found"].as_u64().unwrap()))

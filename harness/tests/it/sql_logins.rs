@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{free_port, partita, printed, skip_without, turn, write_certificates};
 
 /// It is killed when it is dropped.
@@ -37,7 +38,7 @@ impl Server {
             process,
             folder,
         };
-        let deadline = Instant::now() + Duration::from_secs(120);
+        let deadline = Instant::now() + partita_skip::wait_limit();
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
             let log = std::fs::read_to_string(server.folder.path().join("log")).unwrap_or_default();
             assert!(
@@ -62,7 +63,7 @@ impl Server {
             command.args("--workload unique-ids --time-limit 3s --rate 20 --concurrency 2 --min-ok 1 --operation-timeout 20s".split(' '));
             let variables = common.split(' ').chain(variables.split(' '));
             command.envs(variables.filter_map(|variable| variable.split_once('=')));
-            let output = command.current_dir(self.folder.path()).output().unwrap();
+            let output = command.current_dir(self.folder.path()).output_for(0);
             let (text, code) = (printed(&output), if error.is_empty() { 0 } else { 255 });
             assert!(
                 output.status.code() == Some(code) && text.contains(error),

@@ -229,7 +229,7 @@ pub(crate) fn processes_with(needle: &str) -> Vec<i32> {
 
 /// Waits for something that takes seconds, or on a starved machine minutes.
 pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(400);
+    let deadline = Instant::now() + partita_skip::wait_limit();
     while !is_so() {
         assert!(Instant::now() < deadline, "waited in vain until {what}");
         std::thread::sleep(Duration::from_millis(100));
@@ -238,7 +238,7 @@ pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
 
 /// Waits until the newest run's faults mention `needle`.
 pub(crate) fn until_fault(runs: &Path, needle: &str) {
-    let deadline = Instant::now() + Duration::from_secs(60);
+    let deadline = Instant::now() + partita_skip::wait_limit();
     loop {
         let faults = std::fs::read_to_string(runs.join("latest/faults.jsonl")).unwrap_or_default();
         if faults.contains(needle) {

@@ -5,7 +5,8 @@ use std::process::Command;
 
 use serde_json::Value as Json;
 
-use crate::support::{assert_run_documented, is_plain_pass, json, printed, root, run, skip_without, turn};
+use crate::longer_runs::run_for;
+use crate::support::{assert_run_documented, is_plain_pass, json, printed, root, skip_without, turn};
 
 /// Runs an example node with this schedule, and checks the exit code. Returns what `--json` printed.
 fn expect(code: i32, home: &Path, node: &str, schedule: &str, more: &str) -> Option<Json> {
@@ -27,7 +28,7 @@ fn expect(code: i32, home: &Path, node: &str, schedule: &str, more: &str) -> Opt
         file.to_str().unwrap(),
     ]);
     arguments.extend(more.split(' '));
-    let output = run(home, &arguments);
+    let output = run_for(code, home, &arguments);
     assert_eq!(output.status.code(), Some(code), "{}", printed(&output));
     Some(json(&output))
 }

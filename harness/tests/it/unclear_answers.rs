@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{partita, printed, root, skip_without, turn};
 
 const CALLS: &str = r#"
@@ -45,8 +46,7 @@ fn ends(oddity: &str, clients: &str, code: i32, texts: &[&str]) -> Option<String
     let output = partita(&["run", "--nodes", "1", "--nemesis", "none", "--time-limit", "4s"])
         .args(["--rate", "100", "--concurrency", "3", "--runs-dir"])
         .args([&runs, &definition])
-        .output()
-        .unwrap();
+        .output_for(code);
     assert_eq!(output.status.code(), Some(code), "{}", printed(&output));
     let stdout = String::from_utf8_lossy(&output.stdout);
     let stdout = stdout

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use crate::support::{json, partita, printed, run, skip_without, turn};
+use crate::longer_runs::run_for;
+use crate::support::{json, partita, printed, skip_without, turn};
 
 fn etcd_is_there() -> bool {
     let there = std::process::Command::new("etcd")
@@ -13,7 +14,8 @@ fn etcd_is_there() -> bool {
 }
 
 fn upgrade(runs: &Path, binary: &str, shape: &str) -> (std::process::Output, String) {
-    let output = run(
+    let output = run_for(
+        0,
         runs,
         &[
             "etcd",

@@ -516,7 +516,7 @@ mod tests {
         let begun = Instant::now();
         while procfs::family(leader).len() < 2 {
             assert!(
-                begun.elapsed() < Duration::from_secs(10),
+                begun.elapsed() < partita_skip::wait_limit(),
                 "the child does not start"
             );
             std::thread::yield_now();

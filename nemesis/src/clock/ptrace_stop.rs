@@ -376,7 +376,10 @@ mod tests {
         for _ in 0..20 {
             let (mut held, thread) = StoppedThreads::one(child.id().cast_signed()).unwrap();
             ptrace::step(Pid::from_raw(thread), None).unwrap();
-            assert!(held.settle(thread, Instant::now() + STEP).unwrap());
+            assert!(
+                held.settle(thread, Instant::now() + partita_skip::wait_limit())
+                    .unwrap()
+            );
         }
         std::thread::sleep(Duration::from_millis(50));
         let ended = child.try_wait().unwrap();

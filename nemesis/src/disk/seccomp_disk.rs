@@ -171,7 +171,7 @@ mod tests {
     fn wait_until(what: impl Fn() -> bool) {
         let begun = std::time::Instant::now();
         while !what() {
-            assert!(begun.elapsed() < Duration::from_secs(20));
+            assert!(begun.elapsed() < partita_skip::wait_limit());
             std::thread::sleep(Duration::from_millis(2));
         }
     }

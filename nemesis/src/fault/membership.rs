@@ -347,7 +347,7 @@ mod tests {
             Changed::Rejected("another change is under way".into()),
         ];
         let soon = 3 * POLL_INTERVAL;
-        let later = 600 * POLL_INTERVAL;
+        let later = partita_skip::wait_limit();
         let perhaps = asked(&[unknown.clone(), rejected.clone()], soon).await;
         assert!(matches!(perhaps, Asked::Perhaps(why) if why.contains("another change")));
         let never = asked(std::slice::from_ref(&rejected), soon).await;

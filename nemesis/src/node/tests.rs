@@ -160,7 +160,7 @@ async fn exits_and_errors_of_the_system_survive_serialisation() {
     let before = std::time::Instant::now();
     let pid = cluster.start(1, spec("false", "")).unwrap().unwrap();
     cluster
-        .wait_for_exit(1, pid, std::time::Duration::from_secs(60))
+        .wait_for_exit(1, pid, partita_skip::wait_limit())
         .await
         .unwrap();
     let [exit] = &cluster.unexpected_exits()[..] else {

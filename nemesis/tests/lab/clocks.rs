@@ -9,10 +9,10 @@ use partita_nemesis::CommandSpec;
 use partita_nemesis::fault;
 use partita_nemesis::sandbox::Sandbox;
 use partita_nemesis::schedule::verify_healed;
+use partita_skip::wait_limit;
 
 use crate::fixture::{NODES, Stage, Talk};
 
-const PATIENCE: Duration = Duration::from_secs(10);
 const LOOKS: usize = 10;
 const SECOND: i128 = 1_000_000_000;
 
@@ -35,7 +35,7 @@ pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
         "the controller's own code for reading the clock has changed"
     );
     verify_healed(stage.cluster()).await.unwrap();
-    let left = stage.cluster().stop_all(Duration::from_secs(2)).await;
+    let left = stage.cluster().stop_all(wait_limit()).await;
     assert!(left.is_empty(), "{left:?}");
     assert!(stage.cluster().unexpected_exits().is_empty());
 }
@@ -53,11 +53,11 @@ impl Watch {
         let mut talk = loop {
             match Talk::with(cluster.control_address(node), cluster.control_source()).await {
                 Ok(talk) => break talk,
-                Err(error) => assert!(begun.elapsed() < PATIENCE, "node {node}: {error}"),
+                Err(error) => assert!(begun.elapsed() < wait_limit(), "node {node}: {error}"),
             }
         };
         let before = ours();
-        let answer = talk.ask("time", PATIENCE).await.expect("an answer");
+        let answer = talk.ask("time", wait_limit()).await.expect("an answer");
         let after = ours();
         let (wall, monotonic) = answer.split_once(' ').expect("two times");
         let span = |theirs: &str, before: i128, after: i128| {
@@ -110,7 +110,7 @@ async fn wait_until_moved(stage: &Stage, node: usize, since: &Watch) {
     let begun = Instant::now();
     while !Watch::look(stage, node).await.has_moved(since) {
         assert!(
-            begun.elapsed() < PATIENCE,
+            begun.elapsed() < wait_limit(),
             "the clocks of node {node} do not move"
         );
         tokio::time::sleep(Duration::from_millis(1)).await;

@@ -8,11 +8,10 @@ use partita_history::FaultOutcome;
 use partita_nemesis::fault::Injected;
 use partita_nemesis::sandbox::Sandbox;
 use partita_nemesis::schedule::verify_healed;
+use partita_skip::wait_limit;
 
 use crate::differential_disk;
 use crate::fixture::{NODES, Stage, Talk};
-
-const PATIENCE: Duration = Duration::from_secs(10);
 
 pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
     if let Some(obstacle) = sandbox.why_no_disk_faults() {
@@ -38,7 +37,7 @@ pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
         strict_power_cuts(&stage).await;
     }
     verify_healed(stage.cluster()).await.unwrap();
-    let left = stage.cluster().stop_all(Duration::from_secs(2)).await;
+    let left = stage.cluster().stop_all(wait_limit()).await;
     assert!(left.is_empty(), "{left:?}");
     drop(stage);
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap();
@@ -62,7 +61,7 @@ pub(crate) async fn ask(stage: &Stage, node: usize, question: &str) -> String {
     let cluster = stage.cluster();
     let talk = Talk::with(cluster.control_address(node), cluster.control_source()).await;
     let answer = match talk {
-        Ok(mut talk) => talk.ask(question, PATIENCE).await,
+        Ok(mut talk) => talk.ask(question, wait_limit()).await,
         Err(_) => None,
     };
     answer.unwrap_or_else(|| "silence".into())
@@ -358,7 +357,13 @@ async fn syncs_only(stage: &Stage) {
 async fn an_end_is_excused(stage: &Stage, node: usize) {
     let pid = stage.cluster().status(node).pid().unwrap();
     ask(stage, node, "exit").await;
-    assert!(stage.cluster().wait_for_exit(node, pid, PATIENCE).await.is_some());
+    assert!(
+        stage
+            .cluster()
+            .wait_for_exit(node, pid, wait_limit())
+            .await
+            .is_some()
+    );
     assert!(stage.cluster().unexpected_exits().is_empty());
     assert_eq!(stage.cluster().excused_exits().len(), 1);
 }

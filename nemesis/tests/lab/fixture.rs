@@ -13,6 +13,7 @@ use partita_nemesis::disk;
 use partita_nemesis::fault::{self, BoxFuture, Context, Injected, Observer, Status};
 use partita_nemesis::sandbox::Sandbox;
 use partita_nemesis::{Cluster, CommandSpec, Endpoint, Link, PortRole};
+use partita_skip::wait_limit;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
 
@@ -37,6 +38,12 @@ impl Talk {
         };
         tokio::time::timeout(patience, asked).await.ok()?
     }
+}
+
+/// Whether a node answers on a new connection within this time.
+pub(crate) async fn ping(address: SocketAddr, source: Option<IpAddr>, limit: Duration) -> bool {
+    let answer = async { Talk::with(address, source).await.ok()?.ask("ping", limit).await };
+    matches!(tokio::time::timeout(limit, answer).await, Ok(Some(_)))
 }
 
 /// Says who the leader is, because it was told so, and asks nodes whether they are there.
@@ -67,12 +74,11 @@ impl Observer for Eyes {
     }
 
     fn answers<'a>(&'a self, node: &'a str) -> BoxFuture<'a, bool> {
-        Box::pin(async {
-            let Ok(mut talk) = Talk::with(self.addresses[node], self.source).await else {
-                return false;
-            };
-            talk.ask("ping", Duration::from_millis(300)).await.is_some()
-        })
+        Box::pin(ping(
+            self.addresses[node],
+            self.source,
+            Duration::from_millis(300),
+        ))
     }
 
     fn look(&self) -> BoxFuture<'_, Vec<Option<Status>>> {
@@ -88,7 +94,6 @@ pub(crate) struct Stage {
 }
 
 pub(crate) const NODES: usize = 5;
-const PATIENCE: Duration = Duration::from_secs(5);
 
 impl Stage {
     /// Builds the network and starts five nodes, and waits until they answer.
@@ -182,11 +187,23 @@ impl Stage {
         self.context.observer.answers(self.cluster().name(node)).await
     }
 
+    /// Pings a node once. Only an answer that must come is waited for at length.
+    pub(crate) async fn assert_answers(&self, node: usize, expected: bool) {
+        let cluster = self.cluster();
+        let limit = if expected {
+            wait_limit()
+        } else {
+            Duration::from_millis(300)
+        };
+        let answers = ping(cluster.control_address(node), cluster.control_source(), limit).await;
+        assert_eq!(answers, expected, "{}", cluster.name(node));
+    }
+
     pub(crate) async fn wait_until_it_answers(&self, node: usize) {
         let begun = Instant::now();
         while !self.answers(node).await {
             assert!(
-                begun.elapsed() < PATIENCE,
+                begun.elapsed() < wait_limit(),
                 "node {node}: {}",
                 self.cluster().log_tail(node, 5)
             );
@@ -247,7 +264,7 @@ impl Stage {
                 .expect("a connection");
             for to in (0..NODES).filter(|&to| to != from) {
                 let question = format!("open {}", cluster.peer_address(to));
-                let number = talk.ask(&question, PATIENCE).await.expect("an answer");
+                let number = talk.ask(&question, wait_limit()).await.expect("an answer");
                 assert!(number.parse::<usize>().is_ok(), "{from} to {to}: {number}");
                 numbers.insert((from, to), number);
             }
@@ -263,7 +280,7 @@ impl Stage {
             self.tokens += 1;
             let token = format!("token-{}", self.tokens);
             let talk = connections.talks.get_mut(&from).unwrap();
-            let answer = talk.ask(&format!("say {number} {token}"), PATIENCE).await;
+            let answer = talk.ask(&format!("say {number} {token}"), wait_limit()).await;
             assert_eq!(answer.as_deref(), Some("said"), "{from} to {to}");
             said.insert(Link::between(from, to), token);
         }
@@ -289,7 +306,7 @@ impl Stage {
                     .talks
                     .get_mut(&to)
                     .unwrap()
-                    .ask(&format!("heard {token}"), PATIENCE)
+                    .ask(&format!("heard {token}"), wait_limit())
                     .await;
                 let heard = heard.expect("an answer") == "true";
                 let name = self.cluster().link_name(*link);
@@ -300,7 +317,7 @@ impl Stage {
                     break;
                 }
                 assert!(
-                    begun.elapsed() < PATIENCE,
+                    begun.elapsed() < wait_limit(),
                     "{name} is not cut and yet has not carried {token}"
                 );
                 tokio::time::sleep(Duration::from_millis(10)).await;

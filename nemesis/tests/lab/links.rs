@@ -11,11 +11,11 @@ use partita_nemesis::fault::{self, Injected, Status};
 use partita_nemesis::sandbox::{NetworkKind, Sandbox};
 use partita_nemesis::schedule::verify_healed;
 use partita_nemesis::{Interference, Link};
+use partita_skip::wait_limit;
 
-use crate::fixture::{NODES, Stage, Talk};
+use crate::fixture::{NODES, Stage, Talk, ping};
 use crate::scenes;
 
-const PATIENCE: Duration = Duration::from_secs(10);
 const TRAFFIC: [&str; 7] = ["delay", "loss", "duplicate", "reorder", "corrupt", "rate", "hold"];
 
 /// All that can be done to what crosses links.
@@ -74,7 +74,7 @@ pub(crate) async fn slow_consumer(stage: &Stage) {
     // In a task of its own, the client goes on while the fault looks through the processes of the machine.
     let mut load = tokio::spawn(async move {
         loop {
-            assert_eq!(client.ask("ping", 12 * PATIENCE).await.as_deref(), Some("pong"));
+            assert_eq!(client.ask("ping", wait_limit()).await.as_deref(), Some("pong"));
             counted.fetch_add(1, Relaxed);
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -88,7 +88,7 @@ pub(crate) async fn slow_consumer(stage: &Stage) {
             injected.evidence
         );
         let before = answers.load(Relaxed);
-        assert_eq!(own.ask("ping", PATIENCE).await.as_deref(), Some("pong"));
+        assert_eq!(own.ask("ping", wait_limit()).await.as_deref(), Some("pong"));
         tokio::time::sleep(Duration::from_millis(100)).await;
         assert_eq!(answers.load(Relaxed), before);
         stage.heal(injected).await;
@@ -104,7 +104,7 @@ pub(crate) async fn slow_consumer(stage: &Stage) {
 
 pub(crate) async fn end(stage: &Stage) {
     verify_healed(stage.cluster()).await.unwrap();
-    let left = stage.cluster().stop_all(Duration::from_secs(2)).await;
+    let left = stage.cluster().stop_all(wait_limit()).await;
     assert!(left.is_empty(), "{left:?}");
     assert!(stage.cluster().unexpected_exits().is_empty());
 }
@@ -142,9 +142,23 @@ async fn control(stage: &Stage, node: usize) -> Talk {
 }
 
 pub(crate) async fn echo(stage: &Stage, from: usize, to: usize, length: usize) -> Echo {
-    const COUNT: u64 = 60;
-    let question = format!("echo {} {COUNT} {length}", stage.cluster().peer_address(to));
-    let answer = control(stage, from).await.ask(&question, PATIENCE).await;
+    echo_awaiting(0, stage, from, to, length).await
+}
+
+/// The number of datagrams in an echo.
+const COUNT: u64 = 60;
+
+/// An echo from n1 to n2 that waits for every datagram, so that a late one does not count as lost.
+pub(crate) async fn lossless_echo(stage: &Stage) -> Echo {
+    echo_awaiting(COUNT, stage, 0, 1, 64).await
+}
+
+async fn echo_awaiting(awaited: u64, stage: &Stage, from: usize, to: usize, length: usize) -> Echo {
+    let question = format!(
+        "echo {} {COUNT} {length} {awaited}",
+        stage.cluster().peer_address(to)
+    );
+    let answer = control(stage, from).await.ask(&question, wait_limit()).await;
     let answer = answer.expect("an answer");
     let numbers: Vec<u64> = answer
         .split(' ')
@@ -182,14 +196,20 @@ impl Echo {
 }
 
 /// Whether a link shows it is for the nodes to say. Chance decides which packets are hit: it may take a few.
-async fn eventually_seen(stage: &Stage, from: usize, to: usize, length: usize, seen: impl Fn(Echo) -> bool) {
+pub(crate) async fn eventually_seen(
+    stage: &Stage,
+    from: usize,
+    to: usize,
+    length: usize,
+    seen: impl Fn(Echo) -> bool,
+) {
     let begun = Instant::now();
     loop {
         let echo = echo(stage, from, to, length).await;
         if seen(echo) {
             return println!("      as the nodes see it: {echo:?}");
         }
-        assert!(begun.elapsed() < PATIENCE, "{echo:?}");
+        assert!(begun.elapsed() < wait_limit(), "{echo:?}");
     }
 }
 
@@ -273,20 +293,22 @@ async fn spoil_streams(stage: &mut Stage, name: &str, shape: &str, id: u64) {
     assert_eq!(injected.outcome, FaultOutcome::Took, "{name} {shape}");
     if shape == "all-clients" {
         let begun = Instant::now();
-        let answer = async {
-            let mut talk = Talk::with(cluster.client_address(0), None).await.ok()?;
-            talk.ask("ping", Duration::from_secs(2)).await
+        let is_held = name == "hold";
+        let limit = if is_held {
+            Duration::from_secs(2)
+        } else {
+            wait_limit()
         };
-        let answer = tokio::time::timeout(Duration::from_secs(2), answer).await;
+        assert_eq!(
+            ping(cluster.client_address(0), None, limit).await,
+            !is_held,
+            "{name}"
+        );
         let took = begun.elapsed();
-        match name {
-            "hold" => assert!(!answer.is_ok_and(|answer| answer.is_some())),
-            "delay" => assert!(
-                took >= Duration::from_millis(10),
-                "5 ms there, 5 ms back: {took:?}"
-            ),
-            _ => assert!(answer.unwrap().is_some()),
-        }
+        assert!(
+            name != "delay" || took >= Duration::from_millis(10),
+            "5 ms there, 5 ms back: {took:?}"
+        );
     }
     let said = stage.say_everywhere(&mut connections).await;
     if name == "hold" {
@@ -365,9 +387,13 @@ async fn left_to_the_kernel(stage: &Stage) {
     // Questions after hardware addresses still come to it.
     assert!(idle < datagrams / 4, "{idle} waits");
     let delay = stage.inject("delay", "n1>n2", 2_100, 1).await;
-    let (at_work, datagrams) = waits().await;
-    // It has what goes there, and again when it is due, and not what comes back.
-    assert!(at_work > datagrams / 2, "{at_work} waits");
+    // It wakes when a datagram arrives and when it is due, but not for the reply. On a busy machine one wake-up may serve several.
+    let begun = Instant::now();
+    while let (wakeups, datagrams) = waits().await
+        && wakeups <= datagrams / 2
+    {
+        assert!(begun.elapsed() < wait_limit(), "{wakeups} waits");
+    }
     let healed = delay.heal(&stage.context).await.expect("something to heal");
     assert!(
         healed.evidence.ends_with("the kernel serves them again"),
@@ -379,29 +405,28 @@ async fn left_to_the_kernel(stage: &Stage) {
 
     let link = BTreeSet::from([Link::between(0, 1)]);
     let cluster = stage.cluster();
-    let mut crossing = std::pin::pin!(echo(stage, 0, 1, 64));
     let mut changes = 0;
-    let echo = loop {
-        let change = async {
-            cluster
-                .impose(2_200, Interference::Hold, link.clone())
-                .await
-                .unwrap();
-            tokio::time::sleep(Duration::from_millis(8)).await;
-            cluster.lift(2_200).await.unwrap();
-            tokio::time::sleep(Duration::from_millis(8)).await;
+    while changes < 2 {
+        let mut crossing = std::pin::pin!(lossless_echo(stage));
+        let echo = loop {
+            let change = async {
+                cluster
+                    .impose(2_200, Interference::Hold, link.clone())
+                    .await
+                    .unwrap();
+                tokio::time::sleep(Duration::from_millis(8)).await;
+                cluster.lift(2_200).await.unwrap();
+                tokio::time::sleep(Duration::from_millis(8)).await;
+            };
+            tokio::select! {
+                echo = &mut crossing => break echo,
+                () = change => changes += 1,
+            }
         };
-        tokio::select! {
-            echo = &mut crossing => break echo,
-            () = change => changes += 1,
-        }
-    };
-    cluster.lift(2_200).await.unwrap();
-    println!("      across {changes} changes of hands: {echo:?}");
-    assert!(
-        changes > 1 && (echo.back, echo.twice) == (echo.sent, 0),
-        "{echo:?}"
-    );
+        cluster.lift(2_200).await.unwrap();
+        println!("      across {changes} changes of hands: {echo:?}");
+        assert_eq!((echo.back, echo.twice), (echo.sent, 0), "{echo:?}");
+    }
 }
 
 /// Cuts that do not stay as they are.
@@ -416,7 +441,7 @@ pub(crate) async fn uneasy_cuts(stage: &Stage) {
         let is_cut = !stage.cluster().cut_links().is_empty();
         changes += u32::from(is_cut != was_cut);
         was_cut = is_cut;
-        assert!(begun.elapsed() < PATIENCE, "{changes} changes");
+        assert!(begun.elapsed() < wait_limit(), "{changes} changes");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
     stage.heal(flapping).await;
@@ -467,11 +492,11 @@ pub(crate) async fn refusals(stage: &Stage) {
         let mut talk = control(stage, from).await;
         // A forwarder takes a connection up before it breaks it.
         if stage.cluster().kind() != NetworkKind::Proxy {
-            let answer = talk.ask(&question, PATIENCE).await.unwrap();
+            let answer = talk.ask(&question, wait_limit()).await.unwrap();
             assert!(answer.contains("refused"), "{shape}: {answer}");
         }
         stage.heal(injected).await;
-        let answer = talk.ask(&question, PATIENCE).await.unwrap();
+        let answer = talk.ask(&question, wait_limit()).await.unwrap();
         assert!(answer.parse::<usize>().is_ok(), "{shape}: {answer}");
     }
 }

@@ -10,12 +10,11 @@ use partita_nemesis::ProcessState;
 use partita_nemesis::fault::{self, Injected};
 use partita_nemesis::sandbox::Sandbox;
 use partita_nemesis::schedule::{self, verify_healed};
+use partita_skip::wait_limit;
 
 use crate::fixture::{NODES, Stage, Talk};
 use crate::scenes::{nemesis, planned};
 use crate::upgrades;
-
-const PATIENCE: Duration = Duration::from_secs(10);
 
 pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
     let mut stage = Stage::set(sandbox, run_dir).await;
@@ -35,7 +34,7 @@ pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
     upgrades::for_good(&mut stage).await;
     assert!(stage.cluster().unexpected_exits().is_empty());
     verify_healed(stage.cluster()).await.unwrap();
-    let left = stage.cluster().stop_all(Duration::from_secs(2)).await;
+    let left = stage.cluster().stop_all(wait_limit()).await;
     assert!(left.is_empty(), "{left:?}");
 }
 
@@ -183,7 +182,8 @@ async fn restart_storms(stage: &Stage) {
 /// The states that a process is seen in, until it was seen standing still and moving, or it took too long.
 fn states(pid: i32, both: bool) -> BTreeSet<bool> {
     let mut seen = BTreeSet::new();
-    for _ in 0..5_000 {
+    let begun = Instant::now();
+    while begun.elapsed() < wait_limit() {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
         seen.insert(stat[stat.rfind(')').unwrap()..].starts_with(") T"));
         if both && seen.len() == 2 {
@@ -225,7 +225,13 @@ async fn descriptors(stage: &Stage) {
         .await
         .unwrap();
     let open = format!("open {}", cluster.peer_address(0));
-    assert!(talk.ask(&open, PATIENCE).await.unwrap().parse::<usize>().is_ok());
+    assert!(
+        talk.ask(&open, wait_limit())
+            .await
+            .unwrap()
+            .parse::<usize>()
+            .is_ok()
+    );
     let pid = cluster.status(1).pid().unwrap();
     let before = field(pid, "limits", "Max open files");
     let injected = took(stage, "file-descriptors", "n2", 50).await;
@@ -233,15 +239,21 @@ async fn descriptors(stage: &Stage) {
     // A connection that somebody closes meanwhile makes room for one.
     let begun = Instant::now();
     loop {
-        let answer = talk.ask(&open, PATIENCE).await.unwrap();
+        let answer = talk.ask(&open, wait_limit()).await.unwrap();
         if answer.contains("Too many open files") {
             break;
         }
-        assert!(begun.elapsed() < PATIENCE, "{answer}");
+        assert!(begun.elapsed() < wait_limit(), "{answer}");
     }
     stage.heal(injected).await;
     assert_eq!(field(pid, "limits", "Max open files"), before);
-    assert!(talk.ask(&open, PATIENCE).await.unwrap().parse::<usize>().is_ok());
+    assert!(
+        talk.ask(&open, wait_limit())
+            .await
+            .unwrap()
+            .parse::<usize>()
+            .is_ok()
+    );
 }
 
 async fn memory(stage: &Stage) {
@@ -258,10 +270,10 @@ async fn memory(stage: &Stage) {
     let mut talk = Talk::with(cluster.control_address(2), cluster.control_source())
         .await
         .unwrap();
-    assert!(talk.ask("ping", PATIENCE).await.is_some());
+    assert!(talk.ask("ping", wait_limit()).await.is_some());
     let injected = took(stage, "memory", "n3", 61).await;
-    assert_eq!(talk.ask("write f 100000000 x", PATIENCE).await, None);
-    assert!(cluster.wait_for_exit(2, pid, PATIENCE).await.is_some());
+    assert_eq!(talk.ask("write f 100000000 x", wait_limit()).await, None);
+    assert!(cluster.wait_for_exit(2, pid, wait_limit()).await.is_some());
     assert!(matches!(cluster.status(2), ProcessState::Exited(_)));
     stage.heal(injected).await;
     let excused = cluster.excused_exits();
@@ -302,7 +314,7 @@ async fn freezes(stage: &Stage) {
         let injected = took(stage, "freeze", shape, id).await;
         for node in 0..NODES {
             let hit = injected.nodes.contains(&cluster.name(node).to_owned());
-            assert_eq!(stage.answers(node).await, !hit);
+            stage.assert_answers(node, !hit).await;
         }
         assert!(verify_healed(cluster).await.is_err());
         stage.heal(injected).await;
@@ -317,7 +329,8 @@ async fn freezes(stage: &Stage) {
     let freeze = took(stage, "freeze", "n1", 83).await;
     let kill = took(stage, "kill", "n1", 84).await;
     stage.heal(kill).await;
-    assert!(stage.answers(0).await, "what starts anew is not frozen");
+    // A restarted node is not frozen.
+    stage.assert_answers(0, true).await;
     stage.heal(freeze).await;
     assert!(cluster.unexpected_exits().is_empty());
     // It is undone also where nobody undoes it.
@@ -344,7 +357,7 @@ async fn excused_by_an_operator(stage: &Stage) {
         // Not through the cluster, which would know that it was killed.
         nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGKILL).unwrap();
         assert!(matches!(
-            cluster.wait_for_exit(0, pid, PATIENCE).await,
+            cluster.wait_for_exit(0, pid, wait_limit()).await,
             Some(ProcessState::Exited(_))
         ));
         assert!(cluster.restart(0).unwrap().is_some());

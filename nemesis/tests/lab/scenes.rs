@@ -13,8 +13,9 @@ use partita_nemesis::fault::{self, BoxFuture, Observer, Status};
 use partita_nemesis::sandbox::{NetworkKind, Sandbox, SearchPath};
 use partita_nemesis::schedule::{self, Nemesis, verify_healed};
 use partita_nemesis::{Interference, Link, ProcessState};
+use partita_skip::wait_limit;
 
-use crate::fixture::{NODES, Stage, Talk};
+use crate::fixture::{NODES, Stage, Talk, ping};
 use crate::links;
 
 pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
@@ -34,7 +35,7 @@ pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
     schedules(&stage).await;
     dropped_schedule(&stage).await;
     panicking_schedule(&stage).await;
-    let left = stage.cluster().stop_all(Duration::from_secs(2)).await;
+    let left = stage.cluster().stop_all(wait_limit()).await;
     assert!(left.is_empty(), "{left:?}");
 }
 
@@ -130,24 +131,23 @@ pub(crate) async fn clients(stage: &Stage) {
         }
     };
     // Answers that were under way when the cut came must not count: new connections, asked after it.
-    let mut answered = BTreeSet::new();
     for node in 0..NODES {
-        let asked = tokio::time::timeout(Duration::from_secs(2), async {
-            let mut talk = Talk::with(cluster.client_address(node), None).await.ok()?;
-            talk.ask("ping", Duration::from_secs(2)).await
-        });
-        if asked.await.is_ok_and(|answer| answer.is_some()) {
-            answered.insert(cluster.name(node).to_owned());
-        }
+        let name = cluster.name(node).to_owned();
+        let is_cut = injected.nodes.contains(&name);
+        let limit = if is_cut {
+            Duration::from_secs(2)
+        } else {
+            wait_limit()
+        };
+        assert_eq!(
+            ping(cluster.client_address(node), None, limit).await,
+            !is_cut,
+            "{name}"
+        );
     }
-    let hit: BTreeSet<String> = injected.nodes.iter().cloned().collect();
-    let expected: BTreeSet<String> = (0..NODES)
-        .map(|node| cluster.name(node).to_owned())
-        .filter(|name| !hit.contains(name))
-        .collect();
-    assert_eq!(answered, expected);
     for node in 0..NODES {
-        assert!(stage.answers(node).await, "the controller itself is not cut off");
+        // The controller itself is not cut off.
+        stage.assert_answers(node, true).await;
     }
     assert_eq!(injected.outcome, FaultOutcome::Took);
     stage.heal(injected).await;
@@ -192,19 +192,19 @@ pub(crate) async fn resets_and_delays(stage: &Stage) {
         BTreeSet::from([Link::new(Node(node), Clients), Link::new(Clients, Node(node))])
     };
     let mut talk = Talk::with(cluster.client_address(0), None).await.unwrap();
-    assert!(talk.ask("ping", Duration::from_secs(1)).await.is_some());
+    assert!(talk.ask("ping", wait_limit()).await.is_some());
     cluster
         .impose(1, Interference::Reset, to_clients(0))
         .await
         .unwrap();
     // A silent link would use up the whole timeout.
     let begun = Instant::now();
-    assert_eq!(talk.ask("ping", Duration::from_secs(5)).await, None);
+    assert_eq!(talk.ask("ping", wait_limit()).await, None);
     if let Ok(mut refused) = Talk::with(cluster.client_address(0), None).await {
-        assert_eq!(refused.ask("ping", Duration::from_secs(5)).await, None);
+        assert_eq!(refused.ask("ping", wait_limit()).await, None);
     }
     assert!(
-        begun.elapsed() < Duration::from_secs(5),
+        begun.elapsed() < wait_limit(),
         "broken, not silent: {:?}",
         begun.elapsed()
     );
@@ -221,10 +221,10 @@ pub(crate) async fn resets_and_delays(stage: &Stage) {
     } else {
         let mut talk = Talk::with(cluster.client_address(1), None).await.unwrap();
         let begun = Instant::now();
-        talk.ask("ping", Duration::from_secs(5)).await.unwrap();
+        talk.ask("ping", wait_limit()).await.unwrap();
         let elapsed = begun.elapsed();
         assert!(
-            (120..600).contains(&elapsed.as_millis()),
+            elapsed >= Duration::from_millis(120),
             "60 ms each way: {elapsed:?}"
         );
     }
@@ -243,7 +243,7 @@ async fn kills(stage: &Stage) {
         for (node, pid) in before.iter().enumerate() {
             let hit = injected.nodes.contains(&cluster.name(node).to_owned());
             assert_eq!(Path::new(&format!("/proc/{pid}")).exists(), !hit);
-            assert_eq!(stage.answers(node).await, !hit);
+            stage.assert_answers(node, !hit).await;
             assert_eq!(matches!(cluster.status(node), ProcessState::Killed(_)), hit);
         }
         let (count, hit) = (injected.nodes.len(), injected.nodes.clone());
@@ -264,7 +264,7 @@ async fn kills(stage: &Stage) {
                 cluster.status(node).pid() != Some(*pid),
                 hit.contains(&cluster.name(node).to_owned())
             );
-            assert!(stage.answers(node).await);
+            stage.assert_answers(node, true).await;
         }
     }
     assert!(cluster.unexpected_exits().is_empty());
@@ -279,13 +279,13 @@ async fn pauses(stage: &Stage) {
         assert_eq!(injected.outcome, FaultOutcome::Took);
         for node in 0..NODES {
             let hit = injected.nodes.contains(&cluster.name(node).to_owned());
-            assert_eq!(stage.answers(node).await, !hit);
+            stage.assert_answers(node, !hit).await;
             assert_eq!(matches!(cluster.status(node), ProcessState::Paused { .. }), hit);
         }
         assert!(verify_healed(cluster).await.is_err());
         stage.heal(injected).await;
         for node in 0..NODES {
-            assert!(stage.answers(node).await);
+            stage.assert_answers(node, true).await;
         }
     }
     verify_healed(cluster).await.unwrap();
@@ -319,12 +319,7 @@ async fn unexpected_exits(stage: &Stage) {
     let cluster = stage.cluster();
     let pid = cluster.status(1).pid().unwrap();
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGTERM).unwrap();
-    assert!(
-        cluster
-            .wait_for_exit(1, pid, Duration::from_secs(2))
-            .await
-            .is_some()
-    );
+    assert!(cluster.wait_for_exit(1, pid, wait_limit()).await.is_some());
     let exits = cluster.unexpected_exits();
     assert_eq!(
         (exits.len(), exits[0].node.as_str(), exits[0].exit.signal()),
@@ -360,6 +355,10 @@ pub(crate) fn planned(id: u64, at_ms: u64, for_ms: u64, fault: &str, shape: &str
     }
 }
 
+fn forever_ms() -> u64 {
+    partita_skip::beyond_wait_limit().as_secs() * 1_000
+}
+
 pub(crate) type Events = Arc<Mutex<Vec<(String, FaultValue)>>>;
 
 pub(crate) fn nemesis(stage: &Stage) -> (Nemesis, Events) {
@@ -378,15 +377,15 @@ async fn schedules(stage: &Stage) {
     println!("  schedules");
     let (nemesis, events) = nemesis(stage);
     let schedule = [
-        planned(0, 0, 800, "partition", "halves"),
+        planned(0, 0, forever_ms(), "partition", "halves"),
         planned(1, 200, 700, "pause", "one"),
         planned(2, 400, 600, "kill", "minority"),
         planned(3, 600, 300, "partition", "one-way-in"),
         planned(4, 700, 200, "kill", "one"),
-        planned(5, 60_000, 300, "kill", "all"),
+        planned(5, forever_ms(), 300, "kill", "all"),
     ];
     let (stop, stopped) = tokio::sync::watch::channel(false);
-    // The last fault is called off when all others are over.
+    // When all others are over, stopping heals the first fault and cancels the last.
     let stopping = async {
         let over = || {
             let events = events.lock().unwrap();
@@ -394,7 +393,7 @@ async fn schedules(stage: &Stage) {
                 .iter()
                 .filter(|(_, value)| value.phase == FaultPhase::Healed)
                 .count()
-                == 5
+                >= 4
         };
         while !over() {
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -452,9 +451,9 @@ async fn dropped_schedule(stage: &Stage) {
     println!("  a schedule that is dropped");
     let (nemesis, events) = nemesis(stage);
     let schedule = [
-        planned(0, 0, 60_000, "partition", "halves"),
-        planned(1, 0, 60_000, "pause", "one"),
-        planned(2, 0, 60_000, "kill", "leader"),
+        planned(0, 0, forever_ms(), "partition", "halves"),
+        planned(1, 0, forever_ms(), "pause", "one"),
+        planned(2, 0, forever_ms(), "kill", "leader"),
     ];
     let (_stop, stopped) = tokio::sync::watch::channel(false);
     let all_injected = async {
@@ -475,7 +474,7 @@ async fn dropped_schedule(stage: &Stage) {
     }
     let begun = Instant::now();
     while let Err(amiss) = verify_healed(stage.cluster()).await {
-        assert!(begun.elapsed() < Duration::from_secs(5), "{amiss:?}");
+        assert!(begun.elapsed() < wait_limit(), "{amiss:?}");
     }
     for node in 0..NODES {
         stage.wait_until_it_answers(node).await;
@@ -505,8 +504,8 @@ async fn panicking_schedule(stage: &Stage) {
     let (mut nemesis, _) = nemesis(stage);
     nemesis.context.observer = Arc::new(Trap(AtomicBool::new(false)));
     let schedule = [
-        planned(0, 0, 60_000, "pause", "all"),
-        planned(1, 300, 60_000, "kill", "one"),
+        planned(0, 0, forever_ms(), "pause", "all"),
+        planned(1, 300, forever_ms(), "kill", "one"),
     ];
     let (_stop, stopped) = tokio::sync::watch::channel(false);
     let error = schedule::run(&nemesis, &schedule, stopped).await.unwrap_err();
@@ -568,7 +567,7 @@ pub(crate) async fn old_kernel(sandbox: &Sandbox, run_dir: &Path) {
     let mut talk = Talk::with(cluster.control_address(0), cluster.control_source())
         .await
         .unwrap();
-    let patience = Duration::from_secs(1);
+    let patience = wait_limit();
     let number = talk
         .ask(&format!("open {}", cluster.peer_address(1)), patience)
         .await

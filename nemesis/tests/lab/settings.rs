@@ -7,11 +7,12 @@ use partita_generator::settings::Value;
 use partita_history::FaultOutcome;
 use partita_nemesis::fault::{self, Injected};
 use partita_nemesis::sandbox::Sandbox;
+use partita_skip::wait_limit;
 
 use crate::clocks::Watch;
 use crate::disks::{ask, beneath, under_load};
 use crate::fixture::{NODES, Stage};
-use crate::links::{echo, end};
+use crate::links::{echo, end, eventually_seen, lossless_echo};
 
 fn text(text: &str) -> Value {
     Value::Text(text.into())
@@ -53,8 +54,10 @@ pub(crate) async fn links(sandbox: &Sandbox, run_dir: &Path) {
     assert_eq!(echo(stage, 0, 1, 64).await.back, 0);
     stage.heal(loss).await;
     let twice = inject(stage, "duplicate", "n1>n2", 5, &percent(100), "100 % twice").await;
-    let seen = echo(stage, 0, 1, 64).await;
-    assert!(seen.back > 0 && seen.twice == seen.back, "{seen:?}");
+    eventually_seen(stage, 0, 1, 64, |seen| {
+        (seen.back, seen.twice) == (seen.sent, seen.sent)
+    })
+    .await;
     stage.heal(twice).await;
     let corrupted = inject(stage, "corrupt", "n1>n2", 6, &percent(100), "100 % corrupted").await;
     assert_eq!(echo(stage, 0, 1, 64).await.back, 0);
@@ -64,7 +67,7 @@ pub(crate) async fn links(sandbox: &Sandbox, run_dir: &Path) {
 
     let settings = [("delay_ms", Value::Whole(170)), ("jitter_ms", Value::Whole(0))];
     let delay = inject(stage, "delay", "n1>n2", 8, &settings, "170 ms later, on").await;
-    let seen = echo(stage, 0, 1, 64).await;
+    let seen = lossless_echo(stage).await;
     assert!(seen.back > 0 && seen.least_us >= 170_000, "{seen:?}");
     stage.heal(delay).await;
     let settings = [("delay_ms", Value::Whole(1)), ("jitter_ms", Value::Whole(300))];
@@ -77,15 +80,15 @@ pub(crate) async fn links(sandbox: &Sandbox, run_dir: &Path) {
         "1 ms later, and evenly up to 300 ms more",
     )
     .await;
-    let seen = echo(stage, 0, 1, 64).await;
+    let seen = lossless_echo(stage).await;
     assert!(seen.least_us >= 1_000 && seen.most_us >= 100_000, "{seen:?}");
     stage.heal(delay).await;
 
     // Of 60 datagrams of more than 1400 bytes in 180 ms, and what waits 0.3 s, no more than these can pass.
     let narrow = [("bytes_per_second", Value::Whole(20_000))];
     let rate = inject(stage, "rate", "n1>n2", 10, &narrow, "20 kB a second").await;
-    let seen = echo(stage, 0, 1, 1_400).await;
-    assert!(seen.back < 15, "{seen:?}");
+    // A sender that is held up takes longer, and gets more through.
+    eventually_seen(stage, 0, 1, 1_400, |seen| seen.back < 15).await;
     stage.heal(rate).await;
     end(stage).await;
 }
@@ -274,7 +277,7 @@ async fn refusals_of_some_calls(stage: &Stage) {
         let mut talk = crate::fixture::Talk::with(cluster.control_address(0), cluster.control_source())
             .await
             .unwrap();
-        let patience = Duration::from_secs(10);
+        let patience = wait_limit();
         let kept = talk.ask("keep b.snap", patience).await.unwrap();
         assert!(kept.contains('q'), "{kept}");
         assert_eq!(talk.ask("again", patience).await.as_ref(), Some(&kept));

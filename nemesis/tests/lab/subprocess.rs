@@ -9,6 +9,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use nix::libc;
+use partita_skip::wait_limit;
 
 /// Who runs a scene.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -208,7 +209,7 @@ impl Scene {
         {
             let ended = self.child.try_wait().unwrap();
             assert!(
-                ended.is_none() && begun.elapsed() < Duration::from_secs(30),
+                ended.is_none() && begun.elapsed() < wait_limit(),
                 "{} does not say `{line}` ({ended:?}):\n{}",
                 self.name,
                 self.output()
@@ -217,14 +218,14 @@ impl Scene {
         }
     }
 
-    pub(crate) fn wait(&mut self, patience: Duration) -> ExitStatus {
+    pub(crate) fn wait(&mut self) -> ExitStatus {
         let begun = Instant::now();
         loop {
             if let Some(status) = self.child.try_wait().unwrap() {
                 return status;
             }
             assert!(
-                begun.elapsed() < patience,
+                begun.elapsed() < wait_limit(),
                 "{} does not end:\n{}",
                 self.name,
                 self.output()
@@ -234,8 +235,8 @@ impl Scene {
     }
 
     /// Waits for the end, which must be a success.
-    pub(crate) fn succeed(&mut self, patience: Duration) {
-        let status = self.wait(patience);
+    pub(crate) fn succeed(&mut self) {
+        let status = self.wait();
         assert!(status.success(), "{}: {status}\n{}", self.name, self.output());
         println!("  {}:\n{}", self.name, self.output());
     }
@@ -377,7 +378,7 @@ pub(crate) fn still_there(namespaces: &BTreeSet<String>, newer: Known) -> Vec<St
 pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !holds() {
-        assert!(begun.elapsed() < Duration::from_secs(5), "{what}");
+        assert!(begun.elapsed() < wait_limit(), "{what}");
         std::thread::sleep(Duration::from_millis(10));
     }
 }

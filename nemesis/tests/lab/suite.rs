@@ -10,7 +10,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use nix::sys::signal::Signal;
 use partita_nemesis::clean;
@@ -155,8 +155,6 @@ fn passes(name: &str, test: Test) -> bool {
     true
 }
 
-const PLAY: Duration = Duration::from_secs(150);
-
 /// What a netns lab and these tests of it need.
 fn need_tools() -> Result<(), String> {
     let search = SearchPath::from_environment();
@@ -181,7 +179,7 @@ fn everything_in_namespaces_as_root() -> Result<(), String> {
     need_root()?;
     need_tools()?;
     need_netns()?;
-    Theatre::open().scene(Who::Self_, "play", "netns").succeed(PLAY);
+    Theatre::open().scene(Who::Self_, "play", "netns").succeed();
     Ok(())
 }
 
@@ -191,7 +189,7 @@ fn everything_in_namespaces_as_user() -> Result<(), String> {
     need_user_namespaces(who)?;
     let theatre = Theatre::open();
     let mut scene = theatre.scene(who, "play", "netns");
-    scene.succeed(PLAY);
+    scene.succeed();
     assert!(scene.output().contains("without root, in a user namespace"));
     Ok(())
 }
@@ -205,7 +203,7 @@ fn need_netns() -> Result<(), String> {
 fn need_user_namespaces(who: Who) -> Result<(), String> {
     let theatre = Theatre::open();
     let mut scene = theatre.scene(who, "exit", "auto");
-    scene.wait(PLAY);
+    scene.wait();
     if scene.output().contains("a namespace for each node works here") {
         Ok(())
     } else {
@@ -215,16 +213,14 @@ fn need_user_namespaces(who: Who) -> Result<(), String> {
 
 fn everything_behind_a_proxy() -> Result<(), String> {
     let who = if is_root() { Who::Nobody } else { Who::Self_ };
-    Theatre::open().scene(who, "play", "proxy").succeed(PLAY);
+    Theatre::open().scene(who, "play", "proxy").succeed();
     Ok(())
 }
 
 fn old_kernel() -> Result<(), String> {
     need_tools()?;
     need_user_namespaces(Who::Self_)?;
-    Theatre::open()
-        .scene(Who::Self_, "old-kernel", "netns")
-        .succeed(PLAY);
+    Theatre::open().scene(Who::Self_, "old-kernel", "netns").succeed();
     Ok(())
 }
 
@@ -248,7 +244,7 @@ fn everything_without_namespaces() -> Result<(), String> {
     need_cage()?;
     let theatre = Theatre::open();
     let mut scene = theatre.scene(Who::Caged, "play", "auto");
-    scene.succeed(PLAY);
+    scene.succeed();
     let output = scene.output();
     assert!(
         output.contains("proxy: root may not make namespaces of its own here")
@@ -310,10 +306,10 @@ fn killed(who: Who, network: &str, kill_inner: bool) {
         let controller = tree(inner.pid);
         assert!(controller.len() >= 5, "it is the nodes' parent");
         nix::sys::signal::kill(nix::unistd::Pid::from_raw(inner.pid), Signal::SIGKILL).unwrap();
-        assert_eq!(scene.wait(Duration::from_secs(5)).code(), Some(128 + 9));
+        assert_eq!(scene.wait().code(), Some(128 + 9));
     } else {
         scene.signal(Signal::SIGKILL);
-        scene.wait(Duration::from_secs(5));
+        scene.wait();
     }
     eventually("every process ends", || {
         marked(scene.pid()).is_empty() && processes.iter().all(|process| !process.lives())
@@ -341,11 +337,11 @@ fn side_by_side() -> Result<(), String> {
         theirs.wait_for("in fault");
         let before = marked(theirs.pid());
         ours.signal(Signal::SIGKILL);
-        ours.wait(Duration::from_secs(5));
+        ours.wait();
         eventually("ours end", || marked(ours.pid()).is_empty());
         clean::clean();
         let mut third = first.scene(Who::Self_, "exit", network);
-        assert_eq!(third.wait(Duration::from_secs(20)).code(), Some(7));
+        assert_eq!(third.wait().code(), Some(7));
         assert_eq!(marked(theirs.pid()), before);
         assert!(before.len() >= 4 && before.iter().all(|process| process.lives()));
     }
@@ -373,7 +369,7 @@ fn dead_controller() -> (u32, String) {
 fn clean_kills_a_leftover_controller() -> Result<(), String> {
     need_cage()?;
     let (pid, namespace) = dead_controller();
-    let script = format!("PARTITA_RUN=r:{pid}:1:{namespace} sleep 1000 & wait");
+    let script = format!("PARTITA_RUN=r:{pid}:1:{namespace} sleep 86400 & wait");
     let mut outer = Command::new("unshare")
         .args([
             "--user",
@@ -420,7 +416,7 @@ fn clean_kills_only_the_abandoned() -> Result<(), String> {
         .to_owned();
     let sleeper = |mark: &str| {
         Command::new("sleep")
-            .arg("1000")
+            .arg("86400")
             .env("PARTITA_RUN", mark)
             .spawn()
             .unwrap()
@@ -450,7 +446,7 @@ fn clean_kills_only_the_abandoned() -> Result<(), String> {
     assert_eq!(removed_pids, pids[..2]);
     assert_eq!(
         (removed[0].command.as_str(), removed[0].run.as_str()),
-        ("sleep 1000", "r")
+        ("sleep 86400", "r")
     );
     eventually("they end", || {
         pids[..2]
@@ -463,7 +459,7 @@ fn clean_kills_only_the_abandoned() -> Result<(), String> {
     let mut swept = sleeper(&marks[0]);
     let theatre = Theatre::open();
     let mut scene = theatre.scene(Who::Self_, "exit", "auto");
-    assert_eq!(scene.wait(Duration::from_secs(20)).code(), Some(7));
+    assert_eq!(scene.wait().code(), Some(7));
     eventually("it is swept", || swept.try_wait().unwrap().is_some());
     for sleeper in &mut sleepers {
         let _ = sleeper.kill();
@@ -476,10 +472,7 @@ fn signals_and_exit_codes() -> Result<(), String> {
     need_netns()?;
     let theatre = Theatre::open();
     for network in ["auto", "proxy"] {
-        assert_eq!(
-            theatre.scene(Who::Self_, "exit", network).wait(PLAY).code(),
-            Some(7)
-        );
+        assert_eq!(theatre.scene(Who::Self_, "exit", network).wait().code(), Some(7));
         // Before the controller has handlers of its own.
         for signal in [Signal::SIGTERM, Signal::SIGINT] {
             let mut scene = theatre.scene(Who::Self_, "wait", network);
@@ -487,7 +480,7 @@ fn signals_and_exit_codes() -> Result<(), String> {
             let processes = tree(scene.pid());
             scene.signal(signal);
             // Ended by the outer process's own default, or by what it makes of the inner one's end.
-            let status = scene.wait(Duration::from_secs(5));
+            let status = scene.wait();
             assert!(!status.success(), "{status}");
             eventually("both end", || processes.iter().all(|process| !process.lives()));
         }
@@ -497,12 +490,7 @@ fn signals_and_exit_codes() -> Result<(), String> {
             scene.wait_for("handlers are set");
             // To the whole group, as the terminal and `timeout` do: it must still come only once.
             scene.signal_group(signal);
-            assert_eq!(
-                scene.wait(Duration::from_secs(5)).code(),
-                Some(9),
-                "{}",
-                scene.output()
-            );
+            assert_eq!(scene.wait().code(), Some(9), "{}", scene.output());
         }
     }
     Ok(())
@@ -522,7 +510,7 @@ fn auto_falls_back() -> Result<(), String> {
         )
     };
     let mut auto = begin("auto");
-    assert_eq!(auto.wait(PLAY).code(), Some(7));
+    assert_eq!(auto.wait().code(), Some(7));
     need_user_namespaces(Who::Self_)?;
     assert!(
         auto.output()
@@ -531,7 +519,7 @@ fn auto_falls_back() -> Result<(), String> {
         auto.output()
     );
     let mut by_name = begin("netns");
-    assert_eq!(by_name.wait(PLAY).code(), Some(254));
+    assert_eq!(by_name.wait().code(), Some(254));
     assert!(
         by_name
             .output()
@@ -548,7 +536,7 @@ fn auto_falls_back() -> Result<(), String> {
     std::fs::write(&broken, "#!/bin/sh\necho 'no such table' >&2; exit 3\n").unwrap();
     std::fs::set_permissions(&broken, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     let mut auto = begin("auto");
-    assert_eq!(auto.wait(PLAY).code(), Some(7));
+    assert_eq!(auto.wait().code(), Some(7));
     assert!(auto.output().contains("no such table"), "{}", auto.output());
     Ok(())
 }
@@ -558,7 +546,7 @@ fn the_doctor() -> Result<(), String> {
     let theatre = Theatre::open();
     if need_cage().is_ok() {
         let mut caged = theatre.begin(Who::Caged, "doctor-caged", &["doctor"], None);
-        assert_eq!(caged.wait(PLAY).code(), Some(1));
+        assert_eq!(caged.wait().code(), Some(1));
         assert!(
             caged.output().contains("network namespaces: false"),
             "{}",
@@ -572,7 +560,7 @@ fn the_doctor() -> Result<(), String> {
     }
     need_user_namespaces(Who::Self_)?;
     let mut doctor = theatre.begin(Who::Self_, "doctor", &["doctor"], None);
-    doctor.succeed(PLAY);
+    doctor.succeed();
     let output = doctor.output();
     if is_root() {
         assert!(output.contains("fault other-boot: None"), "{output}");

@@ -56,7 +56,7 @@ fn reflect(mirror: &UdpSocket) {
 
 /// Sends so many datagrams to a node, one every three milliseconds, and listens for another 400 ms: how many came
 /// back, how many of them twice and how many after a later one, and how long the quickest and the slowest took, in us.
-fn echo(to: SocketAddr, count: u32, length: usize) -> std::io::Result<String> {
+fn echo(to: SocketAddr, count: u32, length: usize, awaited: usize) -> std::io::Result<String> {
     let socket = UdpSocket::bind("0.0.0.0:0")?;
     socket.set_read_timeout(Some(Duration::from_millis(1)))?;
     let (mut back, mut twice, mut overtaken, mut took) = (BTreeSet::new(), 0, 0, Vec::new());
@@ -78,7 +78,9 @@ fn echo(to: SocketAddr, count: u32, length: usize) -> std::io::Result<String> {
             overtaken += u32::from(back.last().is_some_and(|last| *last > number) && !back.contains(&number));
             took.push(sent[number as usize].elapsed().as_micros());
             twice += u32::from(!back.insert(number));
-        } else if sent.len() == count as usize && sent[sent.len() - 1].elapsed() > Duration::from_millis(400)
+        } else if sent.len() == count as usize
+            && back.len() >= awaited
+            && sent[sent.len() - 1].elapsed() > Duration::from_millis(400)
         {
             let (least, most) = (took.iter().min().unwrap_or(&0), took.iter().max().unwrap_or(&0));
             return Ok(format!("{} {twice} {overtaken} {least} {most}", back.len()));
@@ -124,7 +126,7 @@ fn told(file: std::io::Result<File>, work: impl FnOnce(File) -> std::io::Result<
         .unwrap_or_else(|error| format!("error {error}"))
 }
 
-/// `ping`; `write <file> <length> <letter>` at its end; `sync <file>`; `syncfs`; `read <file>`; `keep <file>` open and read it; `again`: read what is kept; `exit`; `open <address>` -> a number; `say <number> <token>`; `heard <token>`; `time`; `echo <address> <count> <length>`.
+/// `ping`; `write <file> <length> <letter>` at its end; `sync <file>`; `syncfs`; `read <file>`; `keep <file>` open and read it; `again`: read what is kept; `exit`; `open <address>` -> a number; `say <number> <token>`; `heard <token>`; `time`; `echo <address> <count> <length> <awaited>`.
 fn serve(client: TcpStream, heard: &Heard) {
     let mut answers = client.try_clone().expect("a descriptor");
     let mut opened = BTreeMap::new();
@@ -135,7 +137,7 @@ fn serve(client: TcpStream, heard: &Heard) {
             ["ping"] => "pong".to_owned(),
             ["open", address] => {
                 let address = address.parse().expect("an address");
-                match TcpStream::connect_timeout(&address, Duration::from_millis(500)) {
+                match TcpStream::connect_timeout(&address, partita_skip::wait_limit()) {
                     Ok(stream) => {
                         stream.set_nodelay(true).unwrap();
                         opened.insert(opened.len(), stream);
@@ -179,7 +181,7 @@ fn serve(client: TcpStream, heard: &Heard) {
             },
             ["exit"] => std::process::exit(3),
             ["time"] => time(),
-            ["echo", to, count, length] => {
+            ["echo", to, count, length, awaited] => {
                 let number = |text: &str| text.parse::<u32>().expect("a number");
                 let echoed = echo(
                     to.parse().expect("an address"),

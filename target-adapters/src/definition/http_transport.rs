@@ -136,7 +136,7 @@ mod tests {
     #[tokio::test]
     async fn a_post_without_a_body_says_that_it_has_none_and_names_its_host() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (to, time) = (listener.local_addr().unwrap(), Duration::from_secs(30));
+        let (to, time) = (listener.local_addr().unwrap(), partita_skip::wait_limit());
         let transport = Transport::new(time, None).unwrap();
         for (method, body, lengths) in [
             (Method::POST, None, 1),

@@ -171,7 +171,7 @@ mod tests {
 
     use super::*;
     use crate::etcd::LEASED;
-    use crate::tcp::tests::{PATIENCE as STARTING, Process, free_address, node_at, program};
+    use crate::tcp::tests::{Process, free_address, node_at, program};
     use crate::{ClientOptions, ClusterTarget, Completion, Options, Program, Reads, Request, Start};
 
     /// A cluster of one node, on loopback.
@@ -200,7 +200,7 @@ mod tests {
             let command = target.command(&program, &options, &cluster, node, data.path(), Start::Member);
             let arguments: Vec<&str> = command[1..].iter().map(String::as_str).collect();
             let process = Some(Process::start(etcd, &arguments, data.path()));
-            let deadline = Instant::now() + STARTING;
+            let deadline = Instant::now() + partita_skip::wait_limit();
             while let Err(why) = target.found(&cluster, None, Duration::from_secs(2)).await {
                 assert!(Instant::now() < deadline, "{why}");
                 tokio::time::sleep(POLL_INTERVAL).await;
@@ -214,11 +214,15 @@ mod tests {
         }
 
         async fn perform(&self, f: &str, value: Value) -> Completion {
+            let timeout = match self.process {
+                Some(_) => partita_skip::wait_limit(),
+                None => Duration::from_secs(2),
+            };
             let options = ClientOptions {
                 object: "register",
                 reads: Reads::Linearizable,
                 isolation: None,
-                timeout: Duration::from_secs(2),
+                timeout,
             };
             let mut client = self.target.client(&self.cluster, 0, "c", options).unwrap();
             let (key, value) = (Value::from("x"), &value);

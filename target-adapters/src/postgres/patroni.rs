@@ -294,7 +294,7 @@ mod tests {
         for (pid, stays) in [(std::process::id(), true), (child.id(), false)] {
             fs::write(&file, format!("{pid}\n{}\n", database.path().display())).unwrap();
             // It has ended soon, and nobody has asked how.
-            let deadline = std::time::Instant::now() + std::time::Duration::from_secs(10);
+            let deadline = std::time::Instant::now() + partita_skip::wait_limit();
             while file.exists() && !stays && std::time::Instant::now() < deadline {
                 forget_dead_server(database.path()).unwrap();
             }

@@ -1,12 +1,12 @@
 //! Clock faults.
 
-use super::{KERNEL, PLAY, need_root};
+use super::{KERNEL, need_root};
 use crate::subprocess::{Theatre, Who, is_root};
 
 pub(super) fn as_root() -> Result<(), String> {
     let theatre = Theatre::open();
     let mut scene = theatre.scene(Who::Self_, "clocks", "auto");
-    scene.succeed(PLAY);
+    scene.succeed();
     need_clocks(&scene.output())
 }
 
@@ -14,7 +14,7 @@ pub(super) fn as_user() -> Result<(), String> {
     need_root()?;
     let theatre = Theatre::open();
     for mut scene in ["auto", "proxy"].map(|network| theatre.scene(Who::Nobody, "clocks", network)) {
-        scene.succeed(PLAY);
+        scene.succeed();
         need_clocks(&scene.output())?;
     }
     Ok(())
@@ -29,7 +29,7 @@ pub(super) fn without_tracing() -> Result<(), String> {
         scenes.push(theatre.scene(Who::NobodyWithoutTracing, "clocks", "proxy"));
     }
     for mut scene in scenes {
-        scene.succeed(PLAY);
+        scene.succeed();
         let output = scene.output();
         if output.contains("libfaketime is not installed") {
             return Err("libfaketime is missing (apt-get install libfaketime)".into());

@@ -1,10 +1,8 @@
 //! Disks that fail.
 
-use std::time::Duration;
-
 use nix::sys::signal::Signal;
 
-use super::{KERNEL, PLAY, need_cage, need_netns, need_root, need_user_namespaces};
+use super::{KERNEL, need_cage, need_netns, need_root, need_user_namespaces};
 use crate::subprocess::{Theatre, Who, eventually, is_root, marked, namespaces_of, still_there, tree};
 
 pub(super) fn as_root() -> Result<(), String> {
@@ -51,7 +49,7 @@ pub(super) fn without_fuse() -> Result<(), String> {
 fn play(who: Who, network: &str) -> Result<String, String> {
     let theatre = Theatre::open();
     let mut scene = theatre.scene(who, "disks", network);
-    scene.succeed(PLAY);
+    scene.succeed();
     match scene.output().lines().find(|line| line.contains("no disks: ")) {
         Some(reason) => Err(format!("{KERNEL}{}", reason.trim())),
         None => Ok(scene.output()),
@@ -72,7 +70,7 @@ pub(super) fn a_killed_controller_leaves_none() -> Result<(), String> {
     let last = *processes.iter().max_by_key(|known| known.pid).unwrap();
     assert_eq!(mounts(), before, "nobody else sees what is mounted");
     scene.signal(Signal::SIGKILL);
-    scene.wait(Duration::from_secs(5));
+    scene.wait();
     eventually("every process ends, those that hang in an fsync too", || {
         marked(scene.pid()).is_empty() && processes.iter().all(|process| !process.lives())
     });

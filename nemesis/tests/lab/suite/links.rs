@@ -1,12 +1,7 @@
 //! What is done to links.
 
-use std::time::Duration;
-
-use super::{PLAY, need_netns, need_root, need_tools, need_user_namespaces};
+use super::{need_netns, need_root, need_tools, need_user_namespaces};
 use crate::subprocess::{Theatre, Who};
-
-/// What is done to links takes its time: there is much of it.
-const LONG_PLAY: Duration = Duration::from_secs(400);
 
 pub(super) fn as_root() -> Result<(), String> {
     need_netns()?;
@@ -26,10 +21,9 @@ pub(super) fn as_user() -> Result<(), String> {
 /// Plays both scenes side by side, and returns what they printed.
 fn by_the_switch(who: Who) -> [String; 2] {
     let theatre = Theatre::open();
-    let scenes = [("cut-links", PLAY), ("spoil-links", LONG_PLAY)];
-    let begun = scenes.map(|(name, patience)| (theatre.scene(who, name, "switch"), patience));
-    begun.map(|(mut scene, patience)| {
-        scene.succeed(patience);
+    let begun = ["cut-links", "spoil-links"].map(|name| theatre.scene(who, name, "switch"));
+    begun.map(|mut scene| {
+        scene.succeed();
         scene.output()
     })
 }
@@ -37,7 +31,7 @@ fn by_the_switch(who: Who) -> [String; 2] {
 pub(super) fn behind_a_proxy() -> Result<(), String> {
     Theatre::open()
         .scene(Who::Self_, "spoil-links", "proxy")
-        .succeed(LONG_PLAY);
+        .succeed();
     Ok(())
 }
 
@@ -46,7 +40,7 @@ pub(super) fn by_filters() -> Result<(), String> {
     need_netns()?;
     Theatre::open()
         .scene(Who::Self_, "spoil-links", "netns")
-        .succeed(PLAY);
+        .succeed();
     Ok(())
 }
 
@@ -54,6 +48,6 @@ pub(super) fn tcp_default() -> Result<(), String> {
     need_netns()?;
     Theatre::open()
         .scene(Who::Self_, "tcp-default", "switch")
-        .succeed(PLAY);
+        .succeed();
     Ok(())
 }

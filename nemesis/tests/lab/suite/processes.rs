@@ -1,12 +1,11 @@
 //! Faults of processes, and the groups that they are frozen in.
 
 use std::path::Path;
-use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use partita_nemesis::clean;
 
-use super::{KERNEL, PLAY, need_netns, need_root};
+use super::{KERNEL, need_netns, need_root};
 use crate::subprocess::{Theatre, Who, eventually, is_root, marked};
 
 pub(super) fn as_root() -> Result<(), String> {
@@ -14,7 +13,7 @@ pub(super) fn as_root() -> Result<(), String> {
     let theatre = Theatre::open();
     for network in ["auto", "proxy"] {
         let mut scene = theatre.scene(Who::Self_, "processes", network);
-        scene.succeed(PLAY);
+        scene.succeed();
         had_groups(&scene.output())?;
     }
     Ok(())
@@ -31,14 +30,14 @@ pub(super) fn on_cgroup_v1() -> Result<(), String> {
     need_netns()?;
     let theatre = Theatre::open();
     let mut scene = theatre.scene(Who::WithoutUnifiedGroups, "freeze", "proxy");
-    scene.succeed(PLAY);
+    scene.succeed();
     had_groups(&scene.output())?;
     assert!(scene.output().contains("cgroup v1"), "{}", scene.output());
     let mut killed = theatre.scene(Who::WithoutUnifiedGroups, "stay-frozen", "proxy");
     killed.wait_for("in fault");
     assert_eq!(groups_of(killed.pid()).len(), 2);
     killed.signal(Signal::SIGKILL);
-    killed.wait(Duration::from_secs(5));
+    killed.wait();
     clean::clean_groups();
     assert_eq!(groups_of(killed.pid()), Vec::<String>::new());
     eventually("every process ends", || marked(killed.pid()).is_empty());
@@ -50,7 +49,7 @@ pub(super) fn as_user() -> Result<(), String> {
     let who = if is_root() { Who::Nobody } else { Who::Self_ };
     let theatre = Theatre::open();
     let mut scene = theatre.scene(who, "processes", "auto");
-    scene.succeed(PLAY);
+    scene.succeed();
     let output = scene.output();
     if let Some(why) = output.lines().find_map(|line| line.strip_prefix("  no groups: ")) {
         assert!(why.contains("Delegate=yes"), "{why}");

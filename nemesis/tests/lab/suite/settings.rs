@@ -1,6 +1,6 @@
 //! Faults as strong as they are asked for.
 
-use super::{KERNEL, PLAY, need_netns, need_root};
+use super::{KERNEL, need_netns, need_root};
 use crate::subprocess::{Theatre, Who};
 
 pub(super) fn links() -> Result<(), String> {
@@ -30,7 +30,7 @@ pub(super) fn disks_without_fuse() -> Result<(), String> {
 fn play(who: Who, scene: &str, network: &str) -> Result<(), String> {
     let theatre = Theatre::open();
     let mut scene = theatre.scene(who, scene, network);
-    scene.succeed(PLAY);
+    scene.succeed();
     match scene.output().lines().find(|line| line.contains("not here: ")) {
         Some(reason) => Err(format!("{KERNEL}{}", reason.trim())),
         None => Ok(()),

@@ -1,11 +1,10 @@
 //! Members, handover and snapshots, as an operator has them.
 
-use std::time::Duration;
-
+use partita_skip::wait_limit;
 use partita_targets::{Administrator, Change, Changed, Node};
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, PATIENCE, Setup};
+use crate::cluster::{Cluster, Setup};
 
 fn nodes(cluster: &Cluster) -> Vec<Node> {
     let node = |name: String| {
@@ -24,7 +23,7 @@ fn nodes(cluster: &Cluster) -> Vec<Node> {
 
 fn administrator(cluster: &Cluster) -> Box<dyn Administrator> {
     let target = partita_targets::find("raft").expect("our own");
-    let administrator = target.administrator(&nodes(cluster), Duration::from_secs(20));
+    let administrator = target.administrator(&nodes(cluster), wait_limit());
     administrator.expect("a client").expect("an administrator")
 }
 
@@ -106,7 +105,7 @@ fn members_come_and_go_and_the_one_that_comes_is_sent_a_snapshot() {
 
     let target = partita_targets::find("raft").expect("our own");
     let observer = target
-        .observer(&nodes(&cluster), None, PATIENCE)
+        .observer(&nodes(&cluster), None, wait_limit())
         .expect("an observer");
     let at = cluster
         .names()

@@ -14,14 +14,11 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use partita_protocols::{Defect, ProtocolKind};
 use partita_replica::NodeOptions;
+use partita_skip::wait_limit;
 use serde_json::{Value, json};
 use tokio::net::TcpSocket;
 
 use crate::http::Client;
-
-/// For how long anything may take that should not take long. Generous: it is no measure, but the end of
-/// waiting.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 const NODE: &str = "PARTITA_TEST_NODE";
 const PEERS: &str = "PARTITA_TEST_PEERS";
@@ -290,7 +287,7 @@ impl Cluster {
 
     pub(crate) fn wait_for<T>(&self, what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
         let start = Instant::now();
-        while start.elapsed() < PATIENCE {
+        while start.elapsed() < wait_limit() {
             if let Some(found) = attempt() {
                 return found;
             }

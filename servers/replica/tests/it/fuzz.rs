@@ -7,10 +7,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use partita_protocols::Random;
+use partita_skip::wait_limit;
 use rand::{Rng as _, RngExt as _, SeedableRng as _};
 use serde_json::json;
 
-use crate::cluster::{PATIENCE, free, own_host};
+use crate::cluster::{free, own_host};
 use crate::http::Client;
 use crate::node::{Node, frame, hello};
 
@@ -53,7 +54,7 @@ fn mutate(random: &mut Random, bytes: &mut Vec<u8>) {
 /// Sends it in one go or in pieces, says that there is no more, and waits until the node has had enough.
 fn throw(random: &mut Random, at: SocketAddr, bytes: &[u8]) {
     let mut stream = TcpStream::connect(at).expect("the node listens");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    stream.set_read_timeout(Some(wait_limit())).expect("a timeout");
     let cut = random.random_range(0..=bytes.len());
     let sent = stream.write_all(&bytes[..cut]).and_then(|()| {
         if random.random_bool(0.1) {
@@ -76,7 +77,7 @@ fn throw(random: &mut Random, at: SocketAddr, bytes: &[u8]) {
 /// What the node says to its peer: its greeting, and messages.
 fn overhear(listener: &TcpListener) -> Vec<Vec<u8>> {
     let (mut stream, _) = listener.accept().expect("the node connects");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    stream.set_read_timeout(Some(wait_limit())).expect("a timeout");
     let mut frames = Vec::new();
     while frames.len() < 4 {
         let mut length = [0; 4];

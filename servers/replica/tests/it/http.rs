@@ -2,7 +2,6 @@
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
 
 use serde_json::Value;
 
@@ -31,8 +30,8 @@ impl Client {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
             None => {
-                let stream = TcpStream::connect_timeout(&self.address, Duration::from_secs(1))?;
-                stream.set_read_timeout(Some(Duration::from_secs(10)))?;
+                let stream = TcpStream::connect_timeout(&self.address, partita_skip::wait_limit())?;
+                stream.set_read_timeout(Some(partita_skip::wait_limit()))?;
                 stream.set_nodelay(true)?;
                 BufReader::new(stream)
             }

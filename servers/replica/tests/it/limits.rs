@@ -4,9 +4,9 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Instant;
 
+use partita_skip::wait_limit;
 use serde_json::json;
 
-use crate::cluster::PATIENCE;
 use crate::http::Client;
 use crate::node::{Node, frame, hello};
 
@@ -25,11 +25,14 @@ fn one_connection_too_many_is_refused_at_once() {
     // The connection by which the node's start was seen may not be gone yet.
     let start = Instant::now();
     while !matches!(first.get("/v1/status"), Ok((200, _))) {
-        assert!(start.elapsed() < PATIENCE, "the first connection is not served");
+        assert!(
+            start.elapsed() < wait_limit(),
+            "the first connection is not served"
+        );
         first = Client::new(node.client);
     }
     let mut second = TcpStream::connect(node.client).expect("a connection");
-    second.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    second.set_read_timeout(Some(wait_limit())).expect("a timeout");
     let mut told = String::new();
     second.read_to_string(&mut told).expect("a refusal");
     assert!(told.starts_with("HTTP/1.1 503 "), "{told}");
@@ -57,7 +60,7 @@ fn a_log_of_many_bytes_in_few_entries_is_cut_all_the_same() {
     let large = json!({"op": {"f": "write", "key": "x", "value": "v".repeat(60_000)}});
     let start = Instant::now();
     loop {
-        assert!(start.elapsed() < PATIENCE, "no snapshot was taken");
+        assert!(start.elapsed() < wait_limit(), "no snapshot was taken");
         // Before there is a leader it is refused.
         client.post("/v1/op", &large).expect("an answer");
         let (_, status) = client.get("/v1/status").expect("a status");
@@ -91,7 +94,7 @@ fn what_is_no_peer_is_cut_off_and_does_no_harm() {
         ),
     ] {
         let mut stream = TcpStream::connect(node.peer).expect("a connection");
-        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        stream.set_read_timeout(Some(wait_limit())).expect("a timeout");
         stream.write_all(&sent).expect("a sent greeting");
         // Closed, or reset because something was left unread.
         let closed = match stream.read(&mut [0]) {

@@ -12,7 +12,8 @@ mod protocols;
 
 use std::time::{Duration, Instant};
 
-use cluster::{Cluster, PATIENCE};
+use cluster::Cluster;
+use partita_skip::wait_limit;
 use serde_json::json;
 
 #[test]
@@ -140,7 +141,10 @@ fn every_type_of_object_is_served_and_nodes_read_what_they_have_applied() {
             if answer == json!({"value": 1}) {
                 break;
             }
-            assert!(start.elapsed() < PATIENCE, "{node} has not applied it: {answer}");
+            assert!(
+                start.elapsed() < wait_limit(),
+                "{node} has not applied it: {answer}"
+            );
             std::thread::sleep(Duration::from_millis(10));
         }
     }

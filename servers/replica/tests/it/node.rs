@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 
 use partita_protocols::ProtocolKind;
 use partita_replica::NodeOptions;
+use partita_skip::wait_limit;
 
-use crate::cluster::{PATIENCE, free, own_host};
+use crate::cluster::{free, own_host};
 use crate::http::Client;
 
 /// A node of two, whose peer is not there. Ends with its runtime.
@@ -31,7 +32,7 @@ impl Node {
         runtime.spawn(partita_replica::run(options));
         let start = Instant::now();
         while Client::new(client).get("/v1/status").is_err() {
-            assert!(start.elapsed() < PATIENCE, "the node does not answer");
+            assert!(start.elapsed() < wait_limit(), "the node does not answer");
             std::thread::sleep(Duration::from_millis(10));
         }
         Node {

@@ -82,7 +82,7 @@ async fn perform(
         object: "register",
         reads: Reads::Linearizable,
         isolation: None,
-        timeout: Duration::from_secs(60),
+        timeout: partita_skip::wait_limit(),
     };
     let mut client = target.client(&cluster, 0, "client-0", options).unwrap();
     let (key, value) = (Value::from("x"), Value::from_json(value).unwrap());

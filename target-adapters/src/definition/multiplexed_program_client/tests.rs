@@ -2,6 +2,7 @@ use std::path::Path;
 
 use partita_history::Outcome::{Fail, Info, Ok};
 use partita_history::Value;
+use partita_skip::wait_limit;
 
 use super::*;
 use crate::Reads;
@@ -74,12 +75,13 @@ async fn served(client: &mut Box<dyn Client>) -> (i64, i64) {
     (number / 10, number % 10)
 }
 
-const LONG: Duration = Duration::from_secs(60);
-
 #[tokio::test]
 async fn one_process_answers_in_any_order_and_outlives_a_timeout() {
     let Some(target) = target() else { return };
-    let (mut one, mut other) = (client(&target, "a", LONG).await, client(&target, "b", LONG).await);
+    let (mut one, mut other) = (
+        client(&target, "a", wait_limit()).await,
+        client(&target, "b", wait_limit()).await,
+    );
     let (held, (process, clients)) = tokio::join!(biased; read(&mut one, "hold"), served(&mut other));
     assert_eq!((held.outcome, held.value, clients), (Ok, Value::Int(-1), 2));
 
@@ -93,7 +95,9 @@ async fn one_process_answers_in_any_order_and_outlives_a_timeout() {
             "the late answer is nobody's"
         );
     }
-    let observer = target.observer(&crate::tests::cluster(), None, LONG).unwrap();
+    let observer = target
+        .observer(&crate::tests::cluster(), None, wait_limit())
+        .unwrap();
     assert_eq!(observer.status(1).await.unwrap().role, "leader");
     assert_eq!(observer.status(0).await.unwrap().leader.as_deref(), Some("n2"));
     let damaged = read(&mut one, "damaged").await.error.unwrap();
@@ -103,12 +107,15 @@ async fn one_process_answers_in_any_order_and_outlives_a_timeout() {
 #[tokio::test]
 async fn the_clients_of_a_program_that_has_ended_are_replaced() {
     let Some(target) = target() else { return };
-    let (mut one, mut other) = (client(&target, "a", LONG).await, client(&target, "b", LONG).await);
+    let (mut one, mut other) = (
+        client(&target, "a", wait_limit()).await,
+        client(&target, "b", wait_limit()).await,
+    );
     let (first, _) = served(&mut one).await;
     assert_eq!(read(&mut one, "exit").await.outcome, Info);
     assert_eq!(read(&mut other, "x").await.outcome, Info, "what it knew is gone");
-    let (second, clients) = served(&mut client(&target, "c", LONG).await).await;
+    let (second, clients) = served(&mut client(&target, "c", wait_limit()).await).await;
     assert!(second != first && clients == 1);
-    let refused = read(&mut client(&target, "unwanted", LONG).await, "x").await;
+    let refused = read(&mut client(&target, "unwanted", wait_limit()).await, "x").await;
     assert!(refused.outcome == Fail && refused.error.unwrap().ends_with("no room"));
 }

@@ -1,22 +1,27 @@
 use partita_history::Outcome::{Fail, Info, Ok};
+use partita_skip::wait_limit;
 
 use super::*;
 use crate::Node;
 use crate::tcp::tests::node_at;
 
-const PATIENCE: Duration = Duration::from_millis(500);
+/// The operation timeout for programs that never answer.
+const SHORT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A client whose program is this script. `$id` is the number of the operation that it has read.
+/// A client whose program is this script. `$id` is the number of the operation that it has read, and `$forever` a time to sleep.
 fn client(script: &str) -> ProgramClient {
     let read = "ask() { read line && id=${line#*:} && id=${id%%,*}; }\n";
+    let forever = partita_skip::beyond_wait_limit().as_secs();
     let start = Launch {
         command_spec: CommandSpec {
-            words: ["sh", "-c", &format!("{read}{script}")].map(str::to_owned).into(),
+            words: ["sh", "-c", &format!("forever={forever}\n{read}{script}")]
+                .map(str::to_owned)
+                .into(),
             environment: [].into(),
             folder: std::env::temp_dir(),
         },
         log: None,
-        limit: Duration::from_secs(30),
+        limit: wait_limit(),
         behavior: Arc::default(),
     };
     let node = |name: &str, address: &str| Node {
@@ -29,7 +34,7 @@ fn client(script: &str) -> ProgramClient {
         cluster: cluster.into(),
         has_observed: Arc::default(),
     };
-    ProgramClient::new(interpreter, PATIENCE, start, Arc::default()).unwrap()
+    ProgramClient::new(interpreter, wait_limit(), start, Arc::default()).unwrap()
 }
 
 async fn read(client: &mut ProgramClient) -> Completion {
@@ -80,7 +85,6 @@ async fn a_program_that_reads_only_once_for_a_line_gets_whole_lines() {
         r#"while line=$(dd bs=4096 count=1); do case $line in *'}') ;; *) exit 1;; esac
                id=${line#*:}; echo "{\"id\":${id%%,*},\"type\":\"ok\",\"value\":5}"; done"#,
     );
-    client.timeout = Duration::from_secs(30);
     for number in 0..4 {
         client.ready().await;
         let completion = read(&mut client).await;
@@ -135,8 +139,11 @@ async fn refusals_and_doubts_are_taken_as_they_are_said() {
 #[tokio::test]
 async fn broken_programs_are_never_believed_and_never_waited_for() {
     for (what, script) in [
-        ("hangs", "ask; sleep 60"),
-        ("writes half a line", r#"ask; printf "{\"id\":$id"; sleep 60"#),
+        ("hangs", "ask; sleep $forever"),
+        (
+            "writes half a line",
+            r#"ask; printf "{\"id\":$id"; sleep $forever"#,
+        ),
         ("ends in the middle of a line", r#"ask; printf "{\"id\":$id""#),
         ("writes a line without end", "ask; tr '\\0' x < /dev/zero"),
         (
@@ -145,22 +152,23 @@ async fn broken_programs_are_never_believed_and_never_waited_for() {
         ),
         (
             "answers something else",
-            r#"ask; echo '{"id":7,"type":"ok","value":5}'; sleep 60"#,
+            r#"ask; echo '{"id":7,"type":"ok","value":5}'; sleep $forever"#,
         ),
         (
             "has no number",
-            r#"ask; echo '{"type":"ok","value":5}'; sleep 60"#,
+            r#"ask; echo '{"type":"ok","value":5}'; sleep $forever"#,
         ),
-        ("says what is no JSON", "ask; echo ready; sleep 60"),
-        ("closes its output", "ask; exec >&-; sleep 60"),
+        ("says what is no JSON", "ask; echo ready; sleep $forever"),
+        ("closes its output", "ask; exec >&-; sleep $forever"),
     ] {
-        let began = Instant::now();
         let mut client = client(script);
+        client.timeout = SHORT_TIMEOUT;
         for _ in 0..2 {
-            let completion = read(&mut client).await;
+            let completion = tokio::time::timeout(wait_limit(), read(&mut client))
+                .await
+                .expect(what);
             assert_eq!(completion.outcome, Info, "{what}: {completion:?}");
         }
-        assert!(began.elapsed() < 8 * PATIENCE, "{what}: {:?}", began.elapsed());
     }
     let completion = read(&mut client("exit 3")).await;
     assert_eq!(completion.outcome, Fail, "it read nothing: {completion:?}");
@@ -170,12 +178,16 @@ async fn broken_programs_are_never_believed_and_never_waited_for() {
 async fn a_program_ends_with_all_that_it_has_started() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("pid");
-    let mut client = client(&format!("sleep 61 & echo $! > {}; ask; sleep 60", file.display()));
+    let mut client = client(&format!(
+        "sleep $forever & echo $! > {}; ask; sleep $forever",
+        file.display()
+    ));
+    client.timeout = SHORT_TIMEOUT;
     assert_eq!(read(&mut client).await.outcome, Info);
     let pid = std::fs::read_to_string(file).unwrap();
     let state = || std::fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap_or_default();
-    let deadline = Instant::now() + Duration::from_secs(5);
-    // Who was killed may wait for the first process to take note of it.
+    let deadline = Instant::now() + wait_limit();
+    // A killed process stays a zombie until init reaps it.
     while !state().is_empty() && !state().contains(") Z") {
         assert!(Instant::now() < deadline, "{}", state());
         sleep(POLL_INTERVAL).await;

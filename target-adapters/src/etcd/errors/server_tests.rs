@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use partita_skip::wait_limit;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
@@ -13,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::super::{GatewayResponse, encode};
 use super::{ERRORS, refusal};
 use crate::http;
-use crate::tcp::tests::{PATIENCE, Process, free_address, program};
+use crate::tcp::tests::{Process, free_address, program};
 
 /// What nothing that a client does brings about in time, or at all.
 const NOT_PROVOKED: &[&str] = &[
@@ -80,7 +81,7 @@ impl Server {
 
     /// Asks for something, with headers: the answer, or the error in etcd's words.
     async fn ask(&self, path: &str, body: &Value, headers: &[(&str, &str)]) -> Result<Value, String> {
-        let http = http::client(PATIENCE, None).unwrap();
+        let http = http::client(wait_limit(), None).unwrap();
         let mut request = http.post(format!("http://{}{path}", self.client)).json(body);
         for (name, value) in headers {
             request = request.header(*name, *value);
@@ -97,7 +98,7 @@ impl Server {
 
     /// Asks until it is granted.
     async fn obtain(&self, path: &str, body: &Value) -> Value {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + wait_limit();
         loop {
             match self.ask(path, body, &[]).await {
                 Ok(answer) => return answer,
@@ -262,7 +263,7 @@ async fn refused_alone(server: &Server, seen: &mut Seen) {
 /// What a leader says when the only other member, to whom it is to hand over, stands still; and, after that, a node that
 /// knows no leader.
 async fn without_follower(leader: &Server, follower: &Server, id: &Value, seen: &mut Seen) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + wait_limit();
     let transfer = json!({ "targetID": id });
     loop {
         let before = leader.revision().await;

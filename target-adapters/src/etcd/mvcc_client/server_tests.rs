@@ -4,11 +4,12 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use partita_history::Outcome;
+use partita_skip::wait_limit;
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 
 use super::*;
-use crate::tcp::tests::{PATIENCE, Process, free_address, node_at, program};
+use crate::tcp::tests::{Process, free_address, node_at, program};
 use crate::{Client, Options, Start, Target, http};
 
 /// A cluster of one node, started as the adapter does it.
@@ -53,7 +54,7 @@ impl Server {
                 ..self.node.clone()
             },
         ];
-        let client = MvccClient::new(&cluster, 0, Reads::Linearizable).into_client(PATIENCE);
+        let client = MvccClient::new(&cluster, 0, Reads::Linearizable).into_client(wait_limit());
         User(client, namespace.map(Value::from))
     }
 }
@@ -79,7 +80,7 @@ impl User {
     }
 
     async fn wait_for_node(&mut self) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + wait_limit();
         while self.perform("range", json!({"key": "a"})).await.outcome != Outcome::Ok {
             assert!(Instant::now() < deadline);
         }
@@ -87,7 +88,7 @@ impl User {
 
     /// Polls until what has come is enough.
     async fn poll(&mut self, is_enough: impl Fn(&[Json]) -> bool) -> Vec<Json> {
-        let (deadline, mut all) = (Instant::now() + PATIENCE, Vec::new());
+        let (deadline, mut all) = (Instant::now() + wait_limit(), Vec::new());
         while !is_enough(&all) {
             assert!(Instant::now() < deadline, "{all:?}");
             all.extend_from_slice(self.ok("poll", Json::Null).await.as_array().unwrap());
@@ -204,7 +205,7 @@ async fn every_function_works_and_a_restart_only_ends_the_stream() {
 
 /// Whether the node has put a watch aside, because its stream takes no more events.
 async fn has_slow_watcher(at: SocketAddr) -> bool {
-    let http = http::client(PATIENCE, None).unwrap();
+    let http = http::client(wait_limit(), None).unwrap();
     let slow = crate::etcd::status_observer::metric(&http, at, "etcd_debugging_mvcc_slow_watcher_total");
     slow.await.unwrap() > 0
 }

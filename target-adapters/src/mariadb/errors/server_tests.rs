@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use partita_history::{Outcome, Value};
+use partita_skip::wait_limit;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::super::connection::{Connection, MariaDbError};
@@ -12,7 +13,7 @@ use super::super::protocol::QueryResult;
 use super::super::server_launcher::{DATABASE_FOLDER, Startup};
 use super::super::{GALERA, MariaDb, SERVER, create_tables};
 use super::{ERROR_DURING_COMMIT, ERRORS, NOT_READY};
-use crate::tcp::tests::{PATIENCE, Process, free_address, node_at, program};
+use crate::tcp::tests::{Process, free_address, node_at, program};
 use crate::{ClientOptions, Options, Program, Reads, Request, Start, Target};
 
 /// A server in a folder of its own, with the tables of clients.
@@ -55,7 +56,7 @@ impl Server {
         }
         let arguments: Vec<&str> = server[1..].iter().map(String::as_str).collect();
         let process = Process::start(Path::new(&server[0]), &arguments, folder.path());
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + wait_limit();
         while let Err(failure) = create_tables(&Default::default(), node.client, None).await {
             assert!(Instant::now() < deadline, "{failure}");
             sleep(std::time::Duration::from_millis(50)).await;
@@ -86,7 +87,7 @@ impl Server {
 }
 
 async fn ask(connection: &mut Connection, statement: &str) -> Result<QueryResult, MariaDbError> {
-    timeout(PATIENCE, connection.query(statement)).await.unwrap()
+    timeout(wait_limit(), connection.query(statement)).await.unwrap()
 }
 
 async fn done(connection: &mut Connection, statement: &str) -> QueryResult {
@@ -157,10 +158,24 @@ async fn errors_of_one(server: &Server) -> BTreeSet<u16> {
     let id = other.rows("SELECT CONNECTION_ID()").await.unwrap()[0][0]
         .clone()
         .unwrap();
-    done(&mut other, "SET SESSION innodb_lock_wait_timeout = 20").await;
+    done(
+        &mut other,
+        &format!(
+            "SET SESSION innodb_lock_wait_timeout = {}",
+            wait_limit().as_secs()
+        ),
+    )
+    .await;
     let statement = write("x", 5);
     let interrupt = async {
-        sleep(std::time::Duration::from_millis(300)).await;
+        let running = format!(
+            "SELECT 1 FROM information_schema.processlist WHERE id = {id} AND time_ms > 100 AND command = 'Query'"
+        );
+        let deadline = Instant::now() + wait_limit();
+        while one.rows(&running).await.unwrap().is_empty() {
+            assert!(Instant::now() < deadline, "the statement does not wait");
+            sleep(std::time::Duration::from_millis(20)).await;
+        }
         done(&mut one, &format!("KILL QUERY {id}")).await;
     };
     seen.insert(tokio::join!(error(&mut other, &statement), interrupt).0);
@@ -194,7 +209,7 @@ async fn errors_of_a_cluster(server: &Server) -> BTreeSet<u16> {
         "SET GLOBAL wsrep_provider_options = 'gmcast.isolate=2'",
     )
     .await;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + wait_limit();
     while ask(&mut other, "SELECT * FROM registers").await.is_ok() {
         assert!(Instant::now() < deadline);
         sleep(std::time::Duration::from_millis(20)).await;
@@ -283,7 +298,7 @@ async fn every_object_works() {
                 object,
                 reads: Reads::Linearizable,
                 isolation: Some(isolation),
-                timeout: PATIENCE,
+                timeout: wait_limit(),
             };
             let mut client = SERVER
                 .client(std::slice::from_ref(&node), 0, "c", options)
@@ -311,7 +326,7 @@ async fn every_object_works() {
         object: "ids",
         reads: Reads::Linearizable,
         isolation: None,
-        timeout: PATIENCE,
+        timeout: wait_limit(),
     };
     let mut client = SERVER.client(&[node], 0, "c", options).unwrap();
     for expected in 1..3 {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use partita_history::{Outcome, Value};
+use partita_skip::wait_limit;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -12,7 +13,7 @@ use super::super::{PROGRAM, make_stream};
 use super::{Ack, REFUSALS, parse_ack, parse_message};
 use crate::Request;
 use crate::client_skeleton::{Driver, OpError};
-use crate::tcp::tests::{PATIENCE, Process, free_address, node_at, program};
+use crate::tcp::tests::{Process, free_address, node_at, program};
 
 /// What comes up between servers of 2.11 and later only.
 const NOT_PROVOKED: &[u32] = &[10164, 10167];
@@ -38,7 +39,7 @@ async fn a_refused_condition_is_certain_once_something_else_follows() {
         ],
         data.path(),
     );
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + wait_limit();
     while let Err(why) = make_stream(&[node_at(at)], None).await {
         assert!(Instant::now() < deadline, "{why}");
         sleep(Duration::from_millis(50)).await;
@@ -70,7 +71,7 @@ async fn a_refused_condition_is_certain_once_something_else_follows() {
 
     let mut client = NatsClient::new(at, "client");
     let mut settled = async |sequence, text| {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + wait_limit();
         client
             .resolve_refusal(subject, sequence, text, "refused".into(), deadline)
             .await
@@ -86,7 +87,7 @@ async fn a_refused_condition_is_certain_once_something_else_follows() {
     let none = connection.ask(api, None, question.as_bytes()).await.unwrap();
     assert_eq!(parse_message(none), Ok(None));
 
-    let mut client = client.into_client(PATIENCE);
+    let mut client = client.into_client(wait_limit());
     let key = Value::from("k");
     for (f, value, outcome) in [
         ("cas", Value::pair(Value::Null, 1.into()), Outcome::Ok),

@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use partita_history::{Outcome, Value};
+use partita_skip::wait_limit;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::super::connection::{Connection, PostgresError, USER};
 
 use super::super::{PLAIN, executable};
 use super::refusal;
-use crate::tcp::tests::{PATIENCE, Process, free_address, listens, node_at};
+use crate::tcp::tests::{Process, free_address, listens, node_at};
 use crate::{ClientOptions, Completion, Node, Reads, Request, Target};
 
 /// The server's program. Without it the test must be skipped.
@@ -70,9 +71,9 @@ impl Server {
             _process: process,
             _folder: folder,
         };
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + wait_limit();
         while let Err(why) = PLAIN
-            .found(std::slice::from_ref(&server.node), None, PATIENCE)
+            .found(std::slice::from_ref(&server.node), None, wait_limit())
             .await
         {
             assert!(Instant::now() < deadline, "{why}");
@@ -116,7 +117,7 @@ async fn run(connection: &Connection, statements: &[&str]) {
 
 /// The code by which `COMMIT` is refused.
 async fn refused(connection: &Connection) -> String {
-    let answer = timeout(PATIENCE, connection.run("COMMIT")).await.unwrap();
+    let answer = timeout(wait_limit(), connection.run("COMMIT")).await.unwrap();
     let Err(PostgresError {
         code: Some(code),
         why,
@@ -182,7 +183,7 @@ async fn a_server_that_refuses_to_tell_its_state_is_there_all_the_same() {
     let server = Server::start(&program).await;
     let connection = server.connect().await;
     let cluster = std::slice::from_ref(&server.node);
-    let observer = PLAIN.observer(cluster, None, PATIENCE).unwrap();
+    let observer = PLAIN.observer(cluster, None, wait_limit()).unwrap();
     assert_eq!(observer.status(0).await.unwrap().role, "leader");
     assert_eq!(observer.lacks(), None);
     let first = format!("ALTER ROLE {USER} SET search_path = public, pg_catalog");
@@ -192,7 +193,7 @@ async fn a_server_that_refuses_to_tell_its_state_is_there_all_the_same() {
              AS $$ BEGIN RAISE 'not here' USING ERRCODE = '{code}'; END $$"
         );
         run(&connection, &[&refusing, &first]).await;
-        let observer = PLAIN.observer(cluster, None, PATIENCE).unwrap();
+        let observer = PLAIN.observer(cluster, None, wait_limit()).unwrap();
         assert_eq!(observer.status(0).await.unwrap().role, "member");
         let lacks = observer.lacks().unwrap();
         assert!(lacks.starts_with("no roles") && lacks.contains(code), "{lacks}");
@@ -201,7 +202,7 @@ async fn a_server_that_refuses_to_tell_its_state_is_there_all_the_same() {
 
 /// A client that waits for a lock gives up, and what it wrote does not appear.
 async fn what_is_not_committed_is_certain(server: &Server, other: &Connection) {
-    let written = server.perform("write", 1.into(), PATIENCE).await;
+    let written = server.perform("write", 1.into(), wait_limit()).await;
     assert_eq!(written, Completion::ok(1.into()));
     let rows = "SELECT key FROM partita_registers_1 FOR UPDATE";
     let all: Vec<_> = (1..=3)
@@ -213,10 +214,10 @@ async fn what_is_not_committed_is_certain(server: &Server, other: &Connection) {
         .await;
     assert_eq!(blocked.outcome, Outcome::Fail, "{blocked:?}");
     run(other, &["COMMIT"]).await;
-    let read = server.perform("read", Value::Null, PATIENCE).await;
+    let read = server.perform("read", Value::Null, wait_limit()).await;
     assert_eq!(read, Completion::ok(1.into()));
     let compared = server
-        .perform("cas", Value::pair(7.into(), 8.into()), PATIENCE)
+        .perform("cas", Value::pair(7.into(), 8.into()), wait_limit())
         .await;
     assert_eq!(
         (compared.outcome, compared.observed),
@@ -236,13 +237,13 @@ async fn a_connection_that_breaks_during_commit_leaves_it_open(server: &Server, 
     .await;
     let waiting = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
     let ending = async {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + wait_limit();
         while other.rows(waiting).await.unwrap().is_empty() {
             assert!(Instant::now() < deadline);
             sleep(Duration::from_millis(20)).await;
         }
     };
-    let (written, ()) = tokio::join!(server.perform("write", 3.into(), PATIENCE), ending);
+    let (written, ()) = tokio::join!(server.perform("write", 3.into(), wait_limit()), ending);
     assert_eq!(written.outcome, Outcome::Info, "{written:?}");
     let rows = other.rows("SELECT 1 FROM partita_registers_1 WHERE value = '3' UNION \
          SELECT 1 FROM partita_registers_2 WHERE value = '3' UNION SELECT 1 FROM partita_registers_3 WHERE value = '3'");

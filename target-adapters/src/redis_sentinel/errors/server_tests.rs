@@ -6,13 +6,14 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use partita_skip::wait_limit;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::super::client::COMPARE_AND_SET;
 use super::super::connection::Connection;
 use super::super::resp::Reply;
 use super::{REFUSALS, find};
-use crate::tcp::tests::{PATIENCE, Process, free_address, listens, program};
+use crate::tcp::tests::{Process, free_address, listens, program};
 
 /// A server in a folder of its own, and a connection to it.
 struct Server {
@@ -36,7 +37,7 @@ impl Server {
     }
 
     async fn ask(&mut self, words: &[&str]) -> Reply {
-        timeout(PATIENCE, self.connection.ask(words))
+        timeout(wait_limit(), self.connection.ask(words))
             .await
             .unwrap()
             .unwrap()
@@ -96,14 +97,18 @@ async fn refusals_are_as_the_table_has_them() {
     master.set("lua-time-limit", "10").await;
     let mut other = Connection::open(master.at, None).await.unwrap();
     let endless = tokio::spawn(async move { other.ask(&["EVAL", "while true do end", "0"]).await });
-    sleep(Duration::from_millis(200)).await;
+    let deadline = Instant::now() + wait_limit();
+    while !matches!(master.ask(&["GET", "free"]).await, Reply::Error(_)) {
+        assert!(Instant::now() < deadline, "the script does not block the server");
+        sleep(Duration::from_millis(20)).await;
+    }
     take("BUSY", master.refusals().await);
     master.ask(&["SCRIPT", "KILL"]).await;
     assert!(matches!(endless.await.unwrap(), Ok(Reply::Error(_))));
 
     let (ip, port) = (master.at.ip().to_string(), master.at.port().to_string());
     let mut replica = Server::start(&program, &["--replicaof", &ip, &port]).await;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + wait_limit();
     while replica.ask(&["GET", "free"]).await != Reply::Nil {
         assert!(Instant::now() < deadline);
     }
@@ -122,7 +127,7 @@ async fn refusals_are_as_the_table_has_them() {
         std::fs::create_dir(master.folder.path().join("dump.rdb")).unwrap();
     });
     master.ask(&["BGSAVE"]).await;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + wait_limit();
     while master.ask(&["SET", "none", "1"]).await == Reply::Text(b"OK".to_vec()) {
         assert!(Instant::now() < deadline);
         sleep(Duration::from_millis(50)).await;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use partita_skip::wait_limit;
 use tokio::time::{Instant, sleep};
 
 use super::super::executable::{self, JAR};
@@ -11,7 +12,7 @@ use super::super::jute::Writer;
 use super::super::session::{OpCode, Session};
 use super::super::{ZooKeeper, status};
 use super::{ERRORS, is_definite};
-use crate::tcp::tests::{PATIENCE, Process, free_address, node_at, program as find};
+use crate::tcp::tests::{Process, free_address, node_at, program as find};
 use crate::{Options, Start, Target};
 
 /// What needs a server that is overloaded, cut off or guarded, or one that fails.
@@ -100,7 +101,7 @@ async fn errors_are_as_the_table_has_them_on_an_unpacked_archive() {
     let command = ZooKeeper.command(&located, &options, &cluster, &cluster[0], &data, Start::Member);
     let words: Vec<_> = command[1..].iter().map(String::as_str).collect();
     let _server = Process::start(Path::new(&command[0]), &words, &data);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + wait_limit();
     let mut session = loop {
         match Session::open(at).await {
             Ok(session) => break session,
@@ -108,7 +109,7 @@ async fn errors_are_as_the_table_has_them_on_an_unpacked_archive() {
         }
         sleep(std::time::Duration::from_millis(50)).await;
     };
-    let observer = ZooKeeper.observer(&cluster, None, PATIENCE).unwrap();
+    let observer = ZooKeeper.observer(&cluster, None, wait_limit()).unwrap();
     assert_eq!(observer.status(0).await.unwrap().role, "leader");
     assert!(status("").is_err());
 
