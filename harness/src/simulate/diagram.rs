@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use partita_reports::sequence::{Arrow, Diagram, Mark, MarkKind, State, StateKind};
-use partita_simulator::{EventKind, Recorded, TraceEvent};
+use partita_simulator::{EventKind, TraceEvent};
+
+use super::SimulatedRun;
 
 /// A diagram shows at most this many messages: the last ones before the violation.
 const ARROWS_MAX: usize = 90;
@@ -26,10 +28,13 @@ pub(crate) fn text(events: &[TraceEvent]) -> String {
 }
 
 /// The diagram of the end of a run.
-pub(crate) fn diagram(protocol: &str, recorded: &Recorded) -> Diagram {
+pub(crate) fn diagram(protocol: &str, run: &SimulatedRun) -> Diagram {
+    let recorded = &run.recorded;
     let events = until_violation(&recorded.events);
     let mut builder = Builder::default();
-    events.iter().for_each(|event| builder.take(event));
+    events
+        .iter()
+        .for_each(|event| builder.take(event, &run.message_kinds));
     let mut diagram = builder.diagram;
     diagram
         .arrows
@@ -50,29 +55,13 @@ pub(crate) fn diagram(protocol: &str, recorded: &Recorded) -> Diagram {
     }
 }
 
-/// The kind of a message, from its `Debug` form: the first name after `body`, or after the type's own.
-fn word(text: &str) -> String {
-    let body = text.split_once("body: ").map_or(text, |(_, body)| body);
-    let mut names = body.split(|letter: char| !letter.is_alphanumeric());
-    let is_name = |name: &&str| name.starts_with(char::is_uppercase) && *name != "Message";
-    names.find(is_name).unwrap_or("Message").to_owned()
-}
-
-/// A `Debug` form without braces and needless field names.
-fn plain(text: &str) -> String {
-    const LEFT_OUT: [&str; 5] = ["node: ", "one: ", "body: ", "Message ", "index: "];
-    let mut plain = text.replace(" { ", " ").replace(" }", "");
-    for part in LEFT_OUT {
-        plain = plain.replace(part, "");
-    }
-    plain.replace(", other: ", " | ").replace(", one_way: false", "")
-}
-
 #[derive(Default)]
 struct Builder {
     diagram: Diagram,
     /// The index of each message's arrow.
     in_flight: BTreeMap<u64, usize>,
+    /// The first index of the last mark of applied entries.
+    first_applied: u64,
 }
 
 impl Builder {
@@ -84,7 +73,7 @@ impl Builder {
         })
     }
 
-    fn take(&mut self, event: &TraceEvent) {
+    fn take(&mut self, event: &TraceEvent, message_kinds: &BTreeMap<u64, &str>) {
         let time_us = event.time_us;
         let lane = event.node.as_deref().map(|node| self.lane(node));
         let mut state = |kind| {
@@ -106,8 +95,12 @@ impl Builder {
                         to,
                         sent_us: time_us,
                         arrived_us: None,
-                        word: word(text),
-                        label: plain(text),
+                        word: message_kinds
+                            .get(message)
+                            .copied()
+                            .unwrap_or("Message")
+                            .to_owned(),
+                        label: text.clone(),
                     });
                 }
                 return;
@@ -148,13 +141,15 @@ impl Builder {
             | EventKind::Asked { .. }
             | EventKind::Ended { .. } => return,
         };
-        if let (MarkKind::Applied, Some(before)) = (kind, self.diagram.marks.last_mut())
-            && (before.lane, before.time_us, before.kind) == (lane, time_us, kind)
-        {
-            // Entries that are applied in one step share a mark.
-            let first = before.text.split("..").next().unwrap_or_default();
-            before.text = format!("{first}..{}", text.trim_start_matches("applies "));
-            return;
+        if let EventKind::Applied { index } = event.what {
+            if let Some(before) = self.diagram.marks.last_mut()
+                && (before.lane, before.time_us, before.kind) == (lane, time_us, kind)
+            {
+                // Entries that are applied in one step share a mark.
+                before.text = format!("applies {}..{index}", self.first_applied);
+                return;
+            }
+            self.first_applied = index;
         }
         self.diagram.marks.push(Mark {
             lane,
@@ -183,17 +178,39 @@ mod tests {
     }
 
     #[test]
-    fn debug_forms_become_words() {
-        let text =
-            "Message { term: 3, body: Append { previous: Position { term: 1, index: 4 }, commit: 4 } }";
-        assert_eq!(word(text), "Append");
-        assert_eq!(
-            plain(text),
-            "term: 3, Append previous: Position term: 1, 4, commit: 4"
-        );
-        assert_eq!(word("Message([Prepare { key: \"w1\" }])"), "Prepare");
-        assert_eq!(word("Notification { round: 1 }"), "Notification");
-        let fault = "Partition { one: [n1], other: [n2, n3], one_way: false }";
-        assert_eq!(plain(fault), "Partition [n1] | [n2, n3]");
+    fn every_protocol_names_the_kinds_of_its_messages() {
+        for protocol in partita_protocols::ProtocolKind::ALL {
+            let simulation = crate::simulate::Simulation::new(protocol.name(), None).unwrap();
+            let options = partita_simulator::Options {
+                faulty_ms: 200,
+                calm_ms: 800,
+                ..Default::default()
+            };
+            let run = simulation
+                .replay(&simulation.scenario(1, options).unwrap(), true)
+                .unwrap();
+            let arrows = diagram(protocol.name(), &run).arrows;
+            assert!(
+                arrows.iter().any(|arrow| arrow.word != arrows[0].word),
+                "{arrows:?}"
+            );
+            for arrow in arrows {
+                assert!(
+                    arrow.word != "Message" && arrow.label.contains(&arrow.word),
+                    "{arrow:?}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn entries_that_are_applied_in_one_step_share_a_mark() {
+        let mut builder = Builder::default();
+        for (time_us, index) in [(1, 3), (2, 4), (2, 5), (2, 6)] {
+            let (node, what) = (Some("n1".into()), EventKind::Applied { index });
+            builder.take(&TraceEvent { time_us, node, what }, &BTreeMap::new());
+        }
+        let texts = Vec::from_iter(builder.diagram.marks.iter().map(|mark| &mark.text));
+        assert_eq!(texts, ["applies 3", "applies 4..6"]);
     }
 }

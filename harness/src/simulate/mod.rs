@@ -16,10 +16,14 @@ mod store_operations;
 mod workload_adapter;
 
 use crate::name_lookup;
+use std::collections::BTreeMap;
+
 use anyhow::{Context, bail};
 use partita_history::OpEvent;
 use partita_protocols::ProtocolKind;
-use partita_simulator::{FaultRecord, Options, Overrides, Recorded, Scenario, Violation, simulate_kind};
+use partita_simulator::{
+    FaultRecord, Options, Overrides, Recorded, Scenario, Violation, simulate_for_report,
+};
 use partita_workloads::Workload;
 
 /// The budget of runs for minimizing a scenario.
@@ -38,6 +42,8 @@ pub(crate) struct SimulatedRun {
     pub(crate) recorded: Recorded,
     /// Empty unless the run was traced.
     faults: Vec<FaultRecord>,
+    /// The kinds of the messages in the trace, by their numbers.
+    message_kinds: BTreeMap<u64, &'static str>,
     /// The clients' history. For the built-in load it is empty unless the run was traced.
     operations: Vec<OpEvent>,
     /// Whether the checker gave up on the history.
@@ -96,11 +102,12 @@ impl Simulation {
         if let Some(workload) = self.workload {
             return workload_adapter::simulate(self.protocol, workload, seed, options, overrides);
         }
-        let (recorded, faults) = simulate_kind(self.protocol, seed, options, overrides);
+        let (recorded, faults, message_kinds) = simulate_for_report(self.protocol, seed, options, overrides);
         Ok(SimulatedRun {
             operations: client_history::history(&recorded.client_events),
             recorded,
             faults,
+            message_kinds,
             is_undecided: false,
         })
     }

@@ -91,7 +91,7 @@ impl RunDirectory {
         write(&path.join("history.jsonl"), lines)?;
         write(&path.join("faults.jsonl"), fault_lines)?;
         write(&path.join("metrics.jsonl"), metrics(recorded)?)?;
-        let diagram = diagram::diagram(&scenario.protocol, recorded);
+        let diagram = diagram::diagram(&scenario.protocol, run);
         write(&path.join("messages.json"), serde_json::to_vec(&diagram)?)?;
         scenario_file::save(scenario, &path.join("scenario.json"))?;
         for (node, log) in logs(&recorded.events) {

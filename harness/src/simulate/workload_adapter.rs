@@ -12,7 +12,7 @@ use partita_protocols::store::{Answer, Command, Operation};
 use partita_protocols::{Encode, ProtocolKind};
 use partita_simulator::{
     ClientEvent, ClientEventKind, ClientRequest, ClientResponse, EventKind, Load, Options, Overrides,
-    TraceEvent, Violation, simulate_kind,
+    TraceEvent, Violation, simulate_for_report,
 };
 use partita_workloads::Workload;
 
@@ -70,10 +70,11 @@ pub(super) fn simulate(
         history: Rc::clone(&history),
     }));
     let traced = overrides.traced;
-    let (recorded, faults) = simulate_kind(protocol, seed, options, overrides);
+    let (recorded, faults, message_kinds) = simulate_for_report(protocol, seed, options, overrides);
     let mut run = SimulatedRun {
         recorded,
         faults,
+        message_kinds,
         operations: history.take(),
         is_undecided: false,
     };

@@ -116,15 +116,25 @@ pub(crate) fn split(isolation: Isolation) -> Result<Side, Refused> {
 /// user_namespaces(7): without "deny" an ordinary user may not write `gid_map`.
 fn map_to_root(user: Uid, group: Gid) -> Result<(), Refused> {
     let steps = [
-        ("write /proc/self/setgroups", "deny".to_owned()),
-        ("write /proc/self/uid_map", format!("0 {user} 1")),
-        ("write /proc/self/gid_map", format!("0 {group} 1")),
+        (
+            "write /proc/self/setgroups",
+            "/proc/self/setgroups",
+            "deny".to_owned(),
+        ),
+        (
+            "write /proc/self/uid_map",
+            "/proc/self/uid_map",
+            format!("0 {user} 1"),
+        ),
+        (
+            "write /proc/self/gid_map",
+            "/proc/self/gid_map",
+            format!("0 {group} 1"),
+        ),
     ];
-    for (step, text) in steps {
+    for (step, path, text) in steps {
         let errno = |error: io::Error| Errno::from_raw(error.raw_os_error().unwrap_or(0));
-        fs::write(step.trim_start_matches("write "), text)
-            .map_err(errno)
-            .map_err(refused(step))?;
+        fs::write(path, text).map_err(errno).map_err(refused(step))?;
     }
     Ok(())
 }

@@ -298,6 +298,12 @@ pub trait Protocol: Sized {
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {
         Vec::new()
     }
+
+    /// The kind of a message in one word, for sequence diagrams.
+    #[doc(hidden)]
+    fn kind_of_message(message: &Self::Message) -> Option<&'static str> {
+        message.coded_variant()
+    }
 }
 
 /// What a disk holds when a node starts.

@@ -5,6 +5,7 @@ use partita_protocols::{Protocol, ProtocolKind, ProtocolVisitor};
 use crate::options::Options;
 use crate::run_result::Report;
 use crate::simulation::{FaultRecord, Overrides, Recorded, simulate, simulate_with, simulate_with_faults};
+use crate::trace::MessageKinds;
 
 /// The simulation functions of one protocol.
 #[derive(Clone, Copy, Debug)]
@@ -48,10 +49,22 @@ pub fn simulate_kind(
     options: &Options,
     overrides: Overrides,
 ) -> (Recorded, Vec<FaultRecord>) {
+    let (recorded, faults, _) = simulate_for_report(protocol, seed, options, overrides);
+    (recorded, faults)
+}
+
+/// Like [`simulate_kind`]. If the run is traced, also returns the kinds of its messages, by their numbers.
+#[doc(hidden)]
+pub fn simulate_for_report(
+    protocol: ProtocolKind,
+    seed: u64,
+    options: &Options,
+    overrides: Overrides,
+) -> (Recorded, Vec<FaultRecord>, MessageKinds) {
     struct Simulate<'a>(u64, &'a Options, Overrides);
 
     impl ProtocolVisitor for Simulate<'_> {
-        type Output = (Recorded, Vec<FaultRecord>);
+        type Output = (Recorded, Vec<FaultRecord>, MessageKinds);
 
         fn visit<P: Protocol>(self) -> Self::Output {
             simulate_with_faults::<P>(self.0, self.1, self.2)

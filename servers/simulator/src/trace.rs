@@ -1,5 +1,6 @@
 //! The readable trace of a run: its events in order, one line each.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use partita_protocols::{Effect, NodeId};
@@ -187,21 +188,30 @@ pub(crate) fn shortened(mut text: String) -> String {
     text
 }
 
+/// The kinds of the messages in a trace, by their numbers.
+pub(crate) type MessageKinds = BTreeMap<u64, &'static str>;
+
 /// Collects the trace, if one is wanted.
 #[derive(Debug, Default)]
-pub(crate) struct Recorder(Option<Vec<TraceEvent>>);
+pub(crate) struct Recorder {
+    events: Option<Vec<TraceEvent>>,
+    message_kinds: MessageKinds,
+}
 
 impl Recorder {
     pub(crate) fn on() -> Recorder {
-        Recorder(Some(Vec::new()))
+        Recorder {
+            events: Some(Vec::new()),
+            ..Recorder::default()
+        }
     }
 
     pub(crate) fn is_on(&self) -> bool {
-        self.0.is_some()
+        self.events.is_some()
     }
 
     pub(crate) fn note(&mut self, time_us: Time, node: Option<NodeId>, what: impl FnOnce() -> EventKind) {
-        if let Some(events) = &mut self.0 {
+        if let Some(events) = &mut self.events {
             events.push(TraceEvent {
                 time_us,
                 node: node.map(|node| node.to_string()),
@@ -228,7 +238,15 @@ impl Recorder {
         self.note(time_us, Some(node), || what);
     }
 
-    pub(crate) fn into_events(self) -> Vec<TraceEvent> {
-        self.0.unwrap_or_default()
+    pub(crate) fn note_kind(&mut self, message: u64, kind: impl FnOnce() -> Option<&'static str>) {
+        if self.is_on()
+            && let Some(kind) = kind()
+        {
+            self.message_kinds.insert(message, kind);
+        }
+    }
+
+    pub(crate) fn finish(self) -> (Vec<TraceEvent>, MessageKinds) {
+        (self.events.unwrap_or_default(), self.message_kinds)
     }
 }

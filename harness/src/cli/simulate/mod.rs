@@ -184,7 +184,7 @@ impl<'a> Job<'a> {
             scenario_file::write(file, diagram::text(&run.recorded.events))?;
         }
         if let Some(file) = &arguments.svg {
-            scenario_file::write(file, diagram::diagram(&shown.protocol, &run.recorded).svg())?;
+            scenario_file::write(file, diagram::diagram(&shown.protocol, &run).svg())?;
         }
         let Some(directory) = &self.report else {
             return Ok(None);

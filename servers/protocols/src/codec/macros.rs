@@ -80,6 +80,13 @@ macro_rules! coded {
                 out.push(self.tag());
                 self.encode_fields(out);
             }
+
+            fn coded_variant(&self) -> ::core::option::Option<&'static str> {
+                match self {
+                    $(Self::$variant { .. } => ::core::option::Option::Some(stringify!($variant)),)+
+                    $(Self::$other(inner) => $crate::Encode::coded_variant(inner),)?
+                }
+            }
         }
 
         impl<$($generic: $crate::Decode)?> $crate::Decode for $name<$($generic)?> {

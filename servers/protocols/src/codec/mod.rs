@@ -58,6 +58,12 @@ pub trait Encode {
     /// Appends the encoded form.
     fn encode(&self, out: &mut Vec<u8>);
 
+    /// The name of the variant, for an enum that is [`coded!`](crate::coded).
+    #[doc(hidden)]
+    fn coded_variant(&self) -> Option<&'static str> {
+        None
+    }
+
     /// The encoded form.
     fn to_bytes(&self) -> Vec<u8> {
         // Most of what is encoded is small; growing to that byte by byte costs more than the bytes.

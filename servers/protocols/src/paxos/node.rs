@@ -15,6 +15,7 @@ use super::read::Inquiry;
 use super::wal_record::Recovered;
 use super::{defects, invariants};
 use crate::Random;
+use crate::codec::Encode as _;
 use crate::config::{Config, NodeId};
 use crate::durable::Writes;
 use crate::facts::{Facts, Serves};
@@ -183,6 +184,10 @@ impl Protocol for Paxos {
 
     fn members(&self) -> Vec<NodeId> {
         self.config.members().to_vec()
+    }
+
+    fn kind_of_message(message: &Message) -> Option<&'static str> {
+        message.0.first()?.coded_variant()
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {

@@ -8,6 +8,7 @@ use super::message::{Body, Message};
 use super::wal_record::{Record, Recovered};
 use super::{defects, invariants};
 use crate::Random;
+use crate::codec::Encode as _;
 use crate::common::durable_acks::coalesce;
 use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
@@ -156,6 +157,10 @@ impl Protocol for Raft {
 
     fn members(&self) -> Vec<NodeId> {
         self.members.current().voters().into_iter().collect()
+    }
+
+    fn kind_of_message(message: &Message) -> Option<&'static str> {
+        message.body.coded_variant()
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {

@@ -16,6 +16,7 @@ use super::view_change::ViewChange;
 use super::wal_record::{Record, Recovered, Snapshot};
 use super::{defects, invariants};
 use crate::Random;
+use crate::codec::Encode as _;
 use crate::common::durable_acks::coalesce;
 use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
@@ -217,6 +218,10 @@ impl Protocol for Viewstamped {
 
     fn members(&self) -> Vec<NodeId> {
         self.group.members.clone()
+    }
+
+    fn kind_of_message(message: &Message) -> Option<&'static str> {
+        message.body.coded_variant()
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {

@@ -161,6 +161,14 @@ impl Protocol for Zab {
         self.ensemble().voters()
     }
 
+    fn kind_of_message(message: &Message) -> Option<&'static str> {
+        match message {
+            Message::Notification { .. } => Some("Notification"),
+            Message::CurrentEpoch { .. } => Some("CurrentEpoch"),
+            Message::Epoch { body, .. } => body.coded_variant(),
+        }
+    }
+
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {
         invariants::all()
     }

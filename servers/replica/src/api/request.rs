@@ -41,6 +41,16 @@ enum Type {
 }
 
 impl Type {
+    fn name(self) -> &'static str {
+        match self {
+            Type::Register => "register",
+            Type::Set => "set",
+            Type::Counter => "counter",
+            Type::Queue => "queue",
+            Type::Lock => "lock",
+        }
+    }
+
     fn functions(self) -> &'static str {
         match self {
             Type::Register => "read, write, cas, append, propose, txn",
@@ -155,7 +165,7 @@ impl Fields {
             },
             (Type::Lock, "holder") => Operation::Holder { key },
             (kind, f) => {
-                let kind_name = format!("{kind:?}").to_lowercase();
+                let kind_name = kind.name();
                 let functions = kind.functions();
                 return Err(format!(
                     "a {kind_name} has no function `{f}`, only {functions}; use \"type\" for another type"

@@ -222,6 +222,7 @@ impl<P: Protocol> Cluster<P> {
                 let number = self.messages;
                 self.recorder
                     .note(self.now, Some(id), || sent(number, to, &message));
+                self.recorder.note_kind(number, || P::kind_of_message(&message));
                 let mut deliver = |delay, message| {
                     let from = id;
                     let event = NodeEvent::Deliver {

@@ -26,7 +26,7 @@ use crate::options::Options;
 use crate::random_faults::{ClusterView, GuidedFaults, TimedFaults};
 use crate::run_result::{Counts, Report, Violation};
 use crate::schedule::{Schedule, Timetable, Turn};
-use crate::trace::{EventKind, Recorder, TraceEvent};
+use crate::trace::{EventKind, MessageKinds, Recorder, TraceEvent};
 
 /// Under stress, more pending events than this for each link and client are a flood. A correct protocol has a few.
 const EVENTS_EACH_MAX: usize = 300;
@@ -75,12 +75,12 @@ pub fn simulate_with<P: Protocol>(seed: u64, options: &Options, overrides: Overr
     simulate_with_faults::<P>(seed, options, overrides).0
 }
 
-/// Like [`simulate_with`], and also returns the phases of the faults if the run is traced.
+/// Like [`simulate_with`], and also returns the phases of the faults and the kinds of the messages if the run is traced.
 pub(crate) fn simulate_with_faults<P: Protocol>(
     seed: u64,
     options: &Options,
     overrides: Overrides,
-) -> (Recorded, Vec<FaultRecord>) {
+) -> (Recorded, Vec<FaultRecord>, MessageKinds) {
     let mut simulation = Simulation::<P>::new(seed, options, overrides);
     // A core may have assertions of its own. After a panic its state is not used again.
     let ended = std::panic::catch_unwind(AssertUnwindSafe(|| simulation.run(options)));
@@ -109,14 +109,19 @@ pub(crate) fn simulate_with_faults<P: Protocol>(
         counts,
         trace: cluster.fingerprint.value(),
     };
+    let (events, message_kinds) = cluster.recorder.finish();
     let recorded = Recorded {
         report,
         schedule: simulation.timetable.schedule,
         turns: simulation.turns,
-        events: cluster.recorder.into_events(),
+        events,
         client_events: clients.record.unwrap_or_default(),
     };
-    (recorded, simulation.fault_log.unwrap_or_default().records)
+    (
+        recorded,
+        simulation.fault_log.unwrap_or_default().records,
+        message_kinds,
+    )
 }
 
 /// The violation for a panic in a core.
