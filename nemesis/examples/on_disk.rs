@@ -1,5 +1,4 @@
-//! Runs a program in a folder, and the same in a folder on a disk that can be made to fail: what passing through
-//! costs.
+//! Measures the overhead of the fault-injecting disk: runs a program in a plain folder, and on that disk.
 //!
 //! `cargo run -p partita-nemesis --example on_disk -- FOLDER PROGRAM [ARGUMENT]...`
 //!

@@ -19,7 +19,7 @@ use partita_nemesis::{Cluster, CommandSpec, Endpoint, Interference, Link, PortRo
 
 type Fallible<T> = Result<T, Box<dyn Error>>;
 
-/// So many times each of the two is measured.
+/// How often each of the two is measured.
 const TURNS: usize = 3;
 const ROUND_TRIPS: usize = 20_000;
 const BULK: Duration = Duration::from_secs(2);
@@ -39,7 +39,7 @@ fn main() -> Fallible<()> {
 
 fn by_turns() -> Fallible<()> {
     for turn in 0..TURNS {
-        // A lab is entered once in a process.
+        // A process can enter a sandbox only once.
         for network in ["netns", "switch"] {
             let folder = std::env::temp_dir().join(format!("switch_cost-{}-{turn}", std::process::id()));
             let status = Command::new(std::env::current_exe()?)

@@ -57,7 +57,7 @@ pub(crate) struct Freezer {
     folder: PathBuf,
     parent: PathBuf,
     /// The groups that processes were in before.
-    came_from: BTreeMap<i32, PathBuf>,
+    original_groups: BTreeMap<i32, PathBuf>,
 }
 
 impl Freezer {
@@ -75,7 +75,7 @@ impl Freezer {
 
     fn make_in(hierarchy: Hierarchy, mark: &Mark, name: &str) -> io::Result<Freezer> {
         let parent = hierarchy.folder(std::process::id().cast_signed())?;
-        // A process may be moved only by one who may write to all groups from the one to the other.
+        // Moving a process needs write access to all groups between the source and the destination.
         let may_write = |file: PathBuf| fs::File::options().write(true).open(file).map(drop);
         may_write(parent.join("cgroup.procs"))?;
         let folder = parent.join(format!("{ORIGIN}{name}.{mark}"));
@@ -84,7 +84,7 @@ impl Freezer {
             hierarchy,
             folder,
             parent,
-            came_from: BTreeMap::new(),
+            original_groups: BTreeMap::new(),
         };
         may_write(freezer.folder.join(control(hierarchy).file))?;
         Ok(freezer)
@@ -107,13 +107,13 @@ impl Freezer {
         loop {
             let mut all_are_inside = true;
             for pid in list() {
-                // What names no group has ended meanwhile.
+                // A process without a group has exited meanwhile.
                 let Ok(group) = self.hierarchy.folder(pid) else {
                     continue;
                 };
                 if group != self.folder {
                     all_are_inside = false;
-                    self.came_from.insert(pid, group);
+                    self.original_groups.insert(pid, group);
                     move_into(&self.folder, pid)?;
                 }
             }
@@ -147,7 +147,7 @@ impl Freezer {
     /// Thaws the group, moves its processes back, and removes it. They may fork meanwhile, so it is emptied until the removal
     /// succeeds.
     fn remove(&self) -> io::Result<()> {
-        // Where groups can't be frozen (before Linux 5.2) this one is to go all the same.
+        // Remove the group even where it can't be frozen (before Linux 5.2).
         let thawed = set_frozen(self.hierarchy, &self.folder, false);
         remove(&self.folder, || self.give_back()).and(thawed)
     }
@@ -155,7 +155,10 @@ impl Freezer {
     fn give_back(&self) -> io::Result<()> {
         for pid in members(&self.folder)? {
             // A process that was forked in the group goes where the others came from.
-            let group = self.came_from.get(&pid).or(self.came_from.values().next());
+            let group = self
+                .original_groups
+                .get(&pid)
+                .or(self.original_groups.values().next());
             let group = group.unwrap_or(&self.parent);
             // The group may have been removed meanwhile.
             move_into(group, pid).or_else(|_| move_into(&self.parent, pid))?;
@@ -222,7 +225,7 @@ fn move_into(group: &Path, pid: i32) -> io::Result<()> {
     }
 }
 
-/// Removes a group that is emptied first; what has ended in it may take a moment to be gone.
+/// Empties and removes a group. Killed processes may take a moment to leave it.
 fn remove(group: &Path, empty: impl Fn() -> io::Result<()>) -> io::Result<()> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
@@ -301,7 +304,7 @@ mod tests {
             "partita",
             "partita.",
             "partita.n1",
-            // As a service or a timer of systemd may be called, in which all of a run is.
+            // A systemd service or timer that contains the whole run may have such a name.
             "partita.service",
             "partita.nightly.service",
             &mark.to_string(),

@@ -94,10 +94,10 @@ fn inner_controller(marked: i32) -> Option<(i32, Stat)> {
     }
 }
 
-/// Asks once more who it is, for the pid may have been reused since.
+/// Checks the identity of the process again, because the pid may have been reused.
 fn destroy(pid: i32, expected: Stat) {
     if procfs::stat(pid).is_some_and(|stat| stat.started == expected.started) {
-        // It may have ended now, which is as well.
+        // It may have exited already.
         let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
     }
 }

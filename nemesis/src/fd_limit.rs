@@ -9,7 +9,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 /// The limits that this process was started with.
 static GIVEN: OnceLock<(rlim_t, rlim_t)> = OnceLock::new();
 
-/// Lets this process have as many as the kernel lets it have.
+/// Raises the soft limit to the hard limit.
 pub(crate) fn allow_many() {
     let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) else {
         return;
@@ -20,7 +20,7 @@ pub(crate) fn allow_many() {
     }
 }
 
-/// What a node is to be started with, if that is not what it gets anyway.
+/// The limits for a node, if they differ from those that it would inherit.
 pub(crate) fn given() -> Option<(rlim_t, rlim_t)> {
     GIVEN.get().copied()
 }

@@ -47,7 +47,7 @@ impl Mark {
     pub(crate) fn controller_is_alive(&self) -> bool {
         match procfs::stat(self.controller) {
             Some(stat) => stat.started == self.started && !stat.has_ended(),
-            // That it can't be read is not to say that it is not there.
+            // An unreadable process may still exist.
             None => procfs::exists(self.controller),
         }
     }
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_mark_is_refused() {
+    fn an_invalid_mark_is_refused() {
         for text in [
             "",
             "1",

@@ -13,17 +13,17 @@ pub(crate) struct Stat {
     pub(crate) state: char,
     pub(crate) parent: i32,
     pub(crate) group: i32,
-    /// When it started, in clock ticks since boot. With the pid it names a process for good: pids are reused.
+    /// When it started, in clock ticks since boot. Pids are reused, so only both together identify a process.
     pub(crate) started: u64,
 }
 
 impl Stat {
-    /// A zombie has ended, though its parent has not yet asked how.
+    /// A zombie has exited, but is not reaped yet.
     pub(crate) fn has_ended(self) -> bool {
         matches!(self.state, 'Z' | 'X' | 'x')
     }
 
-    /// Stopped by a signal, or by who traces it.
+    /// Stopped by a signal or a tracer.
     pub(crate) fn is_stopped(self) -> bool {
         matches!(self.state, 'T' | 't')
     }
@@ -75,7 +75,7 @@ pub(crate) fn threads(pid: i32) -> BTreeSet<i32> {
     threads_that(pid, |stat| !stat.has_ended())
 }
 
-/// Those threads of a process that have ended, and that nobody has taken note of.
+/// The threads of a process that have exited, and are not reaped yet.
 pub(crate) fn ended_threads(pid: i32) -> BTreeSet<i32> {
     threads_that(pid, Stat::has_ended)
 }
@@ -155,7 +155,7 @@ pub(crate) fn variable(pid: i32, name: &str) -> Option<String> {
     })
 }
 
-/// A process's command line, in words that a person can read.
+/// A process's command line, as readable text.
 pub(crate) fn command(pid: i32) -> String {
     let bytes = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes).replace('\0', " ");
@@ -207,7 +207,7 @@ pub(crate) fn pid_namespace(pid: i32) -> Option<u64> {
 /// A hierarchy of control groups (cgroups(7)) in which processes can be frozen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hierarchy {
-    /// Version 2, in which everything is.
+    /// Version 2, the unified hierarchy.
     Unified,
     /// That of version 1 which has the controller `freezer`.
     Freezer,
@@ -217,12 +217,12 @@ pub(crate) enum Hierarchy {
 #[derive(Debug, PartialEq, Eq)]
 struct CgroupMount {
     folder: PathBuf,
-    /// The group that the folder shows: not the topmost where a container is shown its own only.
+    /// The group at the mount point. In a container it need not be the root group.
     root: String,
 }
 
 impl Hierarchy {
-    /// Every one, the better first.
+    /// All hierarchies, the preferred one first.
     pub(crate) const ALL: [Hierarchy; 2] = [Hierarchy::Unified, Hierarchy::Freezer];
 
     /// Where it is mounted.
@@ -280,8 +280,7 @@ impl Hierarchy {
     }
 }
 
-/// By how many seconds the time since boot of what a process begins differs from the machine's own
-/// (time_namespaces(7)).
+/// The boot time offset for a process's children, in seconds (time_namespaces(7)).
 pub(crate) fn boot_offset(pid: i32) -> Option<i64> {
     parse_boot_offset(&fs::read_to_string(format!("/proc/{pid}/timens_offsets")).ok()?)
 }
@@ -379,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn another_boot_is_so_many_seconds_away() {
+    fn the_boot_time_offset_is_parsed() {
         let offsets = "monotonic       -3600         0\nboottime        -3600         0\n";
         assert_eq!(parse_boot_offset(offsets), Some(-3_600));
         assert_eq!(parse_boot_offset(""), None);

@@ -75,7 +75,7 @@ fn parse(text: &str) -> Option<SocketAddr> {
     let bytes: Vec<u8> = words.collect::<Option<Vec<_>>>()?.concat();
     let address = match bytes.len() {
         4 => IpAddr::from(<[u8; 4]>::try_from(bytes).ok()?),
-        // A node may well use one socket of IPv6 for both; what it dials is then an IPv4 address in disguise.
+        // A node may use an IPv6 socket for both families. Its peer then has an IPv4-mapped address.
         16 => IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?).to_canonical(),
         _ => return None,
     };

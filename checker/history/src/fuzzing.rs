@@ -81,7 +81,7 @@ fn is_common(event: &OpEvent) -> bool {
         && fits(event.time)
 }
 
-/// The clients' events that a history came from, numbered anew.
+/// The clients' events that a history came from, numbered again.
 fn events(history: &History) -> Vec<OpEvent> {
     let mut events = Vec::new();
     for operation in history.operations() {

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-/// `12.858 s`: the time of an event, in nanoseconds, with so many digits behind the point (9 at most).
+/// `12.858 s`: the time of an event, in nanoseconds, with this many digits behind the point (9 at most).
 ///
 /// It is truncated, not rounded: 12.8589 s becomes 12.858 s. So fewer digits are always a prefix of more digits.
 ///
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_is_no_plural() {
+    fn a_count_of_one_is_singular() {
         assert_eq!(
             [0, 1, 2].map(|count| counted(count, "key")),
             ["0 keys", "1 key", "2 keys"]
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn fewer_digits_are_the_beginning_of_more() {
+    fn times_are_truncated_and_not_rounded() {
         let time = 12_858_999_999;
         let written = [0, 1, 3, 4, 9, 20].map(|digits| clock(time, digits));
         assert_eq!(

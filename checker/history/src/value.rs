@@ -341,7 +341,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_json_says_is_kept_to_the_last_digit() {
+    fn json_numbers_keep_every_digit() {
         let check = |text: &str, expected: &str| {
             let value = Value::from_json(text).unwrap();
             assert_eq!(serde_json::to_string(&value).unwrap(), expected);

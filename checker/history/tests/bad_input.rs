@@ -138,7 +138,7 @@ fn bytes_that_are_no_text_are_refused() {
 }
 
 #[test]
-fn marks_and_line_ends_of_other_systems_do_no_harm() {
+fn byte_order_marks_and_foreign_line_endings_are_accepted() {
     for text in [
         format!("{INVOKED}\n"),
         format!("[{INVOKED}\n]"),
@@ -163,7 +163,7 @@ fn marks_and_line_ends_of_other_systems_do_no_harm() {
 }
 
 #[test]
-fn nothing_is_an_empty_history_and_crashes_are_unknown() {
+fn empty_input_is_an_empty_history_and_crashes_are_unknown() {
     for nothing in ["", "\n\n", "\u{feff}", "[]", "()"] {
         assert!(read(nothing.as_bytes()).unwrap().is_empty(), "{nothing:?}");
     }

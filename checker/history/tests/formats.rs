@@ -18,7 +18,7 @@ fn corpora() -> Option<PathBuf> {
 }
 
 /// What must be the same in all forms of a history: not the times, and not how an error is worded.
-fn essence(history: &History) -> Vec<Operation<'_>> {
+fn comparable(history: &History) -> Vec<Operation<'_>> {
     let timeless = |moment| Moment { time: 0, ..moment };
     history
         .operations()
@@ -89,16 +89,20 @@ fn every_form_of_a_recorded_history_is_the_same_history() {
             assert_eq!(detect(&ours).unwrap().name, "jsonl", "{shown}");
             let expected = read(&ours, None);
             let found = read(&original, None);
-            assert_eq!(essence(&found), essence(&expected), "{shown}");
+            assert_eq!(comparable(&found), comparable(&expected), "{shown}");
             let compressed = zstd::encode_all(&original[..], 3).unwrap();
-            assert_eq!(essence(&read(&compressed, None)), essence(&expected), "{shown}");
             assert_eq!(
-                essence(&read(&gzip(&original), None)),
-                essence(&expected),
+                comparable(&read(&compressed, None)),
+                comparable(&expected),
+                "{shown}"
+            );
+            assert_eq!(
+                comparable(&read(&gzip(&original), None)),
+                comparable(&expected),
                 "{shown}"
             );
             let named = read(&compressed, find(expected_format));
-            assert_eq!(essence(&named), essence(&expected), "{shown}");
+            assert_eq!(comparable(&named), comparable(&expected), "{shown}");
 
             // A log's lines, but for what the logger put before them, are a `history.txt`.
             if expected_format == "porcupine-etcd" {
@@ -106,8 +110,8 @@ fn every_form_of_a_recorded_history_is_the_same_history() {
                 let text = text.replace("INFO  jepsen.util - ", "");
                 assert_eq!(detect(text.as_bytes()).unwrap().name, "jepsen-txt", "{shown}");
                 assert_eq!(
-                    essence(&read(text.as_bytes(), None)),
-                    essence(&expected),
+                    comparable(&read(text.as_bytes(), None)),
+                    comparable(&expected),
                     "{shown}"
                 );
             }
@@ -161,14 +165,14 @@ fn key_value_logs_in_porcupines_form_are_the_same_history() {
         }
         assert_eq!(detect(lines.as_bytes()).unwrap().name, "porcupine-kv");
         let read = format::read(lines.as_bytes(), None, &Options::default()).unwrap();
-        assert_eq!(essence(&read), essence(&ours), "{name}");
+        assert_eq!(comparable(&read), comparable(&ours), "{name}");
     }
 }
 
 const LINE: &str = r#"{"process":0,"type":"invoke","f":"read","value":null}"#;
 
 #[test]
-fn formats_are_found_by_looking() {
+fn formats_are_detected_from_content() {
     for (text, expected) in [
         ("", Some("jsonl")),
         (" \n\t\n", Some("jsonl")),
@@ -456,7 +460,7 @@ proptest! {
     }
 
     #[test]
-    fn what_our_own_writer_wrote_is_the_same_in_both_formats(
+    fn written_histories_are_equal_in_both_formats(
         process in 0..=i64::MAX as u64, value in any::<i64>(), f in "[a-z]{1,8}",
     ) {
         let event = Event::Op(OpEvent {

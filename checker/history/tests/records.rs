@@ -176,7 +176,7 @@ fn columns_of_any_name_can_be_given() {
 }
 
 #[test]
-fn what_touches_is_concurrent() {
+fn operations_with_touching_intervals_are_concurrent() {
     // One ends at the very time at which the other begins: nobody knows which came first.
     let history = read("client,op,value,start,end\n0,write,1,10,20\n1,read,,20,30\n");
     assert_eq!(
@@ -236,7 +236,7 @@ fn outcomes_are_unknown_unless_certainly_refused() {
 }
 
 #[test]
-fn a_compare_and_set_that_says_no_did_nothing() {
+fn a_failed_compare_and_set_has_no_effect() {
     let text = concat!(
         r#"{"client":0,"op":"cas","expected":1,"new":2,"result":false,"start":1,"end":2}"#,
         "\n",
@@ -282,7 +282,7 @@ fn times_may_be_dates_floats_or_durations() {
 }
 
 #[test]
-fn what_is_not_certain_stops_with_its_place() {
+fn ambiguous_input_is_refused_with_its_position() {
     let header = "client,op,value,start,end\n";
     for (rows, expected) in [
         (
@@ -385,7 +385,7 @@ fn events_with_other_names_are_read() {
 proptest! {
     /// Operations come out as they went in, whatever their order in the file: only their times count.
     #[test]
-    fn the_order_of_rows_has_no_bearing(
+    fn the_order_of_rows_does_not_matter(
         rows in prop::collection::vec((0..3_u8, any::<bool>(), 0..9_u8, 0..50_u32, 0..20_u32), 1..30),
         turn in any::<prop::sample::Index>(),
     ) {
@@ -409,7 +409,7 @@ proptest! {
         }
         let mut turned = rows.clone();
         turned.rotate_left(turn.index(rows.len()));
-        let essence = |history: &History| {
+        let comparable = |history: &History| {
             let mut all: Vec<_> = history
                 .operations()
                 .map(|it| (it.invoked.time, it.completed.unwrap().time, it.f.to_owned(), it.output.clone()))
@@ -417,7 +417,7 @@ proptest! {
             all.sort();
             all
         };
-        prop_assert_eq!(essence(&read(&table(&turned))), essence(&history));
+        prop_assert_eq!(comparable(&read(&table(&turned))), comparable(&history));
     }
 
     #[test]

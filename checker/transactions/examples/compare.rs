@@ -16,7 +16,7 @@ mod reasons;
 
 use partita_transactions::{Level, Objects};
 
-/// After so many histories it prints its progress.
+/// After this many histories it prints its progress.
 const ROUND: u64 = 250_000;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {

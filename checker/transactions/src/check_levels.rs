@@ -20,7 +20,7 @@ use crate::{Holds, Level, LevelResult, Objects, Options, Report, g_single};
 
 pub(crate) use strong_session_causal::check as check_strong_session_causal;
 
-/// The steps of a first attempt that serves the level asked for: so many in all, and so many for each transaction and each
+/// The steps of a first attempt that serves the level asked for: a fixed number, and more for each transaction and each
 /// access. Easy histories are decided with that at any size.
 const FOR_ASKED: [u64; 2] = [10_000_000, 200];
 /// The same for any other level.
@@ -232,7 +232,7 @@ impl<'s, 'a> LevelChecker<'s, 'a> {
         }
     }
 
-    /// Tries to decide a level within so many steps, for the sake of one that is still open.
+    /// Tries to decide a level within this many steps, for the sake of one that is still open.
     fn attempt(&mut self, level: Level, steps: u64, sake: Level) {
         let level = if self.is_known(level) {
             level

@@ -5,7 +5,7 @@ use crate::graph::Graph;
 use crate::level_subgraph::{Shape, Vertex, View, components};
 use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
 
-/// If more than one read in so many finds a write that began after the reader had ended, the history's times mean nothing.
+/// If more than one read in this many finds a write that began after the reader had ended, the history's times mean nothing.
 const FROM_FUTURE_SHARE: usize = 50;
 
 /// For each transaction, when it probably took its snapshot, and when it committed; in any unit.

@@ -58,7 +58,7 @@ impl Consequences {
         }
     }
 
-    /// Counts so many steps, and the sightings since the last call.
+    /// Counts this many steps, and the sightings since the last call.
     fn spend(&mut self, budget: &mut Budget<'_>, steps: usize) -> Result<(), Spent> {
         match self.order.len() {
             ..ORDERS_MAX => budget.spend(steps + 8 * std::mem::take(&mut self.uncounted)),

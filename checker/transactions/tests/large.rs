@@ -11,16 +11,16 @@ use rand_chacha::ChaCha8Rng;
 
 const CLIENTS: u64 = 10;
 
-/// What the history tells of the true order.
+/// What the history reveals about the true order.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Tells {
+enum KnownOrder {
     RealTime,
     Sessions,
     Nothing,
 }
 
 /// Transactions on registers. Each reads a snapshot that lacks at most the last `lag` commits, and writes no key that those wrote.
-fn history(seed: u64, count: u64, keys: usize, lag: u64, tells: Tells) -> History {
+fn history(seed: u64, count: u64, keys: usize, lag: u64, known_order: KnownOrder) -> History {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut versions: Vec<Vec<u64>> = vec![Vec::new(); keys];
     let mut slots: Vec<u64> = (0..count).collect();
@@ -43,16 +43,16 @@ fn history(seed: u64, count: u64, keys: usize, lag: u64, tells: Tells) -> Histor
             let value = value.map_or(Value::Null, |writer| Value::Int(writer as i64));
             steps.push(Value::from([f.into(), Value::Int(key as i64), value]));
         }
-        let (client, times) = match tells {
-            Tells::RealTime => (
+        let (client, times) = match known_order {
+            KnownOrder::RealTime => (
                 txn % CLIENTS,
                 (10 * txn + 50 - rng.random_range(0..=50))..10 * txn + 50 + rng.random_range(0..40),
             ),
-            Tells::Sessions => (
+            KnownOrder::Sessions => (
                 txn % CLIENTS,
                 2 * (txn % CLIENTS * count + txn)..2 * (txn % CLIENTS * count + txn) + 1,
             ),
-            Tells::Nothing => (txn, 2 * slots[txn as usize]..2 * slots[txn as usize] + 1),
+            KnownOrder::Nothing => (txn, 2 * slots[txn as usize]..2 * slots[txn as usize] + 1),
         };
         Call::new(client, times, "txn", Value::List(steps.clone())).returned(Value::List(steps))
     });
@@ -79,14 +79,18 @@ fn checked(history: &History, level: Level) -> Report {
 #[test]
 fn real_time_or_sessions_decide_long_histories() {
     for keys in [20, 500] {
-        for (lag, tells, level) in [
-            (0, Tells::RealTime, Level::StrictSerializable),
-            (0, Tells::Sessions, Level::Serializable),
-            (5, Tells::RealTime, Level::SnapshotIsolation),
-            (5, Tells::Sessions, Level::SnapshotIsolation),
+        for (lag, known_order, level) in [
+            (0, KnownOrder::RealTime, Level::StrictSerializable),
+            (0, KnownOrder::Sessions, Level::Serializable),
+            (5, KnownOrder::RealTime, Level::SnapshotIsolation),
+            (5, KnownOrder::Sessions, Level::SnapshotIsolation),
         ] {
-            let report = checked(&history(1, 4_000, keys, lag, tells), level);
-            assert_eq!(report.verdict, Holds::Yes, "{keys} keys, {tells:?}, {level}");
+            let report = checked(&history(1, 4_000, keys, lag, known_order), level);
+            assert_eq!(
+                report.verdict,
+                Holds::Yes,
+                "{keys} keys, {known_order:?}, {level}"
+            );
             assert!(lag > 0 || report.order.is_some());
         }
     }
@@ -98,7 +102,7 @@ fn a_correct_history_in_any_order_breaks_no_level_that_its_store_keeps() {
     for seed in 0..150 {
         let (count, keys) = (20 + seed % 60, 3 + seed as usize % 12);
         for (lag, level) in [(0, Level::Serializable), (4, Level::SnapshotIsolation)] {
-            let history = history(seed, count, keys, lag, Tells::Nothing);
+            let history = history(seed, count, keys, lag, KnownOrder::Nothing);
             let asked = [
                 level,
                 Level::ParallelSnapshotIsolation,
@@ -118,7 +122,10 @@ fn a_correct_history_in_any_order_breaks_no_level_that_its_store_keeps() {
 
 #[test]
 fn write_skew_among_blind_writes_is_found() {
-    let report = checked(&history(1, 4_000, 20, 5, Tells::RealTime), Level::Serializable);
+    let report = checked(
+        &history(1, 4_000, 20, 5, KnownOrder::RealTime),
+        Level::Serializable,
+    );
     assert_eq!(report.verdict, Holds::No);
     assert!(report.anomalies.iter().all(|anomaly| anomaly.story.len() < 3_000));
 }
@@ -126,7 +133,7 @@ fn write_skew_among_blind_writes_is_found() {
 /// The clients' own writes come late, so no search of a stronger level helps.
 #[test]
 fn weak_levels_need_no_budget() {
-    let history = history(1, 4_000, 50, 200, Tells::Sessions);
+    let history = history(1, 4_000, 50, 200, KnownOrder::Sessions);
     for level in [
         Level::ReadCommitted,
         Level::MonotonicAtomicView,
@@ -149,7 +156,7 @@ fn weak_levels_need_no_budget() {
 
 #[test]
 fn an_unknown_verdict_names_its_cause_and_a_remedy() {
-    let history = history(1, 100, 5, 0, Tells::Nothing);
+    let history = history(1, 100, 5, 0, KnownOrder::Nothing);
     let report = check(&history, &options(Level::Serializable), &|| true).unwrap();
     assert_eq!(report.verdict, Holds::Unknown);
     let note = report.notes.last().unwrap();

@@ -434,7 +434,7 @@ fn bad_input_is_named() {
 }
 
 #[test]
-fn only_what_was_appended_has_to_be_unique() {
+fn only_appended_values_must_be_unique() {
     let of = |calls: &[(u64, std::ops::Range<u64>, &str)]| {
         let report = check(&history(calls), &Options::default(), &|| false).unwrap();
         let kinds: Vec<&str> = report.anomalies.iter().map(|it| it.kind.name()).collect();

@@ -277,7 +277,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_night_is_taken_up_where_it_was_killed() {
+    fn a_killed_night_is_resumed() {
         let home = tempfile::tempdir().unwrap();
         let directory = home.path().join("nights/one");
         let cells = vec![cell("a seed 1", None), cell("b seed 1", None)];

@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_markup_that_was_text() {
+    fn user_text_is_escaped() {
         assert_eq!(inline("a|b<i>*`\n@x"), "a\\|b&lt;i&gt;\\*\\` &#64;x");
         assert_eq!(code("a`|b"), "``a`\\|b``");
     }

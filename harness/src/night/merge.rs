@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn holes_stay_and_those_that_were_filled_come_back() {
+    fn copies_keep_and_restore_the_holes_of_sparse_files() {
         let home = tempfile::tempdir().unwrap();
         let one = shard(home.path(), "one", 1, Verdict::Invalid);
         let log = File::create(one.runs().join("a/sparse")).unwrap();

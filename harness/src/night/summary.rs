@@ -290,7 +290,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn no_work_and_kinds_without_work_are_red() {
+    fn an_empty_night_or_group_does_not_pass() {
         let home = tempfile::tempdir().unwrap();
         let mut dir = sample_night(home.path());
         let passed = dir.night.cells[2].judge(vec![attempt(Verdict::Valid, "")], 1.0);

@@ -280,7 +280,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_machine_knows_its_own_names() {
+    fn local_host_names_are_recognised() {
         for good in [
             "localhost",
             "localhost:8642",
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_node_wrote_is_never_a_page() {
+    fn node_files_are_never_served_as_html() {
         let home = tempfile::tempdir().unwrap();
         let make = |directory: &str, name: &str| {
             let directory = home.path().join(directory);

@@ -117,7 +117,7 @@ impl Shrunk {
 
 /// What came of one run.
 enum Tried {
-    /// In the same way, by what happened in so many milliseconds.
+    /// In the same way, by what happened in this many milliseconds.
     Fails(u64),
     Passes,
     /// It was not begun, or was cut short.
@@ -216,7 +216,7 @@ pub(crate) fn shrink(
     }))
 }
 
-/// Runs a plan so many times, unless a run breaks or would outlast `end` of the budget. Returns how often it failed the same
+/// Runs a plan this many times, unless a run breaks or would outlast `end` of the budget. Returns how often it failed the same
 /// way, and out of how many runs.
 pub(crate) fn repeat(
     plan: &Plan,
@@ -365,7 +365,7 @@ mod tests {
     use crate::run_subprocess::Anomaly;
 
     #[test]
-    fn a_run_that_broke_is_not_one_that_does_not_fail() {
+    fn a_broken_run_does_not_count_as_a_pass() {
         let outcome = |verdict, ended, names: &[&str]| Outcome {
             verdict,
             ended,

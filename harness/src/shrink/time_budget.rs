@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-/// Runs that only count how often a plan fails may claim one part in so many of the time. The search needs the rest.
+/// Runs that only count how often a plan fails may claim one part in this many of the time. The search needs the rest.
 const COUNTING_SHARE: u32 = 4;
 
 pub(crate) struct TimeBudget {
@@ -31,7 +31,7 @@ impl TimeBudget {
         self.total / COUNTING_SHARE
     }
 
-    /// When the search must end to leave time for so many final runs.
+    /// When the search must end to leave time for this many final runs.
     pub(super) fn end_of_search(&self, final_runs: u64) -> Duration {
         let each = self.last.get().map_or(Duration::ZERO, |(_, took)| took);
         let all = each.saturating_mul(u32::try_from(final_runs).unwrap_or(u32::MAX));

@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_tried_again_until_it_is_acknowledged_is_one_operation() {
+    fn retries_until_an_acknowledgement_are_one_operation() {
         let append = |sequence: u64| {
             let command = Command {
                 session: Some(SessionSequence {

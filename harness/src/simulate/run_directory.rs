@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn what_clients_of_a_workload_saw_is_a_history_with_nodes() {
+    fn a_workload_gives_a_history_with_nodes() {
         // Which seed finds it may change with the simulator: some of these do.
         let (run, page) = (100..140)
             .map(|seed| written("raft", "stale-reads", Some("register"), seed))
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_protocols_own_clients_saw_is_judged_and_faults_end_with_the_run_at_the_latest() {
+    fn the_built_in_load_is_checked_and_faults_end_with_the_run() {
         let (run, _) = (0..100)
             .map(|seed| written("raft", "stale-reads", None, seed))
             .find(|(run, _)| run.summary.verdict == Verdict::Invalid)

@@ -9,7 +9,7 @@ use std::process::Command;
 use crate::support::{partita, root};
 
 /// Every crate, its folder, and the crates of ours that it may use. The harness may use all.
-const HOUSE: &[(&str, &str, &[&str])] = &[
+const CRATES: &[(&str, &str, &[&str])] = &[
     ("partita-skip", "harness/tests/skip", &[]),
     ("partita-history", "checker/history", &[]),
     (
@@ -41,7 +41,7 @@ const HOUSE: &[(&str, &str, &[&str])] = &[
         "target-adapters/interface",
         &["partita-history"],
     ),
-    // Of the protocols it takes the list and the facts alone: our own servers are tested from outside.
+    // It uses only the list of protocols and their facts: our own servers are tested from outside.
     (
         "partita-targets",
         "target-adapters",
@@ -116,7 +116,7 @@ fn dependencies_point_one_way() {
     let mut crates = crates();
     let (folder, _) = crates.remove("partita").expect("the harness");
     assert_eq!(folder, "harness");
-    for (name, folder, allowed) in HOUSE {
+    for (name, folder, allowed) in CRATES {
         let (actual, uses) = crates
             .remove(*name)
             .unwrap_or_else(|| panic!("{name} is missing"));
@@ -224,15 +224,15 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn sources_are_of_a_size_that_a_person_can_hold_in_mind() {
+fn source_files_are_within_the_line_limit() {
     let lines = |path: &PathBuf| std::fs::read_to_string(path).unwrap().lines().count();
     let files = sources(&root()).into_iter().map(|path| (lines(&path), path));
     let long: Vec<_> = files.filter(|(lines, _)| *lines > 600).collect();
     assert!(long.is_empty(), "over 600 lines: {long:?}");
 }
 
-/// The floors of a crate, the lowest first. A module may use those on its own floor and on the floors below.
-const FLOORS: &[(&str, &[&str])] = &[
+/// The layers of a crate, the lowest first. A module may use those in its own layer and below.
+const LAYERS: &[(&str, &[&str])] = &[
     (
         "checker",
         &[
@@ -274,17 +274,17 @@ fn imports_of(folder: &str) -> imports::Imports {
 }
 
 #[test]
-fn imports_point_down_the_floors() {
+fn imports_point_to_lower_layers() {
     let mut wrong = Vec::new();
-    for (folder, floors) in FLOORS {
-        let floor = |module: &str| {
-            floors
+    for (folder, layers) in LAYERS {
+        let layer = |module: &str| {
+            layers
                 .iter()
                 .position(|line| line.split(' ').any(|name| name == module))
         };
         let mut imports = imports_of(folder);
         imports.retain(|module, _| !module.contains("::"));
-        let listed: BTreeSet<&str> = floors.iter().flat_map(|line| line.split(' ')).collect();
+        let listed: BTreeSet<&str> = layers.iter().flat_map(|line| line.split(' ')).collect();
         let found: BTreeSet<&str> = imports.keys().map(String::as_str).collect();
         let unlisted = found.symmetric_difference(&listed);
         wrong
@@ -292,7 +292,7 @@ fn imports_point_down_the_floors() {
         for (module, used) in &imports {
             let upward = used
                 .iter()
-                .filter(|(used, _)| floor(module).is_some() && floor(used) > floor(module));
+                .filter(|(used, _)| layer(module).is_some() && layer(used) > layer(module));
             wrong.extend(
                 upward.map(|(used, file)| format!("{folder}/src/{file}: `{module}` may not use `{used}`")),
             );
@@ -332,7 +332,7 @@ const ONE_STATE_MACHINE: &str =
 #[test]
 fn modules_do_not_use_each_other() {
     let mut wrong = Vec::new();
-    for folder in HOUSE.iter().map(|(_, folder, _)| *folder).chain(["harness"]) {
+    for folder in CRATES.iter().map(|(_, folder, _)| *folder).chain(["harness"]) {
         let imports = imports_of(folder);
         let allowed = CYCLES.iter().filter(|(of, ..)| *of == folder);
         let allowed: BTreeSet<String> = allowed.map(|(_, modules, _)| (*modules).to_owned()).collect();

@@ -88,7 +88,7 @@ probe = "{probe}"
         path
     }
 
-    /// How many nodes stand still. None may have ended.
+    /// How many nodes are stopped. None may have exited.
     fn stopped(&mut self) -> usize {
         let is_stopped = |(name, _, child): &mut (String, u16, Child)| {
             assert!(child.try_wait().unwrap().is_none(), "{name} has ended");
@@ -136,7 +136,7 @@ fn test(expected: i32, runs: &Path, target: &[&str], more: &[String]) -> (Option
 }
 
 #[test]
-fn a_cluster_that_already_runs_is_tested_again_and_again_and_broken_by_its_users_commands_alone() {
+fn an_attached_cluster_is_tested_repeatedly_with_only_its_own_fault_commands() {
     let _turn = turn();
     let Some(mut etcd) = Etcd::start() else { return };
     let runs = etcd.home.path().join("runs");
@@ -152,7 +152,7 @@ fn a_cluster_that_already_runs_is_tested_again_and_again_and_broken_by_its_users
     );
     assert_eq!(etcd.stopped(), 0);
 
-    // What is there by now is no violation.
+    // Data from the earlier run is no violation.
     let attach = etcd.addresses(",", "");
     let (code, told) = test(
         0,

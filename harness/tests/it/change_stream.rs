@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{partita, printed, root, skip_without, turn};
 
-/// Runs `plain-watch` on the toy store with this bug, and holds it to an exit code and a text.
+/// Runs `plain-watch` on the toy store with this bug, and expects an exit code and a text.
 #[track_caller]
 fn ends(bug: &str, code: i32, text: &str) {
     let _turn = turn();

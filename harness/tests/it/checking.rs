@@ -129,7 +129,7 @@ fn bad_input_is_reported_by_file_and_line() {
     refused(&[&torn, "--time", "soon"], &["such as 30s"]);
 }
 
-/// What is wrong with a file is told with its place, and never costs more than the refusal.
+/// An error in a file is reported with its position, and does nothing worse than reject the file.
 #[test]
 fn each_kind_of_bad_input_has_its_message() {
     let directory = tempfile::tempdir().unwrap();
@@ -376,7 +376,7 @@ fn every_format_is_read_plain_and_compressed() {
     assert!(text.contains("does not look like a history"), "{text}");
 }
 
-/// What people have who used other tools, with no more options than named here.
+/// Histories from other tools need no more options than these.
 #[test]
 fn histories_of_other_tools_are_understood() {
     let files = root().join("checker/testdata/other-tools");

@@ -1,4 +1,4 @@
-//! What users set once, and which run is meant where none is named.
+//! The configuration file, and the default run of commands that name none.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -110,7 +110,7 @@ fn the_command_line_beats_the_file() {
     );
     let simulated = line(&user.says("a", &["simulate", "raft", "--seeds", "2", "--json=false"]));
     assert!(!simulated.starts_with('{'), "{simulated}");
-    // What excludes the option beats it, too.
+    // A conflicting flag overrides the option, too.
     let one = line(&user.says("a", &["simulate", "raft", "--seed", "7"]));
     assert!(one.starts_with('{'), "{one}");
 }
@@ -155,7 +155,7 @@ fn mistakes_in_the_file_are_reported_with_their_line() {
 }
 
 #[test]
-fn color_is_for_terminals_and_for_those_who_ask() {
+fn color_is_used_on_terminals_and_on_request() {
     let user = User::new();
     let is_colored = |arguments: &[&str], variable: Option<(&str, &str)>| {
         let mut command = user.command("a", arguments);

@@ -121,7 +121,7 @@ fn etcd_in_a_stateful_set_gets_our_faults_and_keeps_none() {
 
 #[test]
 #[ignore = "second tier"]
-fn calls_alone_attach_to_containers_and_a_wrong_port_or_a_crash_is_told() {
+fn a_client_only_definition_attaches_to_containers_and_a_wrong_port_or_crash_is_reported() {
     let _turn = turn();
     let Some(bed) = Bed::start(DOCKER) else { return };
     with_etcd(&bed, "etcd-in-docker.sh", "");

@@ -18,7 +18,7 @@ fn host() -> String {
     let mut all = read("/proc/self/mounts");
     all.push_str(&read("/proc/net/route"));
     all.push_str(&read("/proc/net/ipv6_route"));
-    // What an interface has carried changes by itself, and so does what a chain has seen.
+    // The counters of interfaces and chains change by themselves.
     for line in read("/proc/net/dev").lines() {
         all.push_str(line.split(':').next().unwrap_or_default());
     }
@@ -111,7 +111,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
         let after_ms = next(&mut state) % LATEST_MS;
         let whole = format!("PARTITA_SEED={seed}, kill {kill} after {after_ms} ms");
         let directory = runs.path().join(kill.to_string());
-        // Of our own servers the one that bears the most faults.
+        // The built-in server that supports the most faults.
         let mut child = partita(&[
             "run",
             "viewstamped",
@@ -135,7 +135,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
         if kill % 2 == 1 {
             until_fault(&directory, r#""phase":"injected""#);
         }
-        // The moment is what is tried here.
+        // This sleep picks the random moment of the kill.
         std::thread::sleep(Duration::from_millis(after_ms));
         let controller = child.id();
         match inner(controller).filter(|_| next(&mut state).is_multiple_of(2)) {

@@ -1,12 +1,12 @@
-//! Every deliberate bug is found, with a counterexample; who finds nothing proves nothing.
+//! Every deliberate bug is found, with a counterexample. Otherwise a pass would prove nothing.
 
 use std::process::{Command, Output};
 
 use crate::longer_runs::until_enough;
 use crate::support::{copy_for_all, json, partita, printed, root, run, skip_without, turn};
 
-/// Whether the run told of an anomaly, whole.
-pub(crate) fn tells_an_anomaly(output: &Output) -> bool {
+/// Whether the run reported an anomaly. It must come with operations and an explanation.
+pub(crate) fn reports_an_anomaly(output: &Output) -> bool {
     match output.status.code() {
         Some(1) => {}
         // Nothing was found this time.
@@ -40,7 +40,7 @@ pub(crate) fn found(defect: &str, nemesis: &str) {
             .arg("--runs-dir")
             .arg(runs.path());
         let output = command.output().unwrap();
-        tells_an_anomaly(&output)
+        reports_an_anomaly(&output)
             .then_some(())
             .ok_or_else(|| printed(&output))
     });
@@ -135,7 +135,7 @@ fn an_ordinary_user_finds_stale_reads_too() {
             .arg(home.path().join("runs"))
             .output()
             .unwrap();
-        tells_an_anomaly(&output)
+        reports_an_anomaly(&output)
             .then_some(())
             .ok_or_else(|| printed(&output))
     });

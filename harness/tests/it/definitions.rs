@@ -7,7 +7,7 @@ use std::process::Command;
 use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{has_netns, json, partita, printed, root, run, skip_without, turn};
 
-/// Where the definitions lie that come with Partita.
+/// The folder of the shipped definitions.
 fn definitions() -> PathBuf {
     root().join("target-adapters/definitions")
 }
@@ -117,7 +117,7 @@ fn broken_clients_neither_stop_a_run_nor_blame_the_system() {
 }
 
 #[test]
-fn a_system_is_tried_before_it_is_tested() {
+fn check_target_accepts_a_correct_definition_and_explains_a_wrong_one() {
     let _turn = turn();
     if skip() {
         return;
@@ -143,7 +143,7 @@ fn a_system_is_tried_before_it_is_tested() {
 
 #[test]
 #[ignore = "second tier"]
-fn etcd_by_a_definition_is_found_to_be_what_the_built_in_target_finds() {
+fn etcd_by_definition_gets_the_verdicts_of_the_built_in_target() {
     let _turn = turn();
     let etcd = Command::new("etcd").arg("--version").output();
     if skip_without("etcd (apt-get install etcd-server)", etcd.is_ok())
@@ -160,7 +160,7 @@ fn etcd_by_a_definition_is_found_to_be_what_the_built_in_target_finds() {
 }
 
 #[test]
-fn all_that_a_definition_can_say_of_a_cluster_is_put_to_use() {
+fn administration_status_and_checksums_of_a_definition_are_used() {
     let _turn = turn();
     let home = tempfile::tempdir().unwrap();
     let definition = definitions().join("raft-by-http.toml");

@@ -110,7 +110,7 @@ fn calls_that_the_disk_refuses_are_named_and_not_held_against_the_node() {
 }
 
 #[test]
-fn what_this_machine_cannot_do_is_refused_before_the_run() {
+fn an_unsupported_fault_is_refused_before_the_run() {
     let setpriv = Command::new("setpriv").arg("--version").output().is_ok();
     let only_root =
         std::fs::metadata("/dev/fuse").is_ok_and(|device| device.permissions().mode() & 0o006 == 0);

@@ -12,7 +12,7 @@ use nix::unistd::{Pid, mkfifo};
 use crate::longer_runs::{exited_with, until_enough};
 use crate::support::{is_plain_pass, partita, printed, turn, until_fault};
 
-/// Runs until the verdict is told while a report can't be written, and ends the command there; gives the exit code.
+/// Blocks the report, interrupts the command once the verdict is printed, and returns the exit code.
 fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
     let mut child = partita(&["run", "--nodes", "3", "--seed", "3", "--runs-dir"])
         .arg(runs)
@@ -64,7 +64,7 @@ fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
 }
 
 #[test]
-fn who_ends_a_run_after_its_verdict_keeps_it() {
+fn an_interrupt_after_a_pass_keeps_the_verdict() {
     let _turn = turn();
     let code = until_enough(|factor| {
         let runs = tempfile::tempdir().unwrap();
@@ -83,7 +83,7 @@ fn who_ends_a_run_after_its_verdict_keeps_it() {
 }
 
 #[test]
-fn who_ends_a_run_after_its_violation_keeps_that_too() {
+fn an_interrupt_after_a_violation_keeps_the_verdict() {
     let _turn = turn();
     // Chance decides whether one run meets a bug.
     until_enough(|factor| {
@@ -107,7 +107,7 @@ fn who_ends_a_run_after_its_violation_keeps_that_too() {
 }
 
 #[test]
-fn nothing_that_strays_into_a_run_replaces_its_verdict() {
+fn stray_files_in_a_run_directory_do_not_change_its_verdict() {
     let _turn = turn();
     until_enough(run_with_stray_files);
 }

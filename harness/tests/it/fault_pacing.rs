@@ -118,7 +118,7 @@ fn faults_outlast_a_slow_election_and_the_run_keeps_their_times() {
 }
 
 #[test]
-fn reads_that_can_not_succeed_do_not_hold_a_certain_verdict() {
+fn failing_final_reads_do_not_delay_a_certain_violation() {
     let _turn = turn();
     let home = tempfile::tempdir().unwrap();
     let more = "environment = { STALE = \"1\" }\n[cluster]\nrecovery_limit = \"10m\"\n";

@@ -45,7 +45,7 @@ fn expect_changed(name: &str, changes: &[(&str, &str)], options: &str, code: i32
 }
 
 #[test]
-fn what_transactions_found_at_first_is_said_or_noted() {
+fn initial_values_of_transactions_are_given_or_noted() {
     for (name, value) in [
         ("txn-register-garbage.edn", "4040"),
         ("txn-list-garbage.edn", "[808]"),
@@ -144,7 +144,7 @@ fn versions_are_checked() {
 }
 
 #[test]
-fn what_may_carry_meaning_is_used_or_refused() {
+fn meaningful_fields_are_used_or_refused() {
     let (table, lines) = ("value-column-unknown.csv", "value-member-unknown.jsonl");
     for (name, option) in [(table, "--columns value=payload"), (lines, "--columns value=val")] {
         expect(&sample(name), "", 254, option);
@@ -206,7 +206,7 @@ fn a_call_and_a_completion_that_disagree_are_refused() {
 }
 
 #[test]
-fn where_nothing_could_have_failed_there_is_no_pass() {
+fn a_history_that_cannot_fail_is_no_pass() {
     expect(&sample("set-never-read.edn"), "", 3, "not exercised");
     expect(&sample("ids-all-null.edn"), "", 3, "not exercised");
 }
@@ -253,7 +253,7 @@ fn balances_are_read_as_they_can_be_written() {
 }
 
 #[test]
-fn functions_and_lists_are_found_or_the_way_out_is_named() {
+fn functions_and_lists_are_detected_or_a_remedy_is_named() {
     expect(
         &sample("counter-final-read.edn"),
         "",
@@ -400,7 +400,7 @@ fn a_delete_leaves_nothing() {
 }
 
 #[test]
-fn what_is_added_or_broadcast_is_in_a_set() {
+fn adds_and_broadcasts_are_checked_as_a_set() {
     expect(&sample("set-never-read.edn"), "", 3, "`grow-only-set`");
     expect_table("op,value broadcast,1 read,[1]", "", 0, "`broadcast` for `add`");
     expect_table("op,value broadcast,1 read,[]", "", 1, "");

@@ -1,4 +1,4 @@
-//! `partita hunt`: it finds, it goes on where it ended, and it ends when it is asked to.
+//! `partita hunt`: finding a violation, resuming, and interruption.
 
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -62,7 +62,7 @@ fn hunt_local_reads(factor: u32) -> Result<(), String> {
 }
 
 #[test]
-fn a_hunt_goes_on_where_it_ended_and_only_with_its_own_options() {
+fn a_hunt_resumes_only_with_its_own_options() {
     let _turn = turn();
     let home = tempfile::tempdir().unwrap();
     let options = [
@@ -106,7 +106,7 @@ fn a_hunt_goes_on_where_it_ended_and_only_with_its_own_options() {
 }
 
 #[test]
-fn who_interrupts_a_hunt_hears_what_is_known_and_nothing_is_left() {
+fn an_interrupted_hunt_reports_and_cleans_up() {
     let _turn = turn();
     let home = tempfile::tempdir().unwrap();
     let directory = home.path().join("hunt");
@@ -138,7 +138,7 @@ fn who_interrupts_a_hunt_hears_what_is_known_and_nothing_is_left() {
 }
 
 #[test]
-fn what_can_not_be_hunted_is_refused_before_anything_is_written() {
+fn invalid_hunts_are_refused_before_anything_is_written() {
     let home = tempfile::tempdir().unwrap();
     for (arguments, expected) in [
         (&["--defect", "x"][..], "unknown defect `x`"),

@@ -79,7 +79,7 @@ fn a_node_sees_the_layers_of_its_image_and_nothing_gets_out() {
     assert!(!home.path().join("runs/latest/image").exists());
 
     for (image, why) in [
-        ("./index.json", "no whole tar file"),
+        ("./index.json", "not a complete tar file"),
         ("./blobs/sha256/a", "it has no `manifest.json`"),
     ] {
         let refused = run(image);

@@ -26,7 +26,7 @@ fn checked(arguments: &str) -> (Value, Value) {
 }
 
 #[test]
-fn correct_servers_keep_them_through_kills_and_snapshots() {
+fn correct_servers_keep_invariants_through_kills_and_snapshots() {
     for protocol in ProtocolKind::ALL {
         let name = protocol.name();
         let (_, check) = checked(&format!(

@@ -74,7 +74,7 @@ struct Simulated {
 }
 
 #[test]
-fn whatever_goes_wrong_is_one_object_too() {
+fn errors_are_one_json_object_too() {
     let home = tempfile::tempdir().unwrap();
     let torn = home.path().join("torn.jsonl");
     std::fs::write(&torn, "{\"process\":\n").unwrap();
@@ -197,7 +197,7 @@ fn the_report_of_a_simulated_run_is_named_and_found() {
     assert!(read("junit.xml").contains(&simulated.report));
     let again = partita(&["report", run]).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&again.stdout).trim(), simulated.report);
-    // The scenario in it repeats it; and what it has is not written over, nor anything run before that is said.
+    // Its scenario repeats the run. A directory that is not empty is rejected before anything runs.
     let scenario = format!("{run}/scenario.json");
     let again = partita(&["simulate", "raft", "--scenario", &scenario])
         .output()

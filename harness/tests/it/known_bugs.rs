@@ -1,4 +1,4 @@
-//! What real systems get wrong by design, found; and the same without the fault, where nothing may be found.
+//! Known anomalies of real systems, each with a control run without the fault.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use crate::disks::disks_can_fail;
 use crate::longer_runs::run_for;
 use crate::support::{has_netns, json, printed, skip_optional, turn};
 
-/// A cut that is longer than Sentinel's patience and its election together.
+/// A partition that is longer than Sentinel's failure timeout and its election together.
 const LEADER_ISOLATED: &str = r#"
     [[schedule]]
     faults = ["partition:isolate-leader"]
@@ -23,9 +23,9 @@ const POWER_CUT: &str = r#"
     for_ms = 1000
 "#;
 
-/// For so long the leader can't write that the others elect another, and that what it takes for the lease's time
-/// runs out. In the end it writes again, and is heard again.
-/// On a busy machine one stall does not always show the bug, so there are three; the first violation ends the run.
+/// The leader's disk stalls until the others have elected another, and the lease has expired in the old leader's view. Then
+/// it recovers and rejoins. On a busy machine one stall does not always show the bug, so there are three; the first
+/// violation ends the run.
 const LEADER_STALLED: &str = r#"
     [[schedule]]
     faults = ["stuck-fsync:leader"]
@@ -203,10 +203,10 @@ fn a_lease_of_etcd_stays_while_nothing_happens() {
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 
-/// A node that is cut off goes on answering from what it has, if it is asked for no more than that.
+/// An isolated node still serves local reads.
 #[test]
 #[ignore = "second tier"]
-fn what_one_node_of_etcd_has_may_be_stale() {
+fn local_reads_of_etcd_may_be_stale() {
     let _turn = turn();
     if skip_optional("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
         return;

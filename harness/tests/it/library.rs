@@ -212,7 +212,7 @@ fn a_test_runs_a_cluster_and_gives_a_command_that_repeats_it() {
     }
 }
 
-/// Allows so many writes.
+/// Allows this many writes.
 struct WriteQuota(&'static str, usize);
 
 impl HistoryChecker for WriteQuota {

@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{partita, printed, root, skip_without, small_turn};
 
-/// Runs a workload on the toy broker with this bug, and holds it to an exit code and a text.
+/// Runs a workload on the toy broker with this bug, and expects an exit code and a text.
 #[track_caller]
 fn ends(workload: &str, bug: &str, code: i32, text: &str) {
     let _turn = small_turn();

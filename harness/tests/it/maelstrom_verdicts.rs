@@ -123,7 +123,7 @@ fn messages_of_idle_nodes_count_against_a_limit() {
 }
 
 #[test]
-fn a_lost_broadcast_is_told_with_its_partition_and_its_message() {
+fn a_lost_broadcast_is_explained_with_its_partition_and_its_message() {
     if skip() {
         return;
     }

@@ -1,4 +1,4 @@
-//! What MariaDB and Galera keep apart, and what not.
+//! Transaction isolation in MariaDB and Galera.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

@@ -7,7 +7,7 @@ use std::process::Command;
 use crate::longer_runs::run_for;
 use crate::support::{json, partita, printed, skip_optional, skip_without, turn};
 
-/// Does what a sample says of its bug: a line becomes what is called its cure.
+/// Fixes a sample's bug: replaces the marked line as its comment says.
 fn cure(folder: &Path) {
     let mut cured = 0;
     for entry in fs::read_dir(folder).unwrap() {
@@ -61,35 +61,35 @@ fn has(program: &str, argument: &str) -> bool {
 }
 
 #[test]
-fn the_sample_in_python_has_the_bug_that_it_tells_of() {
+fn the_python_sample_fails_until_its_marked_bug_is_fixed() {
     if !skip_without("python3", has("python3", "--version")) {
         check("python", "150");
     }
 }
 
 #[test]
-fn the_sample_in_go_has_the_bug_that_it_tells_of() {
+fn the_go_sample_fails_until_its_marked_bug_is_fixed() {
     if !skip_without("go", has("go", "version")) {
         check("go", "150");
     }
 }
 
 #[test]
-fn the_sample_for_node_has_the_bug_that_it_tells_of() {
+fn the_node_sample_fails_until_its_marked_bug_is_fixed() {
     if !skip_optional("node", has("node", "--version")) {
         check("node", "150");
     }
 }
 
 #[test]
-fn the_sample_in_rust_has_the_bug_that_it_tells_of() {
+fn the_rust_sample_fails_until_its_marked_bug_is_fixed() {
     if !skip_without("rustc", has("rustc", "--version")) {
         check("rust", "150");
     }
 }
 
 #[test]
-fn the_sample_for_the_shell_has_the_bug_that_it_tells_of() {
+fn the_shell_sample_fails_until_its_marked_bug_is_fixed() {
     let has_both = has("python3", "--version") && has("curl", "--version");
     if !skip_without("python3 and curl", has_both) {
         check("shell", "50");

@@ -1,4 +1,4 @@
-//! Nights: what is red, what is taken up again, and that runs come again.
+//! Nights: their verdicts, resuming them, and replaying their runs.
 
 use std::path::Path;
 use std::process::{Output, Stdio};
@@ -91,7 +91,7 @@ fn the_nightly_that_is_shipped_can_be_read() {
 }
 
 #[test]
-fn a_night_that_was_killed_is_taken_up_and_its_run_ends_with_it() {
+fn a_killed_night_ends_its_run_and_can_be_resumed() {
     let _turn = turn();
     until_enough(kill_and_resume_night);
 }
@@ -176,7 +176,7 @@ fn kill_and_resume_night(factor: u32) -> Result<(), String> {
 }
 
 #[test]
-fn a_run_comes_again_from_its_plan() {
+fn a_run_is_replayed_from_its_plan() {
     let _turn = turn();
     until_enough(run_and_replay);
 }

@@ -12,7 +12,7 @@ use crate::support::{assert_run_documented, json, partita, printed, processes_wi
 
 /// Runs tried before a bug counts as not seen: chance decides what a fault meets.
 const TRIES: u64 = 3;
-/// Of a run that would go on for two minutes, what must be saved at least.
+/// A run with this time limit must be stopped well before it.
 const LIMIT: &str = "120s";
 const ENDED_BY_MS: u64 = 100_000;
 
@@ -126,7 +126,7 @@ fn a_run_that_is_to_stop_does_not_wait_for_a_node_that_has_ended() {
         ["invalid", "violation"],
         "{result}"
     );
-    // Each end is told with the log as it was then.
+    // Each exit is reported with the log as it was then.
     let ends = result["reason"].as_str().unwrap().split_once("; and ");
     let (first, second) = ends.unwrap_or_else(|| panic!("{result}"));
     assert!(

@@ -36,7 +36,7 @@ fn transactions(expected: i32, runs: &Path, arguments: &[&str]) -> Output {
 
 #[test]
 #[ignore = "second tier"]
-fn serializable_transactions_are_so_though_the_server_is_killed() {
+fn serializable_transactions_survive_kills() {
     let _turn = turn();
     if !can_be_tested() {
         return;

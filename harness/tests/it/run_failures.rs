@@ -421,8 +421,8 @@ fn nothing_outlives_a_killed_controller_in_namespaces() {
     nothing_outlives_a_killed_controller("netns");
 }
 
-/// A node that says that it is well, and answers no operation after the first: what a cluster looks like that
-/// elects leaders and commits nothing.
+/// A node that reports a healthy status but soon stops answering operations, like a cluster that elects leaders and commits
+/// nothing.
 const DEAF: &str = r#"
 import http.server, json, sys, threading, time
 address = sys.argv[sys.argv.index("--listen-client") + 1]

@@ -126,7 +126,7 @@ fn raft_survives_changes_of_members_and_of_the_leader_and_installs_snapshots() {
     );
     assert!(told["snapshots_installed"].as_u64() >= Some(1), "{told}");
 
-    // The word of the nodes themselves, and that of their logs.
+    // Both the nodes' status and their logs confirm it.
     let directory = Path::new(told["run_dir"].as_str().unwrap());
     let faults = std::fs::read_to_string(directory.join("faults.jsonl")).unwrap();
     assert!(
@@ -234,7 +234,7 @@ fn etcd_survives_changes_of_members_and_of_the_leader_and_compactions() {
         "{told}"
     );
 
-    // The word of the nodes themselves, and that of their logs.
+    // Both the nodes' status and their logs confirm it.
     let directory = Path::new(told["run_dir"].as_str().unwrap());
     let faults = std::fs::read_to_string(directory.join("faults.jsonl")).unwrap();
     // Healing needs a majority, so the new member may still be starting. The check of recovery has waited for it.

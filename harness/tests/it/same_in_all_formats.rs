@@ -102,7 +102,7 @@ fn judged(text: &str, model: &str) -> (Vec<(Outcome, Value)>, Option<Verdict>) {
 }
 
 #[test]
-fn the_format_has_no_bearing() {
+fn the_format_does_not_affect_the_verdict() {
     for (model, functions) in [
         ("register", ["write", "read"]),
         ("fifo-queue", ["enqueue", "dequeue"]),

@@ -167,7 +167,7 @@ fn runs_are_found_filtered_compared_and_downloaded() {
 }
 
 #[test]
-fn no_path_leads_out_and_no_name_is_markup() {
+fn paths_cannot_escape_the_root_and_names_are_escaped() {
     let home = tempfile::tempdir().unwrap();
     let server = Server::of(&make_runs(home.path()));
     let secret = home.path().join("secret").display().to_string();
@@ -210,7 +210,7 @@ fn no_path_leads_out_and_no_name_is_markup() {
 }
 
 #[test]
-fn what_can_not_be_served_is_a_usage_error() {
+fn invalid_arguments_of_serve_are_a_usage_error() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let taken = taken.local_addr().unwrap().to_string();
     for arguments in [

@@ -45,7 +45,7 @@ fn cells(told: &Value) -> Vec<&str> {
     names.filter(|name| !name.starts_with("canary")).collect()
 }
 
-/// The night has so many cells, each once and with its runs, and its verdict is the planted bug.
+/// The night has this many cells, each once and with its runs, and its verdict is the planted bug.
 fn assert_whole(night: &Path, count: usize) {
     let told: Value = serde_json::from_slice(&fs::read(night.join("result.json")).unwrap()).unwrap();
     assert_eq!(told["verdict"], "invalid", "{told}");

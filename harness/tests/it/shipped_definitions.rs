@@ -17,7 +17,7 @@ fn without_programs(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) 
 }
 
 #[test]
-fn they_are_listed_and_copied_and_say_how_to_install_what_is_missing() {
+fn shipped_definitions_are_listed_copied_and_explain_their_installation() {
     let folder = tempfile::tempdir().unwrap();
     let ask = |arguments: &[&str]| without_programs(folder.path(), arguments);
     let (_, listed) = ask(&["list", "targets"]);

@@ -51,7 +51,7 @@ fn a_simulated_defect_needs_few_faults_and_few_operations() {
 }
 
 #[test]
-fn of_a_history_only_what_contradicts_is_left() {
+fn a_history_shrinks_to_its_contradiction() {
     let home = tempfile::tempdir().unwrap();
     let mut lines = Vec::new();
     for value in 1..=30 {
@@ -82,7 +82,7 @@ fn of_a_history_only_what_contradicts_is_left() {
 }
 
 #[test]
-fn where_nothing_fails_there_is_nothing_to_make_smaller() {
+fn a_pass_cannot_be_shrunk() {
     for wrong in [
         &["shrink", "/no/such/run"][..],
         &["shrink", "raft", "--seed", "1"],

@@ -126,7 +126,7 @@ fn a_search_that_runs_out_of_time_says_where_to_go_on() {
 }
 
 #[test]
-fn what_can_not_be_simulated_is_a_usage_error() {
+fn invalid_arguments_of_simulate_are_a_usage_error() {
     for wrong in [
         &["no-such-protocol"][..],
         &["raft", "--defect", "no-such-defect"],

@@ -59,7 +59,7 @@ pub(crate) fn write_certificates(folder: &Path, names: &str) -> bool {
     true
 }
 
-/// How many clusters two cores bear. They mostly wait.
+/// How many clusters can share two cores. They mostly wait.
 const AT_A_TIME: usize = 7;
 
 /// Clusters that run. A large one counts twice.
@@ -96,8 +96,7 @@ impl Drop for Turn {
     }
 }
 
-/// A port of loopback that nobody has, and that nobody else is given while the tests run: a socket keeps it, which does
-/// not listen, so that a server can.
+/// A free loopback port that stays reserved while the tests run. The socket that holds it does not listen, so a server can.
 pub(crate) fn free_port() -> u16 {
     static KEPT: Mutex<Vec<TcpSocket>> = Mutex::new(Vec::new());
     let socket = TcpSocket::new_v4().unwrap();
@@ -111,8 +110,8 @@ pub(crate) fn free_port() -> u16 {
 /// A copy of the built command that any user may run.
 pub(crate) fn copy_for_all(folder: &Path) -> PathBuf {
     let copy = folder.join("partita");
-    // By a process of its own: what other tests begin meanwhile would have a copy of ours open for writing for a moment,
-    // and nobody can run a program that somebody may write to.
+    // Copy in a child process. Otherwise processes that other tests fork would briefly inherit our writable descriptor, and
+    // exec would fail with ETXTBSY.
     let copied = Command::new("install")
         .arg(env!("CARGO_BIN_EXE_partita"))
         .arg(&copy)
@@ -156,7 +155,7 @@ pub(crate) fn json(output: &Output) -> serde_json::Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", printed(output)))
 }
 
-/// Holds what a run printed, and the files that it wrote, against docs/FORMATS.md.
+/// Checks a run's output and files against docs/FORMATS.md.
 pub(crate) fn assert_run_documented(told: &serde_json::Value) {
     let directory = Path::new(told["run_dir"].as_str().unwrap());
     let read = |name: &str| std::fs::read_to_string(directory.join(name)).unwrap();

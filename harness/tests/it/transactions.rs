@@ -49,7 +49,7 @@ fn the_level_that_is_named_decides_and_all_are_reported() {
 }
 
 #[test]
-fn what_is_wrong_is_reported_with_what_to_do() {
+fn errors_come_with_a_remedy() {
     let home = tempfile::tempdir().unwrap();
     let cases: [(String, &[&str], &str); 5] = [
         (
@@ -101,7 +101,7 @@ fn what_is_wrong_is_reported_with_what_to_do() {
 }
 
 #[test]
-fn a_history_becomes_smaller_and_shows_the_same() {
+fn a_shrunk_history_shows_the_same_anomaly() {
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("txns.edn");
     std::fs::write(&file, STALE).unwrap();

@@ -36,7 +36,7 @@ fn definition(folder: &Path, oddity: &str, clients: &str) -> Option<PathBuf> {
     Some(path)
 }
 
-/// Runs it without faults. Holds it to an exit code and to texts on the terminal, and gives the history.
+/// Runs it without faults, expects an exit code and texts on the terminal, and returns the history.
 #[track_caller]
 fn ends(oddity: &str, clients: &str, code: i32, texts: &[&str]) -> Option<String> {
     let _turn = turn();
@@ -141,7 +141,7 @@ fn where_too_little_succeeds_the_most_frequent_error_is_shown() {
 }
 
 #[test]
-fn a_program_that_does_not_get_through_is_heard() {
+fn the_error_of_a_crashing_client_program_is_shown() {
     let client = "[client]\ncommand = \"python3 -c 'import no_such_driver'\"";
     ends(
         "none",

@@ -102,7 +102,7 @@ fn only(is_there: bool, value: impl ToString) -> String {
 }
 
 #[test]
-fn circumstances_are_harmless() {
+fn metadata_columns_are_harmless() {
     let members: [fn(usize) -> String; 11] = [
         |_| "\"eu\"".to_owned(),
         |n| (n - 1).to_string(),
@@ -200,7 +200,7 @@ fn rare_retries_and_what_an_ok_operation_observed_make_a_pass_weak() {
 }
 
 #[test]
-fn what_stays_in_doubt_is_named() {
+fn doubtful_fields_are_named() {
     for text in everywhere(|n| format!("\"RUN {n} ONCE\"")) {
         expect(&text, "", Weak, "ignore=");
         expect(&text, "--columns ignore=zork", Plain, "");
@@ -232,7 +232,7 @@ fn conditions_of_writes_are_used() {
 }
 
 #[test]
-fn what_is_dropped_is_not_called_used() {
+fn dropped_fields_are_not_reported_as_used() {
     let rows = table("op,value,latency,id,from,timeout put,1,9,a1,me,500 get,1,3,a2,me,500");
     let said = expect(&rows, "", Plain, "ignored `latency`, `id`, `from`, `timeout`");
     for name in ["latency", "id", "from", "timeout"] {
@@ -261,7 +261,7 @@ fn an_unread_key_or_offset_raises_no_alarm() {
 }
 
 #[test]
-fn what_a_model_passes_over_is_judged_too() {
+fn data_that_a_model_ignores_is_judged_too() {
     let range = |input: &str, result: &str| {
         edn(&format!(
             "put {{:key :a :value :p}} > ok {{:revision 2 :cluster 9}}; put {{:key :a :value :q}} > ok {{:revision 3 :cluster 9}}; \

@@ -1,4 +1,4 @@
-//! Nodes of a real system that change to another release, and what becomes of it.
+//! Upgrades and downgrades of a real system.
 
 use std::path::Path;
 
@@ -62,7 +62,7 @@ fn etcd_goes_back_to_the_same_release() {
 }
 
 #[test]
-fn etcd_goes_on_with_a_release_from_which_there_is_no_way_back() {
+fn etcd_keeps_a_release_that_cannot_be_downgraded() {
     let _turn = turn();
     if !etcd_is_there() {
         return;

@@ -15,7 +15,7 @@ use crate::namespaces::{CONTAINER, Unsupported};
 /// How clocks are changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Mechanism {
-    /// In the memory of processes, whatever they are.
+    /// By patching the memory of any process.
     Vdso,
     /// By preloading this library.
     Preload(PathBuf),
@@ -33,7 +33,7 @@ impl fmt::Display for Mechanism {
     }
 }
 
-/// The better means that there is, or what stands in the way of both. Found out once, on the calling thread.
+/// The best available mechanism, or why neither works. Detected once, on the calling thread.
 pub(crate) fn mechanism() -> Result<Mechanism, &'static Unsupported> {
     static FOUND: OnceLock<Result<Mechanism, Unsupported>> = OnceLock::new();
     let found = FOUND.get_or_init(|| {
@@ -80,7 +80,7 @@ fn attempt() -> Result<(), Unsupported> {
         remedy: "apt-get install coreutils".into(),
     })?;
     let tried = on(&sleeper);
-    // It may have ended meanwhile, which is as well.
+    // It may have exited already.
     let _ = sleeper.kill();
     let _ = sleeper.wait();
     tried.map_err(|error| explain(&error))
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_refused_is_explained() {
+    fn a_permission_error_comes_with_a_remedy() {
         let unsupported = explain(&ClockError::Refused(Errno::EPERM));
         assert!(
             unsupported.why.contains("EPERM") && !unsupported.remedy.is_empty(),

@@ -23,19 +23,19 @@ use super::{ClockError, ClockKind, Epoch, shows};
 use crate::procfs;
 
 const LIBRARY: &str = "libfaketimeMT.so.1";
-/// Below these, or below a folder in them that is called after the machine, systems keep it.
+/// The library is installed below one of these, or below their subdirectory for the architecture.
 const FOLDERS: [&str; 3] = ["/usr/lib", "/usr/lib64", "/usr/local/lib"];
 
-/// A clock that goes at another pace is set this often.
+/// How often the offset of a clock with a changed rate is rewritten.
 const STEP: Duration = Duration::from_millis(10);
-/// One that was not set for longer than this, in nanoseconds, is not as it ought to be.
+/// An offset that is older than this, in nanoseconds, is stale.
 const STEP_MAX: i64 = 1_000_000_000;
 
 /// How long a new process may take to load the library.
 const LINKING: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Where the library shares with what a process begins. One that is killed leaves two files there.
+/// Where the library shares state with child processes. A killed process leaves two files there.
 const SHARED: &str = "/dev/shm";
 
 /// Mounts a private `/dev/shm` for our children: the library names its files there by pid, and pids of other namespaces
@@ -59,11 +59,11 @@ pub(super) struct Preload {
     file: Arc<File>,
     /// The first processes of the node.
     leaders: Vec<i32>,
-    /// What is known of programs: whether they are written in Go.
+    /// Caches whether each program is written in Go.
     programs: BTreeMap<PathBuf, bool>,
 }
 
-/// The file in which the library looks how far a clock is to be off.
+/// The file from which the library reads the offset.
 #[derive(Debug)]
 struct File {
     path: PathBuf,
@@ -75,9 +75,9 @@ struct File {
 #[derive(Debug)]
 struct Written {
     distortion: Distortion,
-    /// When it was said last, since the epoch.
+    /// When it was last written, since the epoch.
     at: i64,
-    /// Nobody is to say anything any more.
+    /// Set to stop all further writes.
     over: bool,
 }
 
@@ -92,7 +92,7 @@ pub(super) fn library() -> Option<PathBuf> {
     })
 }
 
-/// Does the library do what it is to do? Tried on a program that reads the clock.
+/// Checks that the library works, on a program that reads the clock.
 pub(super) fn attempt(library: &Path) -> Result<(), ClockError> {
     const MINUTE: i64 = 60_000_000_000;
     let mut reader = reader();
@@ -139,12 +139,12 @@ fn preload_into(command: &mut Command, library: &Path) {
         .env("FAKETIME_NO_CACHE", "1")
         .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
         .env("NO_FAKE_STAT", "1")
-        // Who waits by the monotonic clock is not to be given the other one, or waits forever, as Java does.
+        // A timed wait on the monotonic clock must not get the wall clock, or it never ends, as in Java.
         .env("FAKETIME_FORCE_MONOTONIC_FIX", "0");
 }
 
 impl Preload {
-    /// With this file of ours, which as yet says that the clock is right.
+    /// Uses this offset file, which starts with no offset.
     pub(super) fn new(library: &Path, path: &Path, epoch: Epoch) -> io::Result<Preload> {
         let file = Arc::new(File {
             path: path.to_owned(),
@@ -206,17 +206,17 @@ impl Preload {
         Ok((read(&mut reader)?, since))
     }
 
-    /// Why a node's clock is none of the library's; `None` if every process of the node has it, and none goes past it.
+    /// Why the library does not control a node's clock; `None` if every process has loaded it, and none bypasses it.
     pub(super) fn lacking(&mut self, leader: i32) -> Option<String> {
         let begun = Instant::now();
         loop {
             let lacks = |pid: &i32| !procfs::has_mapped(*pid, &self.library).unwrap_or(false);
             let family = procfs::family(leader);
             let Some(&lacking) = family.iter().find(|&pid| lacks(pid) && procfs::is_alive(*pid)) else {
-                let pid = family.into_iter().find(|&pid| self.is_of_go(pid))?;
+                let pid = family.into_iter().find(|&pid| self.is_go_program(pid))?;
                 let command = program(pid);
                 return Some(format!(
-                    "pid {pid} ({command}) is written in Go, which reads clocks by itself"
+                    "pid {pid} ({command}) is written in Go, which bypasses the C library"
                 ));
             };
             if begun.elapsed() > LINKING {
@@ -231,8 +231,8 @@ impl Preload {
 }
 
 impl Preload {
-    /// Does a process read clocks past the C library, though it may have loaded it?
-    fn is_of_go(&mut self, pid: i32) -> bool {
+    /// Whether a process bypasses the C library to read clocks, even if it has loaded it.
+    fn is_go_program(&mut self, pid: i32) -> bool {
         let Ok(program) = fs::read_link(format!("/proc/{pid}/exe")) else {
             return false;
         };
@@ -259,7 +259,7 @@ impl Drop for Preload {
 }
 
 impl File {
-    /// Nobody ever sees half of what is said.
+    /// Atomic, so that no reader sees a partial offset.
     fn write(&self, written: &mut Written) -> io::Result<()> {
         let now = self.epoch.elapsed();
         let next = self.path.with_extension("next");
@@ -269,7 +269,7 @@ impl File {
         Ok(())
     }
 
-    /// Says it again and again, as long as it changes by itself.
+    /// Rewrites the offset periodically, while it changes with time.
     fn keep_writing(&self) {
         let mut written = self.written.lock();
         while !written.over {

@@ -67,7 +67,7 @@ pub(crate) enum ClockKind {
 impl ClockKind {
     pub(crate) const ALL: [ClockKind; 2] = [ClockKind::Wall, ClockKind::Monotonic];
 
-    /// The kind of the clock that the kernel numbers so (linux/time.h); none if it is not for us to distort.
+    /// The kind of the clock with this id (linux/time.h); `None` if we never distort it.
     fn of(number: usize) -> Option<ClockKind> {
         match number {
             // REALTIME, REALTIME_COARSE, TAI
@@ -100,16 +100,16 @@ pub(crate) enum ClockError {
     /// There is no such process any more.
     #[error("it has ended")]
     Gone,
-    /// The kernel said no.
-    #[error("tracing it: {0}")]
+    /// The kernel returned an error.
+    #[error("ptrace failed: {0}")]
     Refused(#[from] Errno),
     /// Its memory can't be accessed.
-    #[error("its memory: {0}")]
+    #[error("can't access its memory: {0}")]
     Memory(#[from] io::Error),
     /// A thread does not stop.
     #[error("a thread did not stop within {} s", .0.as_secs())]
     Busy(Duration),
-    /// Anything else about it.
+    /// Any other error.
     #[error("{0}")]
     Other(String),
 }
@@ -148,11 +148,11 @@ fn shows(number: usize) -> nix::Result<i64> {
     Ok(time.tv_sec() * 1_000_000_000 + time.tv_nsec())
 }
 
-/// What is to become of the clocks of a node's processes.
+/// The wanted state of the clocks of a node's processes.
 #[derive(Debug)]
 struct Wanted {
     epoch: Epoch,
-    /// By how much the kernel gives the processes a time since boot that is ahead of ours, in nanoseconds.
+    /// The offset of the processes' time namespace from ours, in nanoseconds.
     boot_ahead: i64,
     wall: Distortion,
     monotonic: Distortion,
@@ -160,18 +160,18 @@ struct Wanted {
     at_once: bool,
 }
 
-/// What became of the clocks of one process.
+/// The result of patching one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Patched {
     /// For how long it was stopped.
-    standstill: Duration,
+    stop_time: Duration,
     /// When its monotonic clock will have come back to the true time, if no fault distorts it, since the epoch.
     back_at: i64,
 }
 
-/// For how long processes was stopped, and how many there were.
+/// How long processes were stopped, and how many.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Standstill {
+pub(crate) struct StopTime {
     pub(crate) longest: Duration,
     pub(crate) processes: usize,
 }
@@ -191,7 +191,7 @@ pub(crate) struct Reading {
 const TOLERANCE: i64 = 1_000_000;
 
 impl Reading {
-    /// Is it certainly not ours?
+    /// Whether it certainly differs from our clock.
     pub(crate) fn is_off(&self) -> bool {
         self.ahead.abs() > 2 * TOLERANCE + self.within
     }
@@ -210,7 +210,7 @@ pub(crate) struct NodeClock(Mutex<State>);
 struct State {
     epoch: Epoch,
     faults: BTreeMap<ClockKind, ClockFaults>,
-    /// By how much the kernel gives the node's processes a time since boot that is ahead of ours, in nanoseconds.
+    /// The offset of the node's time namespace from ours, in nanoseconds.
     boot_ahead: i64,
     /// When the monotonic clocks of all processes will have come back to the true time, since the epoch. It may be
     /// past.
@@ -229,16 +229,15 @@ impl State {
         self.faults.values().all(ClockFaults::is_free) && self.epoch.elapsed() >= self.back_at
     }
 
-    /// Brings every process of the node to where its clocks ought to be: at once, or without that a monotonic clock
-    /// goes back.
-    fn apply(&mut self, leader: Option<i32>, at_once: bool) -> Result<Standstill, ClockError> {
+    /// Applies the wanted clocks to every process of the node: at once, or so that no monotonic clock goes back.
+    fn apply(&mut self, leader: Option<i32>, at_once: bool) -> Result<StopTime, ClockError> {
         let [wall, monotonic] = [ClockKind::Wall, ClockKind::Monotonic].map(|kind| &self.faults[&kind]);
         let is_free = monotonic.is_free();
         let (wall, monotonic) = (wall.distortion(), monotonic.distortion());
         self.back_at = 0;
         if let Some(preload) = &mut self.preload {
             preload.follow(leader, wall)?;
-            return Ok(Standstill {
+            return Ok(StopTime {
                 processes: leader.map(procfs::family).unwrap_or_default().len(),
                 longest: Duration::ZERO,
             });
@@ -250,7 +249,7 @@ impl State {
             monotonic,
             at_once,
         };
-        let mut standstill = Standstill::default();
+        let mut stop_time = StopTime::default();
         let mut seen = BTreeSet::new();
         for _ in 0..ROUNDS_MAX {
             // A process that was not patched yet may have forked another.
@@ -263,8 +262,8 @@ impl State {
                 seen.insert(pid);
                 match arch::patch(pid, &wanted) {
                     Ok(Some(patched)) => {
-                        standstill.processes += 1;
-                        standstill.longest = standstill.longest.max(patched.standstill);
+                        stop_time.processes += 1;
+                        stop_time.longest = stop_time.longest.max(patched.stop_time);
                         if is_free {
                             self.back_at = self.back_at.max(patched.back_at);
                         }
@@ -274,7 +273,7 @@ impl State {
                 }
             }
         }
-        Ok(standstill)
+        Ok(stop_time)
     }
 }
 
@@ -323,20 +322,20 @@ impl NodeClock {
         }
     }
 
-    /// The node's processes, which have just been begun, have their time since boot so many seconds ahead of ours.
+    /// Records that the node was just started with a time since boot this many seconds ahead of ours.
     pub(crate) fn booted(&self, ahead: i64) {
         self.0.lock().boot_ahead = ahead.saturating_mul(1_000_000_000);
     }
 
-    /// Begins what a fault does. `leader` is the first process of the node, if it runs; what starts later gets
-    /// it too. If it fails, nothing is wanted any more; what is left of it in a process that can't be stopped goes with the
-    /// next [`settle`](NodeClock::settle).
+    /// Applies a fault. `leader` is the first process of the node, if it runs; later processes get the fault too. On failure
+    /// the fault is withdrawn, and the next [`settle`](NodeClock::settle) removes it from processes that could not be
+    /// stopped.
     pub(crate) fn begin(
         &self,
         leader: Option<i32>,
         fault: u64,
         changes: &BTreeMap<ClockKind, ClockFault>,
-    ) -> Result<Standstill, ClockError> {
+    ) -> Result<StopTime, ClockError> {
         let mut state = self.0.lock();
         state.touched = true;
         let now = state.epoch.elapsed();
@@ -357,8 +356,8 @@ impl NodeClock {
         applied
     }
 
-    /// Ends what a fault does. A monotonic clock that is ahead does not go back: it creeps until it is right.
-    /// Returns how long that takes, if nothing else keeps it; then call [`settle`](NodeClock::settle).
+    /// Ends a fault. A monotonic clock that is ahead does not go back: it slews until it is right. Returns how long that
+    /// takes, unless another fault affects it; then call [`settle`](NodeClock::settle).
     pub(crate) fn end(&self, leader: Option<i32>, fault: u64) -> Result<Duration, ClockError> {
         let mut state = self.0.lock();
         let now = state.epoch.elapsed();
@@ -371,14 +370,13 @@ impl NodeClock {
         Ok(Duration::from_nanos(u64::try_from(left).unwrap_or(0)))
     }
 
-    /// Brings a node's processes to where its clocks ought to be by now: back to what the kernel gave them, if
-    /// no fault is left.
-    pub(crate) fn settle(&self, leader: Option<i32>) -> Result<Standstill, ClockError> {
+    /// Updates the patch in a node's processes, or removes it if no fault is left.
+    pub(crate) fn settle(&self, leader: Option<i32>) -> Result<StopTime, ClockError> {
         let mut state = self.0.lock();
         if state.touched || state.preload.is_some() {
             state.apply(leader, false)
         } else {
-            Ok(Standstill::default())
+            Ok(StopTime::default())
         }
     }
 
@@ -403,7 +401,7 @@ impl NodeClock {
         self.0.lock().is_true()
     }
 
-    /// Those of a node's processes that do not read the clock as the kernel meant them to.
+    /// The node's processes whose clocks are patched.
     pub(crate) fn patched(&self, leader: i32) -> Vec<i32> {
         let state = self.0.lock();
         let family = procfs::family(leader).into_iter();
@@ -439,7 +437,7 @@ impl NodeClock {
             });
         }
         let distortion = match (kind, arch::patched(pid)?) {
-            // Each process has its own way back, and one that began later its own beginning.
+            // Each process slews back separately, and one that started later has its own starting point.
             (ClockKind::Monotonic, Some(Distortion { step, floor, .. })) => Distortion {
                 step,
                 floor,
@@ -500,7 +498,7 @@ mod tests {
     }
 
     #[test]
-    fn every_process_of_a_node_is_hit_and_what_it_starts_later() {
+    fn all_current_and_future_processes_of_a_node_are_patched() {
         if let Some(unsupported) = detect_support::obstacle() {
             partita_skip::skip_optional(&format!("clocks that can be changed: {}", unsupported.why), false);
             return;
@@ -524,10 +522,10 @@ mod tests {
         let clock = NodeClock::new();
         assert!(clock.patched(leader).is_empty() && clock.is_true());
         let jump = BTreeMap::from([(ClockKind::Wall, ClockFault::Jump(-UNIT * 1_000_000))]);
-        let standstill = clock.begin(Some(leader), 1, &jump).unwrap();
+        let stop_time = clock.begin(Some(leader), 1, &jump).unwrap();
         assert!(
-            standstill.processes >= 2 && standstill.longest > Duration::ZERO,
-            "{standstill:?}"
+            stop_time.processes >= 2 && stop_time.longest > Duration::ZERO,
+            "{stop_time:?}"
         );
         assert!(clock.patched(leader).len() >= 2 && !clock.is_true());
         let reading = clock.compare(leader, ClockKind::Wall).unwrap();

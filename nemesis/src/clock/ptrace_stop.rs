@@ -17,14 +17,14 @@ use nix::unistd::Pid;
 use super::ClockError;
 use crate::procfs;
 
-/// How long threads may take to stop. One that waits for a disk does not stop before it has what it waits for.
+/// How long threads may take to stop. One that is blocked on a disk stops only when its call completes.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a thread may take for a single instruction. On a busy machine it has to wait for a processor; left alone, it
 /// would end its process by the trap that follows.
 const STEP: Duration = Duration::from_secs(30);
 /// How long at a time the other threads stay stopped while one does not stop.
 const STANDSTILL: Duration = Duration::from_millis(20);
-/// For so long a stop is waited for without sleeping.
+/// How long to spin for a stop before sleeping.
 const SPIN: Duration = Duration::from_millis(2);
 const POLL_INTERVAL: Duration = Duration::from_micros(100);
 const REAP_EVERY: Duration = Duration::from_millis(2);
@@ -40,10 +40,9 @@ pub(super) enum Resume {
 /// Why a tracee has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stop {
-    /// We interrupted it. Here, and only here, the kernel has yet to decide whether to begin the system call again
-    /// that it was in.
+    /// We interrupted it. Only in this stop has the kernel yet to decide whether to restart the interrupted system call.
     Interrupted,
-    /// At the door of a system call.
+    /// At the entry or exit of a system call.
     SystemCall,
     /// This signal is about to be delivered.
     Signal(i32),
@@ -115,7 +114,7 @@ impl StoppedThreads {
                 }
             }
             if !late.is_empty() {
-                // The others are not to wait for a disk that they did not ask for anything.
+                // Don't keep the other threads stopped while this one is blocked on a disk.
                 for thread in standing.difference(&caught) {
                     self.detach(*thread);
                 }
@@ -130,10 +129,10 @@ impl StoppedThreads {
         }
     }
 
-    /// Waits until a thread stands, and has it come out of the vDSO. False if it has ended.
+    /// Waits until a thread has stopped, and steps it out of the vDSO. False if it has exited.
     fn settle_outside(&mut self, pid: i32, thread: i32, until: Instant) -> Result<bool, ClockError> {
         while self.settle(thread, until)? {
-            // A process that begins a program has none for a moment.
+            // During exec a process briefly has no vDSO.
             let Some(vdso) = procfs::vdso(pid).ok().flatten() else {
                 return Ok(true);
             };
@@ -157,7 +156,7 @@ impl StoppedThreads {
         Ok(false)
     }
 
-    /// Holds one thread of a process, the first that lives.
+    /// Stops the first live thread of a process.
     pub(super) fn one(pid: i32) -> Result<(StoppedThreads, i32), ClockError> {
         let mut held = StoppedThreads::none();
         let threads = procfs::threads(pid);
@@ -174,7 +173,7 @@ impl StoppedThreads {
     /// Releases a stopped thread.
     fn detach(&mut self, thread: i32) {
         self.threads.remove(&thread);
-        // What has ended needs no letting go.
+        // A thread that has exited needs no detach.
         let _ = ptrace::detach(Pid::from_raw(thread), None);
     }
 
@@ -192,13 +191,13 @@ impl StoppedThreads {
                 let _ = ptrace::interrupt(pid);
                 Ok(())
             }
-            // What is refused to a thread that has ended means nothing.
+            // Ignore errors for a thread that has exited.
             Err(_) if !procfs::is_alive(thread) => Ok(()),
             Err(error) => Err(ClockError::Refused(error)),
         }
     }
 
-    /// Waits until a thread stands. False if it has ended.
+    /// Waits until a thread has stopped. False if it has exited.
     fn settle(&mut self, thread: i32, until: Instant) -> Result<bool, ClockError> {
         while self.threads.contains(&thread) {
             match self.next_stop(thread, until, true)? {
@@ -232,17 +231,17 @@ impl StoppedThreads {
         unless_ended(Errno::result(result).map(drop), ())
     }
 
-    /// Waits for the thread's next stop, for as long as there is patience.
+    /// Waits for the thread's next stop, until the deadline.
     pub(super) fn stop(&self, thread: i32) -> Result<Stop, ClockError> {
         self.next_stop(thread, self.deadline, false)
     }
 
     /// Like [`stop`](Self::stop), for a thread that would crash if it were released now.
-    pub(super) fn stop_surely(&self, thread: i32) -> Result<Stop, ClockError> {
+    pub(super) fn required_stop(&self, thread: i32) -> Result<Stop, ClockError> {
         self.next_stop(thread, Instant::now() + STEP, true)
     }
 
-    /// The same; it may be interrupted again and again, for a thread that begins a program forgets that it was.
+    /// The same, optionally with repeated interrupts, because exec discards a pending one.
     fn next_stop(&self, thread: i32, until: Instant, interrupt: bool) -> Result<Stop, ClockError> {
         let begun = Instant::now();
         loop {
@@ -258,7 +257,7 @@ impl StoppedThreads {
             } else {
                 std::thread::sleep(POLL_INTERVAL);
                 if interrupt {
-                    // It fails only if the thread stands or has ended.
+                    // It fails only if the thread has stopped or exited.
                     let _ = ptrace::interrupt(Pid::from_raw(thread));
                 }
             }
@@ -283,7 +282,7 @@ fn unless_ended<T>(result: nix::Result<T>, instead: T) -> Result<T, ClockError> 
     }
 }
 
-/// Whether a thread stands because it was to do a single instruction.
+/// Whether a thread has stopped after a single step.
 fn is_after_step(thread: i32) -> bool {
     ptrace::getsiginfo(Pid::from_raw(thread)).is_ok_and(|info| info.si_code == libc::TRAP_TRACE)
 }
@@ -293,12 +292,11 @@ fn at(thread: i32) -> nix::Result<u64> {
     ptrace::getregs(Pid::from_raw(thread)).map(|registers| registers.rip)
 }
 
-/// Takes note that threads of a process have ended which this process traces. When one thread begins another program, the
-/// kernel ends the others, waits until that is done, and lets nobody trace the process until then: we would wait for one
-/// another (ptrace(2), "execve(2) under ptrace").
+/// Reaps the exited threads of a traced process. When one thread calls exec, the kernel kills the others, and blocks tracers
+/// until they are reaped. Without this we would deadlock (ptrace(2), "execve(2) under ptrace").
 fn reap(pid: i32) {
     for thread in procfs::ended_threads(pid) {
-        // The first belongs to those who started the process.
+        // The main thread is reaped by the code that started the process.
         if thread != pid {
             let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::__WALL;
             let _ = waitid(Id::Pid(Pid::from_raw(thread)), flags);
@@ -306,8 +304,8 @@ fn reap(pid: i32) {
     }
 }
 
-/// Why a thread stands; `None` if it does not. Nothing is taken away by looking: that a node has ended is for
-/// those to learn who started it.
+/// Why a thread has stopped; `None` if it runs. This does not consume the status, because the code that started the node
+/// must see its exit.
 fn stop_of(thread: i32) -> Option<Stop> {
     let pid = Pid::from_raw(thread);
     let flags = WaitPidFlag::WEXITED
@@ -341,19 +339,19 @@ mod tests {
 
     /// As when a node is frozen, or the machine is busy.
     #[test]
-    fn a_reading_that_takes_too_long_ends_nobody() {
+    fn a_timed_out_reading_does_not_kill_the_process() {
         if let Some(unsupported) = obstacle() {
             partita_skip::skip_optional(&format!("clocks that can be changed: {}", unsupported.why), false);
             return;
         }
         let mut child = Command::new("sleep").arg("1000").spawn().unwrap();
         let pid = child.id().cast_signed();
-        let survives = |patience_us: u64| {
+        let survives = |timeout_us: u64| {
             let Ok((mut held, thread)) = StoppedThreads::one(pid) else {
                 return false;
             };
             let mapped = procfs::vdso(pid).unwrap().unwrap();
-            held.deadline = Instant::now() + Duration::from_micros(patience_us);
+            held.deadline = Instant::now() + Duration::from_micros(timeout_us);
             let read = read_clock::read(pid, &held, thread, &mapped, Image::own().unwrap(), 0);
             matches!(read, Ok(_) | Err(ClockError::Busy(_)))
         };
@@ -365,7 +363,7 @@ mod tests {
 
     /// The next wait for the thread takes the trap for a signal of its own.
     #[test]
-    fn a_step_whose_trap_comes_late_ends_nobody() {
+    fn a_late_single_step_trap_does_not_kill_the_process() {
         if let Some(unsupported) = obstacle() {
             partita_skip::skip_optional(&format!("clocks that can be changed: {}", unsupported.why), false);
             return;

@@ -11,20 +11,18 @@ use super::ClockError;
 use super::ptrace_stop::{Resume, Stop, StoppedThreads};
 use super::vdso::Image;
 
-/// How far below the top of its stack the thread works for us: beyond the 128 bytes that a function may use
-/// without saying so (System V ABI, 3.2.2).
+/// How far below the stack pointer our call works: beyond the red zone of 128 bytes (System V ABI, 3.2.2).
 const BELOW: u64 = 256;
 /// For the function's answer: two numbers of eight bytes, above the return address.
 const ANSWER_ABOVE: u64 = 32;
-/// "Not in a system call": the kernel then begins none again.
+/// "Not in a system call", so the kernel restarts none.
 const NO_SYSTEM_CALL: u64 = u64::MAX;
 
-/// What the process's clock of this number shows, in nanoseconds. `thread` of it must be held, and it must have a
-/// vDSO, mapped there.
+/// Reads the process's clock with this id, in nanoseconds. `thread` must be stopped, and the vDSO mapped at the given
+/// address.
 ///
-/// The function returns to an instruction that makes a system call, which is where we catch it; that call is not
-/// made. The registers are put back only where the kernel can still begin the system call again that the
-/// thread was in, so that nothing of this shows.
+/// The function returns to a `syscall` instruction, where we catch it and cancel the call. The registers are restored in a
+/// stop in which the kernel can still restart the interrupted system call, so the process notices nothing.
 pub(super) fn read(
     pid: i32,
     held: &StoppedThreads,
@@ -56,7 +54,7 @@ pub(super) fn read(
     let read = memory.read_exact_at(&mut answer, call.rsi);
     // Whatever came of it, the registers must be put back. With ours, the thread would crash its process.
     loop {
-        let signal = match held.stop_surely(thread)? {
+        let signal = match held.required_stop(thread)? {
             Stop::Interrupted => break,
             Stop::Signal(signal) => signal,
             Stop::SystemCall => catch(tracee, back).map(|_| 0)?,
@@ -103,15 +101,15 @@ fn run(held: &StoppedThreads, thread: i32, back: (u64, u64)) -> Result<i32, Cloc
     }
 }
 
-/// If a thread at the door of a system call is `back`, by its instruction and its stack: what the function returned. The call is then not
-/// made.
+/// The function's result, if a thread that enters a system call has the instruction and stack pointers of `back`. The call
+/// is then cancelled.
 fn catch(tracee: Pid, back: (u64, u64)) -> Result<Option<i32>, ClockError> {
     let mut registers = ptrace::getregs(tracee)?;
     // The function itself may make a call from there, but then with more on its stack.
     if (registers.rip, registers.rsp) != back {
         return Ok(None);
     }
-    // The kernel takes what was returned for the number of the call.
+    // The kernel interprets the return value as the number of the call.
     let result = registers.orig_rax as i32;
     registers.orig_rax = NO_SYSTEM_CALL;
     ptrace::setregs(tracee, registers)?;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// What one fault does to one clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum ClockFault {
-    /// It is ahead by so many nanoseconds; behind if negative.
+    /// It is ahead by this many nanoseconds; behind if negative.
     Jump(i64),
     /// It gains so much of every second, in parts of [`UNIT`]; loses if negative.
     Skew(i64),
@@ -38,7 +38,7 @@ pub(super) struct Distortion {
     pub(super) amplitude: i64,
     pub(super) slope: i64,
     pub(super) half: i64,
-    /// Where the clock would stand at the epoch if it had crept ever since: it is never behind that.
+    /// The lower bound for a slewing clock, extrapolated back to the epoch.
     pub(super) floor: i64,
 }
 
@@ -48,7 +48,7 @@ impl Default for Distortion {
     }
 }
 
-/// Behind all that a clock can show.
+/// Lower than any reading of a clock.
 const NO_FLOOR: i64 = i64::MIN / 2;
 
 impl Distortion {
@@ -77,14 +77,14 @@ impl Distortion {
         }
         let patched = (i128::from(at) * i128::from(self.rate) + i128::from(part)) >> 20;
         let patched = i64::try_from(patched).unwrap_or(i64::MAX);
-        whole.saturating_add(patched).max(self.creeping(at))
+        whole.saturating_add(patched).max(self.slewed_offset(at))
     }
 
     /// The least and the most that the clock is ahead between two times.
     pub(super) fn range(&self, from: i64, to: i64) -> (i64, i64) {
         let mut offsets = vec![self.offset(from), self.offset(to)];
         if self.half > 0 {
-            // It turns or jumps at the ends of halves; after a few of these nothing new comes.
+            // The extremes are at the ends of half periods, and repeat after a few.
             let ends = (from / self.half + 1..=to / self.half).map(|number| number * self.half);
             let (first, last) = (ends.clone().take(4), ends.rev().take(4));
             offsets.extend(
@@ -100,13 +100,13 @@ impl Distortion {
     /// The distortion for a clock that must never go back, as POSIX promises for the monotonic one. Until `at` the process
     /// had `before`; `None` if it was not patched. A clock that is too far ahead runs slowly until the wanted time has caught
     /// up.
-    pub(super) fn steady(self, before: Option<&Distortion>, at: i64) -> Distortion {
+    pub(super) fn never_decreasing(self, before: Option<&Distortion>, at: i64) -> Distortion {
         let shown = before.map_or(0, |before| before.offset(at));
         let offset = self.offset(at);
         if offset >= shown {
             self
         } else if before.is_none() {
-            // A process that has only just begun knows no earlier time: it goes on from there at the pace of the others.
+            // A new process has seen no earlier time, so it starts from there at the rate of the others.
             let step = self.step - offset;
             Distortion { step, ..self }
         } else {
@@ -117,14 +117,14 @@ impl Distortion {
 
     /// When a clock that no fault distorts will have come back to the true time.
     pub(super) fn arrival(&self, now: i64) -> i64 {
-        // Creeping loses seven eighths of every second.
+        // Slewing loses seven eighths of every second.
         let ahead = self.offset(now).max(0);
         let takes = ahead.saturating_mul(8) / 7 + i64::from(ahead > 0);
         now.saturating_add(takes)
     }
 
-    /// What creeping comes to: an eighth of the true pace.
-    fn creeping(&self, at: i64) -> i64 {
+    /// The offset of a slewing clock, which runs at an eighth of the true rate.
+    fn slewed_offset(&self, at: i64) -> i64 {
         self.floor - at + (at >> 3)
     }
 }
@@ -175,7 +175,7 @@ impl ClockFaults {
             }
         }
         distortion.rate = distortion.rate.max(SLOWEST - UNIT);
-        // What a stutter loses is the pace that skews leave, all but a sixteenth of it.
+        // A stutter removes fifteen sixteenths of the rate that skews leave.
         distortion.slope = (UNIT + distortion.rate) / 16 * 15 * i64::from(distortion.slope > 0);
         let skewed = (i128::from(distortion.rate) * i128::from(now)) >> 20;
         distortion.step = wanted - i64::try_from(skewed).unwrap_or(0);
@@ -190,7 +190,7 @@ mod tests {
     const SECOND: i64 = 1_000_000_000;
 
     #[test]
-    fn faults_add_up_and_each_takes_back_its_own() {
+    fn faults_add_up_and_are_healed_separately() {
         let mut faults = ClockFaults::default();
         faults.begin(1, ClockFault::Jump(-3 * SECOND), SECOND);
         faults.begin(2, ClockFault::Skew(UNIT / 2), 2 * SECOND);
@@ -203,20 +203,20 @@ mod tests {
     }
 
     #[test]
-    fn a_steady_clock_creeps_back() {
+    fn a_monotonic_clock_slews_back() {
         let ahead = Distortion {
             step: 7 * SECOND,
             ..Distortion::NONE
         };
-        let back = Distortion::NONE.steady(Some(&ahead), 2 * SECOND);
+        let back = Distortion::NONE.never_decreasing(Some(&ahead), 2 * SECOND);
         assert_eq!(back.offset(2 * SECOND), 7 * SECOND);
         assert_eq!(back.arrival(2 * SECOND), 10 * SECOND + 1);
         assert_eq!(back.offset(6 * SECOND), 7 * SECOND / 2);
         assert_eq!(back.offset(10 * SECOND), 0);
         // A reading in between changes nothing.
-        assert_eq!(Distortion::NONE.steady(Some(&back), 5 * SECOND), back);
+        assert_eq!(Distortion::NONE.never_decreasing(Some(&back), 5 * SECOND), back);
         assert_eq!(
-            Distortion::NONE.steady(Some(&back), 10 * SECOND),
+            Distortion::NONE.never_decreasing(Some(&back), 10 * SECOND),
             Distortion::NONE
         );
         // One that is behind comes forward at once.
@@ -224,21 +224,24 @@ mod tests {
             step: -SECOND,
             ..ahead
         };
-        assert_eq!(Distortion::NONE.steady(Some(&behind), SECOND), Distortion::NONE);
+        assert_eq!(
+            Distortion::NONE.never_decreasing(Some(&behind), SECOND),
+            Distortion::NONE
+        );
     }
 
     #[test]
-    fn what_begins_while_clocks_are_behind_is_not_thrown_back() {
+    fn a_process_started_while_clocks_are_behind_does_not_jump_back() {
         let mut faults = ClockFaults::default();
         faults.begin(1, ClockFault::Skew(-UNIT * 4 / 5), 0);
-        let distortion = faults.distortion().steady(None, 10 * SECOND);
+        let distortion = faults.distortion().never_decreasing(None, 10 * SECOND);
         assert_eq!(distortion.offset(10 * SECOND), 0);
         let lost = distortion.offset(20 * SECOND);
         assert!((lost + 8 * SECOND).abs() < SECOND / 1_000, "{lost}");
     }
 
     #[test]
-    fn a_strobe_goes_to_and_fro() {
+    fn a_strobe_alternates() {
         let mut faults = ClockFaults::default();
         let half = 1 << 25;
         faults.begin(1, ClockFault::Strobe { by: SECOND, half }, 5);
@@ -253,9 +256,9 @@ mod tests {
         assert_eq!(range(half, 999 * half), (0, SECOND));
     }
 
-    /// A process goes on with what it has until it is held, which is later than the change.
+    /// A process keeps its old distortion until it is stopped, which is after the change.
     #[test]
-    fn a_steady_clock_never_goes_back_whatever_faults_do() {
+    fn a_monotonic_clock_never_goes_back() {
         let mut faults = ClockFaults::default();
         let changes = [
             ClockFault::Jump(2 * SECOND),
@@ -288,7 +291,7 @@ mod tests {
             }
             let held = at + i64::try_from(state >> 20 & 0x1ff_ffff).unwrap();
             shows(&distortion, at, held);
-            distortion = faults.distortion().steady(Some(&distortion), held);
+            distortion = faults.distortion().never_decreasing(Some(&distortion), held);
             at = held + i64::try_from(state >> 36 & 0xfff_ffff).unwrap();
             shows(&distortion, held, at);
         }

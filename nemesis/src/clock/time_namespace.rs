@@ -14,7 +14,7 @@ use crate::procfs;
 /// `CLONE_NEWTIME` (linux/sched.h).
 const NEW_TIME: CloneFlags = CloneFlags::from_bits_retain(0x80);
 
-/// What is to be written so that clocks are ahead of ours by so many seconds.
+/// The content of `timens_offsets` for clocks this many seconds ahead of ours.
 fn offsets(ahead: i64) -> String {
     // They count from the first namespace, which need not be ours.
     let seconds = procfs::boot_offset(std::process::id().cast_signed()).unwrap_or(0) + ahead;
@@ -38,7 +38,7 @@ fn enter(offsets: &[u8]) -> nix::Result<()> {
     setns(namespace, NEW_TIME)
 }
 
-/// Has the command, and all that it begins, see clocks that are ahead of ours by so many seconds.
+/// Makes the command and its descendants see clocks that are this many seconds ahead of ours.
 pub(crate) fn shift_boot_time(command: &mut Command, ahead: i64) {
     let offsets = offsets(ahead);
     let hook = move || enter(offsets.as_bytes()).map_err(io::Error::from);
@@ -51,7 +51,7 @@ pub(crate) fn shift_boot_time(command: &mut Command, ahead: i64) {
     }
 }
 
-/// Tries it on the calling process, which must be one that can be spared.
+/// Tries it on the calling process, which must be disposable.
 pub(crate) fn try_boot() -> Result<(), String> {
     enter(offsets(3_600).as_bytes()).map_err(|error| format!("make a time namespace: {error}"))
 }

@@ -6,7 +6,7 @@ use super::{ClockError, Patched, Wanted};
 fn not_here<T>() -> Result<T, ClockError> {
     let machine = std::env::consts::ARCH;
     Err(ClockError::Other(format!(
-        "there is no code for {machine}, only for x86_64"
+        "there is no vDSO patch for {machine}, only for x86_64"
     )))
 }
 

@@ -31,13 +31,13 @@ pub(super) struct Image {
     system_call: usize,
 }
 
-/// What a process's vDSO is like.
+/// The state of a process's vDSO.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum VdsoState {
     Pristine,
     /// It has our code, which distorts its monotonic clock like this.
     Patched(Distortion),
-    /// It is not the one that we know: the process is a 32-bit one, or someone else is at work.
+    /// An unknown vDSO: the process is a 32-bit one, or another tool has patched it.
     Foreign,
 }
 
@@ -56,7 +56,7 @@ impl Image {
     }
 
     fn parse(bytes: Vec<u8>) -> Result<Image, &'static str> {
-        let symbols = symbols(&bytes).ok_or("the vDSO has no list of symbols")?;
+        let symbols = symbols(&bytes).ok_or("the vDSO has no symbol table")?;
         let symbol = |name: &str| symbols.iter().find(|symbol| symbol.name == name);
         let find = |name| symbol(name).ok_or("the vDSO lacks a function that reads the clock");
         let gettime = find("__vdso_clock_gettime")?;
@@ -65,8 +65,8 @@ impl Image {
             find("__vdso_gettimeofday")?.begin,
             find("__vdso_time")?.begin,
         ];
-        // Behind the image the last page is empty. There our code is in nobody's way: of the functions that it
-        // replaces only the first bytes change, so that a thread in the midst of one comes out whole.
+        // The rest of the image's last page is unused, so our code goes there. Only the first bytes of the replaced
+        // functions change, so a thread inside one still returns correctly.
         let end = bytes.len() - bytes.iter().rev().take_while(|byte| **byte == 0).count();
         let behind = (end + 16).next_multiple_of(16);
         let within = (gettime.begin + JUMP_LENGTH).next_multiple_of(16);
@@ -155,7 +155,7 @@ impl Image {
         })
     }
 
-    /// Puts our code into a process's vDSO. All its threads must be stopped, and elsewhere.
+    /// Patches a process's vDSO. All its threads must be stopped outside it.
     pub(super) fn put(
         &self,
         pid: i32,
@@ -166,7 +166,7 @@ impl Image {
         self.write(pid, mapped, &self.patched(epoch, distortions.0, distortions.1))
     }
 
-    /// Makes a process's vDSO what it was. All its threads must be stopped, and elsewhere.
+    /// Restores a process's vDSO. All its threads must be stopped outside it.
     pub(super) fn restore(&self, pid: i32, mapped: &Range<u64>) -> io::Result<()> {
         self.write(pid, mapped, &self.bytes)
     }
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn an_image_without_room_behind_it_gives_up_the_function_itself() {
+    fn without_free_space_the_patch_overwrites_the_function() {
         let mut bytes = Image::own().expect("a vDSO").bytes.clone();
         let last = bytes.len() - 1;
         bytes[last] = 1;
@@ -275,12 +275,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_image_is_refused() {
+    fn an_invalid_elf_image_is_refused() {
         let own = &Image::own().expect("a vDSO").bytes;
         assert!(Image::parse(Vec::new()).is_err());
         assert!(Image::parse(vec![0; 8192]).is_err());
         for length in (0..own.len()).step_by(97) {
-            // It may be found wanting or not; it is never read beyond its end.
+            // It may be accepted or rejected, but is never read beyond its end.
             let _ = Image::parse(own[..length].to_vec());
         }
     }

@@ -1,8 +1,8 @@
 //! The machine code that replaces a process's vDSO clock functions (x86-64).
 //!
-//! Three functions, plain ones of the System V ABI: they make the real system call and then add what
-//! [`Distortion`](super::skew_over_time::Distortion) says. They change only registers that belong to the callee, and no vector
-//! registers. What they reckon with lies right behind them. In the syntax of the GNU assembler:
+//! Three functions of the System V ABI: they make the real system call, and then apply the
+//! [`Distortion`](super::skew_over_time::Distortion). They change only caller-saved registers, and no vector registers.
+//! Their parameters follow the code. In the syntax of the GNU assembler:
 //!
 //! ```text
 //! clock_gettime:                          # edi: which clock, rsi: where to put the time
@@ -17,7 +17,7 @@
 //!     movzx eax, byte ptr [r8 + rdx + 192] # and so are those of processor time
 //!     test  eax, eax
 //!     jz    done
-//!     lea   r9, [r8 + rax]                # r9: the bend of this clock
+//!     lea   r9, [r8 + rax]                # r9: the distortion of this clock
 //!     imul  r10, qword ptr [rsi], 1000000000
 //!     add   r10, [rsi + 8]                # r10: the time, in ns
 //!     mov   rcx, r10
@@ -29,20 +29,20 @@
 //!     add   r8, [r9 + 40]                 # r8: what it may not be behind (floor)
 //!     mov   r11, [r9 + 32]                # half a period
 //!     test  r11, r11
-//!     jz    bend
+//!     jz    distort
 //!     lea   rax, [r11 + r11 - 1]
 //!     and   rax, rcx                      # rax: the time within the period
 //!     cmp   rax, r11
-//!     jb    rush
+//!     jb    first_half
 //!     add   r11, r11                      # second half: what is left of it
 //!     sub   r11, rax
 //!     jmp   slope
-//! rush:
+//! first_half:
 //!     add   r10, [r9 + 16]                # amplitude
 //!     mov   r11, rax
 //! slope:
 //!     imul  r11, [r9 + 24]                # slope
-//! bend:
+//! distort:
 //!     mov   rax, [r9 + 8]                 # rate
 //!     imul  rcx
 //!     mov   rcx, r11
@@ -102,12 +102,12 @@
 //!     pop   rcx
 //!     pop   rdi
 //!     test  rdi, rdi
-//!     jz    said
+//!     jz    stored
 //!     mov   [rdi], rax
-//! said:
+//! stored:
 //!     ret
 //!     .balign 8
-//! base:                                   # the epoch of clocks 0 to 11, the two bends, which clock has which
+//! base:                                   # the epoch of clocks 0 to 11, the two distortions, which clock has which
 //! ```
 
 use super::skew_over_time::Distortion;
@@ -116,7 +116,7 @@ use super::{CLOCKS, ClockKind};
 /// Where the three functions begin: `clock_gettime`, `gettimeofday`, `time`.
 pub(super) const ENTRIES: [usize; 3] = [0, 0xcb, 0xff];
 
-/// Where the numbers of the bends lie, counted from the end of the text.
+/// The offset of the distortions, from the end of the code.
 const DISTORTIONS: [usize; 2] = [96, 144];
 
 #[rustfmt::skip]
@@ -139,7 +139,7 @@ const TEXT: [u8; 288] = [
     0x58, 0x59, 0x5f, 0x48, 0x85, 0xff, 0x74, 0x03, 0x48, 0x89, 0x07, 0xc3, 0x66, 0x0f, 0x1f, 0x44, 0x00, 0x00,
 ];
 
-/// How long the code is, with what it reckons with.
+/// The length of the code and its parameters.
 pub(super) const LENGTH: usize = TEXT.len() + 192 + 16;
 
 /// How this code distorts the monotonic clock.
@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bend_is_read_back() {
+    fn a_distortion_is_read_back() {
         let distortion = Distortion {
             step: -1,
             rate: 2,

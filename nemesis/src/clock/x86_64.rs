@@ -27,13 +27,13 @@ pub(super) fn patch(pid: i32, wanted: &Wanted) -> Result<Option<Patched>, ClockE
     let before = match image.state(pid, &mapped)? {
         VdsoState::Pristine => None,
         VdsoState::Patched(distortion) => Some(distortion),
-        VdsoState::Foreign => return Err(ClockError::Other("its vDSO is not the one that we know".into())),
+        VdsoState::Foreign => return Err(ClockError::Other("its vDSO differs from the controller's".into())),
     };
-    // Only now: until it was held it has read its clock as that was before.
+    // Only now: until it was stopped, it read the old clock.
     let now = wanted.epoch.elapsed();
     let monotonic = match wanted.at_once {
         true => wanted.monotonic,
-        false => wanted.monotonic.steady(before.as_ref(), now),
+        false => wanted.monotonic.never_decreasing(before.as_ref(), now),
     };
     let distortions = (wanted.wall, monotonic);
     if distortions == (Distortion::NONE, Distortion::NONE) {
@@ -47,7 +47,7 @@ pub(super) fn patch(pid: i32, wanted: &Wanted) -> Result<Option<Patched>, ClockE
         )?;
     }
     Ok(Some(Patched {
-        standstill: held.elapsed(),
+        stop_time: held.elapsed(),
         back_at: monotonic.arrival(now),
     }))
 }
@@ -103,9 +103,9 @@ mod tests {
         }
     }
 
-    /// The machine code against what it is to reckon, in a process that has both.
+    /// Compares the machine code with the formula that it implements.
     #[test]
-    fn the_code_in_the_process_reckons_as_we_do() {
+    fn the_machine_code_matches_the_formula() {
         if let Some(unsupported) = obstacle() {
             partita_skip::skip_optional(&format!("clocks that can be changed: {}", unsupported.why), false);
             return;

@@ -20,7 +20,7 @@ use crate::fault_evidence::Evidence;
 /// How long a command may take. One that heals may wait until a node is back.
 const LIMIT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// How long a probe may say something else than it should, and how often it is asked.
+/// How long a probe may give the wrong answer, and how often it is run.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const PROBE_EVERY: Duration = Duration::from_millis(100);
 /// Where the output of the commands goes, in the node's folder.
@@ -32,7 +32,7 @@ pub(super) struct InForce(Mutex<Table>);
 
 #[derive(Debug, Default)]
 struct Table {
-    /// Everything was healed for good, so nothing more may be injected.
+    /// The final healing has run, so nothing more may be injected.
     is_over: bool,
     faults: BTreeMap<(u64, usize), Arc<Applied>>,
 }
@@ -103,7 +103,7 @@ impl Cluster {
         {
             let mut table = self.commands.0.lock();
             if table.is_over {
-                return Evidence::uncertain("everything was just healed for good");
+                return Evidence::uncertain("the final healing has already run");
             }
             table.faults.insert((fault, node), Arc::clone(&applied));
         }
@@ -164,7 +164,7 @@ impl Cluster {
     }
 }
 
-/// Runs a command to its end. Returns how it ended, and the last line that it printed, to follow that.
+/// Runs a command. Returns its exit status, and its last line of output as a suffix for a message.
 ///
 /// It is in a process group of its own, so Ctrl-C does not reach it, nor a server that it starts.
 fn run(words: &[String], surroundings: &ProcessEnv, log: &Path) -> io::Result<(ExitStatus, String)> {
@@ -201,7 +201,7 @@ fn run(words: &[String], surroundings: &ProcessEnv, log: &Path) -> io::Result<(E
     }
 }
 
-/// The last line in a file after this position, to follow other words.
+/// The last line in a file after this position, as a suffix for a message.
 fn last_line(mut file: File, start: u64) -> String {
     /// More is in the file.
     const BYTES_MAX: u64 = 64 << 10;

@@ -14,7 +14,7 @@ pub(crate) struct CorruptedNodes(Mutex<Nodes>);
 #[derive(Clone, Debug, Default)]
 struct Nodes {
     corrupted: BTreeSet<usize>,
-    /// Those that may be no members at the moment.
+    /// The nodes that may currently be removed from the cluster.
     removed: BTreeSet<usize>,
 }
 
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_asked_for_gives_the_bound_up_and_is_reported() {
+    fn explicit_damage_may_exceed_a_minority_and_is_reported() {
         let corrupted = CorruptedNodes::default();
         corrupted.add(&[1, 2]);
         assert_eq!((corrupted.too_many(5), corrupted.too_many(3)), (None, Some(2)));

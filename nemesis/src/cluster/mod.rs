@@ -490,7 +490,7 @@ impl Cluster {
     fn heal_node(&self, node: usize, done: &mut Vec<String>) -> Result<(), ClusterError> {
         let (healed, not_gone) = self.nodes[node].heal_all();
         done.extend(healed);
-        // Maelstrom's nodes need keep no files. What one lost by a restart that nobody asked for would be our doing.
+        // Maelstrom's nodes need not persist anything, so data lost in an unplanned restart would be our fault.
         let stays_down = self.relay().is_some() && !self.nodes[node].exits().unexpected.is_empty();
         if let ProcessState::Killed(exit) | ProcessState::Exited(exit) = self.status(node)
             && !stays_down

@@ -32,7 +32,7 @@ impl Cluster {
         names: &[String],
         run_dir: &Path,
     ) -> Result<Arc<Cluster>, ClusterError> {
-        // Each node takes some.
+        // Each node needs several descriptors.
         fd_limit::allow_many();
         let (folders, slot) = (folders(names, run_dir)?, RelaySlot::default());
         let mut nodes = Vec::<Arc<dyn Node>>::new();

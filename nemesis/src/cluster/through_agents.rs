@@ -66,7 +66,7 @@ impl Cluster {
         agent_image: &str,
         access: &BTreeSet<Access>,
     ) -> Result<Arc<Cluster>, ClusterError> {
-        // Each connection takes two.
+        // Each connection needs two descriptors.
         fd_limit::allow_many();
         let names = Vec::from_iter(nodes.iter().map(|(name, _)| name.clone()));
         let folders = folders(&names, run_dir)?;

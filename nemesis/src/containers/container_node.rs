@@ -59,7 +59,7 @@ struct State {
     inner_agent: Option<Arc<Agent>>,
     outer_agent: Option<Arc<Agent>>,
     /// See [`Engine::end`](super::Engine::end).
-    janitors: Vec<Child>,
+    restarters: Vec<Child>,
     log_follower: Option<Child>,
     addresses: Option<Addresses>,
     disturbance: Option<String>,
@@ -94,7 +94,7 @@ impl ContainerNode {
                 is_ending: false,
                 inner_agent: None,
                 outer_agent: None,
-                janitors: Vec::new(),
+                restarters: Vec::new(),
                 log_follower: None,
                 addresses: None,
                 disturbance: None,
@@ -161,7 +161,7 @@ impl ContainerNode {
         Ok(Arc::new(agent))
     }
 
-    /// Takes up with the container after a start.
+    /// Reattaches to the container after a start.
     fn join(&self, status: Status, is_restart: bool) -> Result<(), String> {
         let engine = &self.container.engine;
         let serves_network = !engine.keeps_network();
@@ -210,7 +210,7 @@ impl ContainerNode {
         };
         (state.process == from).then(|| state.process = to)?;
         drop(state);
-        // The probe shows whether it took.
+        // The probe shows whether it took effect.
         if let Err(why) = self.signal(&signal) {
             tracing::warn!("{}: {why}", self.name);
         }
@@ -266,7 +266,7 @@ impl ContainerNode {
         } else {
             engine
                 .end(Some(is_graceful))
-                .map(|janitor| state.janitors.push(janitor))
+                .map(|janitor| state.restarters.push(janitor))
         };
         if let Err(why) = asked {
             tracing::warn!("{}: {why}", self.name);
@@ -275,7 +275,7 @@ impl ContainerNode {
         Some(pid)
     }
 
-    /// Asks the engine until it says so.
+    /// Polls the engine until the condition holds.
     fn wait_for(&self, timeout: Duration, is_so: impl Fn(&Status) -> bool) -> Result<Status, String> {
         let began = Instant::now();
         loop {
@@ -317,13 +317,13 @@ impl ContainerNode {
             return Ok(None);
         }
         let (engine, before) = (&self.container.engine, state.status.start.clone());
-        let mut janitors = std::mem::take(&mut state.janitors);
+        let mut restarters = std::mem::take(&mut state.restarters);
         drop(state);
-        if janitors.is_empty() && !engine.keeps_network() {
+        if restarters.is_empty() && !engine.keeps_network() {
             // An earlier start has failed.
-            janitors.push(engine.end(None)?);
+            restarters.push(engine.end(None)?);
         }
-        release(janitors);
+        release(restarters);
         let timeout = if engine.keeps_network() {
             RESTART_TIMEOUT
         } else {
@@ -391,8 +391,8 @@ fn own_exit(code: Option<i32>) -> String {
 }
 
 /// Makes them start the container, and waits for that. One that takes too long goes on alone.
-fn release(janitors: Vec<Child>) {
-    for mut janitor in janitors {
+fn release(restarters: Vec<Child>) {
+    for mut janitor in restarters {
         drop(janitor.stdin.take());
         node::poll(2 * EXIT_TIMEOUT, || !matches!(janitor.try_wait(), Ok(None)));
     }
@@ -451,20 +451,20 @@ impl Node for ContainerNode {
     fn dismiss(&self) {
         self.look_for_own_exit(Duration::ZERO);
         let mut state = self.state.lock();
-        let (agents, janitors, follower) = (
+        let (agents, restarters, follower) = (
             state.agents(),
-            std::mem::take(&mut state.janitors),
+            std::mem::take(&mut state.restarters),
             state.log_follower.take(),
         );
         drop(state);
         agents.iter().for_each(|agent| agent.dismiss());
-        release(janitors);
+        release(restarters);
         end(follower);
     }
 }
 
 impl State {
-    /// Those that ought to be there.
+    /// The agents that should be running.
     fn agents(&self) -> Vec<Arc<Agent>> {
         let inner = self.inner_agent.iter().filter(|_| !self.is_ending);
         inner.chain(&self.outer_agent).cloned().collect()

@@ -199,7 +199,7 @@ struct Inspected {
     restart_note: String,
 }
 
-/// A running container that faults can't get out of.
+/// A running container that is isolated, so that faults affect nothing else.
 #[derive(Clone, Debug)]
 pub struct Container {
     name: Name,
@@ -259,7 +259,7 @@ impl Container {
         )
     }
 
-    /// Whether both are one, whatever their names.
+    /// Whether both are the same container, whatever their names.
     pub fn is(&self, other: &Container) -> bool {
         self.id == other.id
     }

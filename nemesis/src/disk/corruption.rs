@@ -15,15 +15,15 @@ use serde::{Deserialize, Serialize};
 use super::file_pattern::FilePattern;
 use super::undo_record::{pieces, read_up_to};
 
-/// What is done to a file.
+/// A kind of damage to a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DamageKind {
     /// A bit flips.
     Flip,
-    /// Its end is cut off, with something in it that was written.
+    /// It is truncated, and loses some written data.
     Truncate,
-    /// A block with something in it reads as zeros, as one does that a disk has lost. What it held before it held what is
-    /// lost nobody knows, so an older state is not put there.
+    /// A written block reads as zeros, as if the disk had lost it. Its earlier content is unknown, so it can't be rolled
+    /// back instead.
     Zeros,
 }
 
@@ -31,13 +31,13 @@ pub(crate) enum DamageKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Damage {
     kind: DamageKind,
-    /// The file, as seen from the folder of the data.
+    /// The path of the file, relative to the data directory.
     pub(crate) file: PathBuf,
-    /// Where what is damaged begins.
+    /// The offset of the damage.
     offset: u64,
-    /// What was there; of an end that was cut off, without the zeros behind it.
+    /// The original bytes; for a truncation, without trailing zeros.
     before: Vec<u8>,
-    /// What is there instead: as much, or nothing.
+    /// The new bytes: equally many, or none.
     after: Vec<u8>,
     /// How long the file was, in bytes.
     length: u64,
@@ -52,20 +52,20 @@ const LAST_WRITTEN: usize = 16 << 10;
 /// What servers call the files that matter most: their logs and their snapshots.
 const PATTERNS: [&[&str]; 2] = [&["wal", "log", "journal"], &["snap", ".db", "meta"]];
 
-/// Damages one of these files beneath this folder, or, where it is all the same which, a log or a snapshot, as the seed
-/// decides, or else whatever file there is. `None` if no such file holds anything.
+/// Damages one of the selected files in this folder. Without a selection, the seed picks a log or a snapshot, or else any
+/// file. `None` if all candidates are empty.
 pub(crate) fn damage(
     folder: &Path,
     kind: DamageKind,
-    meant: Option<&FilePattern>,
+    matching: Option<&FilePattern>,
     seed: u64,
 ) -> io::Result<Option<Damage>> {
     let mut rng = random(seed, "rot");
     let mut files = files(folder)?;
     files.retain(|file| folder.join(file).metadata().is_ok_and(|file| file.len() > 0));
     let preferred = PATTERNS[rng.random_range(0..PATTERNS.len())];
-    let candidates = if let Some(meant) = meant {
-        files.retain(|file| meant.matches(file));
+    let candidates = if let Some(matching) = matching {
+        files.retain(|file| matching.matches(file));
         files
     } else {
         let matching: Vec<PathBuf> = files
@@ -83,7 +83,7 @@ pub(crate) fn damage(
         .write(true)
         .open(folder.join(file))?;
     let length = open.metadata()?.len();
-    // Where nothing was written yet nothing rots that anybody would read.
+    // Damage to unwritten space would never be read.
     let written = pieces(&open, 0, length)?;
     let place = match kind {
         DamageKind::Flip => bit(&written, &mut rng),
@@ -118,7 +118,7 @@ pub(crate) fn damage(
     }))
 }
 
-/// What is damaged, and the bit of it that flips, if one does.
+/// The damaged range, and the bit to flip, if any.
 type Target = (Range<u64>, u8);
 
 /// One written bit, but not near the end: a damaged last entry looks like an incomplete write, and a correct server drops it,
@@ -143,7 +143,7 @@ fn bit(written: &[(u64, Vec<u8>)], rng: &mut Random) -> Option<Target> {
     Some((at..at + 1, 1 << rng.random_range(0..8)))
 }
 
-/// The last of what was written, up to a block of it.
+/// The end of the written data, at most one block.
 fn end(written: &[(u64, Vec<u8>)], rng: &mut Random) -> Option<Target> {
     let (start, bytes) = written.last()?;
     let used = bytes.iter().rposition(|&byte| byte != 0)?;
@@ -166,7 +166,7 @@ fn block(written: &[(u64, Vec<u8>)], length: u64, rng: &mut Random) -> Option<Ta
 }
 
 impl Damage {
-    /// What a server may end itself of, in words.
+    /// Describes the damage as a reason for the server to exit.
     pub(crate) fn exit_reason(&self) -> String {
         let file = self.file.display();
         match self.kind {
@@ -187,13 +187,13 @@ impl Damage {
         Ok(read == bytes.len() && bytes == self.after)
     }
 
-    /// Whether nothing is left of the harm once the node has written where it was done: what was cut off or lost is
-    /// gone for good, as the node wrote what follows without it.
+    /// Whether overwriting the damaged bytes repairs the file. It does not after a truncation or a lost block, because the
+    /// node's later writes lack the lost data.
     pub(crate) fn is_undone_by_writing(&self) -> bool {
         self.kind == DamageKind::Flip
     }
 
-    /// Undoes it, if the file is still there and that part of it has not been written since; returns whether.
+    /// Restores the bytes, unless the file is gone or they were overwritten. Returns whether it did.
     pub(crate) fn restore(&self, folder: &Path) -> io::Result<bool> {
         match self.is_there(folder) {
             Ok(true) => {
@@ -233,7 +233,7 @@ fn is_called(file: &Path, patterns: &[&str]) -> bool {
     patterns.iter().any(|pattern| name.contains(pattern))
 }
 
-/// All files beneath a folder, as seen from it, in the order of their names.
+/// The relative paths of all files in a folder, sorted.
 pub(crate) fn files(root: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     let mut folders = vec![root.to_owned()];
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_last_does_not_rot() {
+    fn bit_flips_spare_the_last_write() {
         let (folder, [log, _]) = two_files();
         let content = [vec![7; 40_000], vec![0; 9_000]].concat();
         for seed in 0..50 {
@@ -307,9 +307,9 @@ mod tests {
     }
 
     #[test]
-    fn an_end_is_cut_off_with_something_that_was_written_and_put_back() {
+    fn truncation_removes_written_data_and_is_restored() {
         let (folder, [log, _]) = two_files();
-        // As logs are that reserve room: zeros come last.
+        // Like a preallocated log, it ends in zeros.
         let content = [vec![7; 6_000], vec![0; 9_000]].concat();
         for seed in 0..20 {
             fs::write(&log, &content).unwrap();
@@ -366,13 +366,13 @@ mod tests {
     }
 
     #[test]
-    fn only_files_that_are_meant_are_damaged() {
+    fn only_matching_files_are_damaged() {
         let (folder, files) = two_files();
         files.iter().for_each(|file| fs::write(file, "content").unwrap());
         for (pattern, expected) in [("sn*", Some("snap")), ("wal/*", Some("wal/1")), ("*.db", None)] {
             for seed in 0..5 {
-                let meant = FilePattern::new(pattern);
-                let damage = damage(folder.path(), DamageKind::Flip, Some(&meant), seed).unwrap();
+                let matching = FilePattern::new(pattern);
+                let damage = damage(folder.path(), DamageKind::Flip, Some(&matching), seed).unwrap();
                 let file = damage.map(|damage| damage.file);
                 assert_eq!(file.as_deref(), expected.map(Path::new), "{pattern}");
             }
@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn where_nothing_is_nothing_rots() {
+    fn empty_files_are_not_damaged() {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("empty"), "").unwrap();
         fs::write(folder.path().join("zeros"), [0; 5_000]).unwrap();

@@ -28,12 +28,12 @@ impl DirEntry {
         (self.directory.key, &self.name)
     }
 
-    /// To a name that is free.
+    /// Renames it. The new name must be free.
     pub(super) fn rename(&self, to: &DirEntry) -> io::Result<()> {
         self.rename_with(to, RenameFlags::empty(), None)
     }
 
-    /// A file that is replaced thereby must have a second name, `aside`.
+    /// A file that this replaces must have a second link, `aside`.
     pub(super) fn rename_with(
         &self,
         to: &DirEntry,

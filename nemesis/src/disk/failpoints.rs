@@ -80,7 +80,7 @@ impl Armed {
 /// The failpoints of one disk, by the faults that wait for them.
 #[derive(Debug, Default)]
 pub(super) struct Failpoints {
-    /// Spares a disk without any the lock.
+    /// Avoids the lock while there are no failpoints.
     any: AtomicBool,
     by_fault: Mutex<BTreeMap<u64, Armed>>,
 }
@@ -134,7 +134,7 @@ impl Failpoints {
                 reached.push((fault, armed.chosen.is_after));
             }
         }
-        // Returns whether the caller lives on.
+        // Returns whether the caller is still alive.
         let hold = |is_after: bool| {
             reached.iter().filter(|it| it.1 == is_after).all(|&(fault, _)| {
                 if let Some(armed) = self.by_fault.lock().get_mut(&fault) {

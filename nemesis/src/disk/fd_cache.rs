@@ -41,13 +41,13 @@ struct State {
     /// Those that are open and may be closed, by when they were last used.
     open: BTreeMap<u64, FileKey>,
     uses: u64,
-    /// Orphans that nobody knows of any more. They are removed outside of the lock, as that may take long.
+    /// Orphans without references. They are removed outside the lock, because that may be slow.
     unwanted: Vec<(OsString, UnlinkatFlags)>,
 }
 
 #[derive(Debug, Default)]
 struct Entry {
-    /// Those who hold it, and the entries whose names are in it.
+    /// The reference count: its holders, and the entries in this directory.
     users: usize,
     /// None for the root and the directory of unlinked files, which stay open.
     name: Option<(FileKey, OsString)>,
@@ -92,7 +92,7 @@ impl FdCache {
         })
     }
 
-    /// Does something that may leave orphans unwanted, and removes them.
+    /// Runs an operation, and then removes the orphans that lost their last reference.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state.lock();
         let done = change(&mut state);
@@ -102,14 +102,14 @@ impl FdCache {
         {
             drop(state);
             for (name, flag) in unwanted {
-                // What stays goes with the directory of unlinked files.
+                // Leftovers are removed with the directory of unlinked files.
                 let _ = unlinkat(&*unlinked, name.as_os_str(), flag);
             }
         }
         done
     }
 
-    /// Holds what has this name, until it is [released](FdCache::release).
+    /// Takes a reference to the file with this name, until it is [released](FdCache::release).
     pub(super) fn hold(&self, name: Name<'_>) -> io::Result<FileKey> {
         self.change(|state| {
             let (key, found) = state.find(name)?;
@@ -124,7 +124,7 @@ impl FdCache {
         })
     }
 
-    /// Holds once more what is held.
+    /// Takes another reference.
     pub(super) fn hold_again(&self, key: FileKey) {
         self.state.lock().add_user(key);
     }
@@ -133,12 +133,12 @@ impl FdCache {
         self.change(|state| state.release(key));
     }
 
-    /// A descriptor that names it.
+    /// A descriptor that may be only `O_PATH`.
     pub(super) fn descriptor(&self, key: FileKey) -> io::Result<Arc<File>> {
         self.state.lock().descriptor(key)
     }
 
-    /// A descriptor to read and write it by.
+    /// A descriptor for reading and writing.
     pub(super) fn data(&self, key: FileKey) -> io::Result<Arc<File>> {
         let mut state = self.state.lock();
         let file = state.descriptor(key)?;
@@ -152,12 +152,12 @@ impl FdCache {
         Ok(state.opened(key, data, true))
     }
 
-    /// Takes a descriptor to read and write it by.
+    /// Stores a descriptor for reading and writing.
     pub(super) fn opened_as(&self, key: FileKey, data: File) {
         self.state.lock().opened(key, data, true);
     }
 
-    /// Where it is now, below the root; `None` for what has lost its name.
+    /// Its current path below the root; `None` if it is unlinked.
     pub(super) fn path(&self, mut key: FileKey) -> Option<PathBuf> {
         let state = self.state.lock();
         let mut names = Vec::new();
@@ -178,7 +178,7 @@ impl FdCache {
             .is_some_and(|entry| entry.orphan.is_some())
     }
 
-    /// Renames. What is replaced thereby must have a second name, `aside`.
+    /// Renames. A file that this replaces must have a second link, `aside`.
     pub(super) fn rename(
         &self,
         from: Name<'_>,
@@ -219,7 +219,7 @@ impl FdCache {
 }
 
 impl State {
-    /// What has this name.
+    /// The file with this name.
     fn find(&mut self, (directory, name): Name<'_>) -> io::Result<(FileKey, File)> {
         let flags = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         let found: File = openat(&*self.descriptor(directory)?, name, flags, Mode::empty())?.into();
@@ -245,7 +245,7 @@ impl State {
         }
     }
 
-    /// Keeps a descriptor, in the place of the one that was not used for longest.
+    /// Caches a descriptor, and evicts the least recently used.
     fn opened(&mut self, key: FileKey, file: File, has_data: bool) -> Arc<File> {
         let file = Arc::new(file);
         if let Some(entry) = self.entries.get_mut(&key) {
@@ -274,7 +274,7 @@ impl State {
         known.is_some_and(|known| known.0 == name.0 && known.1 == name.1)
     }
 
-    /// Knows it by this name from now on, if anybody holds it.
+    /// Records a file's new name, if it is referenced.
     fn call(&mut self, key: FileKey, name: Name<'_>) {
         if self.is_called(key, name) {
             return;

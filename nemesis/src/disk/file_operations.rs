@@ -28,7 +28,7 @@ use super::unlinked_files::{Unlinked, UnlinkedFiles};
 
 pub(super) type Log = UndoLog<OldData, OldName>;
 
-/// A directory, and all that is needed to take back what was done in it.
+/// A directory, with the undo log of its changes.
 #[derive(Debug)]
 pub(super) struct Volume {
     pub(super) root: Arc<Inode>,
@@ -43,7 +43,7 @@ pub(super) struct Volume {
 }
 
 impl Volume {
-    /// Over this directory. What has lost its name is kept in the directory of unlinked files, a directory on the same file system.
+    /// A volume over this directory. The directory of unlinked files must be on the same file system.
     pub(super) fn new(root: &Path, unlinked: &Path, options: Options) -> io::Result<Volume> {
         let [root, unlinked] = Inode::roots(root, unlinked)?;
         Ok(Volume {
@@ -71,7 +71,7 @@ impl Volume {
         }
     }
 
-    /// Waits for power, and refuses what is to be refused of this file.
+    /// Waits for power, and fails if an I/O fault applies to this file.
     fn admit_call(&self, call: Call, path: PathOf<'_>) -> io::Result<()> {
         self.admit()?;
         match self.io_faults.refusal(call, path) {
@@ -80,7 +80,7 @@ impl Volume {
         }
     }
 
-    /// What is about to need room for this name.
+    /// The same for a call that creates this name.
     fn admit_name(&self, directory: &Inode, name: &OsStr) -> io::Result<()> {
         self.admit_call(Call::Allocate, &|| Some(directory.path()?.join(name)))
     }
@@ -91,7 +91,7 @@ impl Volume {
         refused.insert(call);
     }
 
-    /// What was asked for in vain.
+    /// The unsupported calls that were made.
     pub(super) fn refused(&self) -> BTreeSet<&'static str> {
         let refused = self.refused.lock();
         refused.clone()
@@ -102,14 +102,14 @@ impl Volume {
         forget(settled);
     }
 
-    /// Has all that the file holds by now go with the names.
-    fn commit_with_names(&self, inode: &Inode) {
+    /// Makes the file's current data durable with the next journal commit.
+    fn add_to_next_commit(&self, inode: &Inode) {
         let now = self.now_ms();
-        self.log.lock().commit_with_names(now, inode.key);
+        self.log.lock().add_to_next_commit(now, inode.key);
     }
 
     fn note_name(&self, old: OldName) {
-        /// About what an entry of a name takes.
+        /// The approximate size of the undo record for a name.
         const NAME_BYTES: usize = 256;
         let (directories, is_barrier) = old.directories();
         let mut log = self.log.lock();
@@ -162,7 +162,7 @@ impl Volume {
         let _change = inode.begin_change();
         let old = OldData::read(inode, size, u64::MAX, false)?;
         self.note(old.bytes(), Change::Data(inode.key, old));
-        self.commit_with_names(inode);
+        self.add_to_next_commit(inode);
         if size == 0 {
             inode.is_emptied.store(true, Relaxed);
         }
@@ -172,7 +172,7 @@ impl Volume {
     /// A descriptor of the file was closed.
     pub(super) fn closed(&self, inode: &Inode) {
         if inode.is_emptied.swap(false, Relaxed) {
-            self.commit_with_names(inode);
+            self.add_to_next_commit(inode);
         }
     }
 
@@ -185,7 +185,7 @@ impl Volume {
         }
         let clears = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_ZERO_RANGE;
         let _change = inode.begin_change();
-        // Blocks that are only reserved change nothing that could be lost, but for the size.
+        // Preallocation changes nothing that could be lost, except the size.
         let end = if mode.intersects(clears) {
             offset + length
         } else {
@@ -193,7 +193,7 @@ impl Volume {
         };
         let old = OldData::read(inode, offset, end, false)?;
         self.note(old.bytes(), Change::Data(inode.key, old));
-        self.commit_with_names(inode);
+        self.add_to_next_commit(inode);
         Ok(fallocate(
             inode.data()?,
             mode,
@@ -249,7 +249,7 @@ impl Volume {
         sync()?;
         let settled = {
             let mut log = self.log.lock();
-            // A disk that lost its power before it said so has not synced.
+            // A sync that loses power before it returns has no effect.
             (self.gate.power() == Power::On).then(|| settle(&mut log, begun))
         };
         match settled {
@@ -337,7 +337,7 @@ impl Volume {
                 if flags.contains(RenameFlags::NOREPLACE) {
                     return Err(Errno::EEXIST.into());
                 }
-                self.commit_with_names(&renamed);
+                self.add_to_next_commit(&renamed);
                 Some(self.keep_overwritten(to, &target)?)
             }
             None => None,
@@ -356,7 +356,7 @@ impl Volume {
         Ok(())
     }
 
-    /// A file gets a second name, so that its first is never free in between; a directory, which can't have two, goes.
+    /// A file gets a second link, so that its name is never missing in between. A directory can't have two, and is moved.
     fn keep_overwritten(&self, place: &DirEntry, inode: &Inode) -> io::Result<Unlinked> {
         if inode.metadata()?.is_dir() {
             if inode.entries()?.next().is_some() {
@@ -367,13 +367,13 @@ impl Volume {
         self.unlinked.link(place, inode)
     }
 
-    /// The power goes: nothing is answered, and nothing becomes durable.
+    /// Cuts the power: nothing is answered, and nothing becomes durable.
     pub(super) fn cut(&self) {
         let _log = self.log.lock();
         self.gate.cut();
     }
 
-    /// Takes all that is not durable, in the order in which it happened.
+    /// Takes all changes that are not durable, in order.
     pub(super) fn take_unsynced(&self) -> Vec<Change<OldData, OldName>> {
         let (settled, lost) = {
             let mut log = self.log.lock();

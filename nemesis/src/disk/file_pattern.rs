@@ -19,12 +19,12 @@ impl FilePattern {
         pattern.map_or_else(String::new, |pattern| format!(" (of `{}`)", pattern.0))
     }
 
-    /// Whether this path is meant; of one that is no text, what can be read of it.
+    /// Whether this path matches. Invalid UTF-8 is converted lossily.
     pub(crate) fn matches(&self, path: &Path) -> bool {
         let pattern: Vec<char> = self.0.chars().collect();
         let text: Vec<char> = path.to_string_lossy().chars().collect();
         let (mut at, mut in_text) = (0, 0);
-        // Where the last star stands, and where in the text what it stands for ends, so far.
+        // For backtracking: the position of the last star, and the end of the text that it matches so far.
         let mut star: Option<(usize, usize)> = None;
         while in_text < text.len() {
             match pattern.get(at) {
@@ -37,7 +37,7 @@ impl FilePattern {
                     in_text += 1;
                 }
                 _ => {
-                    // It takes one character more.
+                    // Let the star match one more character.
                     let Some((place, end)) = star else { return false };
                     star = Some((place, end + 1));
                     (at, in_text) = (place + 1, end + 1);

@@ -18,9 +18,9 @@ use super::undo_log::FileKey;
 pub(super) struct Inode {
     pub(super) fd_cache: Arc<FdCache>,
     pub(super) key: FileKey,
-    /// Held from the reading of old bytes to the note of the change.
+    /// Held from reading the old bytes until the change is logged.
     change: Mutex<()>,
-    /// Was it cut down to nothing since it was last closed?
+    /// Whether it was truncated to zero since it was last closed.
     pub(super) is_emptied: AtomicBool,
 }
 
@@ -49,7 +49,7 @@ impl Inode {
         }
     }
 
-    /// Names it, and need not be good for more (`O_PATH`).
+    /// A descriptor that may be only `O_PATH`.
     pub(super) fn handle(&self) -> io::Result<Arc<File>> {
         self.fd_cache.descriptor(self.key)
     }
@@ -58,18 +58,18 @@ impl Inode {
         self.handle()?.metadata()
     }
 
-    /// Does something with a path that leads to it meanwhile.
+    /// Calls a function with a path to it that is valid during the call.
     pub(super) fn by_path<T>(&self, work: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
         let handle = self.handle()?;
         work(&proc_path(&handle))
     }
 
-    /// Where it is now, below the root; `None` for what has lost its name.
+    /// Its current path below the root; `None` if it is unlinked.
     pub(super) fn path(&self) -> Option<PathBuf> {
         self.fd_cache.path(self.key)
     }
 
-    /// The name that it has now, for people.
+    /// Its current name, for messages.
     pub(super) fn name(&self) -> String {
         match self.path() {
             Some(path) => path.file_name().unwrap_or_default().to_string_lossy().into(),
@@ -77,7 +77,7 @@ impl Inode {
         }
     }
 
-    /// To read and write it by.
+    /// A descriptor for reading and writing.
     pub(super) fn data(&self) -> io::Result<Arc<File>> {
         self.fd_cache.data(self.key)
     }
@@ -87,13 +87,13 @@ impl Inode {
         self.fd_cache.opened_as(self.key, file);
     }
 
-    /// To fsync a directory by.
+    /// A descriptor for syncing a directory.
     pub(super) fn directory(&self) -> io::Result<File> {
         let flags = OFlag::O_DIRECTORY.bits();
         self.by_path(|path| OpenOptions::new().read(true).custom_flags(flags).open(path))
     }
 
-    /// What is in a directory.
+    /// The entries of a directory.
     pub(super) fn entries(&self) -> io::Result<ReadDir> {
         self.by_path(|path| std::fs::read_dir(path))
     }
@@ -103,7 +103,7 @@ impl Inode {
     }
 }
 
-/// Without the cache, on which all others are.
+/// Omits the cache, which holds all other inodes.
 impl fmt::Debug for Inode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Inode").field(&self.path()).finish()

@@ -45,7 +45,7 @@ impl InodeTable {
         }))
     }
 
-    /// What a number stands for.
+    /// The inode with this number.
     pub(super) fn get(&self, number: u64) -> io::Result<Arc<Inode>> {
         let known = self.0.lock();
         let known = known.by_number.get(&number);
@@ -53,7 +53,7 @@ impl InodeTable {
         known.map(|known| Arc::clone(&known.inode)).ok_or_else(gone)
     }
 
-    /// All that the kernel knows.
+    /// All inodes that the kernel knows.
     pub(super) fn numbers(&self) -> Vec<u64> {
         self.0.lock().by_number.keys().copied().collect()
     }

@@ -45,7 +45,7 @@ impl Calls {
     }
 }
 
-/// What a disk does badly.
+/// An I/O fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum IoFault {
     /// Each fsync takes so much longer; forever if `None`.
@@ -62,29 +62,28 @@ pub(crate) enum IoError {
 }
 
 impl IoFault {
-    /// Is what the kernel has read before to be read anew, so that reads come to the disk at all? Where writes fail as
-    /// well, pages that wait to be written would be lost by that.
+    /// Whether to drop the page cache, so that reads reach the disk. Not if writes fail too, because dirty pages would be
+    /// lost.
     pub(super) fn wants_fresh_reads(self) -> bool {
         matches!(self, IoFault::Refuse(calls, _) if calls.read && !calls.write)
     }
 }
 
-/// How often an I/O fault was met.
+/// How often an I/O fault has hit a call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hits {
-    /// Calls refused, or held up.
+    /// Calls that were failed or delayed.
     pub(crate) calls: u64,
-    /// Calls that were held up and went on.
+    /// Delayed calls that have completed.
     pub(crate) over: u64,
     /// The longest that one of these took, with its delay.
     pub(crate) longest: Duration,
 }
 
-/// The path of a file below the folder of the data; `None` for one that has no name there any more. Asked only where
-/// it matters, as it takes system calls.
+/// The path of a file in the data directory; `None` if it is unlinked. Computed lazily, because it takes system calls.
 pub(super) type Path<'a> = &'a dyn Fn() -> Option<PathBuf>;
 
-/// An I/O fault, and how often it was met.
+/// An I/O fault, with its hits.
 #[derive(Debug)]
 struct ActiveFault {
     io_fault: IoFault,
@@ -103,7 +102,7 @@ impl ActiveFault {
 /// The I/O faults of one disk, by the faults that make them.
 #[derive(Debug, Default)]
 pub(super) struct IoFaults {
-    /// Spares a healthy disk the lock.
+    /// Avoids the lock while the disk has no fault.
     any: AtomicBool,
     by_fault: Mutex<BTreeMap<u64, ActiveFault>>,
     pub(super) failpoints: Failpoints,
@@ -121,7 +120,7 @@ impl IoFaults {
         self.any.store(true, Relaxed);
     }
 
-    /// Ends an I/O fault; returns how often it was met. `None` if there is none of this fault.
+    /// Ends an I/O fault, and returns its hits. `None` if it was not in force.
     pub(super) fn end(&self, fault: u64) -> Option<Hits> {
         let mut by_fault = self.by_fault.lock();
         let ended = by_fault.remove(&fault);
@@ -137,7 +136,7 @@ impl IoFaults {
         self.by_fault.lock().keys().copied().collect()
     }
 
-    /// The error to answer this call with, of this file, if it is refused.
+    /// The error for this call on this file, if a fault fails it.
     pub(super) fn refusal(&self, call: Call, path: Path<'_>) -> Option<Errno> {
         if !self.any.load(Relaxed) {
             return None;
@@ -166,7 +165,7 @@ impl IoFaults {
         };
         let since = Instant::now();
         gate.hold(delay, || self.hits(fault).is_none());
-        self.went_on(fault, since.elapsed());
+        self.record_completion(fault, since.elapsed());
         true
     }
 
@@ -187,8 +186,8 @@ impl IoFaults {
         all.max_by_key(|(_, delay)| delay.unwrap_or(Duration::MAX))
     }
 
-    /// A call that this fault held up went on.
-    fn went_on(&self, fault: u64, took: Duration) {
+    /// Records that a call which this fault delayed has completed.
+    fn record_completion(&self, fault: u64, took: Duration) {
         if let Some(met) = self.by_fault.lock().get_mut(&fault) {
             met.hits.over += 1;
             met.hits.longest = met.hits.longest.max(took);

@@ -13,7 +13,7 @@
 //!   [`Options::commit_age`].
 //! - Data is written by fsync of its file, and else after [`Options::write_back_age`]: so a file may well have its name and
 //!   be empty.
-//! - Data goes with the next commit where ext4 sees to it that no file is replaced by an empty one: when the file takes
+//! - Data goes with the next commit where ext4 ensures that no file is replaced by an empty one: when the file takes
 //!   the name of another, and when it is closed after it was cut down to nothing. We have it do so whenever the size of
 //!   the file is set, which forgives a little more than ext4 does.
 //! - The oldest changes are durable when the undo records need more than [`Options::memory`], as a kernel writes back under

@@ -19,7 +19,7 @@ use nix::libc::{self, c_int, c_long, c_void};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::prctl;
 
-/// How the kernel calls this processor, for a system call of another one has another meaning (linux/audit.h).
+/// The audit architecture. The numbers of system calls differ between architectures (linux/audit.h).
 const ARCHITECTURE: Option<u32> = if cfg!(target_arch = "x86_64") {
     Some(0xC000_003E)
 } else if cfg!(target_arch = "aarch64") {
@@ -54,7 +54,7 @@ pub(super) const BY_DESCRIPTOR: SystemCalls = [libc::SYS_fsync, libc::SYS_fdatas
 /// Those that the kernel does not pass to FUSE.
 pub(super) const HIDDEN_FROM_FUSE: SystemCalls = [libc::SYS_sync, libc::SYS_syncfs, libc::SYS_syncfs];
 
-/// Asks for these system calls, and lets all others pass. Jumps count from the step that follows.
+/// A filter that intercepts these system calls, and allows all others. Jumps are relative to the next instruction.
 const fn filter(architecture: u32, calls: SystemCalls) -> [libc::sock_filter; LENGTH] {
     [
         step(LOAD, OFFSET_OF_ARCHITECTURE, 0, 0),
@@ -78,11 +78,10 @@ fn install(calls: SystemCalls) -> io::Result<OwnedFd> {
         len: LENGTH as u16,
         filter: steps.as_mut_ptr(),
     };
-    // Without it only root may install a filter: nobody is to get rights by having a privileged program see less.
+    // Without it only root may install a filter, since a filter could be used to mislead a setuid program.
     prctl::set_no_new_privs()?;
     let asking = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER;
-    // A caller whose question was heard is disturbed by nothing but its death; before Linux 5.19 any signal has it
-    // ask again.
+    // Once we have received a call, only a fatal signal interrupts it. Before Linux 5.19, any signal restarts it.
     for flags in [asking | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV, asking] {
         #[expect(unsafe_code, reason = "the kernel reads the program, which lives until then")]
         let listener = unsafe {
@@ -108,7 +107,7 @@ fn install(calls: SystemCalls) -> io::Result<OwnedFd> {
 /// Room for one descriptor beside a message (cmsg(3)), aligned as the kernel wants it.
 type ControlBuffer = [u64; 4];
 
-/// A message of one byte, with room beside it.
+/// A message of one byte, with a control buffer.
 fn with_message<T>(work: impl FnOnce(&mut libc::msghdr) -> T) -> T {
     let (mut byte, mut aside) = (0_u8, ControlBuffer::default());
     let mut part = libc::iovec {
@@ -160,7 +159,7 @@ fn receive(socket: &UnixDatagram) -> io::Result<OwnedFd> {
         }
         let header = libc::CMSG_FIRSTHDR(message);
         if header.is_null() || (*header).cmsg_type != libc::SCM_RIGHTS {
-            return Err(io::Error::other("no descriptor came"));
+            return Err(io::Error::other("no descriptor was received"));
         }
         let descriptor = ptr::read_unaligned(libc::CMSG_DATA(header).cast::<c_int>());
         Ok(OwnedFd::from_raw_fd(descriptor))
@@ -178,7 +177,7 @@ impl ListenerSocket {
     }
 }
 
-/// Has the child ask before it syncs.
+/// Makes the child install the filter.
 pub(super) fn intercept_syncs(command: &mut Command, calls: SystemCalls) -> io::Result<ListenerSocket> {
     prepare(command, calls, || Ok(()))
 }
@@ -204,18 +203,20 @@ fn prepare(
     Ok(ListenerSocket(ours))
 }
 
-/// Tries it on a child that goes no further.
+/// Tries it on a child that never calls exec.
 pub(super) fn trial() -> io::Result<()> {
     let mut command = Command::new("/proc/self/exe");
     let socket = prepare(&mut command, BY_DESCRIPTOR, || Err(Errno::ECANCELED.into()))?;
     match command.spawn() {
         Err(error) if error.raw_os_error() == Some(Errno::ECANCELED as i32) => socket.listener().map(drop),
         Err(error) => Err(error),
-        Ok(mut child) => child.wait().and(Err(io::Error::other("a child went on"))),
+        Ok(mut child) => child
+            .wait()
+            .and(Err(io::Error::other("the trial child did not stop before exec"))),
     }
 }
 
-/// By which questions come and answers go.
+/// The descriptor for notifications and responses.
 #[derive(Debug)]
 pub(super) struct Listener(OwnedFd);
 
@@ -229,7 +230,7 @@ pub(super) struct SyncCall {
 }
 
 impl Listener {
-    /// Waits for the next question; `None` when nobody is left who could ask.
+    /// Waits for the next intercepted call; `None` when all filtered processes have exited.
     pub(super) fn next(&self) -> io::Result<Option<SyncCall>> {
         loop {
             let mut wait = [PollFd::new(self.0.as_fd(), PollFlags::POLLIN)];

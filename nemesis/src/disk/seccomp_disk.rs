@@ -20,7 +20,7 @@ pub(crate) struct SeccompDisk {
     pub(super) answers: Arc<SyncHandler>,
 }
 
-/// What decides about an answer.
+/// The state that decides how a sync is answered.
 #[derive(Debug)]
 pub(super) struct SyncHandler {
     pub(super) gate: PowerSwitch,
@@ -30,7 +30,7 @@ pub(super) struct SyncHandler {
 /// Answers an intercepted call.
 type Decide = Box<dyn Fn(&Arc<Listener>, SyncCall) + Send>;
 
-/// A child that is about to ask.
+/// A child whose syncs will be intercepted.
 pub(crate) struct SyncInterceptor {
     decide: Decide,
     socket: ListenerSocket,
@@ -48,7 +48,7 @@ impl SeccompDisk {
         })
     }
 
-    /// Has the child ask us before it syncs.
+    /// Intercepts the syncs of the child.
     pub(super) fn watch(&self, command: &mut Command) -> io::Result<SyncInterceptor> {
         let (folder, answers) = (self.folder.clone(), Arc::clone(&self.answers));
         let decide: Decide = Box::new(move |listener, call| answers.decide(listener, call, &folder));
@@ -115,13 +115,13 @@ impl SyncHandler {
         };
         // The others must not wait for this one.
         if let Err(error) = std::thread::Builder::new().name("sync".into()).spawn(hold) {
-            tracing::error!("a sync can't be held up: {error}");
+            tracing::error!("can't delay a sync: {error}");
             listener.answer(call, None);
         }
     }
 }
 
-/// Why syncs can't be answered here; found out once.
+/// Why syncs can't be intercepted here. Detected once.
 pub(super) fn why_unsupported() -> Option<&'static str> {
     static FOUND: OnceLock<Option<String>> = OnceLock::new();
     let found = FOUND.get_or_init(|| {
@@ -129,7 +129,7 @@ pub(super) fn why_unsupported() -> Option<&'static str> {
         let error = seccomp::trial().err()?;
         Some(match error.raw_os_error().map(Errno::from_raw) {
             Some(Errno::EBUSY) => "another seccomp listener is already installed".to_owned(),
-            _ => format!("no filter of system calls can be installed ({error})"),
+            _ => format!("can't install a seccomp filter ({error})"),
         })
     });
     found.as_deref()
@@ -144,7 +144,7 @@ mod tests {
     use super::super::io_faults::{Calls, IoFault};
     use super::*;
 
-    /// Writes and syncs a file of each folder; says what became of it.
+    /// Writes and syncs a file in each folder, and returns the results.
     fn begin(disk: &SeccompDisk, folders: &[&Path]) -> Child {
         let mut command = Command::new("sh");
         command
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn only_syncs_of_its_own_folder_are_troubled() {
+    fn only_syncs_in_the_data_directory_are_affected() {
         if let Some(why) = why_unsupported() {
             partita_skip::skip_optional(&format!("seccomp notifications: {why}"), false);
             return;

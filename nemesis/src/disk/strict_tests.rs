@@ -7,53 +7,58 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rustix::fs::RenameFlags;
 
-use super::tests::{FOR_EVER, Scene, contents, make};
+use super::tests::{FOR_EVER, Fixture, contents, make};
 use super::undo_unsynced_writes::Extent;
 
-fn strict() -> Scene {
-    let scene = Scene::new(FOR_EVER);
-    scene.volume.log.lock().make_strict();
-    scene
+fn strict() -> Fixture {
+    let fixture = Fixture::new(FOR_EVER);
+    fixture.volume.log.lock().make_strict();
+    fixture
 }
 
-fn make_directory(scene: &Scene, path: &str) {
-    let place = scene.place(path);
-    let made = scene.volume.make_directory(&place.directory, &place.name, 0o755);
+fn make_directory(fixture: &Fixture, path: &str) {
+    let place = fixture.place(path);
+    let made = fixture
+        .volume
+        .make_directory(&place.directory, &place.name, 0o755);
     made.unwrap();
 }
 
-fn make_synced(scene: &Scene, path: &str, content: &[u8]) {
-    scene.volume.sync_file(&make(scene, path, content), true).unwrap();
+fn make_synced(fixture: &Fixture, path: &str, content: &[u8]) {
+    fixture
+        .volume
+        .sync_file(&make(fixture, path, content), true)
+        .unwrap();
 }
 
-fn sync_directory(scene: &Scene, path: &str) {
-    scene.volume.sync_directory(&scene.inode(path)).unwrap();
+fn sync_directory(fixture: &Fixture, path: &str) {
+    fixture.volume.sync_directory(&fixture.inode(path)).unwrap();
 }
 
-fn rename(scene: &Scene, from: &str, to: &str) {
-    let (from, to) = (scene.place(from), scene.place(to));
-    scene.volume.rename(&from, &to, RenameFlags::empty()).unwrap();
+fn rename(fixture: &Fixture, from: &str, to: &str) {
+    let (from, to) = (fixture.place(from), fixture.place(to));
+    fixture.volume.rename(&from, &to, RenameFlags::empty()).unwrap();
 }
 
 #[test]
 fn a_name_is_durable_only_after_its_own_directory_was_synced() {
-    let scene = strict();
-    make_directory(&scene, "synced");
-    make_synced(&scene, "deleted", b"");
-    sync_directory(&scene, "");
-    make_synced(&scene, "unnamed", b"");
-    let deleted = scene.place("deleted");
-    scene
+    let fixture = strict();
+    make_directory(&fixture, "synced");
+    make_synced(&fixture, "deleted", b"");
+    sync_directory(&fixture, "");
+    make_synced(&fixture, "unnamed", b"");
+    let deleted = fixture.place("deleted");
+    fixture
         .volume
         .remove(&deleted.directory, &deleted.name, false)
         .unwrap();
-    make_directory(&scene, "new");
+    make_directory(&fixture, "new");
     for directory in ["new", "synced"] {
-        make_synced(&scene, &format!("{directory}/file"), b"");
-        sync_directory(&scene, directory);
+        make_synced(&fixture, &format!("{directory}/file"), b"");
+        sync_directory(&fixture, directory);
     }
-    assert_eq!(scene.cut().names, 3);
-    let names = Vec::from_iter(contents(&scene.data()).into_keys());
+    assert_eq!(fixture.cut().names, 3);
+    let names = Vec::from_iter(contents(&fixture.data()).into_keys());
     assert_eq!(names, ["deleted", "synced", "synced/file"]);
 }
 
@@ -61,19 +66,19 @@ fn a_name_is_durable_only_after_its_own_directory_was_synced() {
 fn a_file_is_replaced_safely_only_with_both_syncs() {
     let outcomes = |syncs_file: bool, syncs_directory: bool| -> Vec<String> {
         let outcome = |seed| {
-            let scene = strict();
-            make(&scene, "state", b"old");
-            scene.volume.settle();
-            let new = make(&scene, "state.tmp", b"new");
+            let fixture = strict();
+            make(&fixture, "state", b"old");
+            fixture.volume.settle();
+            let new = make(&fixture, "state.tmp", b"new");
             if syncs_file {
-                scene.volume.sync_file(&new, false).unwrap();
+                fixture.volume.sync_file(&new, false).unwrap();
             }
-            rename(&scene, "state.tmp", "state");
+            rename(&fixture, "state.tmp", "state");
             if syncs_directory {
-                sync_directory(&scene, "");
+                sync_directory(&fixture, "");
             }
-            scene.cut_to(Extent::Scattered(seed));
-            std::fs::read_to_string(scene.data().join("state")).unwrap()
+            fixture.cut_to(Extent::Scattered(seed));
+            std::fs::read_to_string(fixture.data().join("state")).unwrap()
         };
         Vec::from_iter((0..16).map(outcome).collect::<BTreeSet<_>>())
     };
@@ -86,14 +91,14 @@ fn a_file_is_replaced_safely_only_with_both_syncs() {
 #[test]
 fn renames_stay_atomic() {
     for seed in 0..30 {
-        let (scene, mut rng) = (strict(), random(seed, "renames"));
+        let (fixture, mut rng) = (strict(), random(seed, "renames"));
         let mut directories = vec!["a".to_owned(), "b".into(), "c".into()];
-        directories.iter().for_each(|path| make_directory(&scene, path));
+        directories.iter().for_each(|path| make_directory(&fixture, path));
         let mut paths: Vec<String> = (0..4).map(|file| format!("a/{file}")).collect();
         for (file, path) in (0..).zip(&paths) {
-            make(&scene, path, &[file]);
+            make(&fixture, path, &[file]);
         }
-        scene.volume.settle();
+        fixture.volume.settle();
         let mut promised = BTreeSet::new();
         for step in 0..25 {
             let directory = directories.choose(&mut rng).unwrap().clone();
@@ -101,42 +106,45 @@ fn renames_stay_atomic() {
             match rng.random_range(0..10) {
                 0 => {
                     directories.push(format!("d{step}"));
-                    make_directory(&scene, &format!("d{step}"));
+                    make_directory(&fixture, &format!("d{step}"));
                 }
                 1 | 2 if !paths.iter().any(is_in) => {
-                    let place = scene.place(&directory);
-                    scene.volume.remove(&place.directory, &place.name, true).unwrap();
+                    let place = fixture.place(&directory);
+                    fixture
+                        .volume
+                        .remove(&place.directory, &place.name, true)
+                        .unwrap();
                     directories.retain(|other| *other != directory);
-                    sync_directory(&scene, "");
+                    sync_directory(&fixture, "");
                 }
                 3 => {
-                    sync_directory(&scene, &directory);
+                    sync_directory(&fixture, &directory);
                     promised.extend(paths.iter().filter(|path| is_in(path)).cloned());
                 }
                 _ => {
                     let (path, to) = (&mut paths[rng.random_range(0..4)], format!("{directory}/f{step}"));
-                    rename(&scene, path, &to);
+                    rename(&fixture, path, &to);
                     promised.remove(&std::mem::replace(path, to));
                 }
             }
         }
-        scene.cut_to(Extent::Scattered(seed));
-        let left = contents(&scene.data());
+        fixture.cut_to(Extent::Scattered(seed));
+        let left = contents(&fixture.data());
         let mut files: Vec<u8> = left.values().flatten().flatten().copied().collect();
         files.sort_unstable();
         assert_eq!(files, [0, 1, 2, 3], "seed {seed}: {left:?}");
         assert!(promised.iter().all(|path| left.contains_key(path)), "seed {seed}");
-        assert_eq!(contents(&scene.folder.path().join("attic")), BTreeMap::new());
+        assert_eq!(contents(&fixture.folder.path().join("attic")), BTreeMap::new());
     }
 }
 
 #[test]
-fn each_sector_and_the_size_are_as_they_once_were_since_the_fsync() {
+fn each_sector_and_the_size_have_a_state_from_after_the_fsync() {
     let mut mixed = 0;
     for seed in 0..60 {
-        let (scene, mut rng) = (strict(), random(seed, "sectors"));
-        let (volume, path) = (&scene.volume, scene.data().join("log"));
-        let file = make(&scene, "log", &[255; 6000]);
+        let (fixture, mut rng) = (strict(), random(seed, "sectors"));
+        let (volume, path) = (&fixture.volume, fixture.data().join("log"));
+        let file = make(&fixture, "log", &[255; 6000]);
         volume.settle();
         let mut versions = vec![std::fs::read(&path).unwrap()];
         for step in 1..=8 {
@@ -151,7 +159,7 @@ fn each_sector_and_the_size_are_as_they_once_were_since_the_fsync() {
             }
             versions.push(std::fs::read(&path).unwrap());
         }
-        scene.cut_to(Extent::Scattered(seed));
+        fixture.cut_to(Extent::Scattered(seed));
         let left = std::fs::read(&path).unwrap();
         let sizes = || versions.iter().map(Vec::len);
         assert!(

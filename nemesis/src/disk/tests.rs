@@ -25,19 +25,19 @@ pub(super) const FOR_EVER: Options = Options {
     memory: 1 << 30,
 };
 
-pub(super) struct Scene {
+pub(super) struct Fixture {
     pub(super) folder: tempfile::TempDir,
     pub(super) volume: Volume,
 }
 
-impl Scene {
-    pub(super) fn new(options: Options) -> Scene {
+impl Fixture {
+    pub(super) fn new(options: Options) -> Fixture {
         let folder = tempfile::tempdir().unwrap();
         for name in ["data", "attic"] {
             std::fs::create_dir(folder.path().join(name)).unwrap();
         }
         let volume = Volume::new(&folder.path().join("data"), &folder.path().join("attic"), options).unwrap();
-        Scene { folder, volume }
+        Fixture { folder, volume }
     }
 
     pub(super) fn data(&self) -> PathBuf {
@@ -88,12 +88,12 @@ pub(super) fn contents(folder: &Path) -> BTreeMap<String, Option<Vec<u8>>> {
     found
 }
 
-/// What a file system has now, and what of it a disk has: files by number, names in two trees.
+/// The current and the durable state of a file system: files by number, names in two trees.
 #[derive(Clone, Debug, Default)]
 struct Model {
     files: BTreeMap<u64, Vec<u8>>,
     durable_files: BTreeMap<u64, Vec<u8>>,
-    /// What goes with the names.
+    /// The data that the next journal commit makes durable.
     committing: BTreeMap<u64, Vec<u8>>,
     names: BTreeMap<String, Option<u64>>,
     durable_names: BTreeMap<String, Option<u64>>,
@@ -106,7 +106,7 @@ impl Model {
         self.durable_files.append(&mut self.committing);
     }
 
-    fn commit_with_names(&mut self, file: u64) {
+    fn add_to_next_commit(&mut self, file: u64) {
         self.committing.insert(file, self.files[&file].clone());
     }
 
@@ -118,7 +118,7 @@ impl Model {
     fn cut(&mut self) {
         self.names = self.durable_names.clone();
         self.files = self.durable_files.clone();
-        // What was made and named durably, but never synced, is empty.
+        // A file whose name is durable, but that was never synced, is empty.
         for file in self.names.values().flatten() {
             self.files.entry(*file).or_default();
         }
@@ -150,9 +150,9 @@ impl Model {
     }
 }
 
-/// One random thing, done to both.
-fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
-    let volume = &scene.volume;
+/// Applies one random operation to both.
+fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
+    let volume = &fixture.volume;
     let fresh = |model: &Model, rng: &mut Random| {
         let name = format!("f{}", rng.random_range(0..8));
         match model.some(rng, true) {
@@ -166,7 +166,7 @@ fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
             if model.names.contains_key(&path) {
                 return String::new();
             }
-            let place = scene.place(&path);
+            let place = fixture.place(&path);
             drop(volume.create(&place.directory, &place.name, 0o644).unwrap());
             model.files.insert(model.next, Vec::new());
             model.names.insert(path.clone(), Some(model.next));
@@ -178,7 +178,7 @@ fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
             if model.names.contains_key(&path) {
                 return String::new();
             }
-            let place = scene.place(&path);
+            let place = fixture.place(&path);
             volume
                 .make_directory(&place.directory, &place.name, 0o755)
                 .unwrap();
@@ -192,7 +192,7 @@ fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
             let offset = rng.random_range(0..3000);
             let bytes = vec![rng.random_range(0..=255); rng.random_range(0..2000)];
             volume
-                .write(&scene.inode(&path), offset as u64, &bytes, false)
+                .write(&fixture.inode(&path), offset as u64, &bytes, false)
                 .unwrap();
             let file = model.names[&path].unwrap();
             let content = model.files.get_mut(&file).unwrap();
@@ -207,17 +207,17 @@ fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
                 return String::new();
             };
             let size = rng.random_range(0..5000);
-            volume.set_size(&scene.inode(&path), size as u64).unwrap();
+            volume.set_size(&fixture.inode(&path), size as u64).unwrap();
             let file = model.names[&path].unwrap();
             model.files.get_mut(&file).unwrap().resize(size, 0);
-            model.commit_with_names(file);
+            model.add_to_next_commit(file);
             format!("truncate {path} to {size}")
         }
         66..72 => {
             let Some(path) = model.some(rng, false) else {
                 return String::new();
             };
-            let place = scene.place(&path);
+            let place = fixture.place(&path);
             volume.remove(&place.directory, &place.name, false).unwrap();
             model.names.remove(&path);
             format!("unlink {path}")
@@ -226,7 +226,7 @@ fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
             let Some(path) = model.some(rng, true) else {
                 return String::new();
             };
-            let place = scene.place(&path);
+            let place = fixture.place(&path);
             let removed = volume.remove(&place.directory, &place.name, true);
             assert_eq!(removed.is_ok(), model.is_empty(&path));
             if removed.is_ok() {
@@ -240,12 +240,12 @@ fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
             };
             let none = rustix::fs::RenameFlags::empty();
             volume
-                .rename(&scene.place(&from), &scene.place(&to), none)
+                .rename(&fixture.place(&from), &fixture.place(&to), none)
                 .unwrap();
             let file = model.names.remove(&from).unwrap();
             let replaced = model.names.insert(to.clone(), file);
             if replaced.is_some_and(|replaced| Some(replaced) != Some(file)) {
-                model.commit_with_names(file.unwrap());
+                model.add_to_next_commit(file.unwrap());
             }
             format!("rename {from} to {to}")
         }
@@ -253,7 +253,7 @@ fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
             let Some(path) = model.some(rng, false) else {
                 return String::new();
             };
-            volume.sync_file(&scene.inode(&path), true).unwrap();
+            volume.sync_file(&fixture.inode(&path), true).unwrap();
             model.sync_file(model.names[&path].unwrap());
             format!("fsync {path}")
         }
@@ -263,7 +263,7 @@ fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
             "fsync of the folder".into()
         }
         _ => {
-            scene.cut();
+            fixture.cut();
             model.cut();
             "power cut".into()
         }
@@ -271,53 +271,53 @@ fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
 }
 
 /// Uses so many other files that all descriptors are closed.
-fn crowd_out(scene: &Scene) {
-    let root = &scene.volume.root;
+fn evict_descriptors(fixture: &Fixture) {
+    let root = &fixture.volume.root;
     let crowd = (0..=OPEN_MAX).map(|number| {
         let name = format!("crowd-{number}");
-        std::fs::write(scene.data().join(&name), "").unwrap();
+        std::fs::write(fixture.data().join(&name), "").unwrap();
         (Inode::at(root, OsStr::new(&name)).unwrap(), name)
     });
     for (_, name) in crowd.collect::<Vec<_>>() {
-        std::fs::remove_file(scene.data().join(name)).unwrap();
+        std::fs::remove_file(fixture.data().join(name)).unwrap();
     }
 }
 
 #[test]
 fn files_whose_descriptors_were_closed_are_undone_as_well() {
     for seed in 0..3 {
-        let (scene, mut model) = (Scene::new(FOR_EVER), Model::default());
+        let (fixture, mut model) = (Fixture::new(FOR_EVER), Model::default());
         let mut rng = random(seed, "closed files");
         let mut story = Vec::new();
         for _ in 0..100 {
-            story.push(step(&scene, &mut model, &mut rng));
-            crowd_out(&scene);
+            story.push(step(&fixture, &mut model, &mut rng));
+            evict_descriptors(&fixture);
         }
-        scene.cut();
+        fixture.cut();
         model.cut();
         assert!(
-            contents(&scene.data()) == model.contents(),
+            contents(&fixture.data()) == model.contents(),
             "seed {seed}: {story:#?}"
         );
-        assert_eq!(contents(&scene.folder.path().join("attic")), [].into());
+        assert_eq!(contents(&fixture.folder.path().join("attic")), [].into());
     }
 }
 
 #[test]
-fn a_closed_file_is_found_whatever_became_of_its_names() {
-    let scene = Scene::new(FOR_EVER);
-    let (volume, root) = (&scene.volume, &scene.volume.root);
+fn a_closed_file_is_found_after_renames_and_unlinks() {
+    let fixture = Fixture::new(FOR_EVER);
+    let (volume, root) = (&fixture.volume, &fixture.volume.root);
     let (name, none) = (OsStr::new, rustix::fs::RenameFlags::empty());
     volume.make_directory(root, name("old"), 0o755).unwrap();
     let names = ["old/moved", "linked", "deleted", "replaced", "left", "right"];
-    let files = names.map(|path| make(&scene, path, path.as_bytes()));
-    make(&scene, "new", b"new");
+    let files = names.map(|path| make(&fixture, path, path.as_bytes()));
+    make(&fixture, "new", b"new");
     files
         .iter()
         .for_each(|file| volume.sync_file(file, true).unwrap());
     let rename = |from, to, flags| {
         volume
-            .rename(&scene.place(from), &scene.place(to), flags)
+            .rename(&fixture.place(from), &fixture.place(to), flags)
             .unwrap()
     };
     rename("old", "folder", none);
@@ -328,11 +328,11 @@ fn a_closed_file_is_found_whatever_became_of_its_names() {
     volume.remove(root, name("deleted"), false).unwrap();
     volume.sync_directory(root).unwrap();
     for file in &files {
-        crowd_out(&scene);
+        evict_descriptors(&fixture);
         volume.write(file, 0, b"not synced, and longer", false).unwrap();
     }
-    crowd_out(&scene);
-    scene.cut();
+    evict_descriptors(&fixture);
+    fixture.cut();
     for (file, content) in files.iter().zip(names) {
         assert_eq!(volume.read(file, 0, 100).unwrap(), content.as_bytes());
     }
@@ -340,22 +340,22 @@ fn a_closed_file_is_found_whatever_became_of_its_names() {
     assert_eq!(files.each_ref().map(links), [1, 1, 0, 0, 1, 1]);
     assert_eq!(files[0].path(), Some("folder/moved".into()));
     drop(files);
-    assert_eq!(contents(&scene.folder.path().join("attic")), [].into());
+    assert_eq!(contents(&fixture.folder.path().join("attic")), [].into());
 }
 
 #[test]
 fn descriptors_do_not_grow_with_the_files() {
-    let scene = Scene::new(FOR_EVER);
-    let (volume, root) = (&scene.volume, &scene.volume.root);
+    let fixture = Fixture::new(FOR_EVER);
+    let (volume, root) = (&fixture.volume, &fixture.volume.root);
     for number in 0..4 * OPEN_MAX {
         let (folder, temporary) = (format!("d{number}"), OsStr::new("temporary"));
         volume.make_directory(root, OsStr::new(&folder), 0o755).unwrap();
-        make(&scene, &format!("{folder}/file"), b"not synced");
-        make(&scene, "temporary", b"not synced");
+        make(&fixture, &format!("{folder}/file"), b"not synced");
+        make(&fixture, "temporary", b"not synced");
         volume.remove(root, temporary, false).unwrap();
     }
     volume.sync_directory(root).unwrap();
-    let folder = scene.folder.path().canonicalize().unwrap();
+    let folder = fixture.folder.path().canonicalize().unwrap();
     let open = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
     let open = open.filter_map(|entry| std::fs::read_link(entry.path()).ok());
     // With the root and the directory of unlinked files.
@@ -363,59 +363,64 @@ fn descriptors_do_not_grow_with_the_files() {
         open.filter(|path| path.starts_with(&folder)).count(),
         OPEN_MAX + 2
     );
-    assert_eq!(scene.cut().writes, 8 * OPEN_MAX);
-    let left: Vec<_> = contents(&scene.data()).into_values().flatten().collect();
+    assert_eq!(fixture.cut().writes, 8 * OPEN_MAX);
+    let left: Vec<_> = contents(&fixture.data()).into_values().flatten().collect();
     assert_eq!(left, vec![Vec::<u8>::new(); 4 * OPEN_MAX]);
 }
 
 #[test]
-fn what_is_left_is_what_was_durable() {
+fn a_power_cut_leaves_exactly_the_durable_state() {
     for seed in 0..20 {
-        let (scene, mut model) = (Scene::new(FOR_EVER), Model::default());
+        let (fixture, mut model) = (Fixture::new(FOR_EVER), Model::default());
         let mut rng = random(seed, "files");
         let mut story = Vec::new();
         for _ in 0..120 {
-            story.push(step(&scene, &mut model, &mut rng));
+            story.push(step(&fixture, &mut model, &mut rng));
             assert!(
-                contents(&scene.data()) == model.contents(),
+                contents(&fixture.data()) == model.contents(),
                 "seed {seed}: the folder is not as the model after {story:#?}"
             );
         }
     }
 }
 
-pub(super) fn make(scene: &Scene, name: &str, content: &[u8]) -> Arc<Inode> {
-    let place = scene.place(name);
-    drop(scene.volume.create(&place.directory, &place.name, 0o644).unwrap());
-    let file = scene.inode(name);
-    scene.volume.write(&file, 0, content, false).unwrap();
+pub(super) fn make(fixture: &Fixture, name: &str, content: &[u8]) -> Arc<Inode> {
+    let place = fixture.place(name);
+    drop(
+        fixture
+            .volume
+            .create(&place.directory, &place.name, 0o644)
+            .unwrap(),
+    );
+    let file = fixture.inode(name);
+    fixture.volume.write(&file, 0, content, false).unwrap();
     file
 }
 
-/// As long as the kernel has not written the data back, which takes it half a minute, a file has its name and no
-/// content; unless it took the name of another, or was written anew.
+/// Until write-back, after half a minute, a file has its name but no content, unless it replaced another file or was
+/// truncated and rewritten.
 #[test]
 fn a_cut_undoes_data_that_is_older_than_the_last_commit() {
     assert_eq!(Options::default().commit_age, Duration::from_secs(5));
     assert!(Options::default().write_back_age >= Duration::from_secs(30));
     let commit_age = Duration::from_millis(1);
-    let scene = Scene::new(Options {
+    let fixture = Fixture::new(Options {
         commit_age,
         ..FOR_EVER
     });
-    make(&scene, "plain", b"1");
-    make(&scene, "replaced", b"old");
-    make(&scene, "new", b"new");
+    make(&fixture, "plain", b"1");
+    make(&fixture, "replaced", b"old");
+    make(&fixture, "new", b"new");
     let none = rustix::fs::RenameFlags::empty();
-    let (from, to) = (scene.place("new"), scene.place("replaced"));
-    scene.volume.rename(&from, &to, none).unwrap();
-    let emptied = make(&scene, "emptied", b"before");
-    scene.volume.set_size(&emptied, 0).unwrap();
-    scene.volume.write(&emptied, 0, b"after", false).unwrap();
-    scene.volume.closed(&emptied);
-    scene.volume.write(&emptied, 5, b" that", false).unwrap();
+    let (from, to) = (fixture.place("new"), fixture.place("replaced"));
+    fixture.volume.rename(&from, &to, none).unwrap();
+    let emptied = make(&fixture, "emptied", b"before");
+    fixture.volume.set_size(&emptied, 0).unwrap();
+    fixture.volume.write(&emptied, 0, b"after", false).unwrap();
+    fixture.volume.closed(&emptied);
+    fixture.volume.write(&emptied, 5, b" that", false).unwrap();
     std::thread::sleep(10 * commit_age);
-    let loss = scene.cut();
+    let loss = fixture.cut();
     assert_eq!((loss.writes, loss.names), (3, 0), "one of them was replaced");
     let file = |name: &str, content: &[u8]| (name.to_owned(), Some(content.to_vec()));
     let left = [
@@ -423,30 +428,35 @@ fn a_cut_undoes_data_that_is_older_than_the_last_commit() {
         file("replaced", b"new"),
         file("emptied", b"after"),
     ];
-    assert_eq!(contents(&scene.data()), left.into());
+    assert_eq!(contents(&fixture.data()), left.into());
 }
 
 #[test]
-fn what_was_there_before_stays() {
-    let scene = Scene::new(FOR_EVER);
-    let file = make(&scene, "log", b"before");
-    scene.volume.settle();
-    scene.volume.write(&file, 6, b" and after", false).unwrap();
-    scene.cut();
-    assert_eq!(std::fs::read(scene.data().join("log")).unwrap(), b"before");
+fn preexisting_files_survive_a_power_cut() {
+    let fixture = Fixture::new(FOR_EVER);
+    let file = make(&fixture, "log", b"before");
+    fixture.volume.settle();
+    fixture.volume.write(&file, 6, b" and after", false).unwrap();
+    fixture.cut();
+    assert_eq!(std::fs::read(fixture.data().join("log")).unwrap(), b"before");
 }
 
 #[test]
 fn a_torn_write_keeps_whole_sectors_and_what_came_before() {
     for seed in 0..50 {
-        let scene = Scene::new(FOR_EVER);
-        let place = scene.place("log");
-        drop(scene.volume.create(&place.directory, &place.name, 0o644).unwrap());
-        let file = scene.inode("log");
-        scene.volume.write(&file, 0, &[1; 700], false).unwrap();
-        scene.volume.write(&file, 700, &[2; 3000], false).unwrap();
-        scene.volume.cut();
-        let loss = roll_back(&scene.volume, Extent::Tail(seed));
+        let fixture = Fixture::new(FOR_EVER);
+        let place = fixture.place("log");
+        drop(
+            fixture
+                .volume
+                .create(&place.directory, &place.name, 0o644)
+                .unwrap(),
+        );
+        let file = fixture.inode("log");
+        fixture.volume.write(&file, 0, &[1; 700], false).unwrap();
+        fixture.volume.write(&file, 700, &[2; 3000], false).unwrap();
+        fixture.volume.cut();
+        let loss = roll_back(&fixture.volume, Extent::Tail(seed));
         let (name, kept, length) = loss.torn.unwrap();
         assert_eq!((name.as_str(), length), ("log", 3000));
         assert!(
@@ -454,24 +464,29 @@ fn a_torn_write_keeps_whole_sectors_and_what_came_before() {
             "seed {seed}: {kept}"
         );
         let expected = [vec![1; 700], vec![2; kept as usize]].concat();
-        assert_eq!(std::fs::read(scene.data().join("log")).unwrap(), expected);
+        assert_eq!(std::fs::read(fixture.data().join("log")).unwrap(), expected);
     }
 }
 
 #[test]
-fn power_goes_in_the_middle_of_the_next_long_write() {
-    let scene = Scene::new(FOR_EVER);
-    let place = scene.place("log");
-    drop(scene.volume.create(&place.directory, &place.name, 0o644).unwrap());
-    let file = scene.inode("log");
-    scene
+fn an_armed_power_cut_tears_the_next_long_write() {
+    let fixture = Fixture::new(FOR_EVER);
+    let place = fixture.place("log");
+    drop(
+        fixture
+            .volume
+            .create(&place.directory, &place.name, 0o644)
+            .unwrap(),
+    );
+    let file = fixture.inode("log");
+    fixture
         .volume
         .is_armed
         .store(true, std::sync::atomic::Ordering::Relaxed);
-    let is_cut = || scene.volume.gate.power() == super::power_switch::Power::Cut;
-    scene.volume.write(&file, 0, &[1; 100], false).unwrap();
+    let is_cut = || fixture.volume.gate.power() == super::power_switch::Power::Cut;
+    fixture.volume.write(&file, 0, &[1; 100], false).unwrap();
     assert!(!is_cut(), "100 bytes lie within a sector");
-    let volume = &scene.volume;
+    let volume = &fixture.volume;
     std::thread::scope(|scope| {
         let writer = scope.spawn(|| volume.write(&file, 100, &[2; 1000], false));
         while !is_cut() {
@@ -489,12 +504,17 @@ fn power_goes_in_the_middle_of_the_next_long_write() {
 }
 
 #[test]
-fn an_fsync_that_the_power_cut_overtakes_has_not_happened() {
+fn an_fsync_interrupted_by_a_power_cut_has_no_effect() {
     use super::io_faults::IoFault;
-    let scene = Scene::new(FOR_EVER);
-    let place = scene.place("log");
-    drop(scene.volume.create(&place.directory, &place.name, 0o644).unwrap());
-    let (file, volume) = (scene.inode("log"), &scene.volume);
+    let fixture = Fixture::new(FOR_EVER);
+    let place = fixture.place("log");
+    drop(
+        fixture
+            .volume
+            .create(&place.directory, &place.name, 0o644)
+            .unwrap(),
+    );
+    let (file, volume) = (fixture.inode("log"), &fixture.volume);
     volume.sync_directory(&volume.root).unwrap();
     volume.write(&file, 0, b"promised", false).unwrap();
     volume.io_faults.begin(1, IoFault::Slow(None), None);
@@ -509,14 +529,14 @@ fn an_fsync_that_the_power_cut_overtakes_has_not_happened() {
     });
     let loss = roll_back(volume, Extent::All);
     assert_eq!((loss.writes, loss.bytes, loss.names), (1, 8, 0));
-    assert_eq!(std::fs::read(scene.data().join("log")).unwrap(), b"");
+    assert_eq!(std::fs::read(fixture.data().join("log")).unwrap(), b"");
 }
 
 #[test]
-fn a_stuck_fsync_goes_on_when_the_trouble_ends() {
+fn a_stuck_fsync_completes_when_the_fault_ends() {
     use super::io_faults::IoFault;
-    let scene = Scene::new(FOR_EVER);
-    let volume = &scene.volume;
+    let fixture = Fixture::new(FOR_EVER);
+    let volume = &fixture.volume;
     volume.io_faults.begin(7, IoFault::Slow(None), None);
     std::thread::scope(|scope| {
         let syncing = scope.spawn(|| volume.sync_directory(&volume.root));
@@ -531,36 +551,49 @@ fn a_stuck_fsync_goes_on_when_the_trouble_ends() {
 
 #[test]
 fn a_long_file_that_shrank_gets_its_length_and_its_content_back() {
-    let scene = Scene::new(FOR_EVER);
-    let place = scene.place("log");
-    drop(scene.volume.create(&place.directory, &place.name, 0o644).unwrap());
-    let file = scene.inode("log");
-    scene.volume.allocate(&file, 0, 64 << 20, 0).unwrap();
-    scene.volume.write(&file, 5_000_000, b"far away", false).unwrap();
-    scene.volume.sync_file(&file, true).unwrap();
-    scene.volume.set_size(&file, 100).unwrap();
-    scene.volume.allocate(&file, 200, 1000, 0).unwrap();
+    let fixture = Fixture::new(FOR_EVER);
+    let place = fixture.place("log");
+    drop(
+        fixture
+            .volume
+            .create(&place.directory, &place.name, 0o644)
+            .unwrap(),
+    );
+    let file = fixture.inode("log");
+    fixture.volume.allocate(&file, 0, 64 << 20, 0).unwrap();
+    fixture
+        .volume
+        .write(&file, 5_000_000, b"far away", false)
+        .unwrap();
+    fixture.volume.sync_file(&file, true).unwrap();
+    fixture.volume.set_size(&file, 100).unwrap();
+    fixture.volume.allocate(&file, 200, 1000, 0).unwrap();
     assert_eq!(file.metadata().unwrap().len(), 1200);
-    scene.cut();
-    let content = std::fs::read(scene.data().join("log")).unwrap();
+    fixture.cut();
+    let content = std::fs::read(fixture.data().join("log")).unwrap();
     assert_eq!(content.len(), 64 << 20);
     assert_eq!(&content[5_000_000..5_000_008], b"far away");
     assert!(content.iter().filter(|&&byte| byte != 0).count() == 8);
 }
 
 #[test]
-fn what_is_too_much_becomes_durable() {
+fn changes_beyond_the_memory_limit_become_durable() {
     let memory = 10_000;
-    let scene = Scene::new(Options { memory, ..FOR_EVER });
-    let place = scene.place("log");
-    drop(scene.volume.create(&place.directory, &place.name, 0o644).unwrap());
-    let file = scene.inode("log");
+    let fixture = Fixture::new(Options { memory, ..FOR_EVER });
+    let place = fixture.place("log");
+    drop(
+        fixture
+            .volume
+            .create(&place.directory, &place.name, 0o644)
+            .unwrap(),
+    );
+    let file = fixture.inode("log");
     for number in 0..100 {
-        scene.volume.write(&file, 0, &[number; 1000], false).unwrap();
+        fixture.volume.write(&file, 0, &[number; 1000], false).unwrap();
     }
-    assert!(scene.volume.spilled() > 0);
-    scene.cut();
-    let content = std::fs::read(scene.data().join("log")).unwrap();
+    assert!(fixture.volume.spilled() > 0);
+    fixture.cut();
+    let content = std::fs::read(fixture.data().join("log")).unwrap();
     assert!(
         (80..99).contains(&content[0]) && content.len() == 1000,
         "{}",

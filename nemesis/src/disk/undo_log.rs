@@ -13,7 +13,7 @@ use super::Options;
 struct Entry<D, N> {
     /// When it was made, in milliseconds.
     at_ms: u64,
-    /// What its undo record takes, in bytes.
+    /// The size of its undo record, in bytes.
     bytes: usize,
     change: Change<D, N>,
 }
@@ -34,16 +34,16 @@ pub(super) type FileKey = (u64, u64);
 #[derive(Debug)]
 struct Committing {
     number: u64,
-    /// The number of what made it one of these, ...
+    /// The number of the event that added it to the commit.
     since: u64,
-    /// ... and the time of it, in milliseconds.
+    /// The time of that event, in milliseconds.
     since_ms: u64,
 }
 
 /// The changes of one file's data.
 #[derive(Debug, Default)]
 struct File {
-    /// Their numbers, rising; those that are durable by now are left out some time later.
+    /// Their numbers, ascending. Durable ones are removed lazily.
     changes: VecDeque<u64>,
     /// Those below this are committing.
     committing_below: u64,
@@ -64,7 +64,7 @@ pub(super) struct UndoLog<D, N> {
     files: BTreeMap<FileKey, File>,
     committing: VecDeque<Committing>,
     pub(super) is_strict: bool,
-    /// Only if it is strict. Changes that are durable by now are left out some time later.
+    /// Only for a strict disk. Durable changes are removed lazily.
     directories: BTreeMap<FileKey, VecDeque<NameChange>>,
     next: u64,
     bytes: usize,
@@ -120,7 +120,7 @@ impl<D, N> UndoLog<D, N> {
         changes.push_back(NameChange { number, is_barrier });
     }
 
-    /// Takes note of a change. Returns what became durable thereby.
+    /// Records a change. Returns the changes that this made durable.
     pub(super) fn push(&mut self, now_ms: u64, bytes: usize, change: Change<D, N>) -> Vec<Change<D, N>> {
         let mut settled = self.write_back(now_ms);
         let number = self.next;
@@ -158,8 +158,8 @@ impl<D, N> UndoLog<D, N> {
         settled
     }
 
-    /// The next commit of the journal makes all durable that this file has by now.
-    pub(super) fn commit_with_names(&mut self, now_ms: u64, key: FileKey) {
+    /// Adds the file's current changes to the next journal commit.
+    pub(super) fn add_to_next_commit(&mut self, now_ms: u64, key: FileKey) {
         let Some(file) = self.files.get_mut(&key).filter(|_| !self.is_strict) else {
             return;
         };
@@ -195,7 +195,7 @@ impl<D, N> UndoLog<D, N> {
         settled.collect()
     }
 
-    /// A commit of the journal, of what had to wait for one when this holds.
+    /// Commits the journal: the waiting changes that meet the condition become durable.
     fn commit(&mut self, is_in: impl Fn(&Committing) -> bool) -> Vec<Change<D, N>> {
         let count = self
             .committing
@@ -210,7 +210,7 @@ impl<D, N> UndoLog<D, N> {
         self.settle(numbers)
     }
 
-    /// What is too old is durable.
+    /// Makes the changes durable that have reached their age limit.
     pub(super) fn write_back(&mut self, now_ms: u64) -> Vec<Change<D, N>> {
         let commit_age_ms = self.commit_age_ms;
         let mut settled = self.commit(|waiting| waiting.since_ms + commit_age_ms < now_ms);
@@ -280,7 +280,7 @@ impl<D, N> UndoLog<D, N> {
         self.commit(|waiting| waiting.since < begun.0)
     }
 
-    /// Takes all that there is, in the order in which it happened; it is to be undone in reverse.
+    /// Takes all changes, in order. They must be undone in reverse.
     pub(super) fn take(&mut self) -> Vec<Change<D, N>> {
         self.bytes = 0;
         self.files.clear();
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn fsync_settles_what_was_before_it_began() {
+    fn fsync_covers_only_earlier_changes() {
         let mut log = log(100);
         log.push(0, 1, Change::Name("create a"));
         log.push(0, 1, Change::Data(A, "a1"));
@@ -342,13 +342,13 @@ mod tests {
     }
 
     #[test]
-    fn data_can_be_made_to_go_with_the_names() {
+    fn data_can_join_the_journal_commit() {
         let mut log = log(100);
         log.push(0, 1, Change::Data(A, "a1"));
         log.push(0, 1, Change::Data(B, "b1"));
-        log.commit_with_names(1_000, A);
+        log.add_to_next_commit(1_000, A);
         log.push(2_000, 1, Change::Data(A, "a2"));
-        log.commit_with_names(3_000, A);
+        log.add_to_next_commit(3_000, A);
         log.push(3_000, 1, Change::Data(A, "a3"));
         assert!(log.write_back(6_000).is_empty());
         assert_eq!(names(&log.write_back(6_001)), ["a1"]);
@@ -358,21 +358,21 @@ mod tests {
     }
 
     #[test]
-    fn what_came_to_go_with_the_names_while_an_fsync_went_on_stays_unless_it_is_the_files_own() {
+    fn data_that_joins_the_commit_during_an_fsync_of_another_file_stays_pending() {
         let mut log = log(100);
         log.push(0, 1, Change::Data(A, "a1"));
         log.push(0, 1, Change::Data(B, "b1"));
         let begun = log.now();
         log.push(0, 1, Change::Name("rename"));
-        log.commit_with_names(0, A);
-        log.commit_with_names(0, B);
+        log.add_to_next_commit(0, A);
+        log.add_to_next_commit(0, B);
         assert!(log.synced_names(begun).is_empty());
         assert_eq!(names(&log.synced_file(A, begun)), ["a1"]);
         assert_eq!(names(&log.take()), ["b1", "rename"]);
     }
 
     #[test]
-    fn what_is_too_much_is_durable() {
+    fn the_oldest_changes_become_durable_at_the_memory_limit() {
         let mut log = log(10);
         log.push(0, 4, Change::Data(A, "old"));
         log.push(0, 4, Change::Data(A, "young"));
@@ -385,10 +385,9 @@ mod tests {
         assert_eq!((log.spilled, log.bytes), (4, 0));
     }
 
-    /// An fsync costs what it makes durable, however much of other files waits meanwhile; and nothing is kept of what is
-    /// durable.
+    /// The cost of an fsync does not depend on the pending changes of other files, and durable changes take no memory.
     #[test]
-    fn little_is_kept_of_what_is_durable() {
+    fn durable_changes_are_freed() {
         let mut log = log(usize::MAX);
         log.push(0, 1, Change::Data(B, "first"));
         for number in 0..10_000 {

@@ -18,16 +18,16 @@ use super::unlinked_files::Unlinked;
 /// The unit in which disks write: a write that the power cut short keeps whole sectors.
 pub(super) const SECTOR: u64 = 512;
 
-/// How data and size of a file were.
+/// The data and size of a file before a change.
 #[derive(Debug)]
 pub(super) struct OldData {
     pub(super) file: Arc<Inode>,
-    /// What was changed: from here ...
+    /// The start of the changed range.
     pub(super) start: u64,
-    /// ... to here, and nothing beyond but the size.
+    /// Its end. Beyond it, only the size changed.
     pub(super) end: u64,
     pub(super) old_size: u64,
-    /// What was there and was not zero.
+    /// The old bytes, without ranges of zeros.
     pub(super) old: Vec<(u64, Vec<u8>)>,
     /// Whether bytes were written, which a disk may have kept in part.
     pub(super) is_write: bool,
@@ -48,7 +48,7 @@ impl OldData {
         })
     }
 
-    /// What the undo record takes in memory, in bytes.
+    /// The size of the undo record in memory, in bytes.
     pub(super) fn bytes(&self) -> usize {
         128 + self.old.iter().map(|(_, bytes)| bytes.len()).sum::<usize>()
     }
@@ -108,8 +108,8 @@ impl OldData {
 
 /// How much is written at a time.
 const PART: u64 = 1 << 20;
-/// So much is read sooner than its holes are found: to find one, the kernel looks at every page before it, which in a log that was
-/// made large in advance are thousands.
+/// Up to this size, reading is faster than seeking holes: to find one, the kernel scans every page before it, and a
+/// preallocated log has thousands.
 const LITTLE: u64 = 1 << 16;
 
 fn copy_overlap(into: &mut [u8], into_at: u64, from: &[u8], from_at: u64) {
@@ -170,18 +170,18 @@ pub(super) fn read_up_to(file: &File, buffer: &mut [u8], offset: u64) -> io::Res
     Ok(length)
 }
 
-/// How names were.
+/// The state of names before a change.
 #[derive(Debug)]
 pub(super) enum OldName {
-    /// Nothing bore it.
+    /// The name did not exist.
     Free(DirEntry),
-    /// No directory bore it.
+    /// The directory did not exist.
     FreeOfDirectory(DirEntry),
-    /// This bore it.
+    /// The name belonged to this file.
     Removed(DirEntry, Unlinked),
-    /// It was called the first, and the second was free, or borne by what is kept.
+    /// A rename from the first name to the second. A file that it replaced is kept.
     Renamed(DirEntry, DirEntry, Option<Unlinked>),
-    /// Each was called as the other is.
+    /// The two names were exchanged.
     Exchanged(DirEntry, DirEntry),
 }
 
@@ -215,7 +215,7 @@ impl OldName {
         }
     }
 
-    /// The change is durable: what was kept for its undoing goes.
+    /// The change is durable, so the files that were kept to undo it are removed.
     pub(super) fn forget(self) {
         if let OldName::Removed(_, kept) | OldName::Renamed(_, _, Some(kept)) = self {
             kept.forget();

@@ -13,7 +13,7 @@ use super::scattered_loss::ScatteredLoss;
 use super::undo_log::{Change, FileKey};
 use super::undo_record::{OldData, OldName, read_up_to};
 
-/// What a power cut took.
+/// The data that a power cut lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Loss {
     /// Changes of data that are gone.
@@ -39,7 +39,7 @@ pub(crate) struct Loss {
 pub(crate) enum Extent {
     /// All of it.
     All,
-    /// A part of the last write, from a sector on that the number decides; what came before the disk has kept.
+    /// The last write, from a sector that the number selects. The disk has kept everything before it.
     Tail(u64),
     /// Any sectors or pages, and the latest changes of names in each directory; the number decides which. For a strict disk.
     Scattered(u64),
@@ -160,7 +160,7 @@ struct Touched {
     before: io::Result<Checksum>,
 }
 
-/// What one sees of it.
+/// Its observable state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Checksum {
     length: u64,
@@ -199,7 +199,7 @@ impl Touched {
         })
     }
 
-    /// How it was and how it is.
+    /// Describes it before and after.
     fn describe(&self) -> String {
         let name = &self.name;
         match (&self.before, self.look()) {

@@ -14,7 +14,7 @@ use super::dir_entry::DirEntry;
 use super::inode::Inode;
 use super::undo_log::FileKey;
 
-/// How many names each file has in the directory of unlinked files. Nobody is to know of them.
+/// How many links each file has in the directory of unlinked files. They are hidden from the node.
 #[derive(Debug, Default)]
 struct Names(Mutex<BTreeMap<FileKey, u64>>);
 
@@ -26,7 +26,7 @@ pub(super) struct UnlinkedFiles {
     names: Arc<Names>,
 }
 
-/// What has lost its name, under another. Dropped, it stays there, but counts no more.
+/// An unlinked file, under a hidden name. When this is dropped the file stays, but is no longer counted.
 #[derive(Debug)]
 pub(super) struct Unlinked {
     pub(super) place: DirEntry,
@@ -50,14 +50,14 @@ impl UnlinkedFiles {
         kept + u64::from(inode.fd_cache.is_orphan(inode.key))
     }
 
-    /// Takes a name away from a file or an empty directory.
+    /// Unlinks a file or an empty directory.
     pub(super) fn take(&self, place: &DirEntry, inode: &Inode, is_directory: bool) -> io::Result<Unlinked> {
         let kept = self.kept(inode, is_directory);
         place.rename(&kept.place)?;
         Ok(kept)
     }
 
-    /// Gives a file a second name here, before something else takes its first.
+    /// Adds a link here to a file that is about to be replaced.
     pub(super) fn link(&self, place: &DirEntry, inode: &Inode) -> io::Result<Unlinked> {
         let kept = self.kept(inode, false);
         linkat(
@@ -88,7 +88,7 @@ impl Unlinked {
         self.place.rename(place)
     }
 
-    /// Its name was not taken after all.
+    /// The file was not replaced after all.
     pub(super) fn restore(self, place: &DirEntry) {
         if self.is_directory {
             let _ = self.give_back(place);

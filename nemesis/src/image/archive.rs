@@ -53,7 +53,7 @@ impl Archive {
     pub(super) fn read(file: File) -> io::Result<Archive> {
         let file = plain(file)?;
         let files = index(&file)
-            .map_err(|_| io::Error::other("it is no whole tar file; write it with `docker save`"))?;
+            .map_err(|_| io::Error::other("it is not a complete tar file; write it with `docker save`"))?;
         let find = |name: &str| {
             files
                 .get(&normal(Path::new(name)))

@@ -35,7 +35,7 @@ pub(crate) struct Isolation {
 }
 
 impl Isolation {
-    /// The ways worth trying, best first: root needs no user namespace, unless it is root in name only.
+    /// The candidates, best first. Root needs no user namespace, unless it lacks capabilities.
     pub(crate) fn ways(network: bool) -> Vec<Isolation> {
         let ways = [
             Isolation { user: false, network },
@@ -92,7 +92,7 @@ pub(crate) fn split(isolation: Isolation) -> Result<Side, Refused> {
     if isolation.user {
         map_to_root(user, group)?;
     }
-    // What lies in these buffers would otherwise be written by both processes.
+    // Buffered output would otherwise be written by both processes.
     let _ = (io::stdout().flush(), io::stderr().flush());
     let (pulse, life_line) = pipe2(OFlag::O_CLOEXEC | OFlag::O_NONBLOCK).map_err(refused("pipe"))?;
     #[expect(
@@ -167,7 +167,7 @@ pub(crate) fn reset_sigchld() {
         unsafe_code,
         reason = "sets the default disposition; no handler of ours is ever run"
     )]
-    // It can only fail for a signal that there is not.
+    // It can only fail for an invalid signal.
     let _ = unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) };
 }
 
@@ -184,19 +184,19 @@ fn awaited() -> SigSet {
     .collect()
 }
 
-/// Holds back the signals that [`supervise`] handles. Returns the mask of before, for the child.
+/// Blocks the signals that [`supervise`] handles. Returns the previous mask, for the child.
 pub(crate) fn hold_signals() -> Result<SigSet, Refused> {
     awaited()
         .thread_swap_mask(nix::sys::signal::SigmaskHow::SIG_BLOCK)
         .map_err(refused("sigprocmask"))
 }
 
-/// Lets the signals through again.
+/// Unblocks the signals.
 pub(crate) fn release_signals(before: &SigSet) -> Result<(), Refused> {
     before.thread_set_mask().map_err(refused("sigprocmask"))
 }
 
-/// The parent's whole remaining life: to pass signals on, and to end as the child ends.
+/// In the parent: forwards signals, and exits with the child's status.
 pub(crate) fn supervise(child: Pid, life_line: OwnedFd) -> ! {
     let signals = SignalFd::with_flags(&awaited(), SfdFlags::SFD_CLOEXEC);
     let code = loop {

@@ -126,7 +126,7 @@ fn in_child(isolation: Isolation, work: impl FnOnce() -> Result<(), String>) -> 
     Ok(text)
 }
 
-/// What a container has to be started with, for all that we do in it.
+/// The options that a container needs for all our faults.
 pub(crate) const CONTAINER: &str = "in a container start that with --cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add \
      SYS_PTRACE --security-opt apparmor=unconfined --security-opt seccomp=unconfined --security-opt \
      systempaths=unconfined";
@@ -134,7 +134,7 @@ pub(crate) const CONTAINER: &str = "in a container start that with --cap-add SYS
 fn forbidden(what: &str) -> Unsupported {
     let is_root = Uid::effective().is_root();
     let who = if is_root { "root" } else { "an ordinary user" };
-    let remedy = match knob(is_root) {
+    let remedy = match blocking_sysctl(is_root) {
         Some(setting) if is_root => format!("sysctl -w {setting}; {CONTAINER}"),
         Some(setting) => format!("sudo sysctl -w {setting}, or run as root (sudo)"),
         None if is_root => CONTAINER.to_owned(),
@@ -146,8 +146,8 @@ fn forbidden(what: &str) -> Unsupported {
     }
 }
 
-/// A kernel setting that is known to forbid namespaces, as it ought to be.
-fn knob(is_root: bool) -> Option<String> {
+/// A sysctl that is known to forbid namespaces, with the value that allows them.
+fn blocking_sysctl(is_root: bool) -> Option<String> {
     let reads = |file: &str| Some(std::fs::read_to_string(file).ok()?.trim().to_owned());
     let is = |file: &str, value: &str| reads(file).is_some_and(|text| text == value);
     if !is_root && is("/proc/sys/kernel/apparmor_restrict_unprivileged_userns", "1") {

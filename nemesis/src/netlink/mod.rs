@@ -19,7 +19,7 @@ use nix::sys::socket::{
     AddressFamily, MsgFlags, NetlinkAddr, SockFlag, SockProtocol, SockType, recv, sendto, socket,
 };
 
-/// Makes a pair of interfaces: one here, one in the other namespace.
+/// Creates a veth pair: one end here, one in the other namespace.
 pub(crate) fn add_veth(name: &str, peer: &str, peer_namespace: &Path) -> io::Result<()> {
     let namespace = File::open(peer_namespace)?;
     let mut peer_link = link_header(0, 0);
@@ -34,7 +34,7 @@ pub(crate) fn add_veth(name: &str, peer: &str, peer_namespace: &Path) -> io::Res
     add_link(name, "veth", &data)
 }
 
-/// Makes a bridge that forwards at once, and knows no loops.
+/// Creates a bridge without forwarding delay or spanning tree.
 pub(crate) fn add_bridge(name: &str) -> io::Result<()> {
     let mut data = Vec::new();
     for option in [IFLA_BR_FORWARD_DELAY, IFLA_BR_STP_STATE] {
@@ -43,7 +43,7 @@ pub(crate) fn add_bridge(name: &str) -> io::Result<()> {
     add_link(name, "bridge", &data)
 }
 
-/// Has an interface be a port of a bridge.
+/// Adds an interface to a bridge.
 pub(crate) fn set_master(name: &str, bridge: &str) -> io::Result<()> {
     let mut link = link_header(index_of(name)?, 0);
     attribute(
@@ -54,13 +54,13 @@ pub(crate) fn set_master(name: &str, bridge: &str) -> io::Result<()> {
     ask(libc::RTM_NEWLINK, 0, &link)
 }
 
-/// Switches an interface on.
+/// Brings an interface up.
 pub(crate) fn set_up(name: &str) -> io::Result<()> {
     let up = u32::try_from(libc::IFF_UP).map_err(io::Error::other)?;
     ask(libc::RTM_NEWLINK, 0, &link_header(index_of(name)?, up))
 }
 
-/// Gives an interface an address in a network of 256.
+/// Adds a /24 address to an interface.
 pub(crate) fn add_address(name: &str, address: Ipv4Addr) -> io::Result<()> {
     let family = u8::try_from(libc::AF_INET).map_err(io::Error::other)?;
     // struct ifaddrmsg: family, length of the prefix, flags, scope, interface
@@ -105,9 +105,9 @@ fn text(name: &str) -> Vec<u8> {
     [name.as_bytes(), &[0]].concat()
 }
 
-/// struct rtattr: length, type; then the value, and filling up to four bytes
+/// struct rtattr: length, type; then the value, padded to four bytes
 fn attribute(message: &mut Vec<u8>, kind: u16, value: &[u8]) {
-    let length = u16::try_from(4 + value.len()).expect("what we ask for is short");
+    let length = u16::try_from(4 + value.len()).expect("our requests are short");
     message.extend(length.to_ne_bytes());
     message.extend(kind.to_ne_bytes());
     message.extend(value);
@@ -119,7 +119,7 @@ const HEADER: usize = 16;
 const KIND_AT: usize = 4;
 const NUMBER_AT: usize = 8;
 
-/// Asks in the network namespace in which it was opened, from whichever thread.
+/// A netlink socket. It acts on the namespace in which it was opened, from any thread.
 #[derive(Debug)]
 pub(crate) struct Netlink {
     socket: OwnedFd,

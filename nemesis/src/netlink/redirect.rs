@@ -9,7 +9,7 @@ use nix::libc;
 
 use super::{NEW, Netlink, attribute, text};
 
-/// What comes in at one interface, from one address to another, goes out at another.
+/// Redirects the packets with one source and destination from one interface to another.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Redirect {
     /// The index of the interface where packets come in.
@@ -18,20 +18,20 @@ pub(crate) struct Redirect {
     pub(crate) leaves: i32,
     pub(crate) source: Ipv4Addr,
     pub(crate) target: Ipv4Addr,
-    /// Tells it from all others of the same entrance: 1 to 4095.
+    /// Unique among the redirects of one ingress: 1 to 4095.
     pub(crate) number: u32,
 }
 
 impl Netlink {
-    /// Prepares the entrance of an interface, once.
-    pub(crate) fn open_entrance(&self, interface: i32) -> io::Result<()> {
+    /// Adds the ingress qdisc to an interface. Call it once.
+    pub(crate) fn add_ingress(&self, interface: i32) -> io::Result<()> {
         let mut message = header(interface, CLSACT_HANDLE, CLSACT, 0);
         attribute(&mut message, libc::TCA_KIND, &text("clsact"));
         self.ask(libc::RTM_NEWQDISC, NEW, &message)
     }
 
     /// Takes all redirects of an interface away.
-    pub(crate) fn close_entrance(&self, interface: i32) -> io::Result<()> {
+    pub(crate) fn remove_ingress(&self, interface: i32) -> io::Result<()> {
         self.ask(
             libc::RTM_DELQDISC,
             0,
@@ -39,8 +39,8 @@ impl Netlink {
         )
     }
 
-    /// When it returns packets are redirected. While there is no redirect at an entrance, adding the first and removing
-    /// the last takes the kernel a grace period of many milliseconds: one should stay.
+    /// In force when it returns. Adding the first redirect of an ingress, or removing the last, waits for a grace period of
+    /// many milliseconds, so one should stay.
     pub(crate) fn add_redirect(&self, redirect: &Redirect) -> io::Result<()> {
         let mut options = Vec::new();
         attribute(&mut options, TCA_U32_SEL, &selector(redirect));
@@ -48,7 +48,7 @@ impl Netlink {
         let mut message = redirect.header();
         attribute(&mut message, libc::TCA_KIND, &text("u32"));
         attribute(&mut message, libc::TCA_OPTIONS, &options);
-        // One with this number is this one.
+        // An existing redirect with this number is the same one.
         tolerate(&[Errno::EEXIST], self.ask(libc::RTM_NEWTFILTER, NEW, &message))
     }
 
@@ -56,7 +56,7 @@ impl Netlink {
     pub(crate) fn remove_redirect(&self, redirect: &Redirect) -> io::Result<()> {
         let mut message = redirect.header();
         attribute(&mut message, libc::TCA_KIND, &text("u32"));
-        // Nor are they where there is none, or no interface any more.
+        // A missing redirect or interface is no error.
         tolerate(
             &[Errno::ENOENT, Errno::ENODEV],
             self.ask(libc::RTM_DELTFILTER, 0, &message),
@@ -72,7 +72,7 @@ fn tolerate(these: &[Errno], result: io::Result<()>) -> io::Result<()> {
 }
 
 impl Redirect {
-    /// All redirects of an entrance belong to one classifier.
+    /// All redirects of an ingress belong to one classifier.
     fn header(&self) -> Vec<u8> {
         let protocol = u16::try_from(libc::ETH_P_IP).unwrap_or_default();
         let (handle, protocol) = (FIRST_TABLE | self.number, u32::from(protocol.to_be()));
@@ -97,7 +97,7 @@ const TC_ACT_STOLEN: u32 = 4;
 const TCA_MIRRED_PARMS: u16 = 2;
 const TCA_EGRESS_REDIR: u32 = 1;
 
-/// struct tcmsg: family and filling, interface, handle, parent, priority and protocol
+/// struct tcmsg: family and padding, interface, handle, parent, priority and protocol
 fn header(interface: i32, handle: u32, parent: u32, information: u32) -> Vec<u8> {
     let mut header = vec![0; 4];
     header.extend(interface.to_ne_bytes());

@@ -29,7 +29,7 @@ pub(super) fn is_control(address: Ipv4Addr) -> bool {
     address == CONTROL
 }
 
-/// The address from which the controller asks nodes how they are.
+/// The source address of the controller's status requests.
 pub(crate) fn control_source() -> IpAddr {
     CONTROL.into()
 }

@@ -31,7 +31,7 @@ pub(super) const CLIENTS: Ipv4Addr = Ipv4Addr::new(127, 77, 0, 254);
 const PASSED: u32 = 0x7061_0000;
 /// How soon the filter notices that a change has made packets due.
 const POLL: Duration = Duration::from_millis(20);
-/// So many packets are read at a time.
+/// How many packets are read at a time.
 const TURN: usize = 1_024;
 
 #[derive(Serialize, Deserialize)]
@@ -46,7 +46,7 @@ enum Request {
 pub(crate) struct ContainerFilters {
     pub(crate) ends: Vec<Arc<RemoteEnd>>,
     pub(super) faults: Arc<Mutex<LinkFaults>>,
-    /// By node. It stays locked during a change, so the filters end up as the table last said.
+    /// By node. It stays locked during a change, so the filters end up matching the latest table.
     addresses: Mutex<Vec<Vec<Ipv4Addr>>>,
     /// Whether the agents have filters. Without faults of links they lack the privileges.
     pub(crate) are_on: bool,

@@ -18,8 +18,8 @@ pub(crate) struct Iptables {
 }
 
 impl Iptables {
-    /// Replaces the chains that the rules name, and no others, atomically, in the calling thread's network
-    /// namespace. `lock` is the file that keeps two of these from one namespace.
+    /// Atomically replaces the chains that the rules name, in the calling thread's network namespace. The file `lock`
+    /// serialises the calls for one namespace.
     pub(crate) fn restore(&self, lock: &Path, rules: &str) -> Result<(), String> {
         let mut command = Command::new(&self.restore);
         // Left to itself it would lock a file in /run, which all namespaces share and a user can't write.
@@ -40,7 +40,7 @@ impl Iptables {
     }
 }
 
-/// Runs a program to its end with a text to read. On failure says what it printed.
+/// Runs a program with this input. The error has its output.
 fn feed(command: &mut Command, input: &str) -> Result<(), String> {
     let program = command.get_program().to_string_lossy().into_owned();
     let mut run = || {
@@ -74,18 +74,18 @@ pub(super) fn install(tools: &Iptables, lock: &Path) -> Result<(), String> {
     tools.restore(lock, "*filter\n:PARTITA - [0:0]\n-A INPUT -j PARTITA\nCOMMIT\n")
 }
 
-/// What a filter can't do to packets, if that is what is asked for.
+/// Why a packet filter can't apply this interference, if it can't.
 pub(super) fn obstacle(interference: Interference) -> Option<String> {
     let can = matches!(interference, Interference::Stall | Interference::Reset);
     (!can).then(|| "packet filters can only cut; the network switch can do more".to_owned())
 }
 
-/// The whole filter of one end: what it lets in from whom.
+/// All input rules of one endpoint.
 pub(super) fn rules(end: Endpoint, in_force: &BTreeMap<Link, Vec<LinkFault>>) -> String {
     let mut rules = "*filter\n:PARTITA - [0:0]\n".to_owned();
     for (link, forces) in in_force.iter().filter(|(link, _)| link.to == end) {
         let from = address(link.from);
-        // The controller has an address for its own questions, which are not the clients'.
+        // The controller's status requests use another address than the clients.
         let to = if end == Endpoint::Clients {
             format!(" -d {CLIENTS}")
         } else {
@@ -95,7 +95,7 @@ pub(super) fn rules(end: Endpoint, in_force: &BTreeMap<Link, Vec<LinkFault>>) ->
             .iter()
             .any(|force| force.interference == Interference::Reset)
         {
-            // The other side's refusals have to get through, or neither side ever hears of one.
+            // Resets from the other side must pass, or neither side would see a refusal.
             let tcp = format!("-A PARTITA -s {from}{to} -p tcp");
             let _ = writeln!(rules, "{tcp} --tcp-flags RST RST -j ACCEPT");
             let _ = writeln!(rules, "{tcp} -j REJECT --reject-with tcp-reset");
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_filter_names_those_whose_packets_the_end_refuses() {
+    fn rules_name_the_blocked_senders() {
         let forces = |interference| {
             vec![LinkFault {
                 interference,

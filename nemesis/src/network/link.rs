@@ -158,7 +158,7 @@ impl Interference {
         self >= Interference::Hold
     }
 
-    /// Whether all is lost, so that TCP waits longer and longer before it tries again.
+    /// Whether all packets are dropped, so that TCP backs off.
     fn loses_all(self) -> bool {
         self > Interference::Hold
     }
@@ -200,7 +200,7 @@ pub(crate) struct LinkFault {
     pub(crate) seed: u64,
 }
 
-/// What is in force, by the fault that imposed it, so that healing one undoes that one exactly.
+/// The interference of each fault, so that healing one leaves the others in force.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LinkFaults {
     by_fault: BTreeMap<u64, (LinkFault, BTreeSet<Link>)>,
@@ -231,7 +231,7 @@ impl LinkFaults {
         }
     }
 
-    /// All that is done to each link, the strongest last.
+    /// All interference on each link, the strongest last.
     pub(crate) fn in_force(&self) -> BTreeMap<Link, Vec<LinkFault>> {
         let mut forces: BTreeMap<Link, Vec<LinkFault>> = BTreeMap::new();
         for (force, links) in self.by_fault.values() {
@@ -252,7 +252,7 @@ impl LinkFaults {
         self.under(Interference::loses_all)
     }
 
-    /// The links to which something of the kind is done.
+    /// The links with matching interference.
     fn under(&self, is: fn(Interference) -> bool) -> BTreeSet<Link> {
         let such = self.by_fault.values().filter(|(force, _)| is(force.interference));
         such.flat_map(|(_, links)| links.iter().copied()).collect()
@@ -264,7 +264,7 @@ impl LinkFaults {
 pub(crate) struct Lifted {
     /// Those that the fault had interfered with.
     pub(crate) links: BTreeSet<Link>,
-    /// Those of them on which all was lost until now, whatever is still done to them.
+    /// Those of them that dropped all packets until now, whatever other faults remain.
     pub(crate) opened: BTreeSet<Link>,
 }
 
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn connections_need_no_help_after_what_did_not_lose_everything() {
+    fn only_total_loss_needs_tcp_recovery() {
         let mut faults = LinkFaults::default();
         faults.impose(force(1, Interference::delay(Duration::ZERO)), links(&[(0, 1)]));
         faults.impose(force(2, Interference::Hold), links(&[(0, 1), (1, 0)]));

@@ -27,11 +27,11 @@ const TIMEOUT: Duration = Duration::from_millis(1_000);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How long a relay may take to pass on what a fault has kept back.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often a probe of datagrams is repeated if other faults disturb it, which one does that comes and goes.
+/// How often a UDP probe is repeated if other faults disturb it, as a flapping one does.
 const PROBES: usize = 8;
 
 impl Network {
-    /// Notes how things stand just before links are interfered with.
+    /// Records the counters just before a fault begins.
     pub(crate) fn begin_period(&self, links: &BTreeSet<Link>) -> Period {
         let traffic = match self {
             Network::Proxy(proxy) => proxy.traffic(links),
@@ -77,7 +77,7 @@ impl Network {
         }
     }
 
-    /// Probes whether these links do what they are to do, just after that began.
+    /// Probes whether these links show the interference, just after it began.
     pub(crate) async fn probe_interference(
         &self,
         fault: u64,
@@ -115,7 +115,7 @@ impl Network {
         evidence
     }
 
-    /// Probes whether nothing is done to these links any more, as far as other faults let them be.
+    /// Probes whether these links are free of interference, except that of other faults.
     pub(crate) async fn probe_cleared(&self, period: &Period, links: &BTreeSet<Link>) -> Evidence {
         let carried = self.probe_healed(period).await;
         let (Network::Netns(netns) | Network::Containers(netns, _)) = self else {
@@ -219,7 +219,7 @@ async fn watch_cut(proxy: &Proxy, period: &Period) -> Evidence {
     }
 }
 
-/// A delay or a limit is felt as soon as anything crosses.
+/// A delay or a rate limit shows as soon as anything crosses.
 async fn watch_slowed(proxy: &Proxy, period: &Period) -> Evidence {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -328,7 +328,7 @@ mod tests {
             judge(&healed, &all).to_string(),
             "6 of 6 links carried probe datagrams"
         );
-        // One that loses much, or is very slow, says nothing of the others.
+        // A lossy or very slow link says nothing about the others.
         let lossy = Expected {
             cut: BTreeSet::new(),
             open: dead.clone(),

@@ -73,7 +73,7 @@ impl MessageSwitch {
         links.iter().map(|link| core.tally(*link)).sum()
     }
 
-    /// Sends a probe message of so many bytes over each link. Returns those that it passed at once.
+    /// Sends a probe message of this many bytes over each link. Returns those that it passed at once.
     pub(super) fn send_probes(&self, links: &BTreeSet<Link>, length: usize) -> BTreeSet<Link> {
         // No message begins with a zero.
         let probe = || vec![0; length];

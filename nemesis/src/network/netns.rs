@@ -34,8 +34,8 @@ use crate::channel::Channel;
 use crate::namespaces::NetnsThread;
 use crate::netlink;
 
-/// More nodes than anyone wants. All namespaces share the kernel's table of neighbours, which by default has room for
-/// 1024: with more nodes, each of which knows all others, the host's own would be lost from it.
+/// All namespaces share the kernel's neighbour table, which has 1024 entries by default. A full mesh of more nodes would
+/// evict the host's own entries.
 const NODES_MAX: usize = 30;
 
 /// The links for which a probe has an expectation. Slow or lossy links may show either result.
@@ -43,7 +43,7 @@ const NODES_MAX: usize = 30;
 pub(crate) struct Expected {
     /// Nothing gets through.
     pub(crate) cut: BTreeSet<Link>,
-    /// Nothing is done to them.
+    /// They have no fault.
     pub(crate) open: BTreeSet<Link>,
 }
 
@@ -63,7 +63,7 @@ pub(crate) struct NetnsSetup {
     pub(crate) tcp: TcpChoice,
 }
 
-/// What joins the namespaces and can part them.
+/// The mechanism that connects and partitions the namespaces.
 #[derive(Debug)]
 enum Fabric {
     /// A bridge, and a packet filter at each end.
@@ -98,15 +98,16 @@ impl Netns {
         agents: &[Arc<Channel>],
     ) -> Result<Netns, String> {
         if netns_threads.len() > NODES_MAX {
-            return Err(format!("it has room for {NODES_MAX} nodes"));
+            return Err(format!("it supports at most {NODES_MAX} nodes"));
         }
         let open = |name, own_network| {
-            NetnsThread::open(name, own_network).map_err(|error| format!("make the {name}: {error}"))
+            NetnsThread::open(name, own_network)
+                .map_err(|error| format!("set up the namespace of the {name}: {error}"))
         };
-        let controller = Arc::new(open("hall", false)?);
+        let controller = Arc::new(open("controller", false)?);
         let recovery = Recovery::choose(setup.tcp, setup.ss.clone());
-        // The pairs of interfaces have to be there before the nodes' ends can be set up.
-        let cables = cables(&netns_threads, &controller);
+        // The veth pairs must exist before the nodes' ends can be configured.
+        let veths = veths(&netns_threads, &controller);
         let mut namespaces: Namespaces = (0..).map(Endpoint::Node).zip(netns_threads).collect();
         namespaces.insert(Endpoint::Clients, Arc::clone(&controller));
         let means = match &setup.backend {
@@ -114,15 +115,15 @@ impl Netns {
                 return Err("other machines need the switch".into());
             }
             NetnsBackend::Filters(tools) => {
-                answer(controller.start(move || build_bridge(&cables).map_err(context("lay the bridge"))))
+                answer(controller.start(move || build_bridge(&veths).map_err(context("create the bridge"))))
                     .await?;
                 Fabric::Filters(tools.clone(), namespaces.clone())
             }
             NetnsBackend::Switch => {
                 let hub = open("hub", true)?;
-                let laid = hub.start(move || build_hub(&cables).map_err(context("lay the hub")));
+                let built = hub.start(move || build_hub(&veths).map_err(context("create the switch")));
                 Fabric::Switch {
-                    switch: answer(laid).await?,
+                    switch: answer(built).await?,
                     _hub: hub,
                     _namespaces: namespaces.clone(),
                 }
@@ -190,7 +191,7 @@ impl Netns {
                 let others = match switch.obstacle() {
                     None => "links without a fault are left to the kernel".to_owned(),
                     Some(obstacle) => {
-                        format!("all links, as the kernel takes none (u32, mirred): {obstacle}")
+                        format!("all links, as the kernel can't redirect packets (u32, mirred): {obstacle}")
                     }
                 };
                 let fact = format!(
@@ -222,8 +223,8 @@ impl Netns {
         Ok(links)
     }
 
-    /// Undoes everything, blocking the calling thread. Every end is visited, whatever the table says and whatever
-    /// goes wrong at another; the error is the first.
+    /// Heals all links, blocking the calling thread. Every endpoint is reset, regardless of the table and of errors at
+    /// others. Returns the first error.
     pub(crate) fn lift_all(&self) -> Result<BTreeSet<Link>, String> {
         let Lifted { links, opened } = self.faults.lock().lift_all();
         let mut result = Ok(());
@@ -246,7 +247,7 @@ impl Netns {
         self.faults.lock().cut()
     }
 
-    /// All that is done to links now.
+    /// The current faults of all links.
     pub(crate) fn in_force(&self) -> BTreeMap<Link, Vec<LinkFault>> {
         self.faults.lock().in_force()
     }
@@ -268,7 +269,7 @@ impl Netns {
             .collect()
     }
 
-    /// What is to be seen of links now.
+    /// What probes should see now.
     pub(crate) fn expected(&self) -> Expected {
         let mut open = &self.links() - &self.down();
         let table = self.faults.lock();
@@ -290,7 +291,7 @@ impl Netns {
         done.map_err(|error| error.to_string())
     }
 
-    /// Begins a connection over a link; whether it is refused. Nothing but the link refuses it.
+    /// Whether a new connection over a link is refused. Only a fault can refuse it.
     pub(crate) fn start_connect(&self, link: Link) -> JoinHandle<bool> {
         let end = Arc::clone(probe_endpoint::sender(&self.ends, link));
         spawn_blocking(move || end.is_refused(link))
@@ -310,7 +311,7 @@ impl Netns {
         matches!(&self.means, Fabric::Switch { switch, .. } if switch.leaves(links))
     }
 
-    /// Has what the table says be in force on these links: all at once, or, with filters, end by end.
+    /// Applies the table of faults to these links: all at once, or with packet filters, one endpoint at a time.
     async fn enforce(&self, links: &BTreeSet<Link>) -> Result<(), String> {
         let (tools, namespaces) = match &self.means {
             Fabric::Switch { switch, .. } => return set_switch(switch, &self.faults.lock()),
@@ -329,8 +330,8 @@ impl Netns {
         result
     }
 
-    /// Writes the filter of one end. It reads the table only when it runs, one after another in each namespace, so
-    /// the filter always ends up as the table last said.
+    /// Writes the rules of one endpoint. The jobs of a namespace run in order, and read the table when they run, so the
+    /// rules end up matching the latest table.
     fn enforcement(
         &self,
         tools: &Iptables,
@@ -379,7 +380,7 @@ pub(crate) fn join_switch(
         Endpoint::Node(node),
         Recovery::choose(setup.tcp, setup.ss.clone()),
     );
-    netlink::add_veth("cable", INTERFACE, thread.namespace()).map_err(context("make interfaces"))?;
+    netlink::add_veth("cable", INTERFACE, thread.namespace()).map_err(context("create a veth pair"))?;
     relay_frames("cable", controller).map_err(context("relay frames"))?;
     let own = recovery.clone();
     thread.run(move || configure(end, None, &own))?;
@@ -401,30 +402,30 @@ fn context(doing: &'static str) -> impl Fn(io::Error) -> String {
     move |error| format!("{doing}: {error}")
 }
 
-/// The table stays locked meanwhile, so the switch always ends up as the table last said.
+/// The table stays locked meanwhile, so the switch ends up matching the latest table.
 fn set_switch(switch: &Switch, table: &LinkFaults) -> Result<(), String> {
     let set = switch.set(table.in_force());
-    set.map_err(context("take links from the kernel"))
+    set.map_err(context("remove the kernel's redirects"))
 }
 
-/// A pair of interfaces: an end's, and the one that is joined to the others.
-struct Cable {
+/// A veth pair between an endpoint and the bridge or switch.
+struct VethPair {
     end: Endpoint,
     interface: String,
     namespace: std::path::PathBuf,
 }
 
 /// One for each node, and one for the controller.
-fn cables(netns_threads: &[Arc<NetnsThread>], controller: &NetnsThread) -> Vec<Cable> {
+fn veths(netns_threads: &[Arc<NetnsThread>], controller: &NetnsThread) -> Vec<VethPair> {
     let of_nodes = netns_threads
         .iter()
         .enumerate()
-        .map(|(index, netns_thread)| Cable {
+        .map(|(index, netns_thread)| VethPair {
             end: Endpoint::Node(index),
             interface: format!("v{index}"),
             namespace: netns_thread.namespace().clone(),
         });
-    let of_clients = Cable {
+    let of_clients = VethPair {
         end: Endpoint::Clients,
         interface: "vc".into(),
         namespace: controller.namespace().clone(),
@@ -432,35 +433,35 @@ fn cables(netns_threads: &[Arc<NetnsThread>], controller: &NetnsThread) -> Vec<C
     of_nodes.chain([of_clients]).collect()
 }
 
-/// What an end calls its interface.
+/// The name of the interface in each endpoint.
 const INTERFACE: &str = "eth0";
 const BRIDGE: &str = "br0";
 
-/// A bridge in the controller's own namespace, where it needs no cable.
-fn build_bridge(cables: &[Cable]) -> io::Result<()> {
+/// A bridge in the controller's namespace, so the controller needs no veth pair.
+fn build_bridge(veths: &[VethPair]) -> io::Result<()> {
     netlink::add_bridge(BRIDGE)?;
     netlink::add_address(BRIDGE, CLIENTS)?;
     netlink::add_address(BRIDGE, CONTROL)?;
     netlink::set_up(BRIDGE)?;
-    for cable in cables.iter().filter(|cable| cable.end != Endpoint::Clients) {
-        netlink::add_veth(&cable.interface, INTERFACE, &cable.namespace)?;
-        netlink::set_master(&cable.interface, BRIDGE)?;
-        netlink::set_up(&cable.interface)?;
+    for veth in veths.iter().filter(|veth| veth.end != Endpoint::Clients) {
+        netlink::add_veth(&veth.interface, INTERFACE, &veth.namespace)?;
+        netlink::set_master(&veth.interface, BRIDGE)?;
+        netlink::set_up(&veth.interface)?;
     }
     Ok(())
 }
 
-/// All cables end in the hub's namespace, where nothing but the switch reads them.
-fn build_hub(cables: &[Cable]) -> io::Result<Switch> {
+/// All veth pairs end in the hub's namespace, where only the switch reads them.
+fn build_hub(veths: &[VethPair]) -> io::Result<Switch> {
     let ipv6 = "/proc/sys/net/ipv6/conf/default/disable_ipv6";
     if fs::exists(ipv6).unwrap_or(false) {
         fs::write(ipv6, "1")?;
     }
-    for cable in cables {
-        netlink::add_veth(&cable.interface, INTERFACE, &cable.namespace)?;
-        netlink::set_up(&cable.interface)?;
+    for veth in veths {
+        netlink::add_veth(&veth.interface, INTERFACE, &veth.namespace)?;
+        netlink::set_up(&veth.interface)?;
     }
-    let interfaces = cables.iter().map(|cable| (cable.end, cable.interface.clone()));
+    let interfaces = veths.iter().map(|veth| (veth.end, veth.interface.clone()));
     Switch::open(&interfaces.collect())
 }
 
@@ -475,7 +476,7 @@ fn configure(
         netlink::set_up("lo").map_err(context("set up loopback"))?;
     }
     if end != Endpoint::Clients || filters.is_none() {
-        // Links are cut for IPv4, and nothing may go round that.
+        // Faults apply to IPv4 only, so IPv6 must not bypass them.
         let ipv6 = format!("/proc/sys/net/ipv6/conf/{INTERFACE}/disable_ipv6");
         if Path::new(&ipv6).exists() {
             write_setting(&ipv6, "1")?;
@@ -483,7 +484,7 @@ fn configure(
         let mut addresses = vec![address];
         addresses.extend((end == Endpoint::Clients).then_some(CONTROL));
         for address in addresses {
-            netlink::add_address(INTERFACE, address).map_err(context("give an address"))?;
+            netlink::add_address(INTERFACE, address).map_err(context("assign an address"))?;
         }
         netlink::set_up(INTERFACE).map_err(context("set up an interface"))?;
     }

@@ -36,7 +36,7 @@ impl FromStr for TcpChoice {
         match text {
             "prompt" => Ok(TcpChoice::Prompt),
             "default" => Ok(TcpChoice::Default),
-            _ => Err(format!("unknown behaviour of TCP `{text}`: prompt or default")),
+            _ => Err(format!("unknown TCP mode `{text}`: prompt or default")),
         }
     }
 }

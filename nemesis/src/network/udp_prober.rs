@@ -8,11 +8,11 @@ use super::probe_endpoint::{Ends, sender};
 
 /// How long a cut link is watched, so that several datagrams have had the time to get through.
 const WATCH: Duration = Duration::from_millis(90);
-/// How long a link to which nothing is done is given until it carries.
+/// How long a healthy link may take to deliver a datagram.
 const TIMEOUT: Duration = Duration::from_millis(2_000);
 /// Time between two rounds of datagrams.
 const ROUND: Duration = Duration::from_millis(25);
-/// The same, when it matters what becomes of each.
+/// The same, when each datagram is tracked.
 const CLOSE_ROUND: Duration = Duration::from_millis(5);
 const POLL: Duration = Duration::from_millis(1);
 
@@ -26,14 +26,14 @@ pub(crate) struct Prober {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Arrivals {
     pub(crate) sent: u32,
-    /// How long each took that arrived, in the order of arrival.
+    /// The latency of each that arrived, in the order of arrival.
     pub(crate) took: Vec<Duration>,
     pub(crate) twice: u32,
     pub(crate) overtaken: u32,
     seen: BTreeSet<u32>,
 }
 
-/// What a probe datagram says.
+/// The content of a probe datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Datagram {
     probe: u64,
@@ -93,8 +93,8 @@ impl Prober {
         }
     }
 
-    /// Sends so many datagrams of this length over each of these links, one after another, and waits so long for
-    /// the last, or until all have come, and for a moment more for what comes twice. Blocks.
+    /// Sends this many datagrams of this length over each link. Waits until all have arrived or the timeout is over, and
+    /// briefly for duplicates. Blocks.
     pub(crate) fn echoes(
         &mut self,
         links: &BTreeSet<Link>,
@@ -118,7 +118,7 @@ impl Prober {
             std::thread::sleep(POLL);
             self.receive(|link, number| {
                 if let (Some(echo), Some(sent)) = (echoes.get_mut(&link), sent_at.get(number as usize)) {
-                    echo.hear(number, sent.elapsed());
+                    echo.record(number, sent.elapsed());
                 }
             });
             let quiet_for = sent_at.last().map_or(drain, Instant::elapsed);
@@ -140,11 +140,11 @@ impl Prober {
         sender(&self.ends, link).send_probe(link, &datagram.bytes(length))
     }
 
-    fn receive(&self, mut hear: impl FnMut(Link, u32)) {
+    fn receive(&self, mut record: impl FnMut(Link, u32)) {
         for (to, bytes) in self.ends.values().flat_map(|end| end.receive_probes()) {
-            // A datagram of an earlier probe says nothing of now.
+            // Ignore datagrams of earlier probes.
             if let Some(datagram) = Datagram::read(&bytes).filter(|datagram| datagram.probe == self.probes) {
-                hear(
+                record(
                     Link::new(Endpoint::from_code(datagram.from as u32), to),
                     datagram.number,
                 );
@@ -154,7 +154,7 @@ impl Prober {
 }
 
 impl Arrivals {
-    fn hear(&mut self, number: u32, took: Duration) {
+    fn record(&mut self, number: u32, took: Duration) {
         if self.seen.last().is_some_and(|last| *last > number) && !self.seen.contains(&number) {
             self.overtaken += 1;
         }
@@ -176,19 +176,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_echo_tells_doubles_from_those_overtaken() {
+    fn an_echo_distinguishes_duplicates_from_reordering() {
         let mut echo = Arrivals {
             sent: 6,
             ..Arrivals::default()
         };
         for number in [0, 1, 1, 4, 2] {
-            echo.hear(number, Duration::ZERO);
+            echo.record(number, Duration::ZERO);
         }
         assert_eq!((echo.twice, echo.overtaken, echo.missing()), (1, 1, 2));
     }
 
     #[test]
-    fn what_is_no_datagram_of_ours_is_not_heard() {
+    fn foreign_datagrams_are_ignored() {
         let datagram = Datagram {
             probe: 1,
             from: 2,

@@ -12,15 +12,15 @@ use crate::fault_evidence::Evidence;
 
 /// Datagrams at a time.
 const COUNT: u32 = 24;
-/// Long enough ones for a limited rate to be felt.
+/// A datagram size at which a rate limit shows.
 const LONG: usize = 1_400;
-/// Batches are repeated for so long, until one shows what is to be seen.
+/// How long batches are repeated, until one shows the fault.
 const TIMEOUT: Duration = Duration::from_millis(1_500);
 /// And at least so often: on a busy machine one batch may take that long.
 const BATCHES_MIN: usize = 3;
 /// What is not delayed arrives within this, on a machine that is busy.
 const DRAIN: Duration = Duration::from_millis(120);
-/// No echo is as quick as that over a link whose rate is used up.
+/// Any echo over a saturated link takes longer than this.
 const SLOW: Duration = Duration::from_millis(8);
 
 /// How often it has been tried.
@@ -44,7 +44,7 @@ impl Trials {
     }
 }
 
-/// Sends probe datagrams over links, as often as it needs to see that the interference takes.
+/// Sends probe datagrams over links until they show the interference.
 pub(super) async fn probe(
     netns: &Netns,
     fault: u64,
@@ -106,7 +106,7 @@ pub(super) async fn probe_messages(
     }
 }
 
-/// Whether links that nothing is done to any more let everything pass.
+/// Probes whether healed links deliver everything.
 pub(super) async fn probe_clear(netns: &Netns, links: &BTreeSet<Link>) -> Evidence {
     let mut trials = Trials::begin();
     loop {
@@ -178,7 +178,7 @@ async fn echoes(
         .await
 }
 
-/// Whether the switch counted what the interference is.
+/// Whether the switch's counters show the interference.
 fn counts(interference: Interference, tally: Counters) -> bool {
     let count = match interference {
         Interference::Delay { .. } => tally.delayed,

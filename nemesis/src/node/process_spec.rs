@@ -114,7 +114,7 @@ impl fmt::Display for ProcessState {
             ProcessState::NotStarted => f.write_str("not started"),
             ProcessState::Running { .. } => f.write_str("running"),
             ProcessState::Paused { .. } => f.write_str("paused"),
-            ProcessState::Killed(exit) => write!(f, "gone because of us ({exit})"),
+            ProcessState::Killed(exit) => write!(f, "terminated by Partita ({exit})"),
             ProcessState::Exited(exit) => write!(f, "gone by itself ({exit})"),
         }
     }
@@ -135,7 +135,7 @@ pub struct UnexpectedExit {
     #[serde(with = "as_age")]
     pub at: Instant,
     /// The last lines of its log at that moment, with a stack trace reduced to its error. A restart adds others.
-    pub last_words: String,
+    pub exit_summary: String,
 }
 
 /// An instant means nothing on another machine, so it is sent as the time that has passed since.

@@ -171,7 +171,7 @@ async fn exits_and_errors_of_the_system_survive_serialisation() {
 }
 
 #[tokio::test]
-async fn an_attached_node_is_never_touched_and_never_found_wanting() {
+async fn an_attached_node_is_never_touched_and_has_no_leftovers() {
     let folder = tempfile::tempdir().unwrap();
     let nodes = ["n1", "n2", "n3"].map(|name| (name.to_owned(), ([127, 0, 0, 1], 1).into()));
     let context = context(Cluster::attach(&Sandbox::none(), &nodes, folder.path()).unwrap());

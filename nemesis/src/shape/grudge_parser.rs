@@ -9,7 +9,7 @@ use crate::network::{Endpoint, Link};
 /// The name of the clients in a grudge.
 pub const CLIENTS: &str = "clients";
 
-/// Is it links named by hand, or the name of a shape?
+/// Whether this is a list of links, and not the name of a shape.
 pub(crate) fn is_grudge(shape: &str) -> bool {
     shape.contains('>')
 }
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn links_are_what_was_written() {
+    fn grudges_are_parsed_into_links() {
         let cut = parse("n1>n2+n3", &names()).unwrap();
         assert_eq!(
             cut.links,
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused_by_name() {
+    fn an_invalid_grudge_is_named_in_the_error() {
         let refused = |text: &str| parse(text, &names()).unwrap_err();
         assert_eq!(
             refused("n1>n9"),

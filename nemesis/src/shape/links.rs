@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn links_drawn_by_lot_differ_with_the_seed_and_are_never_none() {
+    fn random_links_depend_on_the_seed_and_are_never_empty() {
         for nodes in 2..=9 {
             let drawn: BTreeSet<_> = (0..30)
                 .map(|seed| cut("random-links", nodes, &[], seed).unwrap().links)
@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_to_need_a_snapshot_is_not_the_leader() {
+    fn until_snapshot_never_isolates_the_leader() {
         for seed in 0..20 {
             let cut = cut("until-snapshot", 3, &[1], seed).unwrap();
             assert!(cut.nodes.len() == 1 && cut.nodes != [1]);

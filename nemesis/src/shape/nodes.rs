@@ -102,7 +102,7 @@ fn followers(draw: &Draw<'_>) -> Result<Vec<usize>, String> {
     Ok(order.filter(|node| !draw.leaders.contains(node)).collect())
 }
 
-/// The first so many of: the leader, and one other node.
+/// The leader, and if two are asked for, one other node.
 fn leader_first(draw: &Draw<'_>, count: usize) -> Result<Victims, String> {
     let leader = draw.leader_from("leader")?;
     let other = draw.order.iter().find(|&&node| node != leader);
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn what_leaves_leaves_a_majority_and_a_node_that_takes_over_is_another() {
+    fn removals_leave_a_majority_and_the_successor_is_another_node() {
         for nodes in 1..=9 {
             for seed in 0..20 {
                 let leave = |shape| leaving(shape, nodes, &[0], seed);

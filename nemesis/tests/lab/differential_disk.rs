@@ -1,4 +1,4 @@
-//! Two folders to which the same is done, and which must then be the same.
+//! Applies the same operations to two folders, and compares them.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -12,7 +12,7 @@ use partita_generator::{Random, random};
 use rand::RngExt as _;
 
 /// Random operations in both.
-pub(crate) fn play(one: &Path, other: &Path, seed: u64) {
+pub(crate) fn run_scenario(one: &Path, other: &Path, seed: u64) {
     let mut rng = random(seed, "twins");
     for number in 0..250 {
         let mut same = rng.clone();
@@ -38,7 +38,7 @@ fn path(folder: &Path, rng: &mut Random) -> PathBuf {
     }
 }
 
-/// What was done, and what came of it.
+/// The operation, and its result.
 fn step(folder: &Path, rng: &mut Random) -> String {
     let kind = |result: io::Result<String>| match result {
         Ok(told) => told,
@@ -158,7 +158,7 @@ fn tree(folder: &Path) -> (BTreeMap<PathBuf, String>, BTreeMap<PathBuf, Vec<u8>>
     (found, contents)
 }
 
-/// What a program that gives up its rights makes is its own, with the modes that it asks for. Told as `stat` does.
+/// Files of a program that drops its privileges get its owner and modes. Returns them as `stat` prints them.
 pub(crate) fn of_another_user(folder: &Path) -> String {
     const SCRIPT: &str = "umask 0; mkdir of; echo a >of/file; mkfifo of/fifo; ln -s file of/link; mkdir -m 2770 of/group
         umask 077; echo b >of/group/secret; mkdir of/group/folder; cat of/group/secret; stat -c '%n %A %u %g' of of/* of/group/*";
@@ -181,7 +181,7 @@ pub(crate) fn of_another_user(folder: &Path) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// What databases do besides.
+/// Other calls that databases make.
 pub(crate) fn locks_and_flags(folder: &Path) {
     let path = folder.join("lock");
     let first = File::create(&path).unwrap();

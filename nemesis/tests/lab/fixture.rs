@@ -1,4 +1,4 @@
-//! Five nodes, and eyes of our own on what they can reach.
+//! Five nodes, with a check of their connectivity that is independent of the probes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -17,45 +17,51 @@ use partita_skip::wait_limit;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
 
-/// A line-by-line conversation with a node's client port.
-pub(crate) struct Talk(BufReader<TcpStream>);
+/// A line-based connection to a node's client port.
+pub(crate) struct Connection(BufReader<TcpStream>);
 
-impl Talk {
-    pub(crate) async fn with(address: SocketAddr, source: Option<IpAddr>) -> std::io::Result<Talk> {
+impl Connection {
+    pub(crate) async fn open(address: SocketAddr, source: Option<IpAddr>) -> std::io::Result<Connection> {
         let socket = TcpSocket::new_v4()?;
         if let Some(source) = source {
             socket.bind((source, 0).into())?;
         }
-        Ok(Talk(BufReader::new(socket.connect(address).await?)))
+        Ok(Connection(BufReader::new(socket.connect(address).await?)))
     }
 
-    pub(crate) async fn ask(&mut self, question: &str, patience: Duration) -> Option<String> {
+    pub(crate) async fn ask(&mut self, question: &str, limit: Duration) -> Option<String> {
         let asked = async {
             self.0.write_all(format!("{question}\n").as_bytes()).await.ok()?;
             let mut answer = String::new();
             self.0.read_line(&mut answer).await.ok()?;
             (!answer.is_empty()).then(|| answer.trim().to_owned())
         };
-        tokio::time::timeout(patience, asked).await.ok()?
+        tokio::time::timeout(limit, asked).await.ok()?
     }
 }
 
 /// Whether a node answers on a new connection within this time.
 pub(crate) async fn ping(address: SocketAddr, source: Option<IpAddr>, limit: Duration) -> bool {
-    let answer = async { Talk::with(address, source).await.ok()?.ask("ping", limit).await };
+    let answer = async {
+        Connection::open(address, source)
+            .await
+            .ok()?
+            .ask("ping", limit)
+            .await
+    };
     matches!(tokio::time::timeout(limit, answer).await, Ok(Some(_)))
 }
 
-/// Says who the leader is, because it was told so, and asks nodes whether they are there.
-pub(crate) struct Eyes {
+/// Reports the leader that the test has set, and pings nodes.
+pub(crate) struct StubObserver {
     pub(crate) leader: Mutex<Option<String>>,
-    /// What the nodes are to say of themselves: nothing, unless they are told.
-    pub(crate) standings: Mutex<Vec<Option<Status>>>,
+    /// The status of each node, if the test has set one.
+    pub(crate) statuses: Mutex<Vec<Option<Status>>>,
     addresses: BTreeMap<String, SocketAddr>,
     source: Option<IpAddr>,
 }
 
-impl Observer for Eyes {
+impl Observer for StubObserver {
     fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>> {
         let leader = self.leader.lock().unwrap().clone();
         let role = |node: &String| {
@@ -82,45 +88,45 @@ impl Observer for Eyes {
     }
 
     fn look(&self) -> BoxFuture<'_, Vec<Option<Status>>> {
-        let standings = self.standings.lock().unwrap().clone();
-        Box::pin(async { standings })
+        let statuses = self.statuses.lock().unwrap().clone();
+        Box::pin(async { statuses })
     }
 }
 
-pub(crate) struct Stage {
+pub(crate) struct Fixture {
     pub(crate) context: Context,
-    pub(crate) eyes: Arc<Eyes>,
+    pub(crate) stub_observer: Arc<StubObserver>,
     tokens: u64,
 }
 
 pub(crate) const NODES: usize = 5;
 
-impl Stage {
+impl Fixture {
     /// Builds the network and starts five nodes, and waits until they answer.
-    pub(crate) async fn set(sandbox: &Sandbox, run_dir: &Path) -> Stage {
-        Stage::set_with(sandbox, run_dir, |_| {}).await
+    pub(crate) async fn start(sandbox: &Sandbox, run_dir: &Path) -> Fixture {
+        Fixture::start_with(sandbox, run_dir, |_| {}).await
     }
 
     /// The same, with disks that can be made to fail under the nodes.
-    pub(crate) async fn set_on_disks(sandbox: &Sandbox, run_dir: &Path) -> Stage {
+    pub(crate) async fn start_on_disks(sandbox: &Sandbox, run_dir: &Path) -> Fixture {
         let mount = |cluster: &Cluster| {
             let reach = cluster.mount_disks(disk::Options::default()).expect("disks");
             println!("    disks fail by {}", reach.means());
         };
-        Stage::set_with(sandbox, run_dir, mount).await
+        Fixture::start_with(sandbox, run_dir, mount).await
     }
 
     /// The same, with clocks that can be changed.
-    pub(crate) async fn set_with_clocks(sandbox: &Sandbox, run_dir: &Path) -> Stage {
+    pub(crate) async fn start_with_clocks(sandbox: &Sandbox, run_dir: &Path) -> Fixture {
         let prepare = |cluster: &Cluster| {
             if let Some(means) = cluster.prepare_clocks().expect("clocks") {
                 println!("    clocks are changed by {means}");
             }
         };
-        Stage::set_with(sandbox, run_dir, prepare).await
+        Fixture::start_with(sandbox, run_dir, prepare).await
     }
 
-    async fn set_with(sandbox: &Sandbox, run_dir: &Path, prepare: impl FnOnce(&Cluster)) -> Stage {
+    async fn start_with(sandbox: &Sandbox, run_dir: &Path, prepare: impl FnOnce(&Cluster)) -> Fixture {
         let names: Vec<String> = (1..=NODES).map(|i| format!("n{i}")).collect();
         let begun = Instant::now();
         let cluster = Cluster::start_network(sandbox, &names, run_dir)
@@ -137,7 +143,7 @@ impl Stage {
         prepare(&cluster);
         for node in 0..NODES {
             cluster
-                .start(node, Stage::command(&cluster, node))
+                .start(node, Fixture::command(&cluster, node))
                 .expect("a node")
                 .expect("it did not run yet");
         }
@@ -145,26 +151,26 @@ impl Stage {
             .map(|node| (names[node].clone(), cluster.control_address(node)))
             .collect();
         let source = cluster.control_source();
-        let eyes = Arc::new(Eyes {
+        let stub_observer = Arc::new(StubObserver {
             leader: Mutex::new(Some("n3".into())),
-            standings: Mutex::new(vec![None; NODES]),
+            statuses: Mutex::new(vec![None; NODES]),
             addresses,
             source,
         });
-        let observer: Arc<dyn Observer> = Arc::clone(&eyes) as _;
-        let stage = Stage {
+        let observer: Arc<dyn Observer> = Arc::clone(&stub_observer) as _;
+        let fixture = Fixture {
             context: Context {
                 cluster,
                 observer,
                 administrator: None,
             },
-            eyes,
+            stub_observer,
             tokens: 0,
         };
         for node in 0..NODES {
-            stage.wait_until_it_answers(node).await;
+            fixture.wait_until_it_answers(node).await;
         }
-        stage
+        fixture
     }
 
     pub(crate) fn command(cluster: &Cluster, node: usize) -> CommandSpec {
@@ -245,7 +251,7 @@ impl Stage {
         injected
     }
 
-    /// Heals, and insists that it took.
+    /// Heals, and asserts that this took effect.
     pub(crate) async fn heal(&self, injected: Injected) {
         let healed = injected.heal(&self.context).await.expect("something to heal");
         println!("      healed: {:?}: {}", healed.outcome, healed.evidence);
@@ -254,41 +260,43 @@ impl Stage {
 
     /// Opens a connection from every node to every other, to be used across faults.
     pub(crate) async fn open_connections(&self) -> Connections {
-        let mut talks = BTreeMap::new();
+        let mut sessions = BTreeMap::new();
         let mut numbers = BTreeMap::new();
         for from in 0..NODES {
             let cluster = self.cluster();
             let address = cluster.control_address(from);
-            let mut talk = Talk::with(address, cluster.control_source())
+            let mut connection = Connection::open(address, cluster.control_source())
                 .await
                 .expect("a connection");
             for to in (0..NODES).filter(|&to| to != from) {
                 let question = format!("open {}", cluster.peer_address(to));
-                let number = talk.ask(&question, wait_limit()).await.expect("an answer");
+                let number = connection.ask(&question, wait_limit()).await.expect("an answer");
                 assert!(number.parse::<usize>().is_ok(), "{from} to {to}: {number}");
                 numbers.insert((from, to), number);
             }
-            talks.insert(from, talk);
+            sessions.insert(from, connection);
         }
-        Connections { talks, numbers }
+        Connections { sessions, numbers }
     }
 
-    /// By word of mouth, over connections that were there before: which links carry.
-    pub(crate) async fn say_everywhere(&mut self, connections: &mut Connections) -> BTreeMap<Link, String> {
+    /// Sends a unique token over each existing connection.
+    pub(crate) async fn send_tokens(&mut self, connections: &mut Connections) -> BTreeMap<Link, String> {
         let mut said = BTreeMap::new();
         for (&(from, to), number) in &connections.numbers {
             self.tokens += 1;
             let token = format!("token-{}", self.tokens);
-            let talk = connections.talks.get_mut(&from).unwrap();
-            let answer = talk.ask(&format!("say {number} {token}"), wait_limit()).await;
+            let connection = connections.sessions.get_mut(&from).unwrap();
+            let answer = connection
+                .ask(&format!("say {number} {token}"), wait_limit())
+                .await;
             assert_eq!(answer.as_deref(), Some("said"), "{from} to {to}");
             said.insert(Link::between(from, to), token);
         }
         said
     }
 
-    /// Checks that what was said over links that are not cut is heard, and the rest is not.
-    pub(crate) async fn expect_heard(
+    /// Checks that tokens arrive over the links that are not cut, and over no others.
+    pub(crate) async fn expect_received(
         &self,
         connections: &mut Connections,
         said: &BTreeMap<Link, String>,
@@ -303,7 +311,7 @@ impl Stage {
             let begun = Instant::now();
             loop {
                 let heard = connections
-                    .talks
+                    .sessions
                     .get_mut(&to)
                     .unwrap()
                     .ask(&format!("heard {token}"), wait_limit())
@@ -327,6 +335,6 @@ impl Stage {
 }
 
 pub(crate) struct Connections {
-    talks: BTreeMap<usize, Talk>,
+    sessions: BTreeMap<usize, Connection>,
     numbers: BTreeMap<(usize, usize), String>,
 }

@@ -1,4 +1,4 @@
-//! What is done to traffic over links, as the nodes themselves see it.
+//! Faults of links, as the nodes see them.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -13,18 +13,18 @@ use partita_nemesis::schedule::verify_healed;
 use partita_nemesis::{Interference, Link};
 use partita_skip::wait_limit;
 
-use crate::fixture::{NODES, Stage, Talk, ping};
-use crate::scenes;
+use crate::basic_faults;
+use crate::fixture::{Connection, Fixture, NODES, ping};
 
 const TRAFFIC: [&str; 7] = ["delay", "loss", "duplicate", "reorder", "corrupt", "rate", "hold"];
 
-/// All that can be done to what crosses links.
-pub(crate) async fn spoil(sandbox: &Sandbox, run_dir: &Path) {
-    let mut stage = Stage::set(sandbox, run_dir).await;
+/// All faults that degrade links.
+pub(crate) async fn degrade(sandbox: &Sandbox, run_dir: &Path) {
+    let mut fixture = Fixture::start(sandbox, run_dir).await;
     for (id, name) in (1_000..).step_by(10).zip(TRAFFIC) {
         let fault = fault::find(name).unwrap();
-        if !fault.networks().contains(&stage.cluster().kind()) {
-            let refused = stage.inject(name, "one", id, id).await;
+        if !fault.networks().contains(&fixture.cluster().kind()) {
+            let refused = fixture.inject(name, "one", id, id).await;
             assert_eq!(refused.outcome, FaultOutcome::Skipped);
             assert!(
                 refused.evidence.contains("it needs the network switch"),
@@ -34,42 +34,44 @@ pub(crate) async fn spoil(sandbox: &Sandbox, run_dir: &Path) {
             continue;
         }
         for (id, shape) in (id..).zip(fault.shapes()) {
-            if stage.cluster().kind() == NetworkKind::Proxy {
-                spoil_streams(&mut stage, name, shape.name, id).await;
+            if fixture.cluster().kind() == NetworkKind::Proxy {
+                degrade_streams(&mut fixture, name, shape.name, id).await;
             } else {
-                spoil_packets(&mut stage, name, shape.name, id).await;
+                degrade_packets(&mut fixture, name, shape.name, id).await;
             }
         }
     }
-    if stage.cluster().kind() == NetworkKind::Switch {
-        all_at_once(&stage).await;
-        left_to_the_kernel(&stage).await;
+    if fixture.cluster().kind() == NetworkKind::Switch {
+        all_at_once(&fixture).await;
+        fast_path(&fixture).await;
     }
-    end(&stage).await;
+    end(&fixture).await;
 }
 
-/// All that can cut links.
+/// All faults that cut links.
 pub(crate) async fn cut(sandbox: &Sandbox, run_dir: &Path) {
-    let mut stage = Stage::set(sandbox, run_dir).await;
-    scenes::partitions(&mut stage).await;
-    uneasy_cuts(&stage).await;
-    refusals(&stage).await;
-    scenes::clients(&stage).await;
-    slow_consumer(&stage).await;
-    scenes::overlapping_cuts(&mut stage).await;
-    scenes::resets_and_delays(&stage).await;
-    end(&stage).await;
+    let mut fixture = Fixture::start(sandbox, run_dir).await;
+    basic_faults::partitions(&mut fixture).await;
+    dynamic_partitions(&fixture).await;
+    refusals(&fixture).await;
+    basic_faults::clients(&fixture).await;
+    slow_consumer(&fixture).await;
+    basic_faults::overlapping_cuts(&mut fixture).await;
+    basic_faults::resets_and_delays(&fixture).await;
+    end(&fixture).await;
 }
 
 /// A client of the leader waits for an answer until the healing, and the controller's own questions don't.
-pub(crate) async fn slow_consumer(stage: &Stage) {
-    if stage.cluster().kind() == NetworkKind::Proxy {
-        let refused = stage.inject("slow-consumer", "all", 92, 1).await;
+pub(crate) async fn slow_consumer(fixture: &Fixture) {
+    if fixture.cluster().kind() == NetworkKind::Proxy {
+        let refused = fixture.inject("slow-consumer", "all", 92, 1).await;
         assert!(refused.evidence.contains("it needs the network netns or switch"));
         return;
     }
-    let (answers, mut own) = (Arc::new(AtomicU64::new(0)), control(stage, 2).await);
-    let mut client = Talk::with(stage.cluster().client_address(2), None).await.unwrap();
+    let (answers, mut own) = (Arc::new(AtomicU64::new(0)), control(fixture, 2).await);
+    let mut client = Connection::open(fixture.cluster().client_address(2), None)
+        .await
+        .unwrap();
     let counted = Arc::clone(&answers);
     // In a task of its own, the client goes on while the fault looks through the processes of the machine.
     let mut load = tokio::spawn(async move {
@@ -80,7 +82,7 @@ pub(crate) async fn slow_consumer(stage: &Stage) {
         }
     });
     let fault = async {
-        let injected = stage.inject("slow-consumer", "all", 92, 1).await;
+        let injected = fixture.inject("slow-consumer", "all", 92, 1).await;
         assert_eq!(
             (injected.outcome, &injected.nodes),
             (FaultOutcome::Took, &vec!["n3".into()]),
@@ -91,7 +93,7 @@ pub(crate) async fn slow_consumer(stage: &Stage) {
         assert_eq!(own.ask("ping", wait_limit()).await.as_deref(), Some("pong"));
         tokio::time::sleep(Duration::from_millis(100)).await;
         assert_eq!(answers.load(Relaxed), before);
-        stage.heal(injected).await;
+        fixture.heal(injected).await;
         while answers.load(Relaxed) == before {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -102,17 +104,17 @@ pub(crate) async fn slow_consumer(stage: &Stage) {
     }
 }
 
-pub(crate) async fn end(stage: &Stage) {
-    verify_healed(stage.cluster()).await.unwrap();
-    let left = stage.cluster().stop_all(wait_limit()).await;
+pub(crate) async fn end(fixture: &Fixture) {
+    verify_healed(fixture.cluster()).await.unwrap();
+    let left = fixture.cluster().stop_all(wait_limit()).await;
     assert!(left.is_empty(), "{left:?}");
-    assert!(stage.cluster().unexpected_exits().is_empty());
+    assert!(fixture.cluster().unexpected_exits().is_empty());
 }
 
 /// With `--tcp default` nothing is set.
 pub(crate) async fn tcp_default(sandbox: &Sandbox, run_dir: &Path) {
-    let stage = Stage::set(sandbox, run_dir).await;
-    let cluster = stage.cluster();
+    let fixture = Fixture::start(sandbox, run_dir).await;
+    let cluster = fixture.cluster();
     assert!(cluster.facts()["recovery of tcp"].contains("by default"));
     let namespace = format!("--net=/proc/{}/ns/net", cluster.status(0).pid().unwrap());
     let retries = std::process::Command::new("nsenter")
@@ -133,32 +135,32 @@ pub(crate) struct Echo {
     pub(crate) most_us: u64,
 }
 
-async fn control(stage: &Stage, node: usize) -> Talk {
-    let cluster = stage.cluster();
+async fn control(fixture: &Fixture, node: usize) -> Connection {
+    let cluster = fixture.cluster();
     let address = cluster.control_address(node);
-    Talk::with(address, cluster.control_source())
+    Connection::open(address, cluster.control_source())
         .await
         .expect("the controller's own way is never cut")
 }
 
-pub(crate) async fn echo(stage: &Stage, from: usize, to: usize, length: usize) -> Echo {
-    echo_awaiting(0, stage, from, to, length).await
+pub(crate) async fn echo(fixture: &Fixture, from: usize, to: usize, length: usize) -> Echo {
+    echo_awaiting(0, fixture, from, to, length).await
 }
 
 /// The number of datagrams in an echo.
 const COUNT: u64 = 60;
 
 /// An echo from n1 to n2 that waits for every datagram, so that a late one does not count as lost.
-pub(crate) async fn lossless_echo(stage: &Stage) -> Echo {
-    echo_awaiting(COUNT, stage, 0, 1, 64).await
+pub(crate) async fn lossless_echo(fixture: &Fixture) -> Echo {
+    echo_awaiting(COUNT, fixture, 0, 1, 64).await
 }
 
-async fn echo_awaiting(awaited: u64, stage: &Stage, from: usize, to: usize, length: usize) -> Echo {
+async fn echo_awaiting(awaited: u64, fixture: &Fixture, from: usize, to: usize, length: usize) -> Echo {
     let question = format!(
         "echo {} {COUNT} {length} {awaited}",
-        stage.cluster().peer_address(to)
+        fixture.cluster().peer_address(to)
     );
-    let answer = control(stage, from).await.ask(&question, wait_limit()).await;
+    let answer = control(fixture, from).await.ask(&question, wait_limit()).await;
     let answer = answer.expect("an answer");
     let numbers: Vec<u64> = answer
         .split(' ')
@@ -195,9 +197,9 @@ impl Echo {
     }
 }
 
-/// Whether a link shows it is for the nodes to say. Chance decides which packets are hit: it may take a few.
+/// Repeats an echo until the nodes see the effect. Chance decides which packets are hit.
 pub(crate) async fn eventually_seen(
-    stage: &Stage,
+    fixture: &Fixture,
     from: usize,
     to: usize,
     length: usize,
@@ -205,7 +207,7 @@ pub(crate) async fn eventually_seen(
 ) {
     let begun = Instant::now();
     loop {
-        let echo = echo(stage, from, to, length).await;
+        let echo = echo(fixture, from, to, length).await;
         if seen(echo) {
             return println!("      as the nodes see it: {echo:?}");
         }
@@ -214,16 +216,16 @@ pub(crate) async fn eventually_seen(
 }
 
 /// The first link among nodes that was hit.
-fn first_link(stage: &Stage, injected: &Injected) -> Option<(usize, usize)> {
+fn first_link(fixture: &Fixture, injected: &Injected) -> Option<(usize, usize)> {
     injected.links.iter().find_map(|link| {
         let (from, to) = link.split_once('>')?;
-        Some((stage.cluster().find(from)?, stage.cluster().find(to)?))
+        Some((fixture.cluster().find(from)?, fixture.cluster().find(to)?))
     })
 }
 
 /// Packets with a wrong IP header that a node's kernel has dropped.
-fn wrong_checksums(stage: &Stage, node: usize) -> u64 {
-    let pid = stage.cluster().status(node).pid().unwrap();
+fn wrong_checksums(fixture: &Fixture, node: usize) -> u64 {
+    let pid = fixture.cluster().status(node).pid().unwrap();
     let table = std::fs::read_to_string(format!("/proc/{pid}/net/netstat")).expect("counters");
     let mut rows = table.lines().filter_map(|line| line.strip_prefix("IpExt: "));
     let (names, counts) = (rows.next().unwrap(), rows.next().unwrap());
@@ -234,57 +236,57 @@ fn wrong_checksums(stage: &Stage, node: usize) -> u64 {
     of_checksums.unwrap().1.parse().unwrap()
 }
 
-async fn spoil_packets(stage: &mut Stage, name: &str, shape: &str, id: u64) {
-    let mut connections = stage.open_connections().await;
+async fn degrade_packets(fixture: &mut Fixture, name: &str, shape: &str, id: u64) {
+    let mut connections = fixture.open_connections().await;
     let length = if name == "rate" { 1_400 } else { 64 };
-    let checksums: Vec<u64> = (0..NODES).map(|node| wrong_checksums(stage, node)).collect();
-    let injected = stage.inject(name, shape, id, id).await;
+    let checksums: Vec<u64> = (0..NODES).map(|node| wrong_checksums(fixture, node)).collect();
+    let injected = fixture.inject(name, shape, id, id).await;
     assert_eq!(injected.outcome, FaultOutcome::Took, "{name} {shape}");
-    let link = first_link(stage, &injected);
-    let said = stage.say_everywhere(&mut connections).await;
+    let link = first_link(fixture, &injected);
+    let said = fixture.send_tokens(&mut connections).await;
     if let Some((from, to)) = link {
-        eventually_seen(stage, from, to, length, |echo| echo.shows(name)).await;
+        eventually_seen(fixture, from, to, length, |echo| echo.shows(name)).await;
         if name == "corrupt" {
             assert!(
-                wrong_checksums(stage, to) > checksums[to],
+                wrong_checksums(fixture, to) > checksums[to],
                 "the kernel of {to} has found nothing wrong"
             );
         }
     }
     if name == "hold" {
-        let held = scenes::among_nodes(stage);
-        stage.expect_heard(&mut connections, &said, &held).await;
+        let held = basic_faults::cut_links(fixture);
+        fixture.expect_received(&mut connections, &said, &held).await;
     }
-    stage.heal(injected).await;
+    fixture.heal(injected).await;
     // Nothing that TCP carries is lost for good, whatever was done to packets.
-    stage
-        .expect_heard(&mut connections, &said, &BTreeSet::new())
+    fixture
+        .expect_received(&mut connections, &said, &BTreeSet::new())
         .await;
     if let Some((from, to)) = link {
-        eventually_seen(stage, from, to, length, Echo::is_clear).await;
+        eventually_seen(fixture, from, to, length, Echo::is_clear).await;
     }
 }
 
 /// The forwarder's links carry streams only: clients see how long answers take, or that they don't come.
-async fn spoil_streams(stage: &mut Stage, name: &str, shape: &str, id: u64) {
-    let mut connections = stage.open_connections().await;
-    let cluster = stage.cluster().clone();
-    let mut talks = Vec::new();
+async fn degrade_streams(fixture: &mut Fixture, name: &str, shape: &str, id: u64) {
+    let mut connections = fixture.open_connections().await;
+    let cluster = fixture.cluster().clone();
+    let mut sessions = Vec::new();
     for node in 0..NODES {
-        talks.push(
-            Talk::with(cluster.client_address(node), None)
+        sessions.push(
+            Connection::open(cluster.client_address(node), None)
                 .await
                 .expect("a client"),
         );
     }
     let injected = {
-        let mut injecting = std::pin::pin!(stage.inject(name, shape, id, id));
+        let mut injecting = std::pin::pin!(fixture.inject(name, shape, id, id));
         loop {
             tokio::select! {
                 injected = &mut injecting => break injected,
                 () = async {
-                    for talk in &mut talks {
-                        talk.ask(&"ping".repeat(200), Duration::from_millis(300)).await;
+                    for connection in &mut sessions {
+                        connection.ask(&"ping".repeat(200), Duration::from_millis(300)).await;
                     }
                 } => {}
             }
@@ -310,42 +312,42 @@ async fn spoil_streams(stage: &mut Stage, name: &str, shape: &str, id: u64) {
             "5 ms there, 5 ms back: {took:?}"
         );
     }
-    let said = stage.say_everywhere(&mut connections).await;
+    let said = fixture.send_tokens(&mut connections).await;
     if name == "hold" {
-        let held = scenes::among_nodes(stage);
-        stage.expect_heard(&mut connections, &said, &held).await;
+        let held = basic_faults::cut_links(fixture);
+        fixture.expect_received(&mut connections, &said, &held).await;
     }
-    stage.heal(injected).await;
-    stage
-        .expect_heard(&mut connections, &said, &BTreeSet::new())
+    fixture.heal(injected).await;
+    fixture
+        .expect_received(&mut connections, &said, &BTreeSet::new())
         .await;
 }
 
-/// What several faults do to a link is done together, and each is healed by itself.
-async fn all_at_once(stage: &Stage) {
+/// Several faults on one link apply together, and are healed separately.
+async fn all_at_once(fixture: &Fixture) {
     println!("  all at once");
     let mut injected = Vec::new();
     for (id, name) in (2_000..).zip(TRAFFIC.into_iter().filter(|name| *name != "hold")) {
-        injected.push((name, stage.inject(name, "n1<>n2", id, id).await));
+        injected.push((name, fixture.inject(name, "n1<>n2", id, id).await));
     }
     for (name, injected) in &injected {
         assert_eq!(injected.outcome, FaultOutcome::Took, "{name}");
     }
-    eventually_seen(stage, 0, 1, 64, |echo| {
+    eventually_seen(fixture, 0, 1, 64, |echo| {
         ["delay", "loss", "duplicate"].iter().all(|name| echo.shows(name))
     })
     .await;
-    eventually_seen(stage, 0, 2, 64, Echo::is_clear).await;
+    eventually_seen(fixture, 0, 2, 64, Echo::is_clear).await;
     while let Some((name, last)) = injected.pop() {
-        stage.heal(last).await;
+        fixture.heal(last).await;
         if name == "loss" {
-            eventually_seen(stage, 0, 1, 64, |echo| {
+            eventually_seen(fixture, 0, 1, 64, |echo| {
                 echo.shows("delay") && echo.back == echo.sent
             })
             .await;
         }
     }
-    eventually_seen(stage, 0, 1, 64, Echo::is_clear).await;
+    eventually_seen(fixture, 0, 1, 64, Echo::is_clear).await;
 }
 
 /// How often the switch's thread has waited for something.
@@ -368,14 +370,14 @@ fn waits_of_the_switch() -> u64 {
     waits.trim().parse().unwrap()
 }
 
-/// The switch sleeps while links have no fault, is awake for those that have one, and sleeps again. Of what crosses a
-/// link while it changes hands nothing is lost, and nothing arrives twice.
-async fn left_to_the_kernel(stage: &Stage) {
+/// The switch's thread works only for links with a fault. While a link moves between it and the kernel, no packet is lost or
+/// duplicated.
+async fn fast_path(fixture: &Fixture) {
     println!("  left to the kernel");
-    assert!(stage.cluster().facts()["switch"].contains("links without a fault are left to the kernel"));
+    assert!(fixture.cluster().facts()["switch"].contains("links without a fault are left to the kernel"));
     let waits = async || {
         let before = waits_of_the_switch();
-        let echo = echo(stage, 0, 1, 64).await;
+        let echo = echo(fixture, 0, 1, 64).await;
         let waits = waits_of_the_switch() - before;
         println!(
             "      {waits} waits for {} datagrams, {} came back",
@@ -384,9 +386,9 @@ async fn left_to_the_kernel(stage: &Stage) {
         (waits, echo.sent + echo.back)
     };
     let (idle, datagrams) = waits().await;
-    // Questions after hardware addresses still come to it.
+    // It still gets ARP requests.
     assert!(idle < datagrams / 4, "{idle} waits");
-    let delay = stage.inject("delay", "n1>n2", 2_100, 1).await;
+    let delay = fixture.inject("delay", "n1>n2", 2_100, 1).await;
     // It wakes when a datagram arrives and when it is due, but not for the reply. On a busy machine one wake-up may serve several.
     let begun = Instant::now();
     while let (wakeups, datagrams) = waits().await
@@ -394,7 +396,7 @@ async fn left_to_the_kernel(stage: &Stage) {
     {
         assert!(begun.elapsed() < wait_limit(), "{wakeups} waits");
     }
-    let healed = delay.heal(&stage.context).await.expect("something to heal");
+    let healed = delay.heal(&fixture.context).await.expect("something to heal");
     assert!(
         healed.evidence.ends_with("the kernel serves them again"),
         "{}",
@@ -404,10 +406,10 @@ async fn left_to_the_kernel(stage: &Stage) {
     assert!(idle < datagrams / 4, "{idle} waits");
 
     let link = BTreeSet::from([Link::between(0, 1)]);
-    let cluster = stage.cluster();
+    let cluster = fixture.cluster();
     let mut changes = 0;
     while changes < 2 {
-        let mut crossing = std::pin::pin!(lossless_echo(stage));
+        let mut crossing = std::pin::pin!(lossless_echo(fixture));
         let echo = loop {
             let change = async {
                 cluster
@@ -424,30 +426,30 @@ async fn left_to_the_kernel(stage: &Stage) {
             }
         };
         cluster.lift(2_200).await.unwrap();
-        println!("      across {changes} changes of hands: {echo:?}");
+        println!("      across {changes} moves to the kernel and back: {echo:?}");
         assert_eq!((echo.back, echo.twice), (echo.sent, 0), "{echo:?}");
     }
 }
 
-/// Cuts that do not stay as they are.
-pub(crate) async fn uneasy_cuts(stage: &Stage) {
-    println!("  cuts that come and go, or stay for a reason");
-    let flapping = stage.inject("partition", "flapping", 3_000, 1).await;
+/// Partitions that flap, or last until a snapshot.
+pub(crate) async fn dynamic_partitions(fixture: &Fixture) {
+    println!("  partitions that flap, or last until a snapshot");
+    let flapping = fixture.inject("partition", "flapping", 3_000, 1).await;
     assert_eq!(flapping.outcome, FaultOutcome::Took);
     let begun = Instant::now();
     let mut changes = 0;
     let mut was_cut = true;
     while changes < 4 {
-        let is_cut = !stage.cluster().cut_links().is_empty();
+        let is_cut = !fixture.cluster().cut_links().is_empty();
         changes += u32::from(is_cut != was_cut);
         was_cut = is_cut;
         assert!(begun.elapsed() < wait_limit(), "{changes} changes");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
-    stage.heal(flapping).await;
-    assert!(stage.cluster().cut_links().is_empty());
+    fixture.heal(flapping).await;
+    assert!(fixture.cluster().cut_links().is_empty());
 
-    let standing = |applied, snapshot| {
+    let status_at = |applied, snapshot| {
         Some(Status {
             leader: Some("n3".into()),
             term: 1,
@@ -456,18 +458,18 @@ pub(crate) async fn uneasy_cuts(stage: &Stage) {
             ..Status::default()
         })
     };
-    *stage.eyes.standings.lock().unwrap() = vec![standing(10, 5); NODES];
-    let lagging = stage.inject("partition", "until-snapshot", 3_001, 1).await;
+    *fixture.stub_observer.statuses.lock().unwrap() = vec![status_at(10, 5); NODES];
+    let lagging = fixture.inject("partition", "until-snapshot", 3_001, 1).await;
     assert_eq!(lagging.outcome, FaultOutcome::Took);
-    let behind = stage.cluster().find(&lagging.nodes[0]).unwrap();
-    let mut healing = std::pin::pin!(lagging.heal(&stage.context));
+    let behind = fixture.cluster().find(&lagging.nodes[0]).unwrap();
+    let mut healing = std::pin::pin!(lagging.heal(&fixture.context));
     // Its log is enough while the leader has taken no snapshot since, or only one.
     for snapshot in [5, 90] {
         let early = tokio::time::timeout(Duration::from_millis(300), &mut healing).await;
         assert!(early.is_err(), "after {snapshot}");
-        let mut standings = stage.eyes.standings.lock().unwrap();
-        *standings = vec![standing(snapshot + 100, snapshot + 85); NODES];
-        standings[behind] = standing(10, 5);
+        let mut statuses = fixture.stub_observer.statuses.lock().unwrap();
+        *statuses = vec![status_at(snapshot + 100, snapshot + 85); NODES];
+        statuses[behind] = status_at(10, 5);
     }
     let healed = healing.await.unwrap();
     println!("      healed: {}", healed.evidence);
@@ -477,26 +479,26 @@ pub(crate) async fn uneasy_cuts(stage: &Stage) {
             .evidence
             .contains("has applied 10, and the leader's second snapshot since holds 175")
     );
-    *stage.eyes.standings.lock().unwrap() = vec![None; NODES];
+    *fixture.stub_observer.statuses.lock().unwrap() = vec![None; NODES];
 }
 
-/// Refusals are heard at once, unlike cuts.
-pub(crate) async fn refusals(stage: &Stage) {
+/// A rejected connection fails at once, unlike one over a cut link.
+pub(crate) async fn refusals(fixture: &Fixture) {
     println!("  refusals");
     let shapes = ["isolate-leader", "halves", "one-way-out", "n1>n2+n3"];
     for (id, shape) in (3_100..).zip(shapes) {
-        let injected = stage.inject("reject", shape, id, id).await;
+        let injected = fixture.inject("reject", shape, id, id).await;
         assert_eq!(injected.outcome, FaultOutcome::Took, "{shape}");
-        let (from, to) = first_link(stage, &injected).unwrap();
-        let question = format!("open {}", stage.cluster().peer_address(to));
-        let mut talk = control(stage, from).await;
-        // A forwarder takes a connection up before it breaks it.
-        if stage.cluster().kind() != NetworkKind::Proxy {
-            let answer = talk.ask(&question, wait_limit()).await.unwrap();
+        let (from, to) = first_link(fixture, &injected).unwrap();
+        let question = format!("open {}", fixture.cluster().peer_address(to));
+        let mut connection = control(fixture, from).await;
+        // The proxy accepts a connection before it resets it.
+        if fixture.cluster().kind() != NetworkKind::Proxy {
+            let answer = connection.ask(&question, wait_limit()).await.unwrap();
             assert!(answer.contains("refused"), "{shape}: {answer}");
         }
-        stage.heal(injected).await;
-        let answer = talk.ask(&question, wait_limit()).await.unwrap();
+        fixture.heal(injected).await;
+        let answer = connection.ask(&question, wait_limit()).await.unwrap();
         assert!(answer.parse::<usize>().is_ok(), "{shape}: {answer}");
     }
 }

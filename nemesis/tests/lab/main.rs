@@ -1,14 +1,15 @@
-//! Labs, clusters and faults as they really are: namespaces, processes, packets. Without arguments it is the test
+//! Tests of sandboxes, clusters and faults with real namespaces, processes and packets. Without arguments it is the test
 //! suite; with them it is one of the processes that the suite needs.
 #![expect(clippy::print_stdout, reason = "what a test sees belongs on its output")]
 
+mod basic_faults;
 mod clocks;
 mod differential_disk;
 mod disks;
 mod fixture;
 mod links;
 mod processes;
-mod scenes;
+mod schedules;
 mod settings;
 mod subprocess;
 mod suite;
@@ -26,7 +27,7 @@ fn main() {
         Some("doctor") => doctor(),
         Some("node") => test_node::main(&args[1..]),
         Some(subprocess::WITHOUT_TRACING) => subprocess::without_tracing(&args[1..]),
-        Some("scene") => scene(&args[1], &args[2], Path::new(&args[3])),
+        Some("scenario") => scenario(&args[1], &args[2], Path::new(&args[3])),
         _ => suite::run(&args),
     }
 }
@@ -56,8 +57,8 @@ fn search_path() -> SearchPath {
     }
 }
 
-/// `scene <name> <network> <run directory>`, in a process of its own, because a lab is entered only once.
-fn scene(name: &str, network: &str, run_dir: &Path) {
+/// `scenario <name> <network> <run directory>`, in a process of its own, because a sandbox is entered only once.
+fn scenario(name: &str, network: &str, run_dir: &Path) {
     let options = SandboxOptions {
         tcp: match name {
             "tcp-default" => TcpChoice::Default,
@@ -83,25 +84,25 @@ fn scene(name: &str, network: &str, run_dir: &Path) {
     let runtime = runtime.expect("a runtime");
     runtime.block_on(async {
         match name {
-            "play" => scenes::play(&sandbox, run_dir).await,
-            "spoil-links" => links::spoil(&sandbox, run_dir).await,
+            "basic-faults" => basic_faults::run_scenario(&sandbox, run_dir).await,
+            "degrade-links" => links::degrade(&sandbox, run_dir).await,
             "cut-links" => links::cut(&sandbox, run_dir).await,
             "tcp-default" => links::tcp_default(&sandbox, run_dir).await,
-            "clocks" => clocks::play(&sandbox, run_dir).await,
-            "processes" => processes::play(&sandbox, run_dir).await,
+            "clocks" => clocks::run_scenario(&sandbox, run_dir).await,
+            "processes" => processes::run_scenario(&sandbox, run_dir).await,
             "freeze" => processes::freeze(&sandbox, run_dir).await,
             "stay-frozen" => processes::stay_frozen(&sandbox, run_dir).await,
-            "stay-in-fault" => scenes::stay_in_fault(&sandbox, run_dir).await,
+            "stay-in-fault" => basic_faults::stay_in_fault(&sandbox, run_dir).await,
             "set-links" => settings::links(&sandbox, run_dir).await,
             "set-processes" => settings::processes(&sandbox, run_dir).await,
             "set-clocks" => settings::clocks(&sandbox, run_dir).await,
             "set-disks" => settings::disks(&sandbox, run_dir).await,
-            "disks" => disks::play(&sandbox, run_dir).await,
+            "disks" => disks::run_scenario(&sandbox, run_dir).await,
             "stay-in-disk-fault" => disks::stay_in_fault(&sandbox, run_dir).await,
-            "old-kernel" => scenes::old_kernel(&sandbox, run_dir).await,
+            "old-kernel" => basic_faults::old_kernel(&sandbox, run_dir).await,
             "wait" => std::future::pending().await,
             "handle" => handle_signals().await,
-            _ => panic!("no scene {name}"),
+            _ => panic!("no scenario {name}"),
         }
     });
 }

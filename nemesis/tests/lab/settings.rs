@@ -1,4 +1,4 @@
-//! Faults as strong as they are asked for, as the nodes themselves see it.
+//! The settings of faults take effect, as the nodes see them.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -9,70 +9,70 @@ use partita_nemesis::fault::{self, Injected};
 use partita_nemesis::sandbox::Sandbox;
 use partita_skip::wait_limit;
 
-use crate::clocks::Watch;
+use crate::clocks::ClockOffsets;
 use crate::disks::{ask, beneath, under_load};
-use crate::fixture::{NODES, Stage};
+use crate::fixture::{Fixture, NODES};
 use crate::links::{echo, end, eventually_seen, lossless_echo};
 
 fn text(text: &str) -> Value {
     Value::Text(text.into())
 }
 
-/// Injects, and insists that it took and says what was asked for.
+/// Injects, and asserts that the fault took effect and reports its settings.
 async fn inject(
-    stage: &Stage,
+    fixture: &Fixture,
     name: &str,
     shape: &str,
     id: u64,
     settings: &[(&str, Value)],
     what: &str,
 ) -> Injected {
-    let injected = stage.inject_with(name, shape, id, id, settings).await;
+    let injected = fixture.inject_with(name, shape, id, id, settings).await;
     assert_eq!(injected.outcome, FaultOutcome::Took, "{name}");
     assert!(injected.what.contains(what), "{}", injected.what);
     injected
 }
 
 pub(crate) async fn links(sandbox: &Sandbox, run_dir: &Path) {
-    let stage = &Stage::set(sandbox, run_dir).await;
+    let fixture = &Fixture::start(sandbox, run_dir).await;
     let percent = |percent| [("percent", Value::Whole(percent))];
     // Whatever the seed would draw.
     for id in 1..4 {
-        let loss = inject(stage, "loss", "n1>n2", id, &percent(50), "50 % lost").await;
+        let loss = inject(fixture, "loss", "n1>n2", id, &percent(50), "50 % lost").await;
         let (mut sent, mut back) = (0, 0);
         for _ in 0..8 {
-            let echo = echo(stage, 0, 1, 64).await;
+            let echo = echo(fixture, 0, 1, 64).await;
             (sent, back) = (sent + echo.sent, back + echo.back);
         }
         println!("      {back} of {sent} came back");
         // Six standard deviations of a fair coin, thrown as often.
         let off = (back * 2).abs_diff(sent) as f64;
         assert!(off <= 6.0 * (sent as f64).sqrt(), "{back} of {sent}");
-        stage.heal(loss).await;
+        fixture.heal(loss).await;
     }
-    let loss = inject(stage, "loss", "n1>n2", 4, &percent(100), "100 % lost").await;
-    assert_eq!(echo(stage, 0, 1, 64).await.back, 0);
-    stage.heal(loss).await;
-    let twice = inject(stage, "duplicate", "n1>n2", 5, &percent(100), "100 % twice").await;
-    eventually_seen(stage, 0, 1, 64, |seen| {
+    let loss = inject(fixture, "loss", "n1>n2", 4, &percent(100), "100 % lost").await;
+    assert_eq!(echo(fixture, 0, 1, 64).await.back, 0);
+    fixture.heal(loss).await;
+    let twice = inject(fixture, "duplicate", "n1>n2", 5, &percent(100), "100 % twice").await;
+    eventually_seen(fixture, 0, 1, 64, |seen| {
         (seen.back, seen.twice) == (seen.sent, seen.sent)
     })
     .await;
-    stage.heal(twice).await;
-    let corrupted = inject(stage, "corrupt", "n1>n2", 6, &percent(100), "100 % corrupted").await;
-    assert_eq!(echo(stage, 0, 1, 64).await.back, 0);
-    stage.heal(corrupted).await;
-    let held = inject(stage, "reorder", "n1>n2", 7, &percent(33), "33 % overtaken").await;
-    stage.heal(held).await;
+    fixture.heal(twice).await;
+    let corrupted = inject(fixture, "corrupt", "n1>n2", 6, &percent(100), "100 % corrupted").await;
+    assert_eq!(echo(fixture, 0, 1, 64).await.back, 0);
+    fixture.heal(corrupted).await;
+    let held = inject(fixture, "reorder", "n1>n2", 7, &percent(33), "33 % overtaken").await;
+    fixture.heal(held).await;
 
     let settings = [("delay_ms", Value::Whole(170)), ("jitter_ms", Value::Whole(0))];
-    let delay = inject(stage, "delay", "n1>n2", 8, &settings, "170 ms later, on").await;
-    let seen = lossless_echo(stage).await;
+    let delay = inject(fixture, "delay", "n1>n2", 8, &settings, "170 ms later, on").await;
+    let seen = lossless_echo(fixture).await;
     assert!(seen.back > 0 && seen.least_us >= 170_000, "{seen:?}");
-    stage.heal(delay).await;
+    fixture.heal(delay).await;
     let settings = [("delay_ms", Value::Whole(1)), ("jitter_ms", Value::Whole(300))];
     let delay = inject(
-        stage,
+        fixture,
         "delay",
         "n1>n2",
         9,
@@ -80,33 +80,33 @@ pub(crate) async fn links(sandbox: &Sandbox, run_dir: &Path) {
         "1 ms later, and evenly up to 300 ms more",
     )
     .await;
-    let seen = lossless_echo(stage).await;
+    let seen = lossless_echo(fixture).await;
     assert!(seen.least_us >= 1_000 && seen.most_us >= 100_000, "{seen:?}");
-    stage.heal(delay).await;
+    fixture.heal(delay).await;
 
     // Of 60 datagrams of more than 1400 bytes in 180 ms, and what waits 0.3 s, no more than these can pass.
     let narrow = [("bytes_per_second", Value::Whole(20_000))];
-    let rate = inject(stage, "rate", "n1>n2", 10, &narrow, "20 kB a second").await;
+    let rate = inject(fixture, "rate", "n1>n2", 10, &narrow, "20 kB a second").await;
     // A sender that is held up takes longer, and gets more through.
-    eventually_seen(stage, 0, 1, 1_400, |seen| seen.back < 15).await;
-    stage.heal(rate).await;
-    end(stage).await;
+    eventually_seen(fixture, 0, 1, 1_400, |seen| seen.back < 15).await;
+    fixture.heal(rate).await;
+    end(fixture).await;
 }
 
-/// How often a node is seen to stand still is for the fault's own probe to count.
+/// The fault's own probe measures how often the node is stopped.
 pub(crate) async fn processes(sandbox: &Sandbox, run_dir: &Path) {
-    let stage = &Stage::set(sandbox, run_dir).await;
+    let fixture = &Fixture::start(sandbox, run_dir).await;
     for (id, percent) in [(1, 5), (2, 60)] {
         let settings = [("percent", Value::Whole(percent))];
         let what = format!("n1: {percent} % of the time left");
-        let cpu = inject(stage, "cpu", "n1", id, &settings, &what).await;
-        stage.heal(cpu).await;
+        let cpu = inject(fixture, "cpu", "n1", id, &settings, &what).await;
+        fixture.heal(cpu).await;
     }
-    end(stage).await;
+    end(fixture).await;
 }
 
 pub(crate) async fn clocks(sandbox: &Sandbox, run_dir: &Path) {
-    let stage = &Stage::set_with_clocks(sandbox, run_dir).await;
+    let fixture = &Fixture::start_with_clocks(sandbox, run_dir).await;
     if let Some(why) = fault::find("clock-jump").unwrap().impossible() {
         println!("not here: {why}");
         return;
@@ -117,20 +117,20 @@ pub(crate) async fn clocks(sandbox: &Sandbox, run_dir: &Path) {
     for id in 1..4 {
         let settings = [("by_ms", Value::Whole(-90_000)), clock("wall")];
         let what = "n1: wall clock 90.000 s behind";
-        let jump = inject(stage, "clock-jump", "n1", id, &settings, what).await;
+        let jump = inject(fixture, "clock-jump", "n1", id, &settings, what).await;
         assert_eq!(jump.what, what, "the other clock is left alone");
-        let seen = Watch::look(stage, 0).await;
+        let seen = ClockOffsets::look(fixture, 0).await;
         assert!(
             *seen.wall.start() <= -90 * SECOND && *seen.wall.end() >= -90 * SECOND,
             "{:?}",
             seen.wall
         );
-        stage.heal(jump).await;
+        fixture.heal(jump).await;
     }
     for (id, both) in [(10, "monotonic"), (11, "both")] {
         let settings = [("by_ms", Value::Whole(1_500)), clock(both)];
         let jump = inject(
-            stage,
+            fixture,
             "clock-jump",
             "n1",
             id,
@@ -144,11 +144,11 @@ pub(crate) async fn clocks(sandbox: &Sandbox, run_dir: &Path) {
             "{}",
             jump.what
         );
-        stage.heal(jump).await;
+        fixture.heal(jump).await;
     }
     let settings = [("rate", Value::Fraction(0.25)), clock("both")];
     let skew = inject(
-        stage,
+        fixture,
         "clock-skew",
         "n1",
         20,
@@ -156,19 +156,19 @@ pub(crate) async fn clocks(sandbox: &Sandbox, run_dir: &Path) {
         "wall clock 0.250 times as fast",
     )
     .await;
-    let before = Watch::look(stage, 0).await;
+    let before = ClockOffsets::look(fixture, 0).await;
     tokio::time::sleep(Duration::from_millis(400)).await;
-    let after = Watch::look(stage, 0).await;
+    let after = ClockOffsets::look(fixture, 0).await;
     let lost = before.monotonic.end() - after.monotonic.start();
     assert!(lost >= 300 * 1_000_000, "{lost} ns lost in 400 ms or more");
-    stage.heal(skew).await;
-    let strobe = inject(stage, "clock-strobe", "n1", 21, &[clock("wall")], "wall clock").await;
+    fixture.heal(skew).await;
+    let strobe = inject(fixture, "clock-strobe", "n1", 21, &[clock("wall")], "wall clock").await;
     assert!(!strobe.what.contains("monotonic"), "{}", strobe.what);
-    stage.heal(strobe).await;
-    end(stage).await;
+    fixture.heal(strobe).await;
+    end(fixture).await;
 }
 
-/// What every node does meanwhile: with a file that is meant, and with one that is not.
+/// The load of each node: on a file that matches the pattern, and on one that does not.
 const LOAD: [&str; 5] = [
     "write a.wal 10 q",
     "sync a.wal",
@@ -178,14 +178,14 @@ const LOAD: [&str; 5] = [
 ];
 
 async fn inject_under_load(
-    stage: &Stage,
+    fixture: &Fixture,
     name: &str,
     id: u64,
     settings: &[(&str, Value)],
     what: &str,
 ) -> Injected {
-    let injecting = inject(stage, name, "n1", id, settings, what);
-    under_load(stage, injecting, &LOAD).await
+    let injecting = inject(fixture, name, "n1", id, settings, what);
+    under_load(fixture, injecting, &LOAD).await
 }
 
 pub(crate) async fn disks(sandbox: &Sandbox, run_dir: &Path) {
@@ -193,14 +193,14 @@ pub(crate) async fn disks(sandbox: &Sandbox, run_dir: &Path) {
         println!("not here: {obstacle}");
         return;
     }
-    let stage = &Stage::set_on_disks(sandbox, run_dir).await;
+    let fixture = &Fixture::start_on_disks(sandbox, run_dir).await;
     let has_mounts = std::fs::read_to_string("/proc/self/mounts")
         .unwrap()
         .contains("partita ");
     for question in LOAD {
-        assert!(!ask(stage, 0, question).await.contains("error"));
+        assert!(!ask(fixture, 0, question).await.contains("error"));
     }
-    syncs_of_some_files(stage).await;
+    syncs_of_some_files(fixture).await;
     let io_errors = fault::find("io-errors").unwrap();
     for (on, needs_mounts) in [("read", true), ("write", true), ("all", true), ("fsync", false)] {
         let settings = [("on", text(on))].into_iter().collect();
@@ -208,90 +208,91 @@ pub(crate) async fn disks(sandbox: &Sandbox, run_dir: &Path) {
         assert_eq!(why.is_some(), needs_mounts && !has_mounts, "{on}: {why:?}");
     }
     if has_mounts {
-        refusals_of_some_calls(stage).await;
-        refusals_of_some_files(stage).await;
+        refusals_of_some_calls(fixture).await;
+        refusals_of_some_files(fixture).await;
     } else {
         for on in ["read", "write", "all"] {
-            let skipped = stage
+            let skipped = fixture
                 .inject_with("io-errors", "n1", 30, 30, &[("on", text(on))])
                 .await;
             assert_eq!(skipped.outcome, FaultOutcome::Skipped);
             assert!(skipped.evidence.contains("fsyncs only"), "{}", skipped.evidence);
         }
     }
-    damage(stage).await;
-    end(stage).await;
+    damage(fixture).await;
+    end(fixture).await;
 }
 
-async fn syncs_of_some_files(stage: &Stage) {
+async fn syncs_of_some_files(fixture: &Fixture) {
     let files = || ("files", text("*.wal"));
     let settings = [("ms", Value::Whole(1_300)), files()];
     let what = "n1: each fsync takes 1300 ms longer (of `*.wal`)";
-    let slow = inject_under_load(stage, "slow-fsync", 1, &settings, what).await;
+    let slow = inject_under_load(fixture, "slow-fsync", 1, &settings, what).await;
     let begun = Instant::now();
-    assert_eq!(ask(stage, 0, "sync a.wal").await, "done");
+    assert_eq!(ask(fixture, 0, "sync a.wal").await, "done");
     assert!(
         begun.elapsed() >= Duration::from_millis(1_300),
         "{:?}",
         begun.elapsed()
     );
-    stage.heal(slow).await;
+    fixture.heal(slow).await;
 
     let what = "n1: no fsync comes back (of `*.wal`)";
-    let stuck = inject_under_load(stage, "stuck-fsync", 2, &[files()], what).await;
-    assert_eq!(ask(stage, 0, "sync b.snap").await, "done");
-    let mut syncing = std::pin::pin!(ask(stage, 0, "sync a.wal"));
+    let stuck = inject_under_load(fixture, "stuck-fsync", 2, &[files()], what).await;
+    assert_eq!(ask(fixture, 0, "sync b.snap").await, "done");
+    let mut syncing = std::pin::pin!(ask(fixture, 0, "sync a.wal"));
     let waited = tokio::time::timeout(Duration::from_millis(300), &mut syncing).await;
     assert!(waited.is_err(), "{waited:?}");
-    stage.heal(stuck).await;
+    fixture.heal(stuck).await;
     assert_eq!(syncing.await, "done");
 
     let settings = [("on", text("fsync")), files()];
     let errors = inject_under_load(
-        stage,
+        fixture,
         "io-errors",
         3,
         &settings,
         "n1: EIO for each fsync (of `*.wal`)",
     )
     .await;
-    assert!(ask(stage, 0, "sync a.wal").await.contains("os error 5"));
-    assert_eq!(ask(stage, 0, "sync b.snap").await, "done");
-    assert_eq!(ask(stage, 0, "write a.wal 10 q").await, "done");
-    stage.heal(errors).await;
+    assert!(ask(fixture, 0, "sync a.wal").await.contains("os error 5"));
+    assert_eq!(ask(fixture, 0, "sync b.snap").await, "done");
+    assert_eq!(ask(fixture, 0, "write a.wal 10 q").await, "done");
+    fixture.heal(errors).await;
 
-    // Nobody meets what is of no file.
+    // A pattern that matches no file hits no call.
     let nothing = [("ms", Value::Whole(20)), ("files", text("*.none"))];
-    let injecting = stage.inject_with("slow-fsync", "n1", 4, 4, &nothing);
-    let unmet = under_load(stage, injecting, &LOAD).await;
+    let injecting = fixture.inject_with("slow-fsync", "n1", 4, 4, &nothing);
+    let unmet = under_load(fixture, injecting, &LOAD).await;
     assert_eq!(unmet.outcome, FaultOutcome::Uncertain);
     assert!(unmet.evidence.contains("n1: 0 fsyncs"), "{}", unmet.evidence);
-    stage.heal(unmet).await;
+    fixture.heal(unmet).await;
 }
 
-/// Each for itself: what is read, written and synced.
-async fn refusals_of_some_calls(stage: &Stage) {
+/// Reads, writes and syncs can fail separately.
+async fn refusals_of_some_calls(fixture: &Fixture) {
     for (id, on) in (10..).zip(["read", "write", "fsync", "all"]) {
-        // Read before, so that the kernel would have it at hand.
-        let cluster = stage.cluster();
-        let mut talk = crate::fixture::Talk::with(cluster.control_address(0), cluster.control_source())
-            .await
-            .unwrap();
-        let patience = wait_limit();
-        let kept = talk.ask("keep b.snap", patience).await.unwrap();
+        // Read it first, so that it is in the page cache.
+        let cluster = fixture.cluster();
+        let mut connection =
+            crate::fixture::Connection::open(cluster.control_address(0), cluster.control_source())
+                .await
+                .unwrap();
+        let limit = wait_limit();
+        let kept = connection.ask("keep b.snap", limit).await.unwrap();
         assert!(kept.contains('q'), "{kept}");
-        assert_eq!(talk.ask("again", patience).await.as_ref(), Some(&kept));
+        assert_eq!(connection.ask("again", limit).await.as_ref(), Some(&kept));
         let what = match on {
             "all" => "EIO for everything".to_owned(),
             on => format!("EIO for each {on}"),
         };
-        let errors = inject_under_load(stage, "io-errors", id, &[("on", text(on))], &what).await;
+        let errors = inject_under_load(fixture, "io-errors", id, &[("on", text(on))], &what).await;
         for (call, question) in [
             ("read", "read b.snap"),
             ("write", "write b.snap 1 q"),
             ("fsync", "sync b.snap"),
         ] {
-            let answer = ask(stage, 0, question).await;
+            let answer = ask(fixture, 0, question).await;
             assert_eq!(
                 answer.contains("os error 5"),
                 on == call || on == "all",
@@ -299,48 +300,53 @@ async fn refusals_of_some_calls(stage: &Stage) {
             );
         }
         if on == "read" {
-            // It is told while others go on.
+            // The page cache is dropped asynchronously.
             let begun = Instant::now();
-            while !talk.ask("again", patience).await.unwrap().contains("os error 5") {
-                assert!(begun.elapsed() < patience, "what was read before is still read");
+            while !connection
+                .ask("again", limit)
+                .await
+                .unwrap()
+                .contains("os error 5")
+            {
+                assert!(begun.elapsed() < limit, "what was read before is still read");
             }
         }
-        stage.heal(errors).await;
-        assert!(talk.ask("again", patience).await.unwrap().contains('q'));
+        fixture.heal(errors).await;
+        assert!(connection.ask("again", limit).await.unwrap().contains('q'));
     }
 }
 
-async fn refusals_of_some_files(stage: &Stage) {
+async fn refusals_of_some_files(fixture: &Fixture) {
     let files = || ("files", text("*.wal"));
     let settings = [("on", text("read")), files()];
     let errors = inject_under_load(
-        stage,
+        fixture,
         "io-errors",
         20,
         &settings,
         "EIO for each read (of `*.wal`)",
     )
     .await;
-    assert!(ask(stage, 0, "read a.wal").await.contains("os error 5"));
-    assert!(ask(stage, 0, "read b.snap").await.contains('q'));
-    stage.heal(errors).await;
+    assert!(ask(fixture, 0, "read a.wal").await.contains("os error 5"));
+    assert!(ask(fixture, 0, "read b.snap").await.contains('q'));
+    fixture.heal(errors).await;
 
-    let full = inject_under_load(stage, "disk-full", 21, &[files()], "(of `*.wal`)").await;
+    let full = inject_under_load(fixture, "disk-full", 21, &[files()], "(of `*.wal`)").await;
     for (question, is_refused) in [
         ("write a.wal 1 q", true),
         ("write new.wal 1 q", true),
         ("write b.snap 1 q", false),
         ("write new.snap 1 q", false),
     ] {
-        let answer = ask(stage, 0, question).await;
+        let answer = ask(fixture, 0, question).await;
         assert_eq!(answer.contains("os error 28"), is_refused, "{question}: {answer}");
     }
-    stage.heal(full).await;
-    assert_eq!(ask(stage, 0, "write new.wal 1 q").await, "done");
+    fixture.heal(full).await;
+    assert_eq!(ask(fixture, 0, "write new.wal 1 q").await, "done");
 }
 
-/// Bit by bit, or by more; of the files and the nodes that are asked for.
-async fn damage(stage: &Stage) {
+/// Each kind of damage, on the selected files and nodes.
+async fn damage(fixture: &Fixture) {
     for node in 0..NODES {
         for question in [
             "write a.wal 9000 q",
@@ -348,7 +354,7 @@ async fn damage(stage: &Stage) {
             "write b.snap 9000 q",
             "sync b.snap",
         ] {
-            assert_eq!(ask(stage, node, question).await, "done");
+            assert_eq!(ask(fixture, node, question).await, "done");
         }
     }
     let settings = |damage| [("damage", text(damage)), ("files", text("*.wal"))];
@@ -358,12 +364,12 @@ async fn damage(stage: &Stage) {
         (42, "zeros", "n2: a block lost (of `*.wal`)"),
     ];
     for (id, damage, what) in cases {
-        let before = beneath(stage, 1);
-        let rot = inject(stage, "bit-rot", "n2", id, &settings(damage), what).await;
+        let before = beneath(fixture, 1);
+        let rot = inject(fixture, "bit-rot", "n2", id, &settings(damage), what).await;
         assert!(!rot.evidence.contains("no quorum"), "{}", rot.evidence);
         let is_promise_lost = rot.evidence.contains("had been promised");
         assert_eq!(is_promise_lost, damage != "flip", "{}", rot.evidence);
-        let mut after = beneath(stage, 1);
+        let mut after = beneath(fixture, 1);
         let (was, is) = (
             &before["a.wal"],
             after.insert("a.wal".into(), before["a.wal"].clone()).unwrap(),
@@ -375,17 +381,17 @@ async fn damage(stage: &Stage) {
             "truncate" => assert!(changed == 0 && (was.len() - 4_096..was.len()).contains(&is.len())),
             _ => assert!((1..=4_096).contains(&changed) && is.contains(&0) && is.len() == was.len()),
         }
-        stage.heal(rot).await;
-        assert_eq!(beneath(stage, 1), before);
+        fixture.heal(rot).await;
+        assert_eq!(beneath(fixture, 1), before);
     }
-    // Without being asked for, most nodes keep good copies; if asked for, they do not, and that is said.
-    let drawn = inject(stage, "bit-rot", "minority", 43, &[], "a bit flipped").await;
+    // By default a majority keeps good copies. Damage to more nodes must be asked for, and is reported.
+    let drawn = inject(fixture, "bit-rot", "minority", 43, &[], "a bit flipped").await;
     assert!((1..=2).contains(&drawn.nodes.len()) && !drawn.evidence.contains("no quorum"));
-    stage.heal(drawn).await;
+    fixture.heal(drawn).await;
     for (id, shape, hit) in [(44, "majority", 3), (45, "all", NODES)] {
-        let before: Vec<_> = (0..NODES).map(|node| beneath(stage, node)).collect();
+        let before: Vec<_> = (0..NODES).map(|node| beneath(fixture, node)).collect();
         let asked_for = inject(
-            stage,
+            fixture,
             "bit-rot",
             shape,
             id,
@@ -393,18 +399,18 @@ async fn damage(stage: &Stage) {
             "an end cut off",
         )
         .await;
-        let changed = (0..NODES).filter(|&node| beneath(stage, node) != before[node]);
+        let changed = (0..NODES).filter(|&node| beneath(fixture, node) != before[node]);
         assert_eq!((changed.count(), asked_for.nodes.len()), (hit, hit), "{shape}");
         assert!(
             asked_for.evidence.contains("no quorum need have good copies"),
             "{}",
             asked_for.evidence
         );
-        stage.heal(asked_for).await;
+        fixture.heal(asked_for).await;
     }
     // Where no such file is, nothing is done.
     let none = [("damage", text("zeros")), ("files", text("*.none"))];
-    let nothing = stage.inject_with("bit-rot", "n2", 46, 46, &none).await;
+    let nothing = fixture.inject_with("bit-rot", "n2", 46, 46, &none).await;
     assert_eq!(nothing.outcome, FaultOutcome::Uncertain);
     assert!(
         nothing
@@ -418,5 +424,5 @@ async fn damage(stage: &Stage) {
         "{}",
         nothing.evidence
     );
-    stage.heal(nothing).await;
+    fixture.heal(nothing).await;
 }

@@ -1,4 +1,4 @@
-//! Running scenes as processes of their own, as root or as an ordinary user, and finding what they leave.
+//! Running scenarios as processes of their own, as root or as an ordinary user, and finding what they leave.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use nix::libc;
 use partita_skip::wait_limit;
 
-/// Who runs a scene.
+/// Who runs a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Who {
+pub(crate) enum RunAs {
     /// The user who runs the suite.
     Self_,
     /// `nobody`; only root can become that.
@@ -28,11 +28,11 @@ pub(crate) enum Who {
     WithoutTracing,
     /// `nobody`, likewise.
     NobodyWithoutTracing,
-    /// Root in name only, in a user namespace that allows no others.
-    Caged,
+    /// Root of a user namespace that allows no nested ones.
+    WithoutNamespaces,
 }
 
-impl Who {
+impl RunAs {
     fn command(self, program: &Path) -> Command {
         let wrapped = |wrapper: &str, args: &[&str]| {
             let mut command = Command::new(wrapper);
@@ -40,34 +40,34 @@ impl Who {
             command
         };
         match self {
-            Who::Self_ => Command::new(program),
-            Who::Nobody => wrapped("setpriv", &["--reuid=65534", "--regid=65534", "--clear-groups"]),
-            Who::NobodyWithFuse => {
+            RunAs::Self_ => Command::new(program),
+            RunAs::Nobody => wrapped("setpriv", &["--reuid=65534", "--regid=65534", "--clear-groups"]),
+            RunAs::NobodyWithFuse => {
                 let script = "mount -t tmpfs tmpfs /mnt && mknod -m 666 /mnt/fuse c 10 229 && \
                               mount --bind /mnt/fuse /dev/fuse && \
                               exec setpriv --reuid=65534 --regid=65534 --clear-groups \"$@\"";
                 wrapped("unshare", &["--mount", "sh", "-c", script, "sh"])
             }
-            Who::WithoutFuse => {
+            RunAs::WithoutFuse => {
                 let script = "{ [ ! -e /dev/fuse ] || { mount --bind /dev/fuse /dev/fuse && \
                               mount -o remount,bind,nodev /dev/fuse; }; } && exec \"$@\"";
                 wrapped("unshare", &["--mount", "sh", "-c", script, "sh"])
             }
-            Who::WithoutUnifiedGroups => {
+            RunAs::WithoutUnifiedGroups => {
                 let script = "umount -a -l -t cgroup2 && exec \"$@\"";
                 wrapped("unshare", &["--mount", "sh", "-c", script, "sh"])
             }
-            Who::WithoutTracing => {
+            RunAs::WithoutTracing => {
                 let mut command = Command::new(program);
                 command.arg(WITHOUT_TRACING).arg(program);
                 command
             }
-            Who::NobodyWithoutTracing => {
-                let mut command = Who::Nobody.command(program);
+            RunAs::NobodyWithoutTracing => {
+                let mut command = RunAs::Nobody.command(program);
                 command.arg(WITHOUT_TRACING).arg(program);
                 command
             }
-            Who::Caged => {
+            RunAs::WithoutNamespaces => {
                 let script = "echo 0 >/proc/sys/user/max_user_namespaces && \
                               echo 0 >/proc/sys/user/max_pid_namespaces && exec \"$@\"";
                 wrapped(
@@ -79,10 +79,10 @@ impl Who {
     }
 }
 
-/// The argument that has this program forbid tracing, and begin the one that follows.
+/// The argument that makes this program forbid ptrace, and execute the next argument.
 pub(crate) const WITHOUT_TRACING: &str = "without-tracing";
 
-/// Never returns: begins a program that gets EPERM whenever it wants to trace a process, and so do all that it begins.
+/// Executes a program in which ptrace fails with EPERM, as it does in all descendants.
 pub(crate) fn without_tracing(args: &[String]) -> ! {
     let step = |code: u32, k: u32, if_not: u8| libc::sock_filter {
         code: u16::try_from(code).unwrap(),
@@ -128,32 +128,38 @@ pub(crate) fn is_root() -> bool {
 }
 
 /// A folder that anyone may use, with a copy of this program that anyone may run.
-pub(crate) struct Theatre {
+pub(crate) struct TestDir {
     folder: tempfile::TempDir,
 }
 
-impl Theatre {
-    pub(crate) fn open() -> Theatre {
+impl TestDir {
+    pub(crate) fn open() -> TestDir {
         let folder = tempfile::tempdir().expect("a folder");
         fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o777)).unwrap();
-        // By a process of its own: what other tests begin meanwhile would have a copy of ours open for writing for a
-        // moment, and nobody can run a program that somebody may write to.
+        // Copy in a child process. Otherwise processes that other tests fork would briefly inherit our writable descriptor,
+        // and exec would fail with ETXTBSY.
         let copied = Command::new("install")
             .arg(std::env::current_exe().unwrap())
             .arg(folder.path().join("lab"))
             .status();
         assert!(copied.expect("install").success());
-        Theatre { folder }
+        TestDir { folder }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    pub(crate) fn begin(&self, who: Who, name: &str, args: &[&str], search_path: Option<&Path>) -> Scene {
+    pub(crate) fn begin(
+        &self,
+        run_as: RunAs,
+        name: &str,
+        args: &[&str],
+        search_path: Option<&Path>,
+    ) -> Scenario {
         let output = self.path(&format!("{name}.out"));
         let file = File::create(&output).unwrap();
-        let mut command = who.command(&self.path("lab"));
+        let mut command = run_as.command(&self.path("lab"));
         command
             .args(args)
             .stdin(Stdio::null())
@@ -163,34 +169,34 @@ impl Theatre {
         if let Some(folder) = search_path {
             command.env("SEARCH_PATH", folder);
         }
-        let child = command.spawn().expect("the scene begins");
-        Scene {
+        let child = command.spawn().expect("the scenario begins");
+        Scenario {
             name: name.to_owned(),
             child,
             output,
         }
     }
 
-    /// A scene in a lab.
-    pub(crate) fn scene(&self, who: Who, scene: &str, network: &str) -> Scene {
-        let name = format!("{scene}-{network}-{who:?}");
+    /// A scenario in a sandbox.
+    pub(crate) fn scenario(&self, run_as: RunAs, scenario: &str, network: &str) -> Scenario {
+        let name = format!("{scenario}-{network}-{run_as:?}");
         let run_dir = self.path(&format!("run-{name}"));
         self.begin(
-            who,
+            run_as,
             &name,
-            &["scene", scene, network, run_dir.to_str().unwrap()],
+            &["scenario", scenario, network, run_dir.to_str().unwrap()],
             None,
         )
     }
 }
 
-pub(crate) struct Scene {
+pub(crate) struct Scenario {
     name: String,
     pub(crate) child: Child,
     output: PathBuf,
 }
 
-impl Scene {
+impl Scenario {
     pub(crate) fn output(&self) -> String {
         fs::read_to_string(&self.output).unwrap_or_default()
     }
@@ -199,7 +205,7 @@ impl Scene {
         self.child.id().cast_signed()
     }
 
-    /// Waits until the scene has printed a line that begins so.
+    /// Waits until the scenario has printed a line with this prefix.
     pub(crate) fn wait_for(&mut self, line: &str) {
         let begun = Instant::now();
         while !self
@@ -251,16 +257,16 @@ impl Scene {
     }
 }
 
-impl Drop for Scene {
+impl Drop for Scenario {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// A process as one can find it again: its pid and when it started.
+/// The identity of a process: its pid and start time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Known {
+pub(crate) struct ProcessIdentity {
     pub(crate) pid: i32,
     started: u64,
 }
@@ -273,17 +279,18 @@ fn stat_field(pid: i32, index: usize) -> Option<String> {
         .map(str::to_owned)
 }
 
-pub(crate) fn known(pid: i32) -> Option<Known> {
-    Some(Known {
+pub(crate) fn identify(pid: i32) -> Option<ProcessIdentity> {
+    Some(ProcessIdentity {
         pid,
         started: stat_field(pid, 19)?.parse().ok()?,
     })
 }
 
-impl Known {
+impl ProcessIdentity {
     /// Neither ended nor a zombie.
     pub(crate) fn lives(self) -> bool {
-        known(self.pid) == Some(self) && !matches!(stat_field(self.pid, 0).as_deref(), None | Some("Z" | "X"))
+        identify(self.pid) == Some(self)
+            && !matches!(stat_field(self.pid, 0).as_deref(), None | Some("Z" | "X"))
     }
 }
 
@@ -296,7 +303,7 @@ fn pids() -> Vec<i32> {
 }
 
 /// The processes that carry the mark of this controller.
-pub(crate) fn marked(controller: i32) -> BTreeSet<Known> {
+pub(crate) fn marked(controller: i32) -> BTreeSet<ProcessIdentity> {
     let is_marked = |pid: &i32| {
         let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
         let mark = environment
@@ -308,13 +315,13 @@ pub(crate) fn marked(controller: i32) -> BTreeSet<Known> {
     pids()
         .into_iter()
         .filter(is_marked)
-        .filter_map(known)
-        .filter(|known| known.lives())
+        .filter_map(identify)
+        .filter(|identify| identify.lives())
         .collect()
 }
 
 /// A process and all that descend from it.
-pub(crate) fn tree(root: i32) -> BTreeSet<Known> {
+pub(crate) fn tree(root: i32) -> BTreeSet<ProcessIdentity> {
     let mut tree = BTreeSet::from([root]);
     loop {
         let before = tree.len();
@@ -325,17 +332,17 @@ pub(crate) fn tree(root: i32) -> BTreeSet<Known> {
         });
         tree.extend(children.collect::<Vec<_>>());
         if tree.len() == before {
-            return tree.into_iter().filter_map(known).collect();
+            return tree.into_iter().filter_map(identify).collect();
         }
     }
 }
 
 /// Every namespace that any thread of these processes is in, and that this process is not.
-pub(crate) fn namespaces_of(processes: &BTreeSet<Known>) -> BTreeSet<String> {
+pub(crate) fn namespaces_of(processes: &BTreeSet<ProcessIdentity>) -> BTreeSet<String> {
     let own = namespaces(std::process::id().cast_signed());
     processes
         .iter()
-        .flat_map(|known| namespaces(known.pid))
+        .flat_map(|identify| namespaces(identify.pid))
         .filter(|namespace| !own.contains(namespace))
         .collect()
 }
@@ -356,7 +363,7 @@ fn namespaces(pid: i32) -> BTreeSet<String> {
 
 /// Those of the namespaces that still exist: `lsns` knows them by their processes and their mounts. Numbers are
 /// reused, so a namespace whose first process is `newer` than this does not count.
-pub(crate) fn still_there(namespaces: &BTreeSet<String>, newer: Known) -> Vec<String> {
+pub(crate) fn still_there(namespaces: &BTreeSet<String>, newer: ProcessIdentity) -> Vec<String> {
     let output = Command::new("lsns")
         .args(["-n", "-r", "-o", "NS,TYPE,PID"])
         .output()
@@ -367,7 +374,7 @@ pub(crate) fn still_there(namespaces: &BTreeSet<String>, newer: Known) -> Vec<St
         let (Some(number), Some(kind)) = (fields.next(), fields.next()) else {
             return false;
         };
-        let holder = fields.next().and_then(|pid| pid.parse().ok()).and_then(known);
+        let holder = fields.next().and_then(|pid| pid.parse().ok()).and_then(identify);
         let is_old = holder.is_none_or(|holder| holder.started <= newer.started);
         is_old && namespaces.contains(&format!("{kind}:[{number}]"))
     };

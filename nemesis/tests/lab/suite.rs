@@ -1,4 +1,4 @@
-//! The tests, few at a time: they start processes by the dozen and measure times, but most of what they do is to wait.
+//! The tests, a few at a time: they start dozens of processes, but mostly wait.
 
 mod clocks;
 mod disks;
@@ -16,7 +16,9 @@ use nix::sys::signal::Signal;
 use partita_nemesis::clean;
 use partita_nemesis::sandbox::{NetworkChoice, SearchPath};
 
-use crate::subprocess::{Theatre, Who, eventually, is_root, known, marked, namespaces_of, still_there, tree};
+use crate::subprocess::{
+    RunAs, TestDir, eventually, identify, is_root, marked, namespaces_of, still_there, tree,
+};
 
 /// `Err` is a reason to skip.
 type Test = fn() -> Result<(), String>;
@@ -34,7 +36,7 @@ const TESTS: &[(&str, Test)] = &[
         clocks::as_user,
     ),
     (
-        "clocks_are_changed_by_a_library_where_none_may_be_traced",
+        "clocks_are_changed_by_faketime_without_ptrace",
         clocks::without_tracing,
     ),
     ("disks_fail_as_root", disks::as_root),
@@ -57,19 +59,16 @@ const TESTS: &[(&str, Test)] = &[
         everything_without_namespaces,
     ),
     ("disks_fail_for_an_ordinary_user", disks::as_user),
-    ("what_is_set_is_what_links_do", settings::links),
-    (
-        "syncs_fail_where_no_file_system_of_ours_can_be_mounted",
-        disks::without_fuse,
-    ),
+    ("settings_apply_to_links", settings::links),
+    ("syncs_fail_without_fuse", disks::without_fuse),
     ("streams_are_degraded_by_a_proxy", links::behind_a_proxy),
     ("packet_filters_refuse_what_they_cannot_do", links::by_filters),
     ("tcp_is_left_alone_if_asked", links::tcp_default),
-    ("what_is_set_is_what_processes_do", settings::processes),
-    ("what_is_set_is_what_clocks_do", settings::clocks),
-    ("what_is_set_is_what_disks_do", settings::disks),
+    ("settings_apply_to_processes", settings::processes),
+    ("settings_apply_to_clocks", settings::clocks),
+    ("settings_apply_to_disks", settings::disks),
     (
-        "what_is_set_is_what_disks_do_where_only_syncs_can_fail",
+        "settings_apply_to_disks_where_only_syncs_can_fail",
         settings::disks_without_fuse,
     ),
     ("without_a_bound_on_back_off_connections_are_reset", old_kernel),
@@ -85,7 +84,7 @@ const TESTS: &[(&str, Test)] = &[
     ("runs_side_by_side_do_not_disturb_each_other", side_by_side),
     ("signals_and_exit_codes_pass_through", signals_and_exit_codes),
     ("auto_falls_back_and_says_why", auto_falls_back),
-    ("the_doctor_finds_this_machine_well", the_doctor),
+    ("doctor_finds_nothing_missing", the_doctor),
 ];
 
 /// These run when all others are done. Entering a sandbox cleans up, which would remove what they look for.
@@ -102,7 +101,7 @@ const ALONE: &[(&str, Test)] = &[
 
 const AT_A_TIME: usize = 8;
 
-/// How a reason to skip begins that no package can remedy.
+/// The prefix of a reason to skip that no package can remedy.
 const KERNEL: &str = "this kernel does not allow it: ";
 
 /// Runs those tests whose names contain one of the arguments, or all.
@@ -155,7 +154,7 @@ fn passes(name: &str, test: Test) -> bool {
     true
 }
 
-/// What a netns lab and these tests of it need.
+/// What a netns sandbox and these tests of it need.
 fn need_tools() -> Result<(), String> {
     let search = SearchPath::from_environment();
     let packages = [("iptables-restore", "iptables"), ("lsns", "util-linux")];
@@ -179,58 +178,64 @@ fn everything_in_namespaces_as_root() -> Result<(), String> {
     need_root()?;
     need_tools()?;
     need_netns()?;
-    Theatre::open().scene(Who::Self_, "play", "netns").succeed();
+    TestDir::open()
+        .scenario(RunAs::Self_, "basic-faults", "netns")
+        .succeed();
     Ok(())
 }
 
 fn everything_in_namespaces_as_user() -> Result<(), String> {
     need_tools()?;
-    let who = if is_root() { Who::Nobody } else { Who::Self_ };
-    need_user_namespaces(who)?;
-    let theatre = Theatre::open();
-    let mut scene = theatre.scene(who, "play", "netns");
-    scene.succeed();
-    assert!(scene.output().contains("without root, in a user namespace"));
+    let run_as = if is_root() { RunAs::Nobody } else { RunAs::Self_ };
+    need_user_namespaces(run_as)?;
+    let test_dir = TestDir::open();
+    let mut scenario = test_dir.scenario(run_as, "basic-faults", "netns");
+    scenario.succeed();
+    assert!(scenario.output().contains("without root, in a user namespace"));
     Ok(())
 }
 
 /// Not every machine has namespaces, even for root.
 fn need_netns() -> Result<(), String> {
-    need_user_namespaces(Who::Self_)
+    need_user_namespaces(RunAs::Self_)
 }
 
 /// Not every machine lets ordinary users have them.
-fn need_user_namespaces(who: Who) -> Result<(), String> {
-    let theatre = Theatre::open();
-    let mut scene = theatre.scene(who, "exit", "auto");
-    scene.wait();
-    if scene.output().contains("a namespace for each node works here") {
+fn need_user_namespaces(run_as: RunAs) -> Result<(), String> {
+    let test_dir = TestDir::open();
+    let mut scenario = test_dir.scenario(run_as, "exit", "auto");
+    scenario.wait();
+    if scenario.output().contains("a namespace for each node works here") {
         Ok(())
     } else {
-        Err(scene.output().trim().to_owned())
+        Err(scenario.output().trim().to_owned())
     }
 }
 
 fn everything_behind_a_proxy() -> Result<(), String> {
-    let who = if is_root() { Who::Nobody } else { Who::Self_ };
-    Theatre::open().scene(who, "play", "proxy").succeed();
+    let run_as = if is_root() { RunAs::Nobody } else { RunAs::Self_ };
+    TestDir::open()
+        .scenario(run_as, "basic-faults", "proxy")
+        .succeed();
     Ok(())
 }
 
 fn old_kernel() -> Result<(), String> {
     need_tools()?;
-    need_user_namespaces(Who::Self_)?;
-    Theatre::open().scene(Who::Self_, "old-kernel", "netns").succeed();
+    need_user_namespaces(RunAs::Self_)?;
+    TestDir::open()
+        .scenario(RunAs::Self_, "old-kernel", "netns")
+        .succeed();
     Ok(())
 }
 
 /// Namespaces that allow no further ones stand in for a machine that allows none.
-fn need_cage() -> Result<(), String> {
+fn need_restricted_namespace() -> Result<(), String> {
     let script = "echo 0 >/proc/sys/user/max_user_namespaces";
-    let caged = Command::new("unshare")
+    let restricted = Command::new("unshare")
         .args(["--user", "--map-root-user", "sh", "-c", script])
         .output();
-    match caged {
+    match restricted {
         Ok(output) if output.status.success() => Ok(()),
         Ok(output) => Err(format!(
             "unshare --user: {}",
@@ -241,11 +246,11 @@ fn need_cage() -> Result<(), String> {
 }
 
 fn everything_without_namespaces() -> Result<(), String> {
-    need_cage()?;
-    let theatre = Theatre::open();
-    let mut scene = theatre.scene(Who::Caged, "play", "auto");
-    scene.succeed();
-    let output = scene.output();
+    need_restricted_namespace()?;
+    let test_dir = TestDir::open();
+    let mut scenario = test_dir.scenario(RunAs::WithoutNamespaces, "basic-faults", "auto");
+    scenario.succeed();
+    let output = scenario.output();
     assert!(
         output.contains("proxy: root may not make namespaces of its own here")
             && output.contains("no namespaces")
@@ -256,40 +261,40 @@ fn everything_without_namespaces() -> Result<(), String> {
 fn a_killed_controller_leaves_nothing() -> Result<(), String> {
     need_tools()?;
     need_netns()?;
-    let mut who: Vec<(Who, &str)> = ["netns", "switch", "proxy"]
-        .map(|network| (Who::Self_, network))
+    let mut run_as: Vec<(RunAs, &str)> = ["netns", "switch", "proxy"]
+        .map(|network| (RunAs::Self_, network))
         .into();
     if is_root() {
-        who.extend(["netns", "switch", "proxy"].map(|network| (Who::Nobody, network)));
+        run_as.extend(["netns", "switch", "proxy"].map(|network| (RunAs::Nobody, network)));
     }
-    if need_cage().is_ok() {
-        who.push((Who::Caged, "auto"));
+    if need_restricted_namespace().is_ok() {
+        run_as.push((RunAs::WithoutNamespaces, "auto"));
     }
-    for (who, network) in who {
+    for (run_as, network) in run_as {
         for kill_inner in [false, true] {
-            if kill_inner && who == Who::Caged {
+            if kill_inner && run_as == RunAs::WithoutNamespaces {
                 continue;
             }
-            killed(who, network, kill_inner);
+            killed(run_as, network, kill_inner);
         }
     }
     Ok(())
 }
 
-fn killed(who: Who, network: &str, kill_inner: bool) {
-    let theatre = Theatre::open();
-    let mut scene = theatre.scene(who, "stay-in-fault", network);
-    scene.wait_for("in fault");
-    let processes = tree(scene.pid());
+fn killed(run_as: RunAs, network: &str, kill_inner: bool) {
+    let test_dir = TestDir::open();
+    let mut scenario = test_dir.scenario(run_as, "stay-in-fault", network);
+    scenario.wait_for("in fault");
+    let processes = tree(scenario.pid());
     assert!(
-        marked(scene.pid()).len() >= 4,
+        marked(scenario.pid()).len() >= 4,
         "one of five is killed:\n{}",
-        scene.output()
+        scenario.output()
     );
     let namespaces = namespaces_of(&processes);
-    let last = *processes.iter().max_by_key(|known| known.pid).unwrap();
+    let last = *processes.iter().max_by_key(|identify| identify.pid).unwrap();
     println!(
-        "  {who:?} {network}: {} processes, {} namespaces",
+        "  {run_as:?} {network}: {} processes, {} namespaces",
         processes.len(),
         namespaces.len()
     );
@@ -301,38 +306,38 @@ fn killed(who: Who, network: &str, kill_inner: bool) {
     if kill_inner {
         let inner = processes
             .iter()
-            .find(|known| known.pid != scene.pid())
+            .find(|identify| identify.pid != scenario.pid())
             .expect("the controller");
         let controller = tree(inner.pid);
         assert!(controller.len() >= 5, "it is the nodes' parent");
         nix::sys::signal::kill(nix::unistd::Pid::from_raw(inner.pid), Signal::SIGKILL).unwrap();
-        assert_eq!(scene.wait().code(), Some(128 + 9));
+        assert_eq!(scenario.wait().code(), Some(128 + 9));
     } else {
-        scene.signal(Signal::SIGKILL);
-        scene.wait();
+        scenario.signal(Signal::SIGKILL);
+        scenario.wait();
     }
     eventually("every process ends", || {
-        marked(scene.pid()).is_empty() && processes.iter().all(|process| !process.lives())
+        marked(scenario.pid()).is_empty() && processes.iter().all(|process| !process.lives())
     });
     eventually("every namespace vanishes", || {
         still_there(&namespaces, last).is_empty()
     });
     // Groups outlive what was in them, until the next start.
     clean::clean_groups();
-    assert_eq!(processes::groups_of(scene.pid()), Vec::<String>::new());
+    assert_eq!(processes::groups_of(scenario.pid()), Vec::<String>::new());
 }
 
 fn side_by_side() -> Result<(), String> {
     need_tools()?;
-    let (first, second) = (Theatre::open(), Theatre::open());
+    let (first, second) = (TestDir::open(), TestDir::open());
     let networks = if need_netns().is_ok() {
         ["netns", "proxy"]
     } else {
         ["proxy"; 2]
     };
     for network in networks {
-        let mut ours = first.scene(Who::Self_, "stay-in-fault", network);
-        let mut theirs = second.scene(Who::Self_, "stay-in-fault", network);
+        let mut ours = first.scenario(RunAs::Self_, "stay-in-fault", network);
+        let mut theirs = second.scenario(RunAs::Self_, "stay-in-fault", network);
         ours.wait_for("in fault");
         theirs.wait_for("in fault");
         let before = marked(theirs.pid());
@@ -340,7 +345,7 @@ fn side_by_side() -> Result<(), String> {
         ours.wait();
         eventually("ours end", || marked(ours.pid()).is_empty());
         clean::clean();
-        let mut third = first.scene(Who::Self_, "exit", network);
+        let mut third = first.scenario(RunAs::Self_, "exit", network);
         assert_eq!(third.wait().code(), Some(7));
         assert_eq!(marked(theirs.pid()), before);
         assert!(before.len() >= 4 && before.iter().all(|process| process.lives()));
@@ -364,10 +369,10 @@ fn dead_controller() -> (u32, String) {
     )
 }
 
-/// What happens if the kernel's own means fail: the first process of a lab's PID namespace bears no mark, but its
-/// children do.
+/// The fallback if the kernel does not kill the controller. The first process of a sandbox's PID namespace has no mark, but
+/// its children do.
 fn clean_kills_a_leftover_controller() -> Result<(), String> {
-    need_cage()?;
+    need_restricted_namespace()?;
     let (pid, namespace) = dead_controller();
     let script = format!("PARTITA_RUN=r:{pid}:1:{namespace} sleep 86400 & wait");
     let mut outer = Command::new("unshare")
@@ -390,17 +395,17 @@ fn clean_kills_a_leftover_controller() -> Result<(), String> {
     let removed: Vec<i32> = clean::clean().into_iter().map(|removed| removed.pid).collect();
     let inner: Vec<_> = processes
         .into_iter()
-        .filter(|known| known.pid != outer_pid)
+        .filter(|identify| identify.pid != outer_pid)
         .collect();
     assert!(
-        inner.iter().all(|known| removed.contains(&known.pid)),
+        inner.iter().all(|identify| removed.contains(&identify.pid)),
         "{removed:?} {inner:?}"
     );
     assert!(
         !removed.contains(&outer_pid),
         "it is neither marked nor in the namespace"
     );
-    eventually("they end", || inner.iter().all(|known| !known.lives()));
+    eventually("they end", || inner.iter().all(|identify| !identify.lives()));
     outer.wait().unwrap();
     Ok(())
 }
@@ -451,15 +456,15 @@ fn clean_kills_only_the_abandoned() -> Result<(), String> {
     eventually("they end", || {
         pids[..2]
             .iter()
-            .all(|pid| !known(*pid).is_some_and(|known| known.lives()))
+            .all(|pid| !identify(*pid).is_some_and(|identify| identify.lives()))
     });
-    assert!(pids[2..].iter().all(|pid| known(*pid).unwrap().lives()));
+    assert!(pids[2..].iter().all(|pid| identify(*pid).unwrap().lives()));
 
-    // Every start sweeps too.
+    // Every start cleans up too.
     let mut swept = sleeper(&marks[0]);
-    let theatre = Theatre::open();
-    let mut scene = theatre.scene(Who::Self_, "exit", "auto");
-    assert_eq!(scene.wait().code(), Some(7));
+    let test_dir = TestDir::open();
+    let mut scenario = test_dir.scenario(RunAs::Self_, "exit", "auto");
+    assert_eq!(scenario.wait().code(), Some(7));
     eventually("it is swept", || swept.try_wait().unwrap().is_some());
     for sleeper in &mut sleepers {
         let _ = sleeper.kill();
@@ -470,48 +475,51 @@ fn clean_kills_only_the_abandoned() -> Result<(), String> {
 
 fn signals_and_exit_codes() -> Result<(), String> {
     need_netns()?;
-    let theatre = Theatre::open();
+    let test_dir = TestDir::open();
     for network in ["auto", "proxy"] {
-        assert_eq!(theatre.scene(Who::Self_, "exit", network).wait().code(), Some(7));
+        assert_eq!(
+            test_dir.scenario(RunAs::Self_, "exit", network).wait().code(),
+            Some(7)
+        );
         // Before the controller has handlers of its own.
         for signal in [Signal::SIGTERM, Signal::SIGINT] {
-            let mut scene = theatre.scene(Who::Self_, "wait", network);
-            scene.wait_for(if network == "auto" { "netns" } else { "proxy" });
-            let processes = tree(scene.pid());
-            scene.signal(signal);
-            // Ended by the outer process's own default, or by what it makes of the inner one's end.
-            let status = scene.wait();
+            let mut scenario = test_dir.scenario(RunAs::Self_, "wait", network);
+            scenario.wait_for(if network == "auto" { "netns" } else { "proxy" });
+            let processes = tree(scenario.pid());
+            scenario.signal(signal);
+            // The outer process dies of the signal, or passes on the inner one's status.
+            let status = scenario.wait();
             assert!(!status.success(), "{status}");
             eventually("both end", || processes.iter().all(|process| !process.lives()));
         }
         // Once it has, it is asked and not killed.
         for signal in [Signal::SIGTERM, Signal::SIGINT] {
-            let mut scene = theatre.scene(Who::Self_, "handle", network);
-            scene.wait_for("handlers are set");
+            let mut scenario = test_dir.scenario(RunAs::Self_, "handle", network);
+            scenario.wait_for("handlers are set");
             // To the whole group, as the terminal and `timeout` do: it must still come only once.
-            scene.signal_group(signal);
-            assert_eq!(scene.wait().code(), Some(9), "{}", scene.output());
+            scenario.signal_group(signal);
+            assert_eq!(scenario.wait().code(), Some(9), "{}", scenario.output());
         }
     }
     Ok(())
 }
 
 fn auto_falls_back() -> Result<(), String> {
-    let theatre = Theatre::open();
-    let tools = theatre.path("tools");
+    let test_dir = TestDir::open();
+    let tools = test_dir.path("tools");
     std::fs::create_dir(&tools).unwrap();
-    let run_dir = theatre.path("run");
+    let run_dir = test_dir.path("run");
     let begin = |network: &str| {
-        theatre.begin(
-            Who::Self_,
+        test_dir.begin(
+            RunAs::Self_,
             "exit",
-            &["scene", "exit", network, run_dir.to_str().unwrap()],
+            &["scenario", "exit", network, run_dir.to_str().unwrap()],
             Some(&tools),
         )
     };
     let mut auto = begin("auto");
     assert_eq!(auto.wait().code(), Some(7));
-    need_user_namespaces(Who::Self_)?;
+    need_user_namespaces(RunAs::Self_)?;
     assert!(
         auto.output()
             .contains("joined by our own switch; iptables is not installed (apt-get install iptables)"),
@@ -531,7 +539,7 @@ fn auto_falls_back() -> Result<(), String> {
             .unwrap_err()
             .contains("auto, netns, switch or proxy")
     );
-    // Something that is there but does not work is tried, and found out.
+    // A tool that is installed but broken is detected.
     let broken = tools.join("iptables-restore");
     std::fs::write(&broken, "#!/bin/sh\necho 'no such table' >&2; exit 3\n").unwrap();
     std::fs::set_permissions(&broken, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
@@ -543,23 +551,23 @@ fn auto_falls_back() -> Result<(), String> {
 
 fn the_doctor() -> Result<(), String> {
     need_tools()?;
-    let theatre = Theatre::open();
-    if need_cage().is_ok() {
-        let mut caged = theatre.begin(Who::Caged, "doctor-caged", &["doctor"], None);
-        assert_eq!(caged.wait().code(), Some(1));
+    let test_dir = TestDir::open();
+    if need_restricted_namespace().is_ok() {
+        let mut restricted = test_dir.begin(RunAs::WithoutNamespaces, "doctor-caged", &["doctor"], None);
+        assert_eq!(restricted.wait().code(), Some(1));
         assert!(
-            caged.output().contains("network namespaces: false"),
+            restricted.output().contains("network namespaces: false"),
             "{}",
-            caged.output()
+            restricted.output()
         );
         assert!(
-            caged.output().contains("user.max_user_namespaces"),
+            restricted.output().contains("user.max_user_namespaces"),
             "{}",
-            caged.output()
+            restricted.output()
         );
     }
-    need_user_namespaces(Who::Self_)?;
-    let mut doctor = theatre.begin(Who::Self_, "doctor", &["doctor"], None);
+    need_user_namespaces(RunAs::Self_)?;
+    let mut doctor = test_dir.begin(RunAs::Self_, "doctor", &["doctor"], None);
     doctor.succeed();
     let output = doctor.output();
     if is_root() {

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// Every token that a peer has said to us.
+/// Every token received from a peer.
 type Heard = Arc<Mutex<BTreeSet<String>>>;
 
 /// Never returns: `node <peer port's address> <client port's address> <address of a peer>...`
@@ -24,7 +24,7 @@ pub(crate) fn main(args: &[String]) {
     let mirror = UdpSocket::bind(address(&args[0])).expect("the peer port is free for datagrams");
     thread::spawn(move || reflect(&mirror));
     for peer in args[2..].iter().map(address) {
-        thread::spawn(move || chatter(peer));
+        thread::spawn(move || send_heartbeats(peer));
     }
     for client in clients.incoming().flatten() {
         let heard = Arc::clone(&heard);
@@ -37,7 +37,7 @@ fn listen(peers: &TcpListener, heard: &Heard) {
         let heard = Arc::clone(heard);
         thread::spawn(move || {
             for token in BufReader::new(peer).lines().map_while(Result::ok) {
-                // Chatter is not remembered.
+                // Heartbeats are not recorded.
                 if !token.is_empty() {
                     heard.lock().unwrap().insert(token);
                 }
@@ -54,8 +54,8 @@ fn reflect(mirror: &UdpSocket) {
     }
 }
 
-/// Sends so many datagrams to a node, one every three milliseconds, and listens for another 400 ms: how many came
-/// back, how many of them twice and how many after a later one, and how long the quickest and the slowest took, in us.
+/// Sends `count` datagrams to a node, one every 3 ms. Listens for another 400 ms, and until `awaited` have come back.
+/// Returns how many came back, how many twice and how many out of order, and the shortest and longest round trip in us.
 fn echo(to: SocketAddr, count: u32, length: usize, awaited: usize) -> std::io::Result<String> {
     let socket = UdpSocket::bind("0.0.0.0:0")?;
     socket.set_read_timeout(Some(Duration::from_millis(1)))?;
@@ -64,8 +64,7 @@ fn echo(to: SocketAddr, count: u32, length: usize, awaited: usize) -> std::io::R
     let mut sent: Vec<Instant> = Vec::new();
     let mut datagram = [0; 2_048];
     loop {
-        // By the clock and not by the last: a kernel may make a wait of 1 ms one of 8 ms, and few datagrams do not
-        // fill a narrow link.
+        // Send on a fixed schedule: a wait of 1 ms may take 8 ms, and too few datagrams would not saturate a rate limit.
         while sent.len() < count as usize && begun.elapsed() >= Duration::from_millis(3 * sent.len() as u64) {
             let number = u32::try_from(sent.len()).unwrap_or(u32::MAX);
             datagram[..4].copy_from_slice(&number.to_le_bytes());
@@ -89,7 +88,7 @@ fn echo(to: SocketAddr, count: u32, length: usize, awaited: usize) -> std::io::R
 }
 
 /// Something crosses every link all the time, as heartbeats do.
-fn chatter(peer: SocketAddr) {
+fn send_heartbeats(peer: SocketAddr) {
     loop {
         if let Ok(mut stream) = TcpStream::connect_timeout(&peer, Duration::from_millis(200)) {
             while stream.write_all(b"\n").is_ok() {
@@ -187,6 +186,7 @@ fn serve(client: TcpStream, heard: &Heard) {
                     to.parse().expect("an address"),
                     number(count),
                     number(length) as usize,
+                    number(awaited) as usize,
                 );
                 echoed.unwrap_or_else(|error| format!("error {error}"))
             }

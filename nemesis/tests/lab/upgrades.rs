@@ -1,4 +1,4 @@
-//! Nodes that get another release of their program, and go back to their own or not, as the target bears it.
+//! Upgrades, and downgrades if the target supports them.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,26 +10,26 @@ use partita_nemesis::CommandSpec;
 use partita_nemesis::fault::{Administrator, BoxFuture, Changed};
 use partita_nemesis::schedule::verify_healed;
 
-use crate::fixture::{NODES, Stage};
+use crate::fixture::{Fixture, NODES};
 use crate::processes::{pids, took};
 
 /// What the nodes run.
-fn programs(stage: &Stage) -> BTreeSet<PathBuf> {
+fn programs(fixture: &Fixture) -> BTreeSet<PathBuf> {
     let executable = |pid: &i32| std::fs::read_link(format!("/proc/{pid}/exe")).unwrap();
-    pids(stage).iter().map(executable).collect()
+    pids(fixture).iter().map(executable).collect()
 }
 
 /// Nodes that can go back do so.
-pub(crate) async fn there_and_back(stage: &Stage, run_dir: &Path) {
+pub(crate) async fn with_downgrade(fixture: &Fixture, run_dir: &Path) {
     println!("  upgrades");
-    let none = stage.inject("upgrade", "all", 70, 1).await;
+    let none = fixture.inject("upgrade", "all", 70, 1).await;
     assert_eq!(none.outcome, FaultOutcome::Skipped);
     let own = std::env::current_exe().unwrap().canonicalize().unwrap();
     let other = run_dir.canonicalize().unwrap().join("other-release");
     std::fs::copy(&own, &other).unwrap();
-    let cluster = stage.cluster();
+    let cluster = fixture.cluster();
     for node in 0..NODES {
-        let command = Stage::command(cluster, node);
+        let command = Fixture::command(cluster, node);
         let other = CommandSpec {
             program: other.clone(),
             ..command.clone()
@@ -37,29 +37,29 @@ pub(crate) async fn there_and_back(stage: &Stage, run_dir: &Path) {
         let other = Some(Box::new(other));
         cluster.set_command(node, CommandSpec { other, ..command });
     }
-    let run = || programs(stage);
-    let injected = took(stage, "upgrade", "all", 71).await;
+    let run = || programs(fixture);
+    let injected = took(fixture, "upgrade", "all", 71).await;
     assert_eq!(run(), BTreeSet::from([other.clone()]));
     // Any restart keeps this.
-    let kill = took(stage, "kill", "one", 72).await;
-    stage.heal(kill).await;
+    let kill = took(fixture, "kill", "one", 72).await;
+    fixture.heal(kill).await;
     assert_eq!(run(), BTreeSet::from([other.clone()]));
-    stage.heal(injected).await;
+    fixture.heal(injected).await;
     assert_eq!(run(), BTreeSet::from([own.clone()]));
-    let injected = took(stage, "upgrade", "minority", 73).await;
+    let injected = took(fixture, "upgrade", "minority", 73).await;
     assert_eq!(run(), BTreeSet::from([own.clone(), other]));
-    stage.heal(injected).await;
-    // It is undone also where nobody undoes it.
-    drop(took(stage, "upgrade", "n1", 74).await);
-    let amiss = verify_healed(cluster).await.unwrap_err();
-    assert_eq!(amiss, ["n1 is started with its other program"]);
+    fixture.heal(injected).await;
+    // The final healing undoes it too.
+    drop(took(fixture, "upgrade", "n1", 74).await);
+    let leftovers = verify_healed(cluster).await.unwrap_err();
+    assert_eq!(leftovers, ["n1 is started with its other program"]);
     cluster.final_heal().unwrap();
-    stage.wait_until_it_answers(0).await;
+    fixture.wait_until_it_answers(0).await;
     assert_eq!(run(), BTreeSet::from([own]));
     verify_healed(cluster).await.unwrap();
 }
 
-/// The operator of a target that bears little. It has no other calls.
+/// The administrator of a target with restricted upgrades. It has no other calls.
 struct Strict {
     can_upgrade: bool,
 }
@@ -107,34 +107,34 @@ impl Administrator for Strict {
 }
 
 /// Nodes that can't go back keep the other release, and that is no fault that is left. It follows
-/// [`there_and_back`], which has told the nodes of their other program, and comes last.
-pub(crate) async fn for_good(stage: &mut Stage) {
-    println!("  upgrades for good");
-    let own = programs(stage);
-    stage.context.administrator = Some(Arc::new(Strict { can_upgrade: false }));
-    let refused = stage.inject("upgrade", "one", 100, 1).await;
+/// [`with_downgrade`], which has told the nodes of their other program, and comes last.
+pub(crate) async fn without_downgrade(fixture: &mut Fixture) {
+    println!("  upgrades without a downgrade");
+    let own = programs(fixture);
+    fixture.context.administrator = Some(Arc::new(Strict { can_upgrade: false }));
+    let refused = fixture.inject("upgrade", "one", 100, 1).await;
     assert_eq!(refused.outcome, FaultOutcome::Skipped);
     assert_eq!(refused.evidence, "it skips a release");
-    assert_eq!(programs(stage), own);
+    assert_eq!(programs(fixture), own);
 
-    stage.context.administrator = Some(Arc::new(Strict { can_upgrade: true }));
-    let injected = took(stage, "upgrade", "one", 101).await;
+    fixture.context.administrator = Some(Arc::new(Strict { can_upgrade: true }));
+    let injected = took(fixture, "upgrade", "one", 101).await;
     assert_eq!(injected.nodes.len(), NODES, "it bears no mixed releases");
-    let other = programs(stage);
+    let other = programs(fixture);
     assert!(other.is_disjoint(&own) && other.len() == 1, "{other:?}");
-    let before = pids(stage);
-    let healed = injected.heal(&stage.context).await.unwrap();
+    let before = pids(fixture);
+    let healed = injected.heal(&fixture.context).await.unwrap();
     assert_eq!(healed.outcome, FaultOutcome::Took);
     assert_eq!(
         healed.evidence,
         "the nodes can't go back to their own program: its files are newer now; so all keep the other one"
     );
-    verify_healed(stage.cluster()).await.unwrap();
-    assert!(stage.cluster().final_heal().unwrap().is_empty());
-    assert_eq!(pids(stage), before, "nobody starts them again for it");
-    let again = stage.inject("upgrade", "all", 102, 1).await;
+    verify_healed(fixture.cluster()).await.unwrap();
+    assert!(fixture.cluster().final_heal().unwrap().is_empty());
+    assert_eq!(pids(fixture), before, "nobody starts them again for it");
+    let again = fixture.inject("upgrade", "all", 102, 1).await;
     assert_eq!(again.outcome, FaultOutcome::Skipped);
-    let kill = took(stage, "kill", "all", 103).await;
-    stage.heal(kill).await;
-    assert_eq!(programs(stage), other, "a restart keeps the new program");
+    let kill = took(fixture, "kill", "all", 103).await;
+    fixture.heal(kill).await;
+    assert_eq!(programs(fixture), other, "a restart keeps the new program");
 }

@@ -1,4 +1,4 @@
-//! Any bytes, as what comes at the port for peers: frames.
+//! Arbitrary bytes as frames on the peer port.
 
 #![no_main]
 

@@ -102,7 +102,7 @@ mod tests {
         loop {
             rounds += 1;
             let next = chunk(&snapshot, 9, offset);
-            // One that is ahead is not taken; one that came before changes nothing.
+            // A chunk that is ahead is ignored, and a duplicate changes nothing.
             let ahead = chunk(&snapshot, 9, offset + CHUNK_BYTES_MAX as u64);
             if offset > 0 {
                 assert_eq!(arriving.take(ahead), Arrived::Wanted { index: 9, offset });
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_snapshot_begins_anew() {
+    fn a_newer_snapshot_restarts_the_transfer() {
         let mut arriving = Arriving::default();
         let large = vec![1; CHUNK_BYTES_MAX + 1];
         assert_eq!(

@@ -76,7 +76,7 @@ impl Disk {
     }
 }
 
-/// Writes until so many commands are applied, and gives back what is kept back then.
+/// Writes until this many commands are applied, and returns what is withheld then.
 fn fill<P: Protocol>(keeps_back: bool) -> Disk {
     let mut effects = Vec::new();
     let random = || Random::seed_from_u64(1);
@@ -164,7 +164,7 @@ fn a_log_is_bounded_in_bytes() {
 
 /// A driver refuses a record that is too long for the log on disk, and stops.
 #[test]
-fn what_a_late_snapshot_leaves_of_the_log_is_cut_into_records_that_fit() {
+fn the_log_after_a_late_snapshot_is_split_into_bounded_records() {
     for kind in ProtocolKind::ALL {
         kind.visit(CutLate);
     }

@@ -2,7 +2,7 @@
 //!
 //! `cargo run --release -p partita-replica --example endless -- [KEYS] [SECONDS] [VALUE_BYTES] [PROTOCOL]`
 //!
-//! First every key is written, many with each operation; then all again and again, for so many seconds. What
+//! First every key is written, many with each operation; then all again and again, for the given time. What
 //! is shown every few seconds should come to a plateau.
 
 #![expect(clippy::print_stdout, reason = "it prints its measurements")]
@@ -69,7 +69,7 @@ fn main() -> anyhow::Result<()> {
     })
 }
 
-/// Shows what the nodes need, until all keys are there and so many seconds have passed.
+/// Shows what the nodes need, until all keys are there and this many seconds have passed.
 fn show(
     load: &Load,
     seconds: u64,

@@ -77,7 +77,7 @@ enum System<'a> {
     Etcd,
 }
 
-/// What came of it.
+/// The results.
 struct Load {
     rate: f64,
     median: Duration,

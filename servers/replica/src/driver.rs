@@ -225,7 +225,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
             Administration::AddMember(node) | Administration::Transfer { to: Some(node) } => Some(node),
             _ => None,
         };
-        // The core would send to it in vain, for ever.
+        // The core would keep sending to it forever.
         if named.is_some_and(|node| node != self.me && !self.links.contains_key(&node)) {
             let why = "this node has no address for that one (--peer)";
             self.settle(request, Outcome::Rejected(why));

@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_reports_read_in_logs_stays_as_it_is() {
+    fn log_lines_that_reports_parse_keep_their_format() {
         let mut status = Status {
             role: Role::Leader,
             term: 2,

@@ -159,7 +159,7 @@ mod tests {
     /// What fuzzing once found.
     const HARMFUL: &[&[u8]] = &[];
 
-    fn throw(at: &Path, bytes: &[u8]) {
+    fn feed(at: &Path, bytes: &[u8]) {
         request(bytes);
         peer(bytes);
         message(bytes);
@@ -174,15 +174,15 @@ mod tests {
         for _ in 0..200 {
             let mut bytes = vec![0; random.random_range(0..200)];
             random.fill_bytes(&mut bytes);
-            throw(directory.path(), &bytes);
+            feed(directory.path(), &bytes);
         }
     }
 
     #[test]
-    fn what_once_did_harm_does_none() {
+    fn earlier_crashing_inputs_are_handled() {
         let directory = tempfile::tempdir().expect("a directory");
         for bytes in HARMFUL {
-            throw(directory.path(), bytes);
+            feed(directory.path(), bytes);
         }
     }
 }

@@ -75,7 +75,7 @@ fn frame(content: &[u8]) -> Vec<u8> {
     frame
 }
 
-/// What stands between two ends, if that is a whole frame.
+/// The bytes between two delimiters, if they are a whole frame.
 fn content(frame: &[u8]) -> Option<Vec<u8>> {
     let mut content = Vec::with_capacity(frame.len());
     let mut bytes = frame.iter().copied();

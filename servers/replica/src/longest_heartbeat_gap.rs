@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_longest_silence_of_late_is_reported() {
+    fn the_longest_recent_gap_is_reported() {
         let start = Instant::now();
         let at = |ms: u64| start + Duration::from_millis(ms);
         let mut silence = LeaderSilence::default();

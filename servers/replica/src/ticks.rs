@@ -5,7 +5,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::options::TICK;
 
 /// More than this were missed because the process was stopped, not because its clock is fast.
-const MADE_UP_FOR_MAX: u32 = 5;
+const MISSED_TICKS_MAX: u32 = 5;
 
 /// A node's ticks.
 ///
@@ -40,7 +40,7 @@ impl Ticks {
     }
 
     fn take_due_at(&mut self, now: Instant) -> u32 {
-        if !self.lose_none && now > self.next + TICK * MADE_UP_FOR_MAX {
+        if !self.lose_none && now > self.next + TICK * MISSED_TICKS_MAX {
             self.next = now + TICK;
             return 1;
         }
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn of_ticks_that_were_missed_one_counts_or_all() {
+    fn missed_ticks_count_once_or_all() {
         for (lose_none, expected) in [(false, 1), (true, 50)] {
             let mut ticks = Ticks::new(lose_none);
             let begin = ticks.next - TICK;

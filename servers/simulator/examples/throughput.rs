@@ -1,7 +1,7 @@
 //! How fast is the simulator, and which runs find the most for their time?
 //!
 //! `cargo run --release -p partita-simulator --example throughput -- runs 100 raft zab` prints the time of a run without a
-//! defect. `... -- defects 400 1000,2000,4000,8000` tries every defect of the catalogue with runs of so many faulty
+//! defect. `... -- defects 400 1000,2000,4000,8000` tries every defect of the catalogue with runs of the given faulty
 //! milliseconds, and prints how much time it takes to find them.
 #![expect(clippy::print_stdout, reason = "it is there to tell")]
 

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_come_by_time_and_then_as_they_were_planned() {
+    fn events_are_ordered_by_time_and_then_by_insertion() {
         let mut queue = Queue::default();
         for (delay, event) in [(5, 'd'), (1, 'a'), (5, 'e'), (2, 'b')] {
             queue.after(delay, event);

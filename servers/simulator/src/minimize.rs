@@ -155,7 +155,7 @@ impl<E> Search<'_, E> {
         candidate.turns = Some(turns);
         candidate.options.faulty_ms = candidate.options.faulty_ms.min(until / 1_000 + AFTERWARDS_MS);
         candidate.options.calm_ms = AFTERWARDS_MS;
-        // That draws all operations anew, so it needs more seeds.
+        // That draws all operations again, so it needs more seeds.
         candidate.independent_turns = true;
         if self.improves(candidate.clone(), TURNS_SEEDS_TRIED)? {
             return Ok(true);

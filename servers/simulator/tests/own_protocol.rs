@@ -37,7 +37,7 @@ fn the_raft_is_right_until_it_forgets_its_votes() {
 }
 
 #[test]
-fn the_bug_of_the_smallest_is_found_and_made_small() {
+fn the_bug_of_the_smallest_example_is_found_and_minimized() {
     nothing_is_wrong_with::<FixedLeader>(&options());
     HASTY.store(true, Ordering::Relaxed);
     let failure = find_failure::<FixedLeader>(0..200, &options()).unwrap();

@@ -161,7 +161,7 @@ fn guided_runs_find_nothing(protocol: ProtocolKind) {
         assert_eq!(report.violation, None, "{name}, seed {seed}");
         total += report.counts;
     }
-    // Faults are dense, and clients are served all the same.
+    // Faults are dense, and clients are served anyway.
     let each = |count| count / (seeds.end - seeds.start);
     assert!(
         each(total.crashes) >= 10 && each(total.partitions) >= 5,

@@ -8,7 +8,7 @@ use std::path::Path;
 use partita_simulator::{Scenario, Simulator};
 
 #[test]
-fn what_was_mended_stays_so() {
+fn regression_scenarios_pass() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
     let mut files: Vec<_> = fs::read_dir(folder)
         .expect("the folder")

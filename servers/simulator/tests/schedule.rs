@@ -25,7 +25,7 @@ fn again(scenario: &Scenario) -> Recorded {
 }
 
 #[test]
-fn a_schedule_that_is_given_is_the_run_that_drew_it() {
+fn replaying_a_drawn_schedule_gives_the_same_run() {
     for seed in 0..40 {
         let options = Options {
             faulty_ms: 4_000,

@@ -38,7 +38,7 @@ pub(super) fn parse(text: &str) -> Option<Date> {
     })
 }
 
-/// Three numbers with so many digits.
+/// Three numbers of these lengths.
 fn numbers(text: &str, separator: char, digits: [usize; 3]) -> Option<[i64; 3]> {
     let mut parts = text.split(separator);
     let mut next = |digits| {
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_such_date_is_refused() {
+    fn invalid_dates_are_refused() {
         for text in [
             "",
             "2024-05-31",

@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_of_all_years_are_known() {
+    fn old_and_new_log_layouts_are_recognised() {
         for (line, has_time) in [
             ("INFO  jepsen.util - 4\t:ok\t:read\t3", false),
             ("INFO\t[jepsen worker 4] jepsen.util: 4\t:ok\t:read\t3", false),

@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn what_timed_out_keeps_the_value_that_was_invoked() {
+    fn a_timed_out_operation_keeps_its_invoked_value() {
         let history = read_text(
             concat!(
                 "INFO  jepsen.core - Worker 4 starting\n",
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_values_of_what_was_done() {
+    fn keywords_are_values_in_ok_operations() {
         let text = "0 :invoke :write :a\n0 :ok :write :a\n1 :invoke :read nil\n1 :ok :read :a\n";
         let history = read_text(text, false).unwrap();
         let values: Vec<_> = history.operations().map(|it| (it.input, it.output)).collect();
@@ -361,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn what_timed_out_keeps_key_and_value_of_a_tuple() {
+    fn a_timed_out_operation_keeps_key_and_value_of_a_tuple() {
         let options = Options {
             independent: true,
             ..Options::default()

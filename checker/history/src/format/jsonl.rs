@@ -167,7 +167,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read_back(value in value(), key in value(), observed in prop::option::of(value())) {
+        fn json_lines_round_trip(value in value(), key in value(), observed in prop::option::of(value())) {
             let event = OpEvent {
                 index: 0, time: 5, process: 3, kind: EventType::Invoke, f: "write".into(),
                 key: Some(key).filter(|key| !key.is_null()),

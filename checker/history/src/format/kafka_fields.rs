@@ -4,7 +4,7 @@ use crate::Value;
 
 const REBALANCES: &str = "rebalance-log";
 const SEEK: &str = "seek-to-beginning?";
-/// How long a poll may wait, which has no bearing on what it may return.
+/// How long a poll may wait, which does not affect what it may return.
 const WAIT: &str = "poll-ms";
 
 pub(super) fn is_one(name: &str) -> bool {

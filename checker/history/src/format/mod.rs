@@ -328,7 +328,7 @@ fn text_of<'a>(input: impl BufRead + 'a, format: Option<&Format>) -> Result<Text
     Ok(text)
 }
 
-/// The first bytes of `input`, at most so many, and an input that still begins with them.
+/// The first bytes of `input`, at most this many, and an input that still begins with them.
 fn peek(mut input: impl BufRead, bytes: usize) -> std::io::Result<(Vec<u8>, impl BufRead)> {
     let mut first = Vec::new();
     input.by_ref().take(bytes as u64).read_to_end(&mut first)?;

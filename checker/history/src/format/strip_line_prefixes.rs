@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn blanks_take_the_place_of_what_was_put_before_the_lines() {
+    fn line_prefixes_are_replaced_by_blanks() {
         for (text, expected) in [
             (
                 "  9\t0 :ok\n 10\t\n 12\t1 :ok\n",
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_some_lines_have_is_left_alone() {
+    fn a_prefix_of_only_some_lines_is_kept() {
         for text in ["", "{}\n", "1 a\n1 b\n", "> a\nb\n", "hello\n", "7,8\n9,10\n"] {
             assert_eq!(blanked(text), None, "{text:?}");
         }

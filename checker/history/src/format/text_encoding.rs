@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn every_line_end_is_one() {
+    fn all_line_endings_are_normalised() {
         let mut text = String::new();
         let input = b"a\rb\r\nc\n\nd\r\r\ne";
         assert!(has_lone_returns(input) && !has_lone_returns(b"a\r\nb\n"));

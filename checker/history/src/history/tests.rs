@@ -36,7 +36,7 @@ fn pairs_by_process_and_leaves_the_rest_unknown() {
 }
 
 #[test]
-fn refuses_what_no_client_can_have_done() {
+fn impossible_event_sequences_are_refused() {
     let twice = [
         event(0, EventType::Invoke, "read", Value::Null),
         event(0, EventType::Invoke, "read", Value::Null),
@@ -62,7 +62,7 @@ fn refuses_what_no_client_can_have_done() {
 
 /// Everything that an event may say comes back, and an event that is refused leaves no trace.
 #[test]
-fn an_operation_is_what_its_events_said() {
+fn an_operation_has_the_fields_of_its_events() {
     let said = |kind, time, value: Value| OpEvent {
         index: 0,
         time,
@@ -124,7 +124,7 @@ fn processes_that_are_retired_are_forgotten() {
 }
 
 #[test]
-fn there_are_so_many_events_and_no_more() {
+fn the_number_of_events_is_limited() {
     let mut history = History {
         events: u32::MAX - 1,
         ..History::default()
@@ -139,7 +139,7 @@ fn there_are_so_many_events_and_no_more() {
 }
 
 #[test]
-fn there_are_so_many_names_and_no_more() {
+fn the_number_of_names_is_limited() {
     let mut history = History::default();
     for process in 0..u64::from(u16::MAX) - 1 {
         let f = process.to_string();

@@ -58,7 +58,7 @@ pub(super) fn is_read(f: u32) -> bool {
     f < 2
 }
 
-/// The function of a list with this first item and so many items, if it is a micro-operation.
+/// The function of a list with this first item and this many items, if it is a micro-operation.
 fn function(name: &str, items: usize) -> Option<u32> {
     let f = FUNCTIONS.iter().position(|known| *known == name)? as u32;
     // Some tools leave out the value of a read that has not completed.
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_stored_comes_back_whether_it_is_packed_or_not() {
+    fn packed_and_unpacked_values_round_trip() {
         let mut store = ValueStore::default();
         let stored = [
             (

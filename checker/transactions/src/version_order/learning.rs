@@ -199,7 +199,7 @@ impl Learner {
         Ok(())
     }
 
-    /// Takes back all decisions after so many, and what they forced.
+    /// Takes back all decisions after this many, and what they forced.
     fn go_back(&mut self, level: u32) {
         if let Some(&kept) = self.decisions.get(level as usize) {
             self.truncate(kept);

@@ -235,7 +235,7 @@ impl<'s, 'a> Search<'s, 'a> {
         })
     }
 
-    /// Adds the edges of a pair, and notes the [`Changes`]. `meeting` says where the ends of the edges go: after so many
+    /// Adds the edges of a pair, and notes the [`Changes`]. `meeting` says where the ends of the edges go: after this many
     /// [`PARTS`] of the way from their target to the last source.
     ///
     /// # Errors

@@ -72,7 +72,7 @@ fn judged_after(seed: u64, objects: Objects, before: &[i64]) -> Vec<LevelResult>
 }
 
 #[test]
-fn what_keys_held_before_changes_no_answer_if_it_is_known() {
+fn known_initial_values_change_no_verdict() {
     for seed in 0..count() / 5 {
         for objects in [Objects::Lists, Objects::Registers] {
             assert_eq!(

@@ -25,7 +25,7 @@ pub(crate) fn fit(report: &Report, truth: &[bool; Level::ALL.len()]) -> Result<(
         if !forbids(level, &reason.cycle) {
             return Err(format!("{level} allows the cycle that is shown as {name}"));
         }
-        if !level.implies(Level::RepeatableRead) && tells_of_write_skew(reason) {
+        if !level.implies(Level::RepeatableRead) && describes_write_skew(reason) {
             return Err(format!("{level} allows write skew, which was reported as {name}"));
         }
     }
@@ -56,7 +56,7 @@ fn forbids(level: Level, cycle: &[Edge]) -> bool {
         && (!has(EdgeKind::RealTime) || level.implies(Level::StrongSnapshotIsolation))
 }
 
-fn tells_of_write_skew(anomaly: &Anomaly) -> bool {
+fn describes_write_skew(anomaly: &Anomaly) -> bool {
     let phrases = [
         "Write skew",
         "as in write skew",

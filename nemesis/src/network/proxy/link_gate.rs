@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::network::link::{Interference, Jitter, LinkFault};
 
-/// What becomes of bytes at a gate.
+/// How a gate treats bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct GateMode {
     /// None pass.
@@ -44,7 +44,7 @@ impl GateMode {
     }
 }
 
-/// What a proxy of streams can't do, if that is what is asked for.
+/// Why a TCP proxy can't apply this interference, if it can't.
 pub(super) fn obstacle(interference: Interference) -> Option<String> {
     let of_packets = matches!(
         interference,
@@ -142,8 +142,8 @@ impl LinkGate {
         self.passage.borrow().cut
     }
 
-    /// Does something short unless the gate is cut, which it can't become meanwhile: once a cut is in force nothing
-    /// gets through that was under way.
+    /// Runs a short action unless the gate is cut. It can't be cut meanwhile, so no bytes in flight pass after a cut is in
+    /// force.
     pub(super) fn unless_cut<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
         let passage = self.passage.borrow();
         (!passage.cut).then(work)

@@ -35,14 +35,14 @@ pub(crate) struct Proxy {
     faults: Mutex<LinkFaults>,
     /// By node: where it listens, for peers and for clients.
     listen: Vec<[SocketAddr; 2]>,
-    /// By node: what is dialled instead.
+    /// By node: the proxy's addresses, to which others connect.
     fronts: Vec<[SocketAddr; 2]>,
     tasks: Vec<AbortHandle>,
-    /// They stay ours as long as this lives.
+    /// The ports stay reserved until this is dropped.
     reserved: Vec<ReservedPort>,
 }
 
-/// A front, and what it needs to serve those who dial it.
+/// A listening port of the proxy, with the state that its connections need.
 struct Front {
     listener: TcpListener,
     address: SocketAddr,
@@ -61,7 +61,7 @@ fn loopback(port: u16) -> SocketAddr {
 impl Proxy {
     /// Opens the fronts. They are served by the runtime that this is called in.
     pub(crate) async fn build(members: Vec<Weak<dyn Node>>) -> io::Result<Proxy> {
-        // Two for each connection, and connections that are held pile up.
+        // Each connection needs two descriptors, and held connections pile up.
         fd_limit::allow_many();
         let nodes = members.len();
         let gates: Arc<Gates> = Arc::new(
@@ -190,7 +190,7 @@ impl Front {
             PortRole::Peer => self.identify(dialler).await,
         };
         let to = Endpoint::Node(self.node);
-        // A node that dials itself meets no link; it may as well not exist.
+        // A node's connection to itself crosses no link, and can be ignored.
         let gates = from.and_then(|from| {
             Some((
                 self.gates.get(&Link { from, to })?,

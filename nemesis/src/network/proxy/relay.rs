@@ -15,8 +15,7 @@ use super::link_gate::LinkGate;
 
 /// Bytes read at once.
 const CHUNK: usize = 16 * 1024;
-/// Chunks kept between reader and writer, per direction. When they are full the sender feels it, as it would
-/// over a link that does not acknowledge.
+/// Chunks buffered per direction. A full buffer blocks the sender, like a link that does not acknowledge.
 const CHUNKS: usize = 16;
 
 /// Bytes, and the earliest time at which they may be forwarded.
@@ -58,7 +57,7 @@ async fn carry(dialler: &TcpStream, target: SocketAddr, there: &LinkGate, back: 
     };
     let carrying = async {
         if there.is_cut() {
-            // Over a cut link nothing is heard of a client that gives up.
+            // The server must not see over a cut link that the client has closed.
             let gave_up = async {
                 while given_up.strong_count() > 1 {
                     tokio::time::sleep(std::time::Duration::from_millis(20)).await;
@@ -99,7 +98,7 @@ async fn carry(dialler: &TcpStream, target: SocketAddr, there: &LinkGate, back: 
 /// Reads until the end of the stream.
 async fn read(from: &TcpStream, gate: &LinkGate, chunks: &mpsc::Sender<Chunk>) -> io::Result<()> {
     loop {
-        // A place for the chunk first, so that what can't be kept is not read.
+        // Reserve buffer space first, so that nothing is read that can't be kept.
         let Ok(place) = chunks.reserve().await else {
             return Ok(());
         };
@@ -122,7 +121,7 @@ async fn write(to: &TcpStream, gate: &LinkGate, mut chunks: mpsc::Receiver<Chunk
     let mut state = gate.watch();
     while let Some((due, bytes)) = chunks.recv().await {
         if due > Instant::now() {
-            // What was read while the link was slow does not wait on when it has been healed.
+            // Delayed bytes are released when the link is healed.
             select! {
                 () = sleep_until(due) => {}
                 () = gate.prompt() => {}
@@ -167,7 +166,7 @@ mod tests {
     use crate::network::proxy::link_gate::GateMode;
 
     #[tokio::test]
-    async fn what_waits_at_a_slow_link_goes_on_when_it_is_healed() {
+    async fn healing_releases_delayed_bytes() {
         let slow = |interference| {
             GateMode::under(&[LinkFault {
                 interference,
@@ -186,7 +185,7 @@ mod tests {
         let (there, back) = (LinkGate::open(), LinkGate::open());
         let talk = async {
             let (mut server, _) = server.accept().await.unwrap();
-            // An hour each, were it not healed.
+            // Without healing, each would take an hour.
             for interference in [
                 Interference::delay(Duration::from_secs(3_600)),
                 Interference::Rate(1),

@@ -19,7 +19,7 @@ const EPHEMERAL: u16 = 32_768;
 /// Below this there are well-known services.
 const LOWEST: u16 = 10_000;
 
-/// Reserves so many free ports, below those that the kernel hands out: a node that is down must find its port
+/// Reserves this many free ports, below those that the kernel hands out: a node that is down must find its port
 /// free when it comes back.
 pub(crate) fn reserve(count: usize) -> io::Result<Vec<ReservedPort>> {
     let range = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
@@ -43,7 +43,7 @@ pub(crate) fn reserve(count: usize) -> io::Result<Vec<ReservedPort>> {
 fn claim(number: u16) -> Option<ReservedPort> {
     let name = SocketAddr::from_abstract_name(format!("partita-port-{number}")).ok()?;
     let claim = UnixListener::bind_addr(&name).ok()?;
-    // Programs of others don't know our claims.
+    // Other programs don't know of our reservations.
     TcpListener::bind((Ipv4Addr::LOCALHOST, number)).ok()?;
     Some(ReservedPort {
         number,
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_reserved_is_not_given_twice() {
+    fn a_port_is_not_reserved_twice() {
         let ours = reserve(3).unwrap();
         let theirs = reserve(3).unwrap();
         assert!(
@@ -66,7 +66,7 @@ mod tests {
         let first = ours[0].number;
         assert!(claim(first).is_none());
         drop(ours);
-        // Whether it is free again another process may know better: anybody may take it now.
+        // We can't assert that it is free again, because any process may take it now.
         assert_eq!(reserve(1).unwrap().len(), 1);
     }
 }

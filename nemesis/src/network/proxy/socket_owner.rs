@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_the_process_that_dialled() {
+    fn finds_the_process_that_connected() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let remote = listener.local_addr().unwrap();
         let stream = TcpStream::connect(remote).unwrap();
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn asking_and_searching_find_the_same_socket() {
+    fn sock_diag_and_procfs_find_the_same_socket() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let remote = listener.local_addr().unwrap();
         let plain = TcpStream::connect(remote).unwrap();

@@ -44,7 +44,7 @@ fn number_of(frame: &[u8]) -> u32 {
     u32::from_be_bytes(frame[frame.len() - 4..].try_into().unwrap())
 }
 
-/// Sends so many frames, one a millisecond, and then waits; what arrived, and when, in milliseconds.
+/// Sends this many frames, one a millisecond, and then waits; what arrived, and when, in milliseconds.
 fn arrivals(core: &mut Core, count: u32) -> Vec<(u32, u64)> {
     let mut arrived = Vec::new();
     for time in 0..u64::from(count) + 20_000 {
@@ -126,7 +126,7 @@ fn choices_repeat_with_the_seed_and_differ_without() {
 }
 
 #[test]
-fn shares_are_kept() {
+fn faults_hit_the_configured_share_of_frames() {
     let share = Share::percent(25);
     let mut core = under(&[Interference::Loss(share)]);
     let arrived = arrivals(&mut core, 4_000);
@@ -149,7 +149,7 @@ fn shares_are_kept() {
 }
 
 #[test]
-fn corruption_spoils_the_header_and_leaves_the_rest() {
+fn corruption_changes_only_the_header() {
     let mut core = under(&[Interference::Corrupt(Share::percent(100))]);
     let frame = numbered(3);
     assert_eq!(core.arrive(ms(0), LINK, &frame), Action::Taken);
@@ -164,7 +164,7 @@ fn corruption_spoils_the_header_and_leaves_the_rest() {
 }
 
 #[test]
-fn a_limited_rate_is_kept_and_what_waits_too_long_is_lost() {
+fn a_rate_limit_holds_and_drops_the_overflow() {
     // One frame is 72 bytes long: at one a millisecond that is four times what gets through.
     let length = numbered(0).len() as u64;
     let mut core = under(&[Interference::Rate(250 * length)]);
@@ -182,7 +182,7 @@ fn a_limited_rate_is_kept_and_what_waits_too_long_is_lost() {
 }
 
 #[test]
-fn what_is_held_arrives_in_order_once_released_and_what_is_cut_does_not() {
+fn held_frames_arrive_in_order_and_cut_frames_are_dropped() {
     for (interference, arriving) in [(Interference::Hold, 10), (Interference::Stall, 0)] {
         let mut core = under(&[Interference::delay(ms(5))]);
         for number in 0..5 {
@@ -203,7 +203,7 @@ fn what_is_held_arrives_in_order_once_released_and_what_is_cut_does_not() {
 }
 
 #[test]
-fn a_delay_that_ends_lets_all_go_on_at_once_in_order() {
+fn ending_a_delay_releases_all_frames_in_order() {
     let mut core = under(&[Interference::delay(ms(5_000))]);
     for number in 0..10 {
         core.arrive(ms(number), LINK, &numbered(u32::try_from(number).unwrap()));
@@ -222,7 +222,7 @@ fn a_delay_that_ends_lets_all_go_on_at_once_in_order() {
 }
 
 #[test]
-fn a_refusing_link_answers_and_the_other_way_is_open() {
+fn a_rejecting_link_sends_resets_and_the_reverse_stays_open() {
     let mut core = under(&[Interference::Reset]);
     assert!(matches!(
         core.arrive(ms(0), LINK, &numbered(0)),
@@ -292,9 +292,9 @@ fn whatever_happens_every_frame_is_accounted_for() {
     }
 }
 
-/// Such a link can be left to somebody else only when nothing of it would be overtaken.
+/// A link can go back to the kernel only when no queued frame would be overtaken.
 #[test]
-fn a_link_is_busy_until_all_that_waited_has_gone_on() {
+fn a_link_is_busy_until_its_queue_is_empty() {
     let mut core = under(&[Interference::delay(ms(10))]);
     assert_eq!(core.busy(), BTreeSet::from([LINK]), "although nothing came yet");
     assert_eq!(core.arrive(ms(1), LINK, &numbered(0)), Action::Taken);

@@ -7,31 +7,31 @@ use std::ops::Sub;
 /// Counted since the switch began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Counters {
-    /// Came to the link.
+    /// Frames received.
     pub(crate) arrived: u64,
-    /// Went on, copies included.
+    /// Frames forwarded, including duplicates.
     pub(crate) forwarded: u64,
-    /// Bytes that went on.
+    /// Bytes forwarded.
     pub(crate) bytes: u64,
-    /// Were made to wait.
+    /// Frames delayed.
     pub(crate) delayed: u64,
-    /// Were made to wait because so much came before.
+    /// Frames delayed by a rate limit.
     pub(crate) throttled: u64,
-    /// Were overtaken.
+    /// Frames reordered.
     pub(crate) reordered: u64,
-    /// Went on twice.
+    /// Frames duplicated.
     pub(crate) duplicated: u64,
-    /// Went on with a bit flipped.
+    /// Frames forwarded with a flipped bit.
     pub(crate) corrupted: u64,
-    /// Were dropped at random.
+    /// Frames dropped at random.
     pub(crate) lost: u64,
-    /// Were dropped because too much waited.
+    /// Frames dropped because the queue was full.
     pub(crate) overflowed: u64,
-    /// Were kept until the link was released.
+    /// Frames held until the link was released.
     pub(crate) held: u64,
-    /// Were dropped because the link was cut.
+    /// Frames dropped because the link was cut.
     pub(crate) cut: u64,
-    /// Were answered with a reset.
+    /// Frames answered with a reset.
     pub(crate) refused: u64,
 }
 

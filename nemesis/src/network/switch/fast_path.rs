@@ -25,7 +25,7 @@ pub(super) struct FastPath {
 }
 
 impl FastPath {
-    /// Has the kernel serve all links between these ports, in the calling thread's network namespace.
+    /// Makes the kernel forward all links between these ports, in the calling thread's network namespace.
     ///
     /// # Errors
     /// If it can't serve all of them it serves none.
@@ -35,22 +35,22 @@ impl FastPath {
             interfaces: ports.iter().map(|(end, port)| (*end, port.interface)).collect(),
             taken: BTreeSet::new(),
         };
-        let laid = fast_path.lay();
+        let laid = fast_path.install();
         if laid.is_err() {
             for interface in fast_path.interfaces.values() {
-                // There is none where it failed before it came to it.
-                let _ = fast_path.netlink.close_entrance(*interface);
+                // Interfaces that the failed set-up did not reach have no qdisc.
+                let _ = fast_path.netlink.remove_ingress(*interface);
             }
         }
         laid.map(|()| fast_path)
     }
 
-    fn lay(&self) -> io::Result<()> {
+    fn install(&self) -> io::Result<()> {
         for interface in self.interfaces.values() {
-            self.netlink.open_entrance(*interface)?;
+            self.netlink.add_ingress(*interface)?;
         }
         let ends = || self.interfaces.keys().copied();
-        // What is there for control stays, so that no entrance is ever without a redirect.
+        // The redirects for control traffic stay, so that no ingress is ever without one.
         for redirect in ends().flat_map(|end| self.of_control(end)) {
             self.netlink.add_redirect(&redirect)?;
         }
@@ -95,7 +95,7 @@ impl FastPath {
         }
     }
 
-    /// What is asked and answered by way of this end.
+    /// The redirects for this endpoint's control traffic.
     fn of_control(&self, end: Endpoint) -> Vec<Redirect> {
         let pass_on = |source, target, to| Redirect {
             enters: self.interfaces[&end],

@@ -11,7 +11,7 @@ pub(super) const KERNEL_HEADER: usize = 10;
 const ETHERNET: usize = 14;
 /// Where the IP packet begins.
 pub(crate) const IP: usize = KERNEL_HEADER + ETHERNET;
-/// The largest frame: an IPv4 packet with what stands before it.
+/// The largest frame: an IPv4 packet and the headers before it.
 pub(crate) const LENGTH_MAX: usize = IP + 65_535;
 
 const ETHERTYPE_IPV4: [u8; 2] = [0x08, 0x00];
@@ -27,7 +27,7 @@ const ACK: u8 = 16;
 /// Where a frame comes from and goes to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FrameKind {
-    /// A question after a hardware address, or the answer.
+    /// An ARP request or reply.
     Arp { to: Ipv4Addr },
     /// An IPv4 packet.
     Ip { from: Ipv4Addr, to: Ipv4Addr },
@@ -37,7 +37,7 @@ fn bytes<const N: usize>(frame: &[u8], at: usize) -> Option<[u8; N]> {
     frame.get(at..at + N)?.try_into().ok()
 }
 
-/// What it is; `None` for what has no place in this network.
+/// Classifies a frame; `None` if it does not belong in this network.
 pub(super) fn kind(frame: &[u8]) -> Option<FrameKind> {
     match bytes::<2>(frame, IP - 2)? {
         ETHERTYPE_IPV4 => Some(FrameKind::Ip {
@@ -51,12 +51,12 @@ pub(super) fn kind(frame: &[u8]) -> Option<FrameKind> {
     }
 }
 
-/// The bytes of the IP header that can be corrupted without the packet being taken for another kind of packet
-/// before its checksum is looked at: its number, its time to live, the checksum itself.
+/// The bytes of the IP header that don't affect how a packet is classified before its checksum is verified: its id, its TTL,
+/// and the checksum.
 const CORRUPTIBLE: [usize; 5] = [4, 5, 8, 10, 11];
 
-/// Flips a bit of the IP header. Of all checksums that is the one which is always computed between virtual
-/// cards, so it is what makes sure that the packet is dropped and never delivered corrupted.
+/// Flips a bit of the IP header. Only that checksum is always verified between virtual interfaces, so the packet is dropped,
+/// and never delivered corrupted.
 pub(super) fn corrupt(frame: &mut [u8], choice: u32) {
     let at = IP + CORRUPTIBLE[choice as usize / 8 % CORRUPTIBLE.len()];
     if let Some(byte) = frame.get_mut(at) {
@@ -64,17 +64,17 @@ pub(super) fn corrupt(frame: &mut [u8], choice: u32) {
     }
 }
 
-/// What becomes of a frame over a link that refuses.
+/// How a rejecting link treats a frame.
 pub(super) enum Refusal {
     /// It is dropped; this goes to its sender: a reset.
     Answered(Vec<u8>),
     /// It is dropped.
     Silent,
-    /// It is a reset itself, which has to get through, or neither side ever hears of one.
+    /// It is a reset itself, and must pass, or neither side would see a refusal.
     Passes,
 }
 
-/// Refuses a packet as a host does on which nobody listens (RFC 9293, 3.10.7.1).
+/// Rejects a packet as a closed port does (RFC 9293, 3.10.7.1).
 pub(super) fn refuse(frame: &[u8]) -> Refusal {
     let Some((ip_header, tcp)) = tcp(frame) else {
         return Refusal::Silent;
@@ -182,7 +182,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_frame_says_whence_and_whither_and_a_stump_says_nothing() {
+    fn addresses_are_parsed_and_truncated_frames_are_ignored() {
         let frame = tcp_frame(ACK);
         let kind_of = kind(&frame);
         assert_eq!(
@@ -202,7 +202,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_refusal_is_a_reset_that_the_sender_believes() {
+    fn a_refusal_is_a_valid_tcp_reset() {
         let Refusal::Answered(reset) = refuse(&tcp_frame(ACK)) else {
             panic!("an answer is due");
         };
@@ -233,7 +233,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn what_is_corrupted_has_a_wrong_checksum_whichever_bit_it_is() {
+    fn any_corrupted_bit_breaks_the_checksum() {
         let mut whole = tcp_frame(ACK);
         let sum = checksum(&whole[IP..IP + 20]);
         whole[IP + 10..IP + 12].copy_from_slice(&sum.to_be_bytes());

@@ -15,12 +15,12 @@ pub(super) type Time = Duration;
 
 /// Over a link of limited rate, what would wait longer than this is lost, as in the queue of a router.
 const QUEUE: Duration = Duration::from_millis(300);
-/// What such a link lets through at once, after a rest, in time.
+/// The burst that an idle link allows, as a time at its rate.
 const BURST: Duration = Duration::from_millis(20);
 /// The most that the switch keeps; more than that is lost. TCP does not send as much unacknowledged.
 const KEPT_MAX: usize = 256 << 20;
 
-/// What is to be done with a frame that has arrived.
+/// The decision about a received frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     /// It is forwarded at once.
@@ -66,7 +66,7 @@ struct Condition {
     free_at: Time,
 }
 
-/// What the conditions of a link decided of a frame.
+/// The combined effect of a link's faults on a frame.
 struct Delivery {
     due: Time,
     copies: usize,
@@ -146,7 +146,7 @@ impl Core {
         self.lanes.get(&link).is_some_and(Lane::is_busy)
     }
 
-    /// From now on this is in force and nothing else: on all links at once.
+    /// Replaces the faults of all links at once.
     pub(crate) fn set(&mut self, now: Time, mut in_force: BTreeMap<Link, Vec<LinkFault>>) {
         for (link, lane) in &mut self.lanes {
             lane.set(*link, now, in_force.remove(link).unwrap_or_default());
@@ -157,7 +157,7 @@ impl Core {
             self.lanes.insert(link, lane);
         }
         self.seize();
-        self.hurry(now);
+        self.release_delayed(now);
         self.release(now);
         self.may_have_idled();
     }
@@ -201,8 +201,7 @@ impl Core {
         self.numbered += 1;
     }
 
-    /// What is under way when a link is cut does not arrive: from then on nothing does. What is under way when it is
-    /// held is held, before all that comes later.
+    /// Frames in flight are dropped when their link is cut. When it is held, they are held ahead of later ones.
     fn seize(&mut self) {
         for (_, (link, frame)) in self.take_queued(Lane::is_cut) {
             let lane = self.lanes.entry(link).or_default();
@@ -218,7 +217,7 @@ impl Core {
     }
 
     /// Makes the queued frames of links that no longer delay due now, in order.
-    fn hurry(&mut self, now: Time) {
+    fn release_delayed(&mut self, now: Time) {
         for (key, entry) in self.take_queued(Lane::is_prompt) {
             self.queue.insert((now.min(key.0), self.numbered), entry);
             self.numbered += 1;
@@ -302,7 +301,7 @@ impl Lane {
         }
     }
 
-    /// What becomes of a frame that nothing stops for good; `None` if it is lost.
+    /// Applies the faults to a frame on a link that is not cut; `None` if it is dropped.
     fn travel(&mut self, now: Time, length: usize) -> Option<Delivery> {
         let mut journey = Delivery {
             due: now,

@@ -39,16 +39,16 @@ use self::socket::Port;
 use super::addresses::{end_of, is_control};
 use super::link::{Endpoint, Link, LinkFault};
 
-/// So many frames of one port are served before the next port has its turn.
+/// How many frames of one port are served before the next port.
 const TURN: usize = 32;
-/// And so many before a link of it is given back to the kernel: more than wait there but under the heaviest load.
+/// How many are drained before a link goes back to the kernel. More wait only under the heaviest load.
 const DRAIN: usize = 4_096;
 
 #[derive(Debug)]
 pub(crate) struct Switch {
     shared: Arc<Shared>,
-    /// Wakes the thread: something may be due earlier than it thinks, or it is to end.
-    bell: UnixStream,
+    /// Wakes the thread, for an earlier deadline or to stop it.
+    wake_sender: UnixStream,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -78,12 +78,12 @@ impl Switch {
             began: Instant::now(),
             ended: AtomicBool::new(false),
         });
-        let (bell, ear) = UnixStream::pair()?;
-        bell.set_nonblocking(true)?;
-        ear.set_nonblocking(true)?;
+        let (wake_sender, wake_receiver) = UnixStream::pair()?;
+        wake_sender.set_nonblocking(true)?;
+        wake_receiver.set_nonblocking(true)?;
         let service = Service {
             shared: Arc::clone(&shared),
-            ear,
+            wake_receiver,
             frame: vec![0; frame::LENGTH_MAX],
         };
         let thread = std::thread::Builder::new()
@@ -91,19 +91,19 @@ impl Switch {
             .spawn(move || service.run())?;
         Ok(Switch {
             shared,
-            bell,
+            wake_sender,
             thread: Some(thread),
         })
     }
 
-    /// From now on this is in force and nothing else, on all links at once. When it returns it is so, but for what the
-    /// kernel had begun to pass on.
+    /// Replaces the faults of all links at once. They are in force when it returns, except for frames that the kernel is
+    /// already forwarding.
     ///
     /// # Errors
     /// If the kernel does not give links back; then what was in force still is, and nothing else.
     pub(crate) fn set(&self, in_force: BTreeMap<Link, Vec<LinkFault>>) -> io::Result<()> {
         let mut fast_path = self.shared.fast_path.lock();
-        // All links have to be ours before anything is done to the first of them. Until then we pass on what they carry.
+        // Take all links from the kernel before any fault applies. Until then we forward their frames unchanged.
         let taken = match &mut *fast_path {
             Ok(fast_path) => fast_path.take(in_force.keys().copied()),
             Err(_) => Ok(()),
@@ -115,11 +115,11 @@ impl Switch {
         }
         drop(core);
         drop(fast_path);
-        self.ring();
+        self.wake();
         taken
     }
 
-    /// Why the kernel passes nothing on by itself, if it does not.
+    /// Why there is no fast path, if there is none.
     pub(crate) fn obstacle(&self) -> Option<String> {
         self.shared.fast_path.lock().as_ref().err().cloned()
     }
@@ -132,22 +132,22 @@ impl Switch {
             .is_ok_and(|fast_path| fast_path.taken().is_disjoint(links))
     }
 
-    /// What the links have done so far, while they were ours.
+    /// The counters of these links, without the traffic on the fast path.
     pub(crate) fn tallies(&self, links: &BTreeSet<Link>) -> BTreeMap<Link, Counters> {
         let core = self.shared.core.lock();
         links.iter().map(|link| (*link, core.tally(*link))).collect()
     }
 
-    fn ring(&self) {
-        // If the bell is full of rings the thread is awake.
-        let _ = (&self.bell).write(&[1]);
+    fn wake(&self) {
+        // If the socket's buffer is full, a wake-up is pending anyway.
+        let _ = (&self.wake_sender).write(&[1]);
     }
 }
 
 impl Drop for Switch {
     fn drop(&mut self) {
         self.shared.ended.store(true, Relaxed);
-        self.ring();
+        self.wake();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }
@@ -156,13 +156,13 @@ impl Drop for Switch {
 
 struct Service {
     shared: Arc<Shared>,
-    ear: UnixStream,
+    wake_receiver: UnixStream,
     frame: Vec<u8>,
 }
 
 impl Service {
     fn run(mut self) {
-        // A delay is to be as long as it says, and not 50 us longer.
+        // The default timer slack would add 50 us to each delay.
         let _ = set_timerslack(1);
         while !self.shared.ended.load(Relaxed) {
             let next = self.deliver_due();
@@ -173,7 +173,7 @@ impl Service {
                 Err(error) => return tracing::error!("the switch has to stop: {error}"),
             };
             if rung {
-                let _ = self.ear.read(&mut [0; 64]);
+                let _ = self.wake_receiver.read(&mut [0; 64]);
             }
             for from in ready {
                 self.serve(from, TURN);
@@ -181,7 +181,7 @@ impl Service {
         }
     }
 
-    /// Sends what is due; how long until the next is.
+    /// Sends the frames that are due. Returns the time until the next.
     fn deliver_due(&self) -> Option<Duration> {
         loop {
             let mut core = self.shared.core.lock();
@@ -196,7 +196,7 @@ impl Service {
     /// Gives the kernel the links that are no longer busy.
     fn give_back(&mut self) {
         let shared = Arc::clone(&self.shared);
-        // If it is held, `set` is about to ring. While we hold it nobody makes an idle link busy.
+        // If it is locked, `set` is about to wake us. While we hold it, no idle link becomes busy.
         let Some(mut fast_path) = shared.fast_path.try_lock() else {
             return;
         };
@@ -213,20 +213,20 @@ impl Service {
             self.serve(link.from, DRAIN);
             if let Err(error) = fast_path.give_back(link) {
                 return tracing::warn!(
-                    "the kernel does not take {link:?} over again, we go on serving it: {error}"
+                    "can't return {link:?} to the kernel, so the switch keeps forwarding it: {error}"
                 );
             }
             self.serve(link.from, DRAIN);
         }
     }
 
-    /// Waits for frames, for the bell, or for the time; which ports have frames, and whether it rang.
+    /// Waits for frames, a wake-up or the timeout. Returns the ports with frames, and whether it was woken.
     fn wait(&self, at_most: Option<Duration>) -> Result<(Vec<Endpoint>, bool), Errno> {
         let ports = &self.shared.ports;
         let mut polled: Vec<PollFd<'_>> = ports
             .values()
             .flat_map(Port::sockets)
-            .chain([self.ear.as_fd()])
+            .chain([self.wake_receiver.as_fd()])
             .map(|socket| PollFd::new(socket, PollFlags::POLLIN))
             .collect();
         ppoll(&mut polled, at_most.map(TimeSpec::from_duration), None)?;
@@ -237,7 +237,7 @@ impl Service {
         Ok((ready, polled.last().is_some_and(is_ready)))
     }
 
-    /// Passes on what a port has, so many frames at most.
+    /// Forwards at most this many frames of a port.
     fn serve(&mut self, from: Endpoint, at_most: usize) {
         let mut frame = std::mem::take(&mut self.frame);
         for _ in 0..at_most {

@@ -1,4 +1,5 @@
-//! A cable to another machine: the frames of an interface go through a channel, and come out of the interface at its other side.
+//! A tunnel to another machine: the frames of an interface go through a channel, and come out of the interface at its other
+//! side.
 
 use std::io;
 use std::sync::Arc;

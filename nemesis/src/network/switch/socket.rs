@@ -1,4 +1,4 @@
-//! One port of the switch: sockets that get, and give, whole frames of one interface (packet(7)).
+//! One port of the switch: sockets that receive and send the frames of one interface (packet(7)).
 //!
 //! One socket is for IPv4 and one for ARP, as a socket for all protocols would see a frame before the kernel redirects it,
 //! and these see only what it does not: each frame takes one way or the other.
@@ -14,10 +14,10 @@ use nix::sys::socket::{
     AddressFamily, MsgFlags, SockFlag, SockType, recv, send, setsockopt, socket, sockopt,
 };
 
-/// Room for what a sender hands over while the switch is not running.
+/// The buffer for frames that arrive while the switch is not scheduled.
 const BUFFER: usize = 8 << 20;
 
-/// What `setsockopt` gets, beyond what the libraries have names for.
+/// Options of `setsockopt` that our libraries don't define.
 const OPTIONS: [(libc::c_int, &str); 2] = [
     // Checksums and segmentation stay with the kernel: a frame holds up to 64 KiB.
     (libc::PACKET_VNET_HDR, "PACKET_VNET_HDR"),
@@ -38,7 +38,7 @@ impl Port {
     pub(super) fn open(interface: &str) -> io::Result<Port> {
         let interface = i32::try_from(if_nametoindex(interface)?).map_err(io::Error::other)?;
         let ip = open_socket(interface, libc::ETH_P_IP)?;
-        // Only the host's root may have as much as it likes; others get what the host allows everybody.
+        // Only the host's root may exceed the system's limit on the buffer size.
         setsockopt(&ip, sockopt::RcvBufForce, &BUFFER)
             .or_else(|_| setsockopt(&ip, sockopt::RcvBuf, &BUFFER))?;
         setsockopt(&ip, sockopt::SndBuf, &BUFFER)?;
@@ -46,12 +46,12 @@ impl Port {
         Ok(Port { interface, ip, arp })
     }
 
-    /// What becomes readable when there is a frame.
+    /// The descriptors to poll for frames.
     pub(super) fn sockets(&self) -> [BorrowedFd<'_>; 2] {
         [self.ip.as_fd(), self.arp.as_fd()]
     }
 
-    /// The next frame, if there is one; how long it is.
+    /// Receives the next frame, if there is one, and returns its length.
     pub(super) fn receive(&self, frame: &mut [u8]) -> io::Result<usize> {
         let mut receive = |socket: &OwnedFd| recv(socket.as_raw_fd(), frame, MsgFlags::MSG_DONTWAIT);
         Ok(receive(&self.ip).or_else(|_| receive(&self.arp))?)

@@ -154,8 +154,8 @@ impl Process {
         Ok(Some(pid))
     }
 
-    /// Waits for the end, then takes note of it. While the dead process is not yet reaped its pid can't be
-    /// given to another, and it is reaped under the lock: so a signal sent under the lock never hits a stranger.
+    /// Waits for the exit, and records it. A pid can't be reused until its process is reaped, which happens under the lock.
+    /// So a signal sent under the lock never hits another process.
     fn watch(&self, child: &mut Child) {
         let pid = child.id().cast_signed();
         wait_for_end(pid);
@@ -177,7 +177,7 @@ impl Process {
                 exit,
                 is_other: inner.is_other,
                 at: Instant::now(),
-                last_words: super::log_tail::last_words(&self.log, LAST_LINES).unwrap_or_default(),
+                exit_summary: super::log_tail::exit_summary(&self.log, LAST_LINES).unwrap_or_default(),
             };
             inner.exits.unexpected.push(ended);
             self.set_state(ProcessState::Exited(exit));

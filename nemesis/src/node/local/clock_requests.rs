@@ -60,11 +60,11 @@ impl LocalNode {
         changes: BTreeMap<ClockKind, ClockFault>,
     ) -> Evidence {
         let name = &self.name;
-        let standstill = match on_own_thread(|| self.clock.begin(self.state().pid(), fault, &changes)) {
-            Ok(standstill) => standstill,
+        let stop_time = match on_own_thread(|| self.clock.begin(self.state().pid(), fault, &changes)) {
+            Ok(stop_time) => stop_time,
             Err(error) => return Evidence::uncertain(format!("{name}: {error}")),
         };
-        if standstill.processes == 0 {
+        if stop_time.processes == 0 {
             return Evidence::new(true, format!("{name} is down: the change applies when it starts"));
         }
         let Some(leader) = self.state().pid() else {
@@ -74,11 +74,8 @@ impl LocalNode {
             .keys()
             .map(|&kind| self.probe_changed(leader, kind))
             .collect();
-        if !standstill.longest.is_zero() {
-            evidence.note(format!(
-                "it was stopped for {} us",
-                standstill.longest.as_micros()
-            ));
+        if !stop_time.longest.is_zero() {
+            evidence.note(format!("it was stopped for {} us", stop_time.longest.as_micros()));
         }
         evidence
     }

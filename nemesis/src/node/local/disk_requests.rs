@@ -159,7 +159,7 @@ impl LocalNode {
                 let files = FilePattern::suffix(files.as_ref());
                 return Ok((
                     None,
-                    Evidence::uncertain(format!("{name} has no file with anything in it{files}")),
+                    Evidence::uncertain(format!("{name} has no non-empty file{files}")),
                 ));
             };
             let evidence = Evidence::new(damage.is_there(&data)?, format!("{name}: {damage}"));

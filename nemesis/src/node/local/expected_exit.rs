@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_takes_back_its_own_excuse_and_no_other() {
+    fn a_fault_withdraws_only_its_own_exit_reason() {
         let now = Instant::now();
         let mut exits = ExpectedExits::default();
         exits.set(1, Some(ExpectedExit::Lasting("a bit was flipped".into())));
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn an_excuse_of_one_process_ends_with_it_or_when_it_is_told() {
+    fn an_exit_reason_ends_with_its_process_or_expires() {
         let now = Instant::now();
         let mut exits = ExpectedExits::default();
         exits.set(1, Some(ExpectedExit::ThisProcess("no memory".into())));

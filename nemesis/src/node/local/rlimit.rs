@@ -109,7 +109,7 @@ impl LocalNode {
 /// A process's limit before and during the fault.
 #[derive(Clone, Copy, Debug)]
 struct Before {
-    /// With the pid it names the process for good.
+    /// With the pid, it identifies the process uniquely.
     started: u64,
     soft: u64,
     lowered_to: u64,
@@ -164,11 +164,10 @@ impl Lowered {
 
 impl Drop for Lowered {
     fn drop(&mut self) {
-        // A process may begin a child while it is looked at; its limits are given back first, so one more look is
-        // enough.
+        // A process may fork meanwhile. Its own limits are restored first, so one more pass is enough.
         for _ in 0..2 {
             for (pid, soft) in self.still_lowered() {
-                // That it fails is to say that the process has ended; the probe sees anything else.
+                // A failure means that the process has exited. The probe catches any other cause.
                 let _ = set(pid, self.limit, soft);
             }
         }
@@ -195,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn children_that_were_begun_meanwhile_get_back_what_their_parent_had() {
+    fn children_forked_during_the_fault_get_the_original_limit() {
         let limit = Limit {
             resource: process::Resource::Nofile,
             name: "Max open files",

@@ -1,21 +1,21 @@
 //! Clock faults.
 
 use super::{KERNEL, need_root};
-use crate::subprocess::{Theatre, Who, is_root};
+use crate::subprocess::{RunAs, TestDir, is_root};
 
 pub(super) fn as_root() -> Result<(), String> {
-    let theatre = Theatre::open();
-    let mut scene = theatre.scene(Who::Self_, "clocks", "auto");
-    scene.succeed();
-    need_clocks(&scene.output())
+    let test_dir = TestDir::open();
+    let mut scenario = test_dir.scenario(RunAs::Self_, "clocks", "auto");
+    scenario.succeed();
+    need_clocks(&scenario.output())
 }
 
 pub(super) fn as_user() -> Result<(), String> {
     need_root()?;
-    let theatre = Theatre::open();
-    for mut scene in ["auto", "proxy"].map(|network| theatre.scene(Who::Nobody, "clocks", network)) {
-        scene.succeed();
-        need_clocks(&scene.output())?;
+    let test_dir = TestDir::open();
+    for mut scenario in ["auto", "proxy"].map(|network| test_dir.scenario(RunAs::Nobody, "clocks", network)) {
+        scenario.succeed();
+        need_clocks(&scenario.output())?;
     }
     Ok(())
 }
@@ -23,14 +23,14 @@ pub(super) fn as_user() -> Result<(), String> {
 /// As root, and as an ordinary user without namespaces.
 pub(super) fn without_tracing() -> Result<(), String> {
     let before = shared();
-    let theatre = Theatre::open();
-    let mut scenes = vec![theatre.scene(Who::WithoutTracing, "clocks", "auto")];
+    let test_dir = TestDir::open();
+    let mut scenarios = vec![test_dir.scenario(RunAs::WithoutTracing, "clocks", "auto")];
     if is_root() {
-        scenes.push(theatre.scene(Who::NobodyWithoutTracing, "clocks", "proxy"));
+        scenarios.push(test_dir.scenario(RunAs::NobodyWithoutTracing, "clocks", "proxy"));
     }
-    for mut scene in scenes {
-        scene.succeed();
-        let output = scene.output();
+    for mut scenario in scenarios {
+        scenario.succeed();
+        let output = scenario.output();
         if output.contains("libfaketime is not installed") {
             return Err("libfaketime is missing (apt-get install libfaketime)".into());
         }
@@ -51,7 +51,7 @@ fn shared() -> Vec<std::ffi::OsString> {
         .collect()
 }
 
-/// Not every machine lets one process look into another.
+/// Not every machine allows ptrace.
 fn need_clocks(output: &str) -> Result<(), String> {
     let skipped = output
         .lines()

@@ -2,41 +2,41 @@
 
 use nix::sys::signal::Signal;
 
-use super::{KERNEL, need_cage, need_netns, need_root, need_user_namespaces};
-use crate::subprocess::{Theatre, Who, eventually, is_root, marked, namespaces_of, still_there, tree};
+use super::{KERNEL, need_netns, need_restricted_namespace, need_root, need_user_namespaces};
+use crate::subprocess::{RunAs, TestDir, eventually, is_root, marked, namespaces_of, still_there, tree};
 
 pub(super) fn as_root() -> Result<(), String> {
     need_root()?;
     need_netns()?;
-    play(Who::Self_, "proxy")?;
-    play(Who::Self_, "netns").map(drop)
+    run_scenario(RunAs::Self_, "proxy")?;
+    run_scenario(RunAs::Self_, "netns").map(drop)
 }
 
-/// Where `/dev/fuse` is root's alone, a copy of it that is not stands in for it, in a mount namespace of the test's.
+/// If only root may open `/dev/fuse`, the test mounts an accessible copy in its own namespace.
 pub(super) fn as_user() -> Result<(), String> {
-    let who = if is_root() {
-        Who::NobodyWithFuse
+    let run_as = if is_root() {
+        RunAs::NobodyWithFuse
     } else {
-        Who::Self_
+        RunAs::Self_
     };
-    need_user_namespaces(who)?;
-    play(who, "proxy").map(drop)
+    need_user_namespaces(run_as)?;
+    run_scenario(run_as, "proxy").map(drop)
 }
 
 /// As root, as an ordinary user, and where there are no namespaces either.
 pub(super) fn without_fuse() -> Result<(), String> {
     need_root()?;
-    let mut ways = vec![(Who::WithoutFuse, "proxy"), (Who::Nobody, "proxy")];
+    let mut ways = vec![(RunAs::WithoutFuse, "proxy"), (RunAs::Nobody, "proxy")];
     if need_netns().is_ok() {
-        ways.push((Who::WithoutFuse, "netns"));
+        ways.push((RunAs::WithoutFuse, "netns"));
     }
-    if need_cage().is_ok() {
-        ways.push((Who::Caged, "auto"));
+    if need_restricted_namespace().is_ok() {
+        ways.push((RunAs::WithoutNamespaces, "auto"));
     }
-    for (who, network) in ways {
-        let output = play(who, network)?;
-        // Anybody may open it on many a machine.
-        let can = who == Who::Nobody && output.contains("power cuts");
+    for (run_as, network) in ways {
+        let output = run_scenario(run_as, network)?;
+        // On many machines any user may open it.
+        let can = run_as == RunAs::Nobody && output.contains("power cuts");
         assert!(
             can || output.contains("disks fail by answers to fsync"),
             "{output}"
@@ -45,14 +45,14 @@ pub(super) fn without_fuse() -> Result<(), String> {
     Ok(())
 }
 
-/// Gives back what it printed.
-fn play(who: Who, network: &str) -> Result<String, String> {
-    let theatre = Theatre::open();
-    let mut scene = theatre.scene(who, "disks", network);
-    scene.succeed();
-    match scene.output().lines().find(|line| line.contains("no disks: ")) {
+/// Returns what it printed.
+fn run_scenario(run_as: RunAs, network: &str) -> Result<String, String> {
+    let test_dir = TestDir::open();
+    let mut scenario = test_dir.scenario(run_as, "disks", network);
+    scenario.succeed();
+    match scenario.output().lines().find(|line| line.contains("no disks: ")) {
         Some(reason) => Err(format!("{KERNEL}{}", reason.trim())),
-        None => Ok(scene.output()),
+        None => Ok(scenario.output()),
     }
 }
 
@@ -62,17 +62,17 @@ pub(super) fn a_killed_controller_leaves_none() -> Result<(), String> {
     can_fail()?;
     let mounts = || std::fs::read_to_string("/proc/self/mounts").unwrap();
     let before = mounts();
-    let theatre = Theatre::open();
-    let mut scene = theatre.scene(Who::Self_, "stay-in-disk-fault", "proxy");
-    scene.wait_for("in fault");
-    let processes = tree(scene.pid());
+    let test_dir = TestDir::open();
+    let mut scenario = test_dir.scenario(RunAs::Self_, "stay-in-disk-fault", "proxy");
+    scenario.wait_for("in fault");
+    let processes = tree(scenario.pid());
     let namespaces = namespaces_of(&processes);
-    let last = *processes.iter().max_by_key(|known| known.pid).unwrap();
+    let last = *processes.iter().max_by_key(|identify| identify.pid).unwrap();
     assert_eq!(mounts(), before, "nobody else sees what is mounted");
-    scene.signal(Signal::SIGKILL);
-    scene.wait();
+    scenario.signal(Signal::SIGKILL);
+    scenario.wait();
     eventually("every process ends, those that hang in an fsync too", || {
-        marked(scene.pid()).is_empty() && processes.iter().all(|process| !process.lives())
+        marked(scenario.pid()).is_empty() && processes.iter().all(|process| !process.lives())
     });
     eventually("every namespace vanishes, and with it the mounts", || {
         still_there(&namespaces, last).is_empty()

@@ -1,36 +1,36 @@
-//! What is done to links.
+//! Faults of links.
 
 use super::{need_netns, need_root, need_tools, need_user_namespaces};
-use crate::subprocess::{Theatre, Who};
+use crate::subprocess::{RunAs, TestDir};
 
 pub(super) fn as_root() -> Result<(), String> {
     need_netns()?;
-    by_the_switch(Who::Self_);
+    by_the_switch(RunAs::Self_);
     Ok(())
 }
 
 pub(super) fn as_user() -> Result<(), String> {
     need_root()?;
-    need_user_namespaces(Who::Nobody)?;
-    for output in by_the_switch(Who::Nobody) {
+    need_user_namespaces(RunAs::Nobody)?;
+    for output in by_the_switch(RunAs::Nobody) {
         assert!(output.contains("without root, in a user namespace"));
     }
     Ok(())
 }
 
-/// Plays both scenes side by side, and returns what they printed.
-fn by_the_switch(who: Who) -> [String; 2] {
-    let theatre = Theatre::open();
-    let begun = ["cut-links", "spoil-links"].map(|name| theatre.scene(who, name, "switch"));
-    begun.map(|mut scene| {
-        scene.succeed();
-        scene.output()
+/// Runs both scenarios concurrently, and returns what they printed.
+fn by_the_switch(run_as: RunAs) -> [String; 2] {
+    let test_dir = TestDir::open();
+    let begun = ["cut-links", "degrade-links"].map(|name| test_dir.scenario(run_as, name, "switch"));
+    begun.map(|mut scenario| {
+        scenario.succeed();
+        scenario.output()
     })
 }
 
 pub(super) fn behind_a_proxy() -> Result<(), String> {
-    Theatre::open()
-        .scene(Who::Self_, "spoil-links", "proxy")
+    TestDir::open()
+        .scenario(RunAs::Self_, "degrade-links", "proxy")
         .succeed();
     Ok(())
 }
@@ -38,16 +38,16 @@ pub(super) fn behind_a_proxy() -> Result<(), String> {
 pub(super) fn by_filters() -> Result<(), String> {
     need_tools()?;
     need_netns()?;
-    Theatre::open()
-        .scene(Who::Self_, "spoil-links", "netns")
+    TestDir::open()
+        .scenario(RunAs::Self_, "degrade-links", "netns")
         .succeed();
     Ok(())
 }
 
 pub(super) fn tcp_default() -> Result<(), String> {
     need_netns()?;
-    Theatre::open()
-        .scene(Who::Self_, "tcp-default", "switch")
+    TestDir::open()
+        .scenario(RunAs::Self_, "tcp-default", "switch")
         .succeed();
     Ok(())
 }

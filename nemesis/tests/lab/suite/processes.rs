@@ -6,15 +6,15 @@ use nix::sys::signal::Signal;
 use partita_nemesis::clean;
 
 use super::{KERNEL, need_netns, need_root};
-use crate::subprocess::{Theatre, Who, eventually, is_root, marked};
+use crate::subprocess::{RunAs, TestDir, eventually, is_root, marked};
 
 pub(super) fn as_root() -> Result<(), String> {
     need_root()?;
-    let theatre = Theatre::open();
+    let test_dir = TestDir::open();
     for network in ["auto", "proxy"] {
-        let mut scene = theatre.scene(Who::Self_, "processes", network);
-        scene.succeed();
-        had_groups(&scene.output())?;
+        let mut scenario = test_dir.scenario(RunAs::Self_, "processes", network);
+        scenario.succeed();
+        had_groups(&scenario.output())?;
     }
     Ok(())
 }
@@ -28,12 +28,12 @@ fn had_groups(output: &str) -> Result<(), String> {
 pub(super) fn on_cgroup_v1() -> Result<(), String> {
     need_root()?;
     need_netns()?;
-    let theatre = Theatre::open();
-    let mut scene = theatre.scene(Who::WithoutUnifiedGroups, "freeze", "proxy");
-    scene.succeed();
-    had_groups(&scene.output())?;
-    assert!(scene.output().contains("cgroup v1"), "{}", scene.output());
-    let mut killed = theatre.scene(Who::WithoutUnifiedGroups, "stay-frozen", "proxy");
+    let test_dir = TestDir::open();
+    let mut scenario = test_dir.scenario(RunAs::WithoutUnifiedGroups, "freeze", "proxy");
+    scenario.succeed();
+    had_groups(&scenario.output())?;
+    assert!(scenario.output().contains("cgroup v1"), "{}", scenario.output());
+    let mut killed = test_dir.scenario(RunAs::WithoutUnifiedGroups, "stay-frozen", "proxy");
     killed.wait_for("in fault");
     assert_eq!(groups_of(killed.pid()).len(), 2);
     killed.signal(Signal::SIGKILL);
@@ -46,11 +46,11 @@ pub(super) fn on_cgroup_v1() -> Result<(), String> {
 
 /// What needs a control group says so; all else works.
 pub(super) fn as_user() -> Result<(), String> {
-    let who = if is_root() { Who::Nobody } else { Who::Self_ };
-    let theatre = Theatre::open();
-    let mut scene = theatre.scene(who, "processes", "auto");
-    scene.succeed();
-    let output = scene.output();
+    let run_as = if is_root() { RunAs::Nobody } else { RunAs::Self_ };
+    let test_dir = TestDir::open();
+    let mut scenario = test_dir.scenario(run_as, "processes", "auto");
+    scenario.succeed();
+    let output = scenario.output();
     if let Some(why) = output.lines().find_map(|line| line.strip_prefix("  no groups: ")) {
         assert!(why.contains("Delegate=yes"), "{why}");
     }

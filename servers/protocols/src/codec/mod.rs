@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_counted_up_to_is_far_from_the_largest_number() {
+    fn counters_are_limited_far_below_overflow() {
         let read = |value| {
             let mut out = Vec::new();
             put_unsigned(&mut out, value);
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_is_not_believed_beyond_its_input() {
+    fn a_length_beyond_the_input_is_refused() {
         let mut bytes = Vec::new();
         put_unsigned(&mut bytes, 1 << 40);
         let mut input = Reader { rest: &bytes };

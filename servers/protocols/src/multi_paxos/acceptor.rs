@@ -42,7 +42,7 @@ impl MultiPaxos {
             // Give the candidate time to win before standing against it.
             self.election_elapsed = 0;
         }
-        // A request may come after its leader's first heartbeat. The answer is a promise all the same.
+        // A request may come after its leader's first heartbeat. The answer is still a promise.
         if is_new || self.is_only_followed {
             self.is_only_followed = false;
             if !self.config.has(&defects::PROMISES_FORGOTTEN) {
@@ -94,7 +94,7 @@ impl MultiPaxos {
         let last = first + values.len() as u64 - 1;
         self.accept(ballot, first, values, effects);
         self.send_when_durable(from, Message::Accepted { ballot, first, last }, effects);
-        self.hear_chosen(chosen, effects);
+        self.handle_chosen(chosen, effects);
     }
 
     /// Accepts, in one write, what was not accepted before.
@@ -130,7 +130,7 @@ impl MultiPaxos {
             return;
         }
         self.follow(ballot, effects);
-        self.hear_chosen(chosen, effects);
+        self.handle_chosen(chosen, effects);
         let chosen = self.chosen;
         let reply = Message::HeartbeatReply {
             ballot,

@@ -19,7 +19,7 @@ use crate::protocol::Effect;
 /// for infinitely many instances").
 #[derive(Debug, Default)]
 pub(super) struct PhaseOne {
-    /// Who has promised.
+    /// The acceptors that have promised.
     pub(super) promised_by: BTreeSet<NodeId>,
     /// For each slot the accepted value with the highest ballot among those that were reported.
     pub(super) votes: BTreeMap<u64, Vote>,
@@ -28,8 +28,8 @@ pub(super) struct PhaseOne {
 }
 
 impl PhaseOne {
-    /// Takes a promise in. Of what was accepted for a slot, the value of the highest ballot is the one that
-    /// may have been chosen (Lamport 2001, P2c).
+    /// Records a promise. Of the values accepted for a slot, that of the highest ballot may have been chosen (Lamport 2001,
+    /// P2c).
     pub(super) fn take(&mut self, from: NodeId, votes: Vec<(u64, Vote)>) {
         self.promised_by.insert(from);
         for (slot, vote) in votes {

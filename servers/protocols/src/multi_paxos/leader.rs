@@ -22,7 +22,7 @@ use crate::protocol::{Effect, Proposal, RequestId};
 const QUEUE_MAX: usize = 8192;
 /// The most slots that are sent again to one node at a time.
 const RESEND_SLOTS_MAX: usize = 256;
-/// After how many heartbeats what was not accepted is sent again.
+/// After how many heartbeats unaccepted proposals are resent.
 const RESEND_AFTER_HEARTBEATS: u64 = 2;
 
 /// The state that only a leader has.
@@ -34,7 +34,7 @@ pub(super) struct Leadership {
     pub(super) settled_at: u64,
     /// The slots that were proposed, from the first that is not applied on.
     pub(super) tallies: VecDeque<Tally>,
-    /// What waits for the window.
+    /// Proposals that wait for room in the window.
     pub(super) queue: VecDeque<(Value, Option<RequestId>)>,
     pub(super) peers: BTreeMap<NodeId, Peer>,
     pub(super) reads: ReadRounds,
@@ -305,8 +305,7 @@ impl MultiPaxos {
         self.conclude_change(effects);
     }
 
-    /// Sends again what is not chosen and was not accepted for long. What is chosen, a node that missed it
-    /// asks for itself.
+    /// Resends overdue proposals that are not chosen. A node that missed a chosen value requests it itself.
     fn resend(&self, effects: &mut Effects) {
         let (Role::Leader(leadership), Some(ballot)) = (&self.role, self.promised) else {
             return;

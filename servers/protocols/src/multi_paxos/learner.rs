@@ -29,7 +29,7 @@ pub(super) struct CatchUp {
 
 impl MultiPaxos {
     /// The leader knows the slots up to here to be chosen.
-    pub(super) fn hear_chosen(&mut self, chosen: u64, effects: &mut Effects) {
+    pub(super) fn handle_chosen(&mut self, chosen: u64, effects: &mut Effects) {
         self.leader_chosen = self.leader_chosen.max(chosen);
         self.advance(effects);
     }

@@ -27,7 +27,7 @@ pub struct Slot {
 /// Every slot that holds something, durable or not. Slots are filled in any order and may have gaps.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
-    /// Up to here slots are chosen and gone: a snapshot holds what they did.
+    /// The slots up to here are chosen, and compacted into a snapshot.
     base: u64,
     slots: BTreeMap<u64, Slot>,
 }

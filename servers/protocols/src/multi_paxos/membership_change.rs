@@ -156,7 +156,7 @@ impl MultiPaxos {
         }
     }
 
-    /// Another configuration is in force: that is written down, unless the records of what was learned say it.
+    /// Persists a newly active configuration, unless the records of learned values imply it.
     pub(super) fn note_in_force(&mut self, effects: &mut Effects) {
         if let Some(ballot) = self.promised {
             let chosen = self.chosen;

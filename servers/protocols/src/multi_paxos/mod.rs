@@ -30,7 +30,7 @@
 //! | `log.rs`, `wal_record.rs` | the slots, in memory and on disk | |
 //! | `invariants/` | the properties of the papers, as checks that the simulator makes after every step | Lamport 2.2 |
 //!
-//! # What to know besides
+//! # Further details
 //!
 //! **Disk first.** A promise, an acceptance and a candidate's request, which includes its own promise, leave when every write issued
 //! before them is durable. A node's own promise and acceptance count only from then on. A leader sends its values to the acceptors

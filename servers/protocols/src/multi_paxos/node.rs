@@ -286,8 +286,7 @@ impl MultiPaxos {
         }
     }
 
-    /// A later ballot than any before. What the leader of the one before reported is not to be related to what is
-    /// accepted in this one.
+    /// A new highest ballot. The previous leader's reports don't apply to values accepted in this one.
     pub(super) fn set_promised(&mut self, ballot: Ballot) {
         self.observe_ballot(ballot);
         self.promised = Some(ballot);

@@ -163,7 +163,7 @@ impl MultiPaxos {
     /// Takes another node's snapshot for its own. What was accepted here for later slots stays.
     fn install(&mut self, bytes: Arc<[u8]>, effects: &mut Effects) {
         let known_before = self.chosen;
-        // One that can't be read is as good as lost.
+        // An unreadable one is treated as lost.
         let Ok(index) = self.restore(bytes, effects) else {
             return;
         };

@@ -11,8 +11,8 @@ use crate::protocol::{Records, RecoverError};
 
 /// A record of the write-ahead log.
 ///
-/// That a slot is chosen need not be remembered, as it can be learned again. But it costs nothing to say so
-/// along with the rest, and spares a cluster that was stopped whole from choosing its whole log anew.
+/// That a slot is chosen need not be durable, as it can be learned again. But recording it costs nothing, and saves choosing
+/// the whole log again after all nodes were stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Record {
     /// Nothing is accepted any more in a ballot before this one.

@@ -37,7 +37,7 @@ pub(super) struct Acceptor {
 }
 
 impl Acceptor {
-    /// Below what nothing is accepted in this instance.
+    /// The lowest ballot that this instance may accept.
     pub(super) fn promised(&self, key: &str) -> Option<Ballot> {
         let own = self.instances.get(key).map(|instance| instance.promised);
         own.max(self.floor)

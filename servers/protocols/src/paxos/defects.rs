@@ -16,7 +16,7 @@ defects! {
         anomalies: DECISIONS,
     }
 
-    /// "Accepted" is said while the acceptance is on its way to the disk.
+    /// `Accepted` is sent before the acceptance is durable.
     HASTY_ACCEPTS {
         name: "hasty-accepts",
         summary: "an acceptor says that it accepted a proposal before the proposal is on its disk",

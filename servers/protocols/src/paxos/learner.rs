@@ -15,8 +15,8 @@ impl Paxos {
         self.broadcast(&Body::Decided { key, value });
     }
 
-    /// This value was chosen: it is applied, and all that waits for it ends. What the acceptor remembers of
-    /// the instance is of use to nobody any more.
+    /// Applies a chosen value, and completes the requests that wait for it. The acceptor's state of the instance is no
+    /// longer needed.
     pub(super) fn learn(&mut self, key: &Key, value: Command, effects: &mut Effects) {
         if let Some(known) = self.decisions.get(key) {
             assert!(

@@ -84,7 +84,7 @@ pub enum Body {
         /// What is accepted, durably.
         accepted: Option<Numbered>,
     },
-    /// "Between these keys I have so many decisions; tell me if you have others."
+    /// "Between these keys I have this many decisions; tell me if you have others."
     Compare {
         /// The keys are after this one, or all from the first.
         after: Option<Key>,

@@ -28,7 +28,7 @@
 //! | `wal_record.rs`, `snapshot.rs` | the state as it is stored | |
 //! | `invariants/` | the properties of the paper, as checks that the simulator makes after every step | 2.1, 2.2 |
 //!
-//! # What to know besides
+//! # Further details
 //!
 //! **Disk first.** A promise, an acceptance and a ballot are durable before anybody hears of them, and a node's own
 //! promise and acceptance count only from then on. A decision needs no such wait: it can't be undone, and a node that
@@ -42,7 +42,7 @@
 //! And nodes apply decisions in whatever order they learn them, so they would not even agree on which command of a session came
 //! late.
 //!
-//! **A proposer whose value lost** is answered by applying its command all the same. `Propose` sets a register only if it is
+//! **A proposer whose value lost** is answered by applying its command anyway. `Propose` sets a register only if it is
 //! empty, and returns what the register then holds. The decision was applied before, so the command changes nothing, and its
 //! answer is the decided value.
 //!

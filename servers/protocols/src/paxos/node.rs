@@ -40,7 +40,7 @@ pub struct Paxos {
     /// Ticks since the start.
     pub(super) now: u64,
 
-    // What must survive, as it is in memory; `writes` knows how much of it is durable.
+    // The persistent state, in memory; `writes` tracks how much of it is durable.
     pub(super) rounds: Rounds,
     pub(super) acceptor: Acceptor,
     pub(super) decisions: BTreeMap<Key, Command>,
@@ -50,7 +50,7 @@ pub struct Paxos {
     /// How many decisions were known when it was.
     pub(super) in_snapshot: u64,
 
-    // What is forgotten in a crash.
+    // The volatile state.
     /// The last index that was handed out to be applied.
     pub(super) applied: u64,
     /// The instances that this node is bringing to a decision.
@@ -61,13 +61,13 @@ pub struct Paxos {
     pub(super) questions: u64,
     /// How many clients' requests wait, over all attempts and inquiries.
     pub(super) waiting: usize,
-    /// At which tick what is to be looked at again.
+    /// The timers, by tick.
     pub(super) alarms: BTreeSet<(u64, Alarm)>,
     pub(super) scan: Scan,
     pub(super) outbox: Outbox,
 }
 
-/// What is to be looked at again.
+/// The subject of a timer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Alarm {
     /// An attempt may have to go on.

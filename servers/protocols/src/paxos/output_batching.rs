@@ -20,15 +20,15 @@ pub(super) enum Deferred {
     Done(RequestId),
 }
 
-/// Gathers what a step leads to.
+/// Collects the output of a step.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     changes: Vec<Change>,
-    /// What promises nothing.
+    /// Messages that promise nothing.
     at_once: BTreeMap<NodeId, Vec<Body>>,
-    /// What uses a ballot whose round is not yet durably reserved.
+    /// Messages with a ballot whose round is not yet durably reserved.
     when_reserved: BTreeMap<NodeId, Vec<Body>>,
-    /// What may be said when all that was written is durable.
+    /// Messages that must wait until all writes are durable.
     when_durable: BTreeMap<NodeId, Vec<Body>>,
     /// What this node says to itself.
     own: VecDeque<Body>,
@@ -75,7 +75,7 @@ impl Paxos {
         }
     }
 
-    /// Carries out what was gathered, and what follows from what this node says to itself.
+    /// Emits the batched output, and handles this node's messages to itself.
     pub(super) fn flush(&mut self, effects: &mut Effects) {
         loop {
             while let Some(body) = self.outbox.own.pop_front() {

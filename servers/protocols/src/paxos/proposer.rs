@@ -44,9 +44,9 @@ pub(super) struct Attempt {
     ballot: Option<Ballot>,
     /// The highest round that preempted this node.
     preempted_by: u64,
-    /// Who has accepted the proposal of this ballot.
+    /// The acceptors that have accepted this ballot's proposal.
     tally: BTreeSet<NodeId>,
-    /// Who said that this ballot comes too late.
+    /// The acceptors that rejected this ballot as too low.
     preempted: BTreeSet<NodeId>,
     /// How often nothing came of it.
     failures: u32,
@@ -128,7 +128,7 @@ impl Paxos {
         self.join_attempt(&key, 0, |attempt| attempt.clients.push(client));
     }
 
-    /// Joins the attempt for this instance. If there was none, it begins after so many ticks.
+    /// Joins the attempt for this instance. If there was none, it begins after this many ticks.
     pub(super) fn join_attempt(&mut self, key: &Key, delay: u64, join: impl FnOnce(&mut Attempt)) {
         let known = self.attempts.contains_key(key);
         join(self.attempts.entry(Key::clone(key)).or_default());

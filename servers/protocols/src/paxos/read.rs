@@ -26,7 +26,7 @@ use crate::store::{self, Operation};
 pub(super) struct Inquiry {
     number: u64,
     pub(super) reads: Vec<PendingRead>,
-    /// Nobody reads: the instance has been open for long, and is to be brought to a decision.
+    /// Not a client's read: the instance has been open for long, and must be decided.
     finishing: bool,
     /// What they have accepted.
     answers: BTreeMap<NodeId, Option<Numbered>>,
@@ -110,7 +110,7 @@ impl Paxos {
         }
     }
 
-    /// A member has answered: when a majority has, it shows what is to be done.
+    /// Handles a member's answer. Those of a majority decide the next step.
     pub(super) fn count_answer(
         &mut self,
         from: NodeId,
@@ -172,7 +172,7 @@ impl Paxos {
         });
     }
 
-    /// Asks those again that have not answered, or ends what is hopeless.
+    /// Resends to the members that have not answered, or gives up.
     pub(super) fn inquiry_is_due(&mut self, key: &Key, number: u64, effects: &mut Effects) {
         let members = self.members();
         let Some(inquiries) = self.inquiries.get_mut(key) else {
@@ -187,7 +187,7 @@ impl Paxos {
         self.waiting -= ended.len();
         effects.extend(ended.iter().map(|read| refusal(read.request)));
         if going.is_empty() {
-            // Whatever is to be finished is looked at again later.
+            // An instance that must be completed is retried later.
             inquiries.swap_remove(at);
             if inquiries.is_empty() {
                 self.inquiries.remove(key);
@@ -201,7 +201,7 @@ impl Paxos {
     }
 }
 
-/// The value that so many report to have accepted in one ballot.
+/// The value that this many acceptors report to have accepted in one ballot.
 fn chosen<'a>(accepted: impl Iterator<Item = &'a Numbered>, quorum: usize) -> Option<Command> {
     let mut tally: BTreeMap<Ballot, usize> = BTreeMap::new();
     for Numbered { ballot, value } in accepted {

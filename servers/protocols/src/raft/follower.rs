@@ -19,7 +19,7 @@ impl Raft {
     ) {
         let gone = self.log.base();
         if previous.index < gone.index {
-            // What is gone was committed, so it is the leader's, too.
+            // Compacted entries were committed, so the leader has them too.
             let known = usize::try_from(gone.index - previous.index).unwrap_or(usize::MAX);
             if entries.len() < known {
                 let matched = previous.index + entries.len() as u64;

@@ -101,7 +101,7 @@ impl Raft {
         self.replicate(effects);
     }
 
-    /// Sends every peer what it may be sent.
+    /// Replicates to every peer, as far as flow control allows.
     pub(super) fn replicate(&mut self, effects: &mut Effects) {
         let Role::Leader(leadership) = &mut self.role else {
             return;

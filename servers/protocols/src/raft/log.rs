@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_gone_is_not_known_but_for_the_term_of_its_last() {
+    fn compacted_entries_leave_only_their_last_term() {
         let mut log = log(Position::default(), &[1, 1, 4, 4, 4, 6]);
         log.compact_to(4);
         assert_eq!(

@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_has_no_majority() {
+    fn an_empty_membership_has_no_majority() {
         let nobody = Membership::default();
         assert!(!nobody.is_majority(|_| true));
         assert_eq!(nobody.reached_by_majority(|_| 7), 0);

@@ -156,7 +156,7 @@ impl Raft {
         }
         let request = learner.request;
         if learner.round_ticks < self.config.election_ticks {
-            // What is left takes less than an election timeout: it can be waited for.
+            // The rest takes less than an election timeout, so it can be waited for.
             leadership.change = Some(MembershipChange::InLog { request });
             let current = self.members.current().clone();
             let mut voters = current.voters();

@@ -87,7 +87,7 @@ impl Progress {
         }
     }
 
-    /// Sends what there is to send and may be sent now.
+    /// Sends pending entries, as far as flow control allows.
     pub(super) fn send(&mut self, to: NodeId, source: SendContext<'_>, effects: &mut Effects) {
         let SendContext {
             term, log, commit, ..

@@ -18,7 +18,7 @@ type Block<T> = Vec<Option<Arc<Shard<T>>>>;
 /// A map from names.
 #[derive(Clone, Debug)]
 pub(super) struct CowMap<T> {
-    /// Nothing for what is empty, so that a small store is a small thing.
+    /// Empty shards are not allocated, so a small store stays small.
     blocks: Vec<Option<Arc<Block<T>>>>,
     length: usize,
 }
@@ -47,7 +47,7 @@ impl<T> CowMap<T> {
         self.length
     }
 
-    /// What is there by this name.
+    /// The value for this key.
     pub(super) fn get(&self, name: &str) -> Option<&T> {
         let place = shard(name);
         let block = self.blocks[place / BLOCK].as_deref()?;
@@ -64,7 +64,7 @@ impl<T> CowMap<T> {
 }
 
 impl<T: Clone> CowMap<T> {
-    /// What is there by this name, to be changed.
+    /// The value for this key, mutably.
     pub(super) fn get_mut(&mut self, name: &str) -> Option<&mut T> {
         let place = shard(name);
         let block = Arc::make_mut(self.blocks[place / BLOCK].as_mut()?);
@@ -72,7 +72,7 @@ impl<T: Clone> CowMap<T> {
         shard.get_mut(name).map(Arc::make_mut)
     }
 
-    /// Puts something in place of what is there; was there nothing?
+    /// Inserts or replaces a value. Returns whether the key is new.
     pub(super) fn insert(&mut self, name: Arc<str>, value: T) -> bool {
         let place = shard(&name);
         let empty = || Arc::new((0..BLOCK).map(|_| None).collect());
@@ -83,7 +83,7 @@ impl<T: Clone> CowMap<T> {
         is_new
     }
 
-    /// Takes out what is there.
+    /// Removes a key.
     pub(super) fn remove(&mut self, name: &str) {
         if self.get(name).is_none() {
             return;

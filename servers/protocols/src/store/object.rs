@@ -26,7 +26,7 @@ impl Counter {
 
 coded!(Counter { count });
 
-/// A type of object that a key may hold. One that holds what it begins with need not be stored.
+/// A type of object that a key may hold. An object in its initial state need not be stored.
 pub(super) trait Typed: Default + PartialEq {
     /// The object as one of this type, if it is.
     fn of(object: &Object) -> Result<&Self, Kind>;

@@ -86,7 +86,7 @@ pub enum Operation {
     Enqueue {
         /// Which queue.
         key: String,
-        /// The item. Null is what an empty queue answers, so it is none.
+        /// The item. It can't be null, which is the answer of an empty queue.
         item: Value,
     },
     /// Takes the item at the front of a queue; null if it is empty.

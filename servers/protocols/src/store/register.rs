@@ -20,7 +20,7 @@ impl Default for Register {
 /// What must be known of a register to decide whether an append fits.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shape {
-    /// How many items there are, in a list or in null; nothing in what is no list.
+    /// The number of items in a list or in null; `None` for other values.
     items: Option<usize>,
     weight: usize,
 }

@@ -31,7 +31,7 @@ pub(super) struct Sessions {
     by_age: BTreeMap<u64, Arc<str>>,
     /// Counts commands: the only clock that all nodes share.
     commands: u64,
-    /// What all answers weigh.
+    /// The total weight of the cached answers.
     weight: usize,
 }
 
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn the_session_silent_for_longest_is_forgotten_and_told_so() {
+    fn the_least_recently_used_session_expires_with_an_error() {
         let mut sessions = Sessions::new(2, usize::MAX);
         sessions.remember(&command("a", 1), &Answer::Done);
         sessions.remember(&command("b", 1), &Answer::Done);
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_remembered_as_long_as_they_do_not_weigh_too_much() {
+    fn cached_answers_are_bounded_in_size() {
         let mut sessions = Sessions::new(100, 1_000);
         let large = Answer::Value(Value::Str("x".repeat(400)));
         for name in ["a", "b", "c"] {

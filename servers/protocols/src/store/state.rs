@@ -76,7 +76,7 @@ impl Objects {
         }
         let mut fresh = T::default();
         let result = change(&mut fresh);
-        // What changed nothing does not decide what the key holds.
+        // An operation without effect does not fix the type of the key.
         if fresh != T::default() {
             self.insert(key.into(), fresh.into_object());
         }

@@ -38,8 +38,7 @@ impl Viewstamped {
         self.learn_commit(commit, effects);
     }
 
-    /// Appends what continues where the log ends. In a view there is one log, which only grows: what is here already is
-    /// the same.
+    /// Appends the entries that extend the log. Within a view the log only grows, so overlapping entries are equal.
     pub(super) fn append_in_view(&mut self, first: u64, mut entries: Vec<Entry>, effects: &mut Effects) {
         let known = (self.log.last().op + 1).saturating_sub(first) as usize;
         if known >= entries.len() {

@@ -100,7 +100,7 @@ defects! {
         invariant: "progress",
     }
 
-    /// A replica belongs to an epoch before it has what was before it.
+    /// A replica joins an epoch before it has the operations that precede it.
     EPOCH_BEFORE_STATE {
         name: "epoch-before-state",
         summary: "a replica that hears of a new epoch joins it at once, even if its log is incomplete",

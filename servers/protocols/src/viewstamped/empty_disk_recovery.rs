@@ -39,7 +39,7 @@ pub(super) struct Unstarted {
     founded: bool,
     /// Whether that is at least being written.
     founding: bool,
-    /// How matters stood at the others, when they last said.
+    /// The last reported state of each other replica.
     heard: BTreeMap<NodeId, Condition>,
 }
 
@@ -96,7 +96,7 @@ impl Viewstamped {
         }
     }
 
-    pub(super) fn hear_condition(
+    pub(super) fn handle_condition(
         &mut self,
         from: NodeId,
         nonce: u64,

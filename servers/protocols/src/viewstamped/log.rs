@@ -66,7 +66,7 @@ impl Entry {
 /// The operations that are not covered by a snapshot, and some that are, durable or not.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
-    /// What comes before the first entry here.
+    /// The position before the first retained entry.
     base: Position,
     /// The entry of op-number n is at n - base - 1.
     entries: Vec<Entry>,
@@ -81,7 +81,7 @@ impl Log {
         }
     }
 
-    /// What comes before the first entry that is here.
+    /// The position before the first retained entry.
     pub fn base(&self) -> Position {
         self.base
     }
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outline_says_where_two_logs_part() {
+    fn an_outline_shows_where_two_logs_diverge() {
         let mine = log(at(0, 0), &[0, 0, 1, 1, 3, 3]);
         assert_eq!(mine.outline(6), [at(3, 6), at(1, 4), at(0, 2), at(0, 0)]);
         assert_eq!(mine.outline(3), [at(1, 3), at(0, 2), at(0, 0)]);
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forgotten_leaves_its_position() {
+    fn a_compacted_prefix_keeps_its_position() {
         let mut log = log(at(0, 0), &[0, 0, 1, 1]);
         log.forget_upto(3);
         assert_eq!((log.base(), log.last()), (at(1, 3), at(1, 4)));

@@ -60,7 +60,7 @@ pub enum Body {
     DoViewChange {
         /// The last view in which the sender's status was normal.
         normal_view: View,
-        /// What comes before the entries. With them it gives the op-number.
+        /// The position before the entries. With them it gives the op-number.
         previous: Position,
         /// The end of the sender's log (section 5.3: not all of it).
         entries: Vec<Entry>,
@@ -69,7 +69,7 @@ pub enum Body {
     },
     /// "This view has begun, with this log" (section 4.2).
     StartView {
-        /// What comes before the entries.
+        /// The position before the entries.
         previous: Position,
         /// The end of the log.
         entries: Vec<Entry>,
@@ -127,7 +127,7 @@ pub enum Body {
 /// Part of a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewState {
-    /// What comes before the entries.
+    /// The position before the entries.
     pub previous: Position,
     /// Part of the sender's log.
     pub entries: Vec<Entry>,

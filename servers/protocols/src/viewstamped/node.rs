@@ -34,7 +34,7 @@ pub struct Viewstamped {
     pub(super) config: Config,
     pub(super) random: Random,
 
-    // What is on disk, as it is in memory; `disk` knows how much of it is durable.
+    // The persistent state, in memory; `disk` tracks how much of it is durable.
     /// The epoch-number and the view-number.
     pub(super) view: View,
     /// The last view in which the status was normal: the paper's v'. The log counts for that view.
@@ -49,7 +49,7 @@ pub struct Viewstamped {
     /// This node's nonce while it waits for a vote, after it found its disk empty in an existing cluster.
     pub(super) nonce: Option<u64>,
 
-    // What is in memory alone.
+    // The volatile state.
     pub(super) state: ReplicaState,
     /// The primary of this view, once it has been heard.
     pub(super) leader: Option<NodeId>,
@@ -298,7 +298,7 @@ impl Viewstamped {
         let body = match body {
             Body::Recovery { nonce, waits } => return self.answer_recovery(from, nonce, waits, effects),
             Body::RecoveryResponse { nonce, condition } => {
-                return self.hear_condition(from, nonce, condition, effects);
+                return self.handle_condition(from, nonce, condition, effects);
             }
             body => body,
         };
@@ -323,13 +323,13 @@ impl Viewstamped {
             return self.receive_from_earlier(from, body, effects);
         }
         if view > self.view {
-            self.hear_of_view(from, view, &body, effects);
+            self.learn_of_view(from, view, &body, effects);
         }
         self.take(from, view, body, effects);
     }
 
     /// A message shows that there is a later view, or that somebody wants one.
-    fn hear_of_view(&mut self, from: NodeId, view: View, body: &Body, effects: &mut Effects) {
+    fn learn_of_view(&mut self, from: NodeId, view: View, body: &Body, effects: &mut Effects) {
         match body {
             Body::StartViewChange { .. } | Body::DoViewChange { .. } => {
                 self.consider_joining(from, view, effects);
@@ -356,8 +356,8 @@ impl Viewstamped {
                 let start = state.start.filter(|_| view == self.view);
                 self.learn_state(from, NewState { start, ..state }, effects);
             }
-            Body::StartEpoch { group } => self.hear_of_group(from, &group, effects),
-            Body::EpochStarted => self.hear_epoch_started(from, effects),
+            Body::StartEpoch { group } => self.learn_of_group(from, &group, effects),
+            Body::EpochStarted => self.handle_epoch_started(from, effects),
             // All else is of this view alone.
             _ if view != self.view => {}
             Body::Prepare {

@@ -15,7 +15,7 @@ use crate::protocol::{Effect, Proposal, RequestId};
 /// memory.
 const UNCOMMITTED_MAX: u64 = 65_536;
 
-/// What only a primary knows.
+/// The state of a primary.
 #[derive(Debug)]
 pub(super) struct Primary {
     /// The op-number with which the view began.

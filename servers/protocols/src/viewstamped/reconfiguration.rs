@@ -52,7 +52,7 @@ impl MembershipChange {
         }
     }
 
-    /// The primary gives way. What is in the log may yet be committed.
+    /// The primary steps down. Its log entries may still be committed.
     pub(super) fn abandon(self, effects: &mut Effects) {
         match self {
             MembershipChange::Admits { request, .. } => effects.push(refusal(request)),
@@ -288,7 +288,7 @@ impl Viewstamped {
 
     /// Handles StartEpoch, from a replica that is being replaced and waits to hear that it is no longer needed, or from
     /// one that thinks that this node is behind.
-    pub(super) fn hear_of_group(&mut self, from: NodeId, group: &Group, effects: &mut Effects) {
+    pub(super) fn learn_of_group(&mut self, from: NodeId, group: &Group, effects: &mut Effects) {
         if group.epoch > self.group.epoch {
             if self.config.has(&defects::EPOCH_BEFORE_STATE) {
                 self.enter_epoch(group.clone(), effects);
@@ -301,11 +301,11 @@ impl Viewstamped {
 
     pub(super) fn note_own_epoch_started(&mut self, epoch: u64, effects: &mut Effects) {
         if epoch == self.group.epoch {
-            self.hear_epoch_started(self.config.me, effects);
+            self.handle_epoch_started(self.config.me, effects);
         }
     }
 
-    pub(super) fn hear_epoch_started(&mut self, from: NodeId, effects: &mut Effects) {
+    pub(super) fn handle_epoch_started(&mut self, from: NodeId, effects: &mut Effects) {
         let quorum = self.group.quorum();
         if let Some(beginning) = &mut self.beginning
             && self.group.contains(from)
@@ -329,8 +329,8 @@ impl Viewstamped {
         self.have_all_begin(effects);
         self.send_old_log(effects);
         if self.normal_view.epoch < self.view.epoch && self.fetch.is_none() {
-            // Nobody it asked has answered. Any of those it knows may, and a node that spoke of the epoch; by lot, for
-            // in turn it could keep step with its own election timeout and come back to the same dead node each time.
+            // No node has answered. Any known node may, or one that mentioned the epoch. The choice is random, because
+            // round-robin could fall into step with the election timeout, and pick the same dead node each time.
             let mut others = self.others();
             others.extend(self.informant.filter(|informant| !others.contains(informant)));
             if let Some(&other) = others.choose(&mut self.random) {

@@ -35,7 +35,7 @@ impl Viewstamped {
         effects.extend(self.snapshots.requests.drain(..).map(Effect::Done));
     }
 
-    /// Another's snapshot takes the place of what is here, if it covers more.
+    /// Installs another replica's snapshot, if it covers more.
     pub(super) fn install_snapshot(&mut self, bytes: Arc<[u8]>, effects: &mut Effects) {
         let Ok(snapshot) = Snapshot::from_bytes(&bytes) else {
             return;
@@ -44,7 +44,7 @@ impl Viewstamped {
         if last.op <= self.commit {
             return;
         }
-        // What follows here is of use only if it follows the same.
+        // The local suffix can be kept only if it follows the same position.
         let kept = if self.log.holds(last) {
             self.log.forget_upto(last.op);
             self.log.last().op
@@ -59,14 +59,14 @@ impl Viewstamped {
             index: last.op,
             state,
         });
-        // First what is on the disk becomes the snapshot: what an epoch writes of the log continues from there.
+        // Persist the snapshot first, because the log records of an epoch continue from it.
         self.compact(kept, effects);
         if group.epoch > self.group.epoch {
             self.enter_epoch(group, effects);
         }
     }
 
-    /// Has the newest snapshot and the log after it replace what the disk holds.
+    /// Replaces the disk's content with the newest snapshot and the log after it.
     fn compact(&mut self, kept: u64, effects: &mut Effects) {
         let Some((covered, bytes)) = &self.snapshots.newest else {
             return;

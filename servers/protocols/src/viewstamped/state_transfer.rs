@@ -15,14 +15,14 @@ use crate::snapshot_transfer::{Arrived, Arriving, Chunk};
 /// How much there is in one answer.
 const STATE_ENTRIES_MAX: usize = 4096;
 const STATE_BYTES_MAX: usize = 512 * 1024;
-/// After how many questions without an answer another node is to be asked.
+/// After how many unanswered requests another node is asked.
 const QUESTIONS_MAX: u32 = 4;
 
-/// What is being asked for.
+/// A state transfer in progress.
 #[derive(Debug)]
 pub(super) struct Fetch {
     from: NodeId,
-    /// What has come of a later view's log, and is not committed; and after which op-number it goes.
+    /// The uncommitted entries received from a later view's log, and the op-number that they follow.
     staged_after: u64,
     staged: Vec<Entry>,
     snapshot: Arriving,
@@ -71,7 +71,7 @@ impl Viewstamped {
         self.send(from, body, effects);
     }
 
-    /// The outline of the log as it would be with what has come.
+    /// The outline of the log with the staged entries.
     fn outline(&self) -> Vec<Position> {
         let Some(fetch) = self.fetch.as_ref().filter(|fetch| !fetch.staged.is_empty()) else {
             return self.log.outline(self.log.last().op);
@@ -150,7 +150,7 @@ impl Viewstamped {
         self.send_when_durable(to, body, effects);
     }
 
-    /// Takes what comes after what is here.
+    /// Handles the entries that follow the local log.
     pub(super) fn learn_state(&mut self, from: NodeId, state: NewState, effects: &mut Effects) {
         let NewState {
             previous,
@@ -171,7 +171,7 @@ impl Viewstamped {
                 self.learn_commit(commit, effects);
                 self.acknowledge(from, effects);
             }
-            return self.go_on_fetching(last, self.log.last().op, effects);
+            return self.continue_fetch(last, self.log.last().op, effects);
         }
         if !self.stage(previous, entries) {
             return;
@@ -197,10 +197,10 @@ impl Viewstamped {
             }
             return;
         }
-        self.go_on_fetching(last, staged_upto, effects);
+        self.continue_fetch(last, staged_upto, effects);
     }
 
-    fn go_on_fetching(&mut self, last: u64, here: u64, effects: &mut Effects) {
+    fn continue_fetch(&mut self, last: u64, here: u64, effects: &mut Effects) {
         if here >= last {
             self.fetch = None;
         } else if self.fetch.is_some() {
@@ -208,7 +208,7 @@ impl Viewstamped {
         }
     }
 
-    /// Puts what has come behind what had come before, if it goes on there.
+    /// Appends received entries to the staged ones, if they are contiguous.
     fn stage(&mut self, previous: Position, entries: Vec<Entry>) -> bool {
         let connects = self.connects(previous);
         let Some(fetch) = &mut self.fetch else {
@@ -271,8 +271,8 @@ impl Viewstamped {
         self.move_to_view_of_log(from, effects);
     }
 
-    /// What was taken over may be of a later view than was known of: that one has begun. Else the late start of
-    /// one in between could be believed, whose log is shorter.
+    /// Adopted entries may be of a later view than was known, which has then started. Otherwise a late StartView of a view
+    /// in between, with a shorter log, could be accepted.
     fn move_to_view_of_log(&mut self, from: NodeId, effects: &mut Effects) {
         let latest = self.log.last().view;
         if latest > self.view {

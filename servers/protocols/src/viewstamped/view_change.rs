@@ -325,7 +325,7 @@ impl Viewstamped {
         entries.drain(..same);
         let mut first = (previous.op + same as u64 + 1).max(base + 1);
         if entries.is_empty() && self.log.view_at(first) == Some(self.view) {
-            // The start of this view comes late: what of it was taken over since follows it.
+            // This StartView is late: entries of its view that were adopted since follow its log.
             first = self.log.last().op + 1;
         }
         assert!(

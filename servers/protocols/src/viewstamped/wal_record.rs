@@ -23,8 +23,8 @@ pub(super) enum Record {
     },
     /// The same, where a snapshot takes the place of what came before.
     ///
-    /// If the snapshot did not survive but this did, it comes after the old log: and either says again what
-    /// is there, or does not fit and means nothing.
+    /// If this record survived without its snapshot, it follows the old log. Then it either repeats that log, or does not
+    /// fit and is ignored.
     Tail {
         normal_view: View,
         previous: Position,

@@ -67,8 +67,8 @@ impl Zab {
         }
     }
 
-    /// Commits what a quorum holds durably, and says so (paper step l.3.2). Acknowledgements cover all that is
-    /// before, so what is committed is so in the order of zxids.
+    /// Commits the transactions that are durable on a quorum, and announces that (paper step l.3.2). Acknowledgements are
+    /// cumulative, so commits are in zxid order.
     pub(super) fn advance_commit(&mut self, effects: &mut Effects) {
         let State::Leading(leading) = &self.state else {
             return;

@@ -38,7 +38,7 @@ defects! {
         invariant: "state machine safety",
     }
 
-    /// A follower's word is worth what was in its memory.
+    /// A follower acknowledges state that is only in its memory.
     ACKS_BEFORE_FSYNC {
         name: "acks-before-fsync",
         summary: "a follower acknowledges NEWLEADER and proposals before they are on its disk",

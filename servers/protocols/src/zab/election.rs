@@ -30,14 +30,14 @@ const FINALIZE_TICKS: u32 = 3;
 pub(super) struct Election {
     /// The votes of this round.
     votes: BTreeMap<NodeId, Vote>,
-    /// What nodes say that look for no leader.
+    /// The notifications of nodes that are following or leading.
     elsewhere: BTreeMap<NodeId, SettledVote>,
     /// Those that are no members, as far as is known here, and were answered since the last tick.
     answered: BTreeSet<NodeId>,
     /// Ticks until it is decided, if a quorum agrees.
     decide_in: Option<u32>,
     to_heartbeat: u32,
-    /// Ticks until it is begun anew, if nothing comes of it.
+    /// Ticks until it restarts, if it has no result.
     ticks_left: u32,
 }
 
@@ -116,7 +116,7 @@ impl Zab {
             None => false,
         };
         election.ticks_left = election.ticks_left.saturating_sub(1);
-        // Not while a quorum agrees: with short timeouts, one node or another would always begin anew before the decision.
+        // Not while a quorum agrees: with short timeouts, one node or another would always restart before the decision.
         let stuck = election.ticks_left == 0 && election.decide_in.is_none();
         if decided {
             self.conclude(effects);
@@ -152,7 +152,7 @@ impl Zab {
     fn notify_all(&self, effects: &mut Effects) {
         let mut voters = self.ensemble().voters();
         if !voters.contains(&self.vote.leader) {
-            // It became a member in what this node lacks, and counts on this vote.
+            // It became a member in transactions that this node lacks, and needs this vote.
             voters.push(self.vote.leader);
         }
         for to in voters {
@@ -228,7 +228,7 @@ impl Zab {
             election.votes.insert(self.config.me, self.vote);
         }
         election.votes.insert(from, vote);
-        // Once a tick: two nodes that are strangers to each other would answer each other's answers without end.
+        // Once a tick: two nodes outside each other's ensembles would answer each other's answers forever.
         let is_stranger = !self.ensembles.current().contains(from);
         let answers = is_stranger && election.answered.insert(from);
         if newer || adopt {

@@ -88,7 +88,7 @@ impl Ensembles {
     }
 
     /// The one at the end of the history. A reconfiguration holds as soon as it is accepted, committed or
-    /// not: a leader that has it must reckon with both outcomes.
+    /// not: a leader that has it must allow for both outcomes.
     pub(super) fn current(&self) -> &Ensemble {
         &self.at[self.at.len() - 1].1
     }
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reconfiguration_needs_both_quorums_and_what_is_before_it_the_old_alone() {
+    fn a_reconfiguration_needs_both_quorums_and_earlier_transactions_only_the_old() {
         let mut ensembles = Ensembles::new(0, Ensemble::new(nodes(&[1, 2, 3])));
         ensembles.note(5, &Payload::Reconfigure(nodes(&[1, 4, 5])));
         let held = |by: &'static [(usize, u64)]| {

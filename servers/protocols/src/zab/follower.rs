@@ -11,7 +11,7 @@ use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 use crate::snapshot_transfer::Arriving;
 
-/// What only a follower knows.
+/// The state of a follower.
 #[derive(Debug)]
 pub(super) struct Following {
     pub(super) leader: NodeId,
@@ -87,13 +87,13 @@ impl Zab {
     }
 
     /// The leader says something.
-    pub(super) fn hear_leader(&mut self, epoch: u64, body: Body, effects: &mut Effects) {
+    pub(super) fn handle_leader_message(&mut self, epoch: u64, body: Body, effects: &mut Effects) {
         let State::Following(following) = &mut self.state else {
             return;
         };
         let leader = following.leader;
         if body == Body::NewEpoch {
-            self.hear_new_epoch(leader, epoch, effects);
+            self.handle_new_epoch(leader, epoch, effects);
             return;
         }
         if self.accepted.epoch != epoch || self.accepted.leader != Some(leader) {
@@ -114,27 +114,27 @@ impl Zab {
                 commit,
             } => {
                 self.accept_proposals(leader, previous, transactions, effects);
-                self.hear_commit(commit, effects);
+                self.handle_commit(commit, effects);
             }
-            Body::NewLeader { last } => self.hear_new_leader(leader, last, effects),
+            Body::NewLeader { last } => self.handle_new_leader(leader, last, effects),
             Body::UpToDate { commit } => {
-                self.hear_established(effects);
-                self.hear_commit(commit, effects);
+                self.handle_established(effects);
+                self.handle_commit(commit, effects);
             }
-            Body::Commit { last } => self.hear_commit(last, effects),
+            Body::Commit { last } => self.handle_commit(last, effects),
             Body::Ping {
                 round,
                 commit,
                 established,
             } => {
                 if established {
-                    self.hear_established(effects);
+                    self.handle_established(effects);
                 }
                 self.send(leader, Body::Pong { round }, effects);
-                self.hear_commit(commit, effects);
+                self.handle_commit(commit, effects);
             }
-            Body::Synced { number, commit } => self.hear_synced(number, commit, effects),
-            Body::HandOver { to, round } if !synchronizing => self.hear_hand_over(to, round, effects),
+            Body::Synced { number, commit } => self.handle_synced(number, commit, effects),
+            Body::HandOver { to, round } if !synchronizing => self.handle_hand_over(to, round, effects),
             _ => {}
         }
     }
@@ -143,7 +143,7 @@ impl Zab {
     /// phase 1, step f.1.1). To the same leader it can be promised again: the promise names it, on disk too,
     /// and no leader proposes an epoch twice. (ZooKeeper, which does not keep to whom it promised, answers the
     /// second time in a way that does not count.)
-    fn hear_new_epoch(&mut self, leader: NodeId, epoch: u64, effects: &mut Effects) {
+    fn handle_new_epoch(&mut self, leader: NodeId, epoch: u64, effects: &mut Effects) {
         let again = self.accepted.epoch == epoch && self.accepted.leader == Some(leader);
         if epoch < self.accepted.epoch || (epoch == self.accepted.epoch && !again) {
             self.look(effects);
@@ -259,7 +259,7 @@ impl Zab {
     /// f.2.1). The epoch becomes the current one *after* the history is written, and the acknowledgement
     /// leaves when both are durable: ZooKeeper has lost committed transactions by each of these the other way
     /// round (ZOOKEEPER-4643 and ZOOKEEPER-4646).
-    fn hear_new_leader(&mut self, leader: NodeId, last: Zxid, effects: &mut Effects) {
+    fn handle_new_leader(&mut self, leader: NodeId, last: Zxid, effects: &mut Effects) {
         // A history that ends in this epoch is this leader's, up to its end; one that ends elsewhere may hold
         // what this leader never had.
         let end = self.history.last();
@@ -290,7 +290,7 @@ impl Zab {
     }
 
     /// A quorum has adopted the leader's history.
-    fn hear_established(&mut self, effects: &mut Effects) {
+    fn handle_established(&mut self, effects: &mut Effects) {
         let State::Following(following) = &mut self.state else {
             return;
         };
@@ -302,7 +302,7 @@ impl Zab {
 
     /// Applies what is committed, as far as it is here. Only a follower that has adopted this leader's history does,
     /// since another history may differ.
-    pub(super) fn hear_commit(&mut self, commit: Zxid, effects: &mut Effects) {
+    pub(super) fn handle_commit(&mut self, commit: Zxid, effects: &mut Effects) {
         let State::Following(following) = &self.state else {
             return;
         };

@@ -25,7 +25,7 @@ const PROPOSALS_MAX: usize = 64;
 const BATCH_COUNT_MAX: usize = 1024;
 /// The most bytes of transactions in one proposal, unless a single one is larger.
 const BATCH_BYTES_MAX: usize = 256 * 1024;
-/// After how many heartbeats without an answer what is under way is considered lost.
+/// After how many unanswered heartbeats messages in flight count as lost.
 const LOST_AFTER_HEARTBEATS: u32 = 2;
 
 /// How far a follower has come in this epoch.
@@ -170,7 +170,7 @@ impl Peer {
         }
     }
 
-    /// Sends what there is to send and may be sent now; and NEWLEADER, once it has been sent all there is.
+    /// Sends pending transactions as far as flow control allows, and NEWLEADER after the last.
     pub(super) fn pump(&mut self, to: NodeId, source: &SendContext<'_>, effects: &mut Effects) {
         let Link::Proposing { new_leader_sent } = self.link else {
             return;
@@ -178,7 +178,7 @@ impl Peer {
         let history = source.history;
         while self.next <= history.last_index() && self.in_flight.len() < PROPOSALS_MAX {
             let Some(previous) = history.zxid_at(self.next - 1) else {
-                // It was so slow that what it lacks is gone.
+                // It lags so far that the transactions it needs are compacted.
                 self.send_chunk(to, 0, source, effects);
                 return;
             };

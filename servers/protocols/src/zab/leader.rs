@@ -92,7 +92,7 @@ impl Zab {
         self.choose_epoch(effects);
     }
 
-    /// The leadership, with what it is made of: for what changes a peer and sends from the history.
+    /// Borrows the leader's state and the history together, to update a peer and send to it.
     pub(super) fn leading(&mut self) -> Option<(&mut Leading, SendContext<'_>)> {
         let State::Leading(leading) = &mut self.state else {
             return None;
@@ -124,7 +124,7 @@ impl Zab {
         let promised_another =
             accepted.epoch == leading.epoch && accepted.leader != Some(me) && leading.epoch > 0;
         if leading.epoch > 0 && (accepted.epoch > leading.epoch || promised_another) {
-            // It has promised what can't be joined with this epoch. Only a later one can have them all.
+            // Its promise conflicts with this epoch. Only a later epoch can include all nodes.
             if voter {
                 self.look(effects);
             }
@@ -205,7 +205,7 @@ impl Zab {
     }
 
     /// A follower says something, in this leader's epoch.
-    pub(super) fn hear_follower(&mut self, from: NodeId, body: Body, effects: &mut Effects) {
+    pub(super) fn handle_follower_message(&mut self, from: NodeId, body: Body, effects: &mut Effects) {
         let Some((leading, source)) = self.leading() else {
             return;
         };

@@ -131,7 +131,7 @@ impl Zab {
     }
 
     /// The leader has named its successor.
-    pub(super) fn hear_hand_over(&mut self, to: NodeId, round: u64, effects: &mut Effects) {
+    pub(super) fn handle_hand_over(&mut self, to: NodeId, round: u64, effects: &mut Effects) {
         let State::Following(following) = &self.state else {
             return;
         };

@@ -132,7 +132,7 @@ impl Zab {
         }
         if let Some(MembershipChange::CatchingUp { request, node, .. }) = leading.change {
             let peer = leading.peers.get(&node);
-            // It is sent what is new like any other: what is under way will not be much.
+            // It gets new proposals like any follower, so little will be in flight.
             if peer.is_some_and(|peer| peer.step == SyncState::Synchronized && peer.held >= self.commit) {
                 let mut members = self.ensemble().members.clone();
                 members.push(node);
@@ -157,7 +157,7 @@ impl Zab {
         self.advance_hand_over(effects);
     }
 
-    /// Counts the ticks of what is under way. Says whether this node goes on to lead.
+    /// Advances the timers of changes in progress. Returns whether this node still leads.
     pub(super) fn tick_change(&mut self, effects: &mut Effects) -> bool {
         let State::Leading(leading) = &mut self.state else {
             return false;
@@ -180,8 +180,7 @@ impl Zab {
         matches!(&self.state, State::Leading(_))
     }
 
-    /// Feeds no more who is neither a member nor about to be one: it has had its time to hear that it was
-    /// removed.
+    /// Stops replicating to nodes that are neither members nor joining. They have had time to learn of their removal.
     pub(super) fn untrack_removed(&mut self) {
         let ensemble = self.ensembles.current();
         if let State::Leading(leading) = &mut self.state {

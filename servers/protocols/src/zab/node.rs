@@ -28,7 +28,7 @@ pub(super) type Effects = Vec<Effect<Message>>;
 pub struct Zab {
     pub(super) config: Config,
 
-    // What survives (paper section 4.1), as it is in memory; promises wait until it is durable.
+    // The persistent state (paper section 4.1), in memory; promises wait until it is durable.
     /// The last epoch that it promised to take part in (f.p).
     pub(super) accepted: Accepted,
     /// The epoch of the last leader whose history it took over (f.a).
@@ -38,7 +38,7 @@ pub struct Zab {
     pub(super) snapshots: Snapshots,
     pub(super) writes: Writes<Deferred>,
 
-    // What does not.
+    // The volatile state.
     pub(super) commit: u64,
     pub(super) applied: u64,
     /// The round of election that it is in, or that its leader came out of.
@@ -230,10 +230,10 @@ impl Zab {
             Message::CurrentEpoch { accepted } => self.receive_current_epoch(from, accepted, effects),
             Message::Epoch { epoch, body } => match &self.state {
                 State::Leading(leading) if leading.epoch == epoch => {
-                    self.hear_follower(from, body, effects);
+                    self.handle_follower_message(from, body, effects);
                 }
                 State::Following(following) if following.leader == from => {
-                    self.hear_leader(epoch, body, effects);
+                    self.handle_leader_message(epoch, body, effects);
                 }
                 State::Following(_) => {}
                 _ => self.invited(from, epoch, &body, effects),
@@ -338,10 +338,10 @@ impl Zab {
         Some(request)
     }
 
-    /// Ends what it was doing. What clients wait for is answered as well as can be: what was proposed and is
-    /// not committed may yet be, under a later leader; a read has no effect.
+    /// Leaves its role, and answers waiting clients. A later leader may still commit an uncommitted proposal; a read has no
+    /// effect.
     pub(super) fn leave(&mut self, effects: &mut Effects) {
-        // What was promised to an earlier leader, or on one's own behalf, is of use to nobody.
+        // Pending promises to an earlier leader, or to itself, are obsolete.
         self.writes.forget_promises();
         match std::mem::replace(&mut self.state, State::Waiting) {
             State::Leading(leading) => leading.abandon(effects),

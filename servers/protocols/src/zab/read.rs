@@ -148,7 +148,7 @@ impl Zab {
     }
 
     /// The leader answers the SYNCs up to this number with the zxid that the follower must have applied.
-    pub(super) fn hear_synced(&mut self, number: u64, commit: Zxid, effects: &mut Effects) {
+    pub(super) fn handle_synced(&mut self, number: u64, commit: Zxid, effects: &mut Effects) {
         let State::Following(following) = &mut self.state else {
             return;
         };
@@ -161,10 +161,10 @@ impl Zab {
             .drain(..answered)
             .map(|(_, request)| (commit, request));
         reads.applying.extend(requests);
-        self.hear_commit(commit, effects);
+        self.handle_commit(commit, effects);
     }
 
-    /// Serves what waited for what is applied by now.
+    /// Serves the reads whose transactions are now applied.
     pub(super) fn answer_synced(&mut self, effects: &mut Effects) {
         let Some(applied) = self.history.zxid_at(self.applied) else {
             return;

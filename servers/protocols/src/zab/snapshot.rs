@@ -102,7 +102,7 @@ impl Zab {
         }
     }
 
-    /// Begins anew from the leader's snapshot, unless it is as far already. A follower that was synchronized
+    /// Restarts from the leader's snapshot, unless it is as far already. A follower that was synchronized
     /// can be sent one, too, when it was so slow that what it lacks is gone. All of a snapshot is committed, so
     /// the current epoch can wait until the rest of the leader's history is here: should this node be asked
     /// before, it has lost nothing that was committed, and says no more of itself than it has.

@@ -11,7 +11,7 @@ use partita_protocols::{
 };
 use rand::SeedableRng;
 
-/// After so many rounds a cluster should have come to rest.
+/// After this many rounds a cluster should have come to rest.
 const ROUNDS_MAX: u32 = 1_000;
 
 /// What a node writes.

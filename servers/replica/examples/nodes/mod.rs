@@ -19,7 +19,7 @@ pub(crate) use http::Client;
 /// How many nodes a cluster has.
 pub(crate) const NODES: usize = 3;
 /// How long a cluster may take to begin.
-const PATIENCE: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Where a node listens for peers, and for clients.
 pub(crate) type Address = (SocketAddr, SocketAddr);
@@ -43,7 +43,7 @@ pub(crate) fn directory() -> anyhow::Result<TempDir> {
     Ok(tempfile::tempdir_in(beside.parent().context("a directory")?)?)
 }
 
-/// Addresses that nobody has.
+/// Unused addresses.
 pub(crate) fn addresses() -> io::Result<Vec<Address>> {
     let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     let listeners: Vec<TcpListener> = (0..2 * NODES).map(bind).collect::<io::Result<_>>()?;
@@ -86,7 +86,7 @@ pub(crate) fn wait_for(all: &[Address], is_it: impl Fn(SocketAddr) -> bool) -> a
     loop {
         match all.iter().find(|(_, client)| is_it(*client)) {
             Some((_, client)) => return Ok(*client),
-            None if start.elapsed() > PATIENCE => bail!("there is no leader"),
+            None if start.elapsed() > START_TIMEOUT => bail!("there is no leader"),
             None => std::thread::sleep(Duration::from_millis(50)),
         }
     }

@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_understood_in_full_is_explained() {
+    fn invalid_requests_are_explained() {
         let long = "x".repeat(257);
         let parts = r#"["r","x",null],"#.repeat(257);
         let ops = [

@@ -23,7 +23,7 @@ pub(super) struct Hello {
     pub(super) to: NodeId,
 }
 
-/// The first bytes of a hello: what it is. Its version follows.
+/// The magic bytes of a hello. Its version follows.
 const MAGIC: &[u8] = b"partita-peer";
 const VERSION: u8 = 1;
 
@@ -79,7 +79,7 @@ pub(super) async fn read_frame(
         let message = format!("a frame of {length} bytes, over the limit of {bytes_max}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, message));
     }
-    // Grows with what really comes, and not on the word of the length.
+    // Grow with the bytes received, and don't trust the declared length.
     buffer.clear();
     buffer.shrink_to(BUFFER_BYTES_KEPT);
     let read = stream.take(length as u64).read_to_end(buffer).await?;

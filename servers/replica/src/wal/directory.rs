@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail};
 
 /// For how long a process that is just dying may still hold the directory.
-const LOCK_PATIENCE: Duration = Duration::from_secs(2);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A file that is not whole yet.
 const TEMPORARY: &str = "tmp";
@@ -20,7 +20,7 @@ pub(super) struct Listing {
     pub(super) segments: Vec<u64>,
     /// The numbers of the snapshots, in order.
     pub(super) snapshots: Vec<u64>,
-    /// What was not finished.
+    /// Unfinished files.
     pub(super) unfinished: Vec<PathBuf>,
 }
 
@@ -94,7 +94,7 @@ pub(super) fn remove_before(directory: &Path, listing: &Listing, number: u64) ->
 /// Two processes that append to one log would each undo what the other promised.
 pub(super) fn lock(path: &Path) -> anyhow::Result<File> {
     let file = File::create(path).with_context(|| format!("failed to open {}", path.display()))?;
-    let deadline = Instant::now() + LOCK_PATIENCE;
+    let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
         match file.try_lock() {
             Ok(()) => return Ok(file),

@@ -15,13 +15,13 @@ use super::scan::{Piece, Scan, Sink, scan};
 use super::segment::Segment;
 use super::snapshot;
 
-/// How many pieces may be read that nobody has asked for yet.
+/// How many pieces may be read ahead.
 const PIECES_AHEAD: usize = 3;
 
 /// A log that is being opened: first all its records are to be taken.
 #[derive(Debug)]
 pub(crate) struct Opening {
-    /// The snapshot that it goes on from.
+    /// The snapshot that the log follows.
     pub(crate) snapshot: Option<Vec<u8>>,
     /// Every record since that survived, in order.
     pub(crate) records: LogRecords,
@@ -50,7 +50,7 @@ pub(crate) struct Opened {
     pub(super) lock: File,
 }
 
-/// The segment that is to be gone on with.
+/// The segment to append to.
 #[derive(Debug)]
 struct LastSegment {
     path: PathBuf,
@@ -103,8 +103,8 @@ pub(crate) fn open(directory: &Path, segment_bytes: u64) -> anyhow::Result<Openi
 }
 
 impl Opening {
-    /// Makes the log ready to be gone on with, and if there is none, makes one. Whatever was wrong with the
-    /// records is said here: until then, those that were taken may not be all.
+    /// Prepares the log for appending, or creates it. Errors in the records are reported here, so until then the records
+    /// that were read may be incomplete.
     pub(crate) fn finish(mut self) -> anyhow::Result<Opened> {
         while self.records.next_record().is_some() {}
         let last = match self.reader.join() {

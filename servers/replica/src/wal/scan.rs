@@ -26,7 +26,7 @@ impl Piece {
         self.bytes.get(self.records.get(number)?.clone())
     }
 
-    /// Begins anew with these bytes, in the memory that it has.
+    /// Restarts with these bytes, reusing its memory.
     fn begin(&mut self, bytes: &[u8]) {
         self.records.clear();
         self.bytes.clear();
@@ -94,7 +94,7 @@ pub(super) fn scan(path: &Path, number: u64, last: bool, sink: &mut impl Sink) -
         }
         let rest = &piece.bytes[good..];
         let wanted = frame::declared_bytes(rest);
-        // One that is here in full and is not good is the end, or damage.
+        // A complete frame that is invalid is the end of the log, or damage.
         if !more || rest.len() >= wanted {
             break;
         }
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_only_reserved_is_not_read() {
+    fn preallocated_space_is_not_read() {
         let directory = tempfile::tempdir().unwrap();
         Segment::create(directory.path(), 1, 1, SEGMENT_BYTES, &[b"one".to_vec()]).unwrap();
         let path = segment_path(directory.path(), 1);

@@ -88,7 +88,7 @@ impl Segment {
         })
     }
 
-    /// Opens a segment that was read, to go on where it ends. What is torn is written over with zeros.
+    /// Opens a recovered segment for appending. A torn write is overwritten with zeros.
     pub(super) fn open(path: &Path, scan: &Scan) -> io::Result<Segment> {
         let file = OpenOptions::new().read(true).write(true).open(path)?;
         // Writes the end once more, as it was read. If the fsync of the last life failed, its pages may be marked

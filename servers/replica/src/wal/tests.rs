@@ -67,7 +67,7 @@ impl Running {
         Running { wal, events }
     }
 
-    /// Has it written, and waits until it is durable.
+    /// Writes it, and waits until it is durable.
     fn write(&self, writes: Vec<Write>) {
         let wanted = match writes.last().expect("something to write") {
             Write::Record { write, .. } | Write::Compact { write, .. } => *write,

@@ -207,7 +207,7 @@ impl<R: Fn(WalEvent) -> bool> Writer<R> {
                     snapshot, records, ..
                 } => {
                     self.flush_frame()?;
-                    // It takes long: what is durable before it is said so first.
+                    // This is slow, so report the earlier writes as durable first.
                     if let Some(last) = last
                         && report
                         && !(self.report)(WalEvent::Persisted(last))

@@ -61,7 +61,7 @@ fn number(status: &Value, field: &str) -> u64 {
 }
 
 #[test]
-fn members_come_and_go_and_the_one_that_comes_is_sent_a_snapshot() {
+fn members_are_removed_and_added_with_a_snapshot() {
     let mut cluster = Cluster::start_with(Setup {
         members: 3,
         snapshot_entries: 20,
@@ -119,7 +119,7 @@ fn members_come_and_go_and_the_one_that_comes_is_sent_a_snapshot() {
 }
 
 #[test]
-fn one_that_was_away_too_long_is_sent_a_snapshot() {
+fn a_lagging_node_is_sent_a_snapshot() {
     let mut cluster = Cluster::start_with(Setup {
         snapshot_entries: 20,
         ..Setup::new(3)
@@ -146,7 +146,7 @@ fn one_that_was_away_too_long_is_sent_a_snapshot() {
 }
 
 #[test]
-fn what_an_operator_can_not_have_is_refused() {
+fn impossible_admin_requests_are_refused() {
     let cluster = Cluster::start(1, None);
     let mut client = cluster.client(&cluster.leader());
     let mut ask = |body: Value| {

@@ -327,8 +327,7 @@ pub(crate) fn own_host() -> Ipv4Addr {
     }
 }
 
-/// A port there that nobody has, and that nobody else is given while this process runs: a socket keeps it, which
-/// does not listen, so that a node can.
+/// A free port there that stays reserved while this process runs. The socket that holds it does not listen, so a node can.
 pub(crate) fn free(host: Ipv4Addr) -> SocketAddr {
     static KEPT: Mutex<Vec<TcpSocket>> = Mutex::new(Vec::new());
     let socket = TcpSocket::new_v4().expect("a socket");

@@ -1,7 +1,6 @@
 //! Each deliberate bug shows in a story that goes well without it.
 //!
-//! Some of the stories leave something to chance (who is elected, what comes first), so there is more than
-//! one try.
+//! Some scenarios depend on chance, such as the winner of an election, so they are tried several times.
 
 use std::time::Duration;
 

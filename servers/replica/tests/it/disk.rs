@@ -1,4 +1,4 @@
-//! What becomes of a node whose disk is full or damaged, and of what it had acknowledged when it is killed.
+//! Full and damaged disks, and the durability of acknowledged writes.
 
 use std::fs;
 use std::path::PathBuf;
@@ -107,7 +107,7 @@ fn a_full_disk_stops_the_node() {
 }
 
 #[test]
-fn what_was_acknowledged_is_there_after_all_were_killed_under_load() {
+fn acknowledged_writes_survive_killing_all_nodes_under_load() {
     const CLIENTS: usize = 4;
     let mut cluster = Cluster::start_with(Setup {
         snapshot_entries: 200,

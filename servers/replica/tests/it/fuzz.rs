@@ -1,4 +1,4 @@
-//! Whatever comes at either port, a node goes on serving. What is sent follows from a seed.
+//! A node keeps serving whatever arrives at either port. A seed determines the input.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -52,7 +52,7 @@ fn mutate(random: &mut Random, bytes: &mut Vec<u8>) {
 }
 
 /// Sends it in one go or in pieces, says that there is no more, and waits until the node has had enough.
-fn throw(random: &mut Random, at: SocketAddr, bytes: &[u8]) {
+fn feed(random: &mut Random, at: SocketAddr, bytes: &[u8]) {
     let mut stream = TcpStream::connect(at).expect("the node listens");
     stream.set_read_timeout(Some(wait_limit())).expect("a timeout");
     let cut = random.random_range(0..=bytes.len());
@@ -75,7 +75,7 @@ fn throw(random: &mut Random, at: SocketAddr, bytes: &[u8]) {
 }
 
 /// What the node says to its peer: its greeting, and messages.
-fn overhear(listener: &TcpListener) -> Vec<Vec<u8>> {
+fn capture_frames(listener: &TcpListener) -> Vec<Vec<u8>> {
     let (mut stream, _) = listener.accept().expect("the node connects");
     stream.set_read_timeout(Some(wait_limit())).expect("a timeout");
     let mut frames = Vec::new();
@@ -97,7 +97,7 @@ fn frames_of_all_kinds_do_no_harm() {
     let node = Node::start(|options| {
         options.peers.insert("n2".into(), address);
     });
-    let messages = overhear(&peer).split_off(1);
+    let messages = capture_frames(&peer).split_off(1);
     for seed in 0..CONNECTIONS {
         let mut random = Random::seed_from_u64(seed);
         let mut bytes = match seed % 8 {
@@ -119,7 +119,7 @@ fn frames_of_all_kinds_do_no_harm() {
         if random.random_bool(0.3) {
             mutate(&mut random, &mut bytes);
         }
-        throw(&mut random, node.peer, &bytes);
+        feed(&mut random, node.peer, &bytes);
     }
     let (status, answer) = Client::new(node.client).get("/v1/status").expect("a status");
     assert_eq!((status, &answer["node"]), (200, &json!("n1")));
@@ -155,10 +155,10 @@ fn requests_of_all_kinds_do_no_harm() {
         if random.random_bool(0.5) {
             mutate(&mut random, &mut bytes);
         }
-        throw(&mut random, node.client, &bytes);
+        feed(&mut random, node.client, &bytes);
     }
     let endless = [b"GET /v1/status HTTP/1.1\r\nX: ".to_vec(), vec![b'x'; 1 << 20]].concat();
-    throw(&mut Random::seed_from_u64(0), node.client, &endless);
+    feed(&mut Random::seed_from_u64(0), node.client, &endless);
     let (status, answer) = Client::new(node.client).get("/v1/status").expect("a status");
     assert_eq!((status, &answer["node"]), (200, &json!("n1")));
     assert_eq!(node_panics(), panics);

@@ -51,7 +51,7 @@ fn without_a_leader_a_request_is_refused_for_certain() {
 }
 
 #[test]
-fn a_log_of_many_bytes_in_few_entries_is_cut_all_the_same() {
+fn a_log_of_few_large_entries_is_compacted() {
     let node = Node::start(|options| {
         options.peers.clear();
         options.snapshot_log_bytes = Some(1 << 20);
@@ -72,7 +72,7 @@ fn a_log_of_many_bytes_in_few_entries_is_cut_all_the_same() {
 }
 
 #[test]
-fn what_is_no_peer_is_cut_off_and_does_no_harm() {
+fn a_connection_from_a_non_peer_is_closed() {
     let node = Node::start(|_| {});
     for (what, sent) in [
         ("a frame of 4 GiB", u32::MAX.to_le_bytes().to_vec()),

@@ -83,7 +83,7 @@ fn a_cluster_serves_and_keeps_what_it_acknowledged_over_kills() {
         assert!(!status[field].is_null(), "{field} of {status}");
     }
     assert!(status.get("defect").is_none(), "{status}");
-    // Who follows tells for how long it did not hear its leader; who leads hears none.
+    // A follower reports how long its leader was silent. A leader has no such gap.
     let silence = |name: &String| cluster.status(name)?["leader_silence_us"].as_u64();
     cluster.wait_for("two followers' words of their leader", || {
         let leader = cluster.leader();
@@ -164,7 +164,7 @@ fn a_retry_applies_once_even_at_another_leader() {
 }
 
 #[test]
-fn bad_requests_are_told_so_and_change_nothing() {
+fn bad_requests_get_an_error_and_change_nothing() {
     let cluster = Cluster::start(1, None);
     cluster.perform(&json!({"op": {"f": "write", "key": "x", "value": 1}}));
     let mut client = cluster.client("n1");

@@ -14,7 +14,7 @@ fn append(cluster: &Cluster, numbers: std::ops::RangeInclusive<u64>) {
 }
 
 #[test]
-fn what_was_acknowledged_outlives_the_leader_and_then_everybody() {
+fn acknowledged_writes_survive_killing_the_leader_and_then_all_nodes() {
     let serve_the_store = |protocol: &&ProtocolKind| protocol.facts().serves == Serves::Store;
     for &protocol in ProtocolKind::ALL.iter().filter(serve_the_store) {
         let name = protocol.name();

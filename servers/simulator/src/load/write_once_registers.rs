@@ -180,7 +180,7 @@ mod tests {
     use rand::SeedableRng;
 
     #[test]
-    fn what_breaks_a_property_is_reported_by_its_name() {
+    fn a_violated_property_is_reported_by_name() {
         let mut registers = Registers::new(Random::seed_from_u64(1));
         let proposed = [7, 8].into();
         registers.registers.insert(

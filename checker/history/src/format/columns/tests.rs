@@ -48,7 +48,7 @@ fn names_are_known_in_any_case_and_with_any_separator() {
 }
 
 #[test]
-fn the_user_has_the_first_word() {
+fn configured_columns_override_known_names() {
     let names = ["who", "client", "verb", "t_a", "t_b", "value"];
     assert_eq!(
         assigned(&names, "process=client, start=t_a:us, end=T_B:us"),

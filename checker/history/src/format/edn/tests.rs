@@ -29,7 +29,7 @@ fn written(events: &[Event]) -> Vec<u8> {
 
 proptest! {
     #[test]
-    fn what_is_written_is_read_back(
+    fn edn_round_trips(
         (input, output, key, observed) in (value(), value(), value(), prop::option::of(value())),
         (f, node, error) in (any::<String>(), prop::option::of(any::<String>()), prop::option::of(any::<String>())),
         (process, time) in (0..=i64::MAX as u64, 0..=i64::MAX as u64),
@@ -119,7 +119,7 @@ fn maps_alone_in_a_list_and_tagged_are_the_same_history() {
 }
 
 #[test]
-fn tuples_are_split_when_tagged_or_when_said() {
+fn tuples_are_split_when_tagged_or_configured() {
     let history = |value: &str, independent| {
         let text = format!("{{:process 0, :type :invoke, :f :cas, :value {value}}}");
         let options = Options {
@@ -263,7 +263,7 @@ fn mistakes_are_reported_by_line_and_column() {
 }
 
 #[test]
-fn what_was_cut_short_is_dropped_only_when_asked() {
+fn a_truncated_last_event_is_dropped_only_on_request() {
     let torn = "[{:process 0, :type :invoke, :f :read}\n {:process 0, :ty";
     let cut_short = Options {
         cut_short: true,

@@ -125,19 +125,19 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
 
     #[test]
-    fn in_json(events in maps(false), end in prop::sample::select(vec!["", " ", ",", "\r", "x", " ,"])) {
+    fn the_scanner_agrees_with_the_json_parser(events in maps(false), end in prop::sample::select(vec!["", " ", ",", "\r", "x", " ,"])) {
         assert_invisible("jsonl", &format!(" {}{end}\n{}\n", events[0], events[1]))?;
         assert_invisible("jepsen-json", &format!("[{},{}{end}]", events[0], events[1]))?;
     }
 
     #[test]
-    fn in_edn(events in maps(true)) {
+    fn the_scanner_agrees_with_the_edn_parser(events in maps(true)) {
         assert_invisible("edn", &events.join("\n"))?;
         assert_invisible("edn", &format!("[#op{} #_{} {}]", events[0], events[0], events[1]))?;
     }
 
     #[test]
-    fn in_text(kinds in kinds(), values in [value(true), value(true)], end in prop::sample::select(vec!["", "\r", "\t:timeout"])) {
+    fn the_scanner_agrees_with_the_text_parser(kinds in kinds(), values in [value(true), value(true)], end in prop::sample::select(vec!["", "\r", "\t:timeout"])) {
         let lines = |prefixes: [&str; 2]| {
             [0, 1].map(|at| format!("{}4\t:{}  :txn\t{}{end}\n", prefixes[at], kinds[at], values[at])).concat()
         };
@@ -148,7 +148,7 @@ proptest! {
 }
 
 #[test]
-fn it_takes_what_recorders_write() {
+fn the_scanner_accepts_typical_recorded_lines() {
     for (syntax, line) in [
         (
             Syntax::JsonLine,

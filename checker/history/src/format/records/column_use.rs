@@ -32,7 +32,7 @@ fn is_blank(value: &Value) -> bool {
     matches!(value, Value::Null | Value::Int(0)) || *value == Value::from("")
 }
 
-/// Whether a column has a bearing on an operation with the function `f`.
+/// Whether a column is relevant to an operation with the function `f`.
 fn is_read(record: &Record<'_>, column: Column, f: &str, row: &Row) -> bool {
     let has = |column| record.assignment.has(column);
     let is_event = || record.assignment.rows() == Some(columns::Rows::Events);

@@ -58,7 +58,7 @@ pub(super) struct Profile<'a, 'h> {
     /// The samples of the operations that ended ok, and of the others; in the order of invocation.
     ok: Vec<(u32, Datum)>,
     failed: Vec<(u32, Datum)>,
-    /// Whether every ok operation has it that could.
+    /// Whether it is present in every ok operation that could have it.
     pub(super) is_everywhere: bool,
     distinct: OnceCell<usize>,
     agreement: OnceCell<Agreement>,

@@ -12,7 +12,7 @@ use crate::{Invariant, NodeId, Observed};
 #[derive(Debug, Default)]
 pub struct P2c {
     slots: BTreeMap<u64, Seen>,
-    /// How far each node was seen to know what is chosen: what it holds up to there does not change.
+    /// Each node's chosen prefix as last seen. Its values there don't change.
     looked: BTreeMap<NodeId, u64>,
 }
 

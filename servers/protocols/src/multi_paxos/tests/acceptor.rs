@@ -22,7 +22,7 @@ fn accept(round: u64, leader: usize, first: u64, texts: &[&str]) -> Message {
 }
 
 #[test]
-fn a_promise_leaves_when_it_is_durable_and_is_kept_by_the_next_life() {
+fn a_promise_is_sent_when_durable_and_survives_a_restart() {
     let mut acceptor = node(3, &[]);
     let effects = receive(&mut acceptor, 2, prepare(4, 2, 1));
     assert_eq!(said_to(2, &effects), [], "not yet durable");
@@ -44,7 +44,7 @@ fn a_promise_leaves_when_it_is_durable_and_is_kept_by_the_next_life() {
 }
 
 #[test]
-fn a_promise_to_a_leader_that_is_already_followed_is_kept_by_the_next_life() {
+fn a_promise_to_the_current_leader_survives_a_restart() {
     let mut acceptor = node(3, &[]);
     let heartbeat = Message::Heartbeat {
         ballot: ballot(4, 2),
@@ -59,7 +59,7 @@ fn a_promise_to_a_leader_that_is_already_followed_is_kept_by_the_next_life() {
 }
 
 #[test]
-fn slots_are_accepted_in_any_order_and_told_of_with_their_gaps() {
+fn slots_are_accepted_in_any_order_and_reported_with_their_gaps() {
     let mut acceptor = node(3, &[]);
     let mut records = written(&receive(&mut acceptor, 2, accept(1, 2, 5, &["five"])));
     records.extend(written(&receive(&mut acceptor, 2, accept(1, 2, 2, &["two"]))));
@@ -81,7 +81,7 @@ fn slots_are_accepted_in_any_order_and_told_of_with_their_gaps() {
 }
 
 #[test]
-fn acknowledgements_that_one_sync_releases_leave_as_one() {
+fn acknowledgements_of_one_sync_are_coalesced() {
     let mut acceptor = node(3, &[]);
     receive(&mut acceptor, 2, accept(1, 2, 1, &["one"]));
     receive(&mut acceptor, 2, accept(1, 2, 2, &["two", "three"]));
@@ -94,7 +94,7 @@ fn acknowledgements_that_one_sync_releases_leave_as_one() {
 }
 
 #[test]
-fn who_hears_a_live_leader_answers_nobody_else_unless_that_leader_hands_over() {
+fn an_acceptor_with_a_live_leader_ignores_others_except_in_a_transfer() {
     let mut acceptor = node(3, &[]);
     receive(&mut acceptor, 2, accept(1, 2, 1, &["one"]));
     persist_all(&mut acceptor);
@@ -114,7 +114,7 @@ fn who_hears_a_live_leader_answers_nobody_else_unless_that_leader_hands_over() {
 }
 
 #[test]
-fn what_was_accepted_in_another_ballot_is_not_taken_for_what_is_chosen() {
+fn a_value_of_another_ballot_is_not_learned_as_chosen() {
     let mut learner = node(3, &[]);
     receive(&mut learner, 2, accept(1, 2, 1, &["stale"]));
     let heartbeat = Message::Heartbeat {

@@ -77,7 +77,7 @@ fn acceptances_of_another_ballot_do_not_count_nor_does_its_own_before_it_is_dura
 }
 
 #[test]
-fn reads_wait_until_what_phase_one_told_of_is_chosen_and_then_for_a_majority() {
+fn reads_wait_for_the_slots_of_phase_one_and_then_for_a_majority() {
     let mut leader = node(3, &[]);
     lead(&mut leader, vec![(1, vote(0, 2, "perhaps chosen"))]);
     let ballot = leader.promised().expect("its own");

@@ -71,7 +71,7 @@ fn persist_all(node: &mut MultiPaxos) -> Vec<Effect<Message>> {
     step(node, Input::Persisted(WriteId(u64::MAX)))
 }
 
-/// What is said to a node.
+/// The messages sent to a node.
 fn said_to(to: usize, effects: &[Effect<Message>]) -> Vec<Message> {
     let said = |effect: &Effect<Message>| match effect {
         Effect::Send { to: whom, message } if *whom == n(to) => Some(message.clone()),
@@ -97,7 +97,7 @@ fn propose(node: &mut MultiPaxos, requests: std::ops::RangeInclusive<u64>) -> Ve
     step(node, Input::Propose(requests.map(proposal).collect()))
 }
 
-/// Has node 1 of three lead ballot 1, or whichever is next, by the promise of node 2, which tells of these votes.
+/// Makes node 1 of three lead the next ballot, with a promise of node 2 that reports these votes.
 fn lead(node: &mut MultiPaxos, votes: Vec<(u64, Vote)>) -> Vec<Effect<Message>> {
     for _ in 0..2 * ELECTION_TICKS {
         step(node, Input::Tick);

@@ -6,7 +6,7 @@ use super::{decisions, shown};
 use crate::paxos::{Key, Paxos};
 use crate::{Command, Invariant, NodeId, Observed};
 
-/// "Only a single value is chosen" (paper 2.1): no two nodes, and no two lives of one, decide differently.
+/// "Only a single value is chosen" (paper 2.1): no two nodes, and no two incarnations of one, decide differently.
 #[derive(Debug, Default)]
 pub struct Agreement {
     decided: BTreeMap<Key, (NodeId, Command)>,

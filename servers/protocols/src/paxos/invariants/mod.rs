@@ -10,7 +10,7 @@
 //! | [`P2b`] | once a value is chosen, no other is proposed with a higher ballot | 2.2, P2b |
 //! | [`P2c`] | what is proposed follows from what some majority has accepted | 2.2, P2c |
 //!
-//! That what is decided was proposed by a client (validity) is for the clients to see.
+//! The clients check validity: that each decided value was proposed.
 
 mod acceptance_kept;
 mod agreement;

@@ -5,7 +5,7 @@ use super::super::defects;
 use super::*;
 
 #[test]
-fn a_promise_is_said_when_it_is_durable_and_kept() {
+fn a_promise_is_sent_when_durable_and_kept() {
     let mut paxos = node(3, 3, None);
     let effects = step(&mut paxos, hear(1, prepare(ballot(5, 1))));
     assert_eq!((said(&effects), records(&effects).len()), (vec![], 1));
@@ -24,7 +24,7 @@ fn a_promise_is_said_when_it_is_durable_and_kept() {
 }
 
 #[test]
-fn an_acceptance_is_a_promise_too_and_is_told_of_later() {
+fn an_acceptance_is_a_promise_too_and_is_reported_later() {
     let mut paxos = node(3, 3, None);
     let effects = step(&mut paxos, hear(1, accept(ballot(2, 1), 7)));
     assert_eq!(said(&effects), []);

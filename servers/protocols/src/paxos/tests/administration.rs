@@ -1,4 +1,4 @@
-//! What is not served, and who is not a member.
+//! Unsupported requests, and non-members.
 
 use super::*;
 use crate::protocol::{Administration, Role};

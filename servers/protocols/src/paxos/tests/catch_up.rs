@@ -33,7 +33,7 @@ fn a_node_that_was_away_learns_what_it_missed() {
 }
 
 #[test]
-fn what_was_accepted_is_brought_to_a_decision_though_its_proposer_is_gone() {
+fn an_accepted_value_is_decided_without_its_proposer() {
     let mut cluster = Cluster::new(3);
     cluster.step_alone(2, hear(1, accept(ballot(1, 1), 7)));
     cluster.under_way.clear();

@@ -144,7 +144,7 @@ fn config(me: usize, size: usize) -> Config {
     Config::new(n(me), peers, HEARTBEAT_TICKS, ELECTION_TICKS).expect("a good configuration")
 }
 
-/// A new node `me` of so many.
+/// A new node `me` in a cluster of this size.
 fn node(me: usize, size: usize, defect: Option<&'static Defect>) -> Paxos {
     recover(config(me, size).with_defect(defect), None, &[]).0
 }
@@ -167,7 +167,7 @@ fn persist_all(paxos: &mut Paxos) -> Vec<Effect<Message>> {
     step(paxos, Input::Persisted(WriteId(u64::MAX)))
 }
 
-/// What is said, and to whom; each body by itself.
+/// Each sent body, with its receiver.
 fn said(effects: &[Effect<Message>]) -> Vec<(NodeId, Body)> {
     let bodies = effects.iter().flat_map(|effect| match effect {
         Effect::Send { to, message } => message.0.iter().map(|body| (*to, body.clone())).collect(),
@@ -176,7 +176,7 @@ fn said(effects: &[Effect<Message>]) -> Vec<(NodeId, Body)> {
     bodies.collect()
 }
 
-/// The same, said to several.
+/// One body, sent to several nodes.
 fn to(nodes: &[usize], body: &Body) -> Vec<(NodeId, Body)> {
     nodes.iter().map(|&number| (n(number), body.clone())).collect()
 }
@@ -190,7 +190,7 @@ fn records(effects: &[Effect<Message>]) -> Vec<Vec<u8>> {
     records.collect()
 }
 
-/// What is not said or written: what clients and the store learn of.
+/// The effects other than messages and writes: those for clients and the store.
 fn told(effects: &[Effect<Message>]) -> Vec<Effect<Message>> {
     let is_told = |effect: &&Effect<Message>| !matches!(effect, Effect::Send { .. } | Effect::Persist { .. });
     effects.iter().filter(is_told).cloned().collect()

@@ -50,7 +50,7 @@ fn the_value_of_the_highest_ballot_is_adopted() {
 
 /// A proposer whose value lost learns what was decided, by applying its own command after it.
 #[test]
-fn who_loses_is_answered_after_the_decision() {
+fn a_losing_proposer_answers_after_the_decision() {
     let mut paxos = node(1, 3, None);
     step(&mut paxos, propose(1, 7));
     step(&mut paxos, propose(2, 8));
@@ -129,7 +129,7 @@ fn any_number_of_duelling_proposers_come_to_one_decision() {
 }
 
 #[test]
-fn what_is_lost_is_said_again_to_those_that_have_not_answered() {
+fn lost_messages_are_resent_to_silent_acceptors() {
     let mut paxos = node(1, 5, None);
     step(&mut paxos, propose(1, 7));
     persist_all(&mut paxos);

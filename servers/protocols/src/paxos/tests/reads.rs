@@ -40,7 +40,7 @@ fn a_register_is_empty_when_a_majority_has_accepted_nothing() {
 }
 
 #[test]
-fn reads_that_come_together_share_a_question_and_later_ones_do_not() {
+fn simultaneous_reads_share_a_query_and_later_ones_do_not() {
     let mut paxos = node(1, 3, None);
     let first = inquiry(&step(&mut paxos, Input::Read(vec![query(1), query(2)])));
     let second = inquiry(&step(&mut paxos, read(3)));

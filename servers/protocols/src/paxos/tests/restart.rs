@@ -78,7 +78,7 @@ fn promises_acceptances_decisions_and_rounds_survive_in_the_log() {
 }
 
 #[test]
-fn they_survive_in_a_snapshot_as_well() {
+fn acceptor_state_survives_in_a_snapshot() {
     let (mut paxos, _) = busy(None);
     let effects = step(&mut paxos, administer());
     let [
@@ -109,7 +109,7 @@ fn administer() -> Input<Message> {
 }
 
 #[test]
-fn an_old_answer_is_none_to_a_question_of_a_new_life() {
+fn a_reply_from_before_a_restart_is_ignored() {
     let numbers = [1, 2].map(|seed| {
         let random = Random::seed_from_u64(seed);
         let disk = OnDisk::default();

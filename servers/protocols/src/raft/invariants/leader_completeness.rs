@@ -35,8 +35,7 @@ impl Invariant<Raft> for LeaderCompleteness {
         let status = observed.status;
         // Before its commit index is taken in: a leader must have what was committed before it led.
         if status.role == Role::Leader && self.led.insert(node, status.term) != Some(status.term) {
-            // What is gone from its log is in its snapshot, and was committed and applied: state machine
-            // safety answers for that.
+            // Compacted entries were committed and applied, so state machine safety covers them.
             let gone = core.log().base().index;
             for (index, entry) in (1..).zip(&self.committed).skip(gone as usize) {
                 if entry.committed_in < status.term && core.log().term_at(index) != Some(entry.term) {

@@ -30,12 +30,11 @@ impl Seen {
         self.base + self.terms.len() as u64
     }
 
-    /// Forgets what the log does not have any more. A log changes at its ends only: where it has the term that
-    /// was seen, it is as it was seen up to there.
+    /// Forgets removed entries. A log changes only at its ends, so it is unchanged up to any entry that still has its term.
     fn forget(&mut self, log: &Log) {
         let base = log.base().index;
         if base < self.base || base > self.last() {
-            // Begun anew: from an older snapshot after a crash, or from a leader's.
+            // The log was replaced: from an older snapshot after a crash, or from a leader's.
             *self = Seen {
                 base,
                 terms: VecDeque::new(),

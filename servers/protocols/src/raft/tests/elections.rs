@@ -120,10 +120,7 @@ fn a_node_that_is_cut_off_never_moves_to_a_later_term() {
     let mut raft = recovered(3, 4, &[1], None);
     for _ in 0..5 {
         let ask = Body::PreVote { last: at(1, 1) };
-        assert_eq!(
-            lose_patience(&mut raft),
-            [send(2, 4, ask.clone()), send(3, 4, ask)]
-        );
+        assert_eq!(time_out(&mut raft), [send(2, 4, ask.clone()), send(3, 4, ask)]);
     }
     assert_eq!(raft.term, 4);
 }
@@ -131,7 +128,7 @@ fn a_node_that_is_cut_off_never_moves_to_a_later_term() {
 #[test]
 fn a_candidate_asks_when_its_own_vote_is_durable_and_begins_its_term_with_an_entry() {
     let mut raft = recovered(3, 1, &[1], None);
-    lose_patience(&mut raft);
+    time_out(&mut raft);
     assert_eq!(
         step(&mut raft, receive(2, 1, Body::PreVoteReply { granted: true })),
         [persist_state(1, 2, Some(1))]
@@ -161,7 +158,7 @@ fn a_candidate_asks_when_its_own_vote_is_durable_and_begins_its_term_with_an_ent
 #[test]
 fn a_single_node_leads_once_its_vote_is_durable() {
     let mut raft = recovered(1, 0, &[], None);
-    assert_eq!(lose_patience(&mut raft), [persist_state(1, 1, Some(1))]);
+    assert_eq!(time_out(&mut raft), [persist_state(1, 1, Some(1))]);
     let noop = noop(1);
     assert_eq!(
         persist_all(&mut raft),
@@ -198,7 +195,7 @@ fn a_leader_without_a_quorum_steps_down_within_two_election_timeouts() {
 }
 
 #[test]
-fn a_deposed_leader_says_unknown_of_what_it_appended_and_refuses_what_comes_then() {
+fn a_deposed_leader_reports_pending_writes_as_unknown_and_refuses_new_ones() {
     let mut raft = recovered(3, 1, &[], None);
     elect(&mut raft);
     persist_all(&mut raft);
@@ -242,7 +239,7 @@ fn a_leader_of_an_earlier_term_is_reported() {
 
 /// The sender may be a member by an entry that is not here yet (section 6).
 #[test]
-fn a_stranger_is_answered_like_any_other() {
+fn a_non_member_is_answered_like_a_member() {
     let mut raft = recovered(3, 5, &[], None);
     let asked = step(&mut raft, receive(9, 5, Body::PreVote { last: at(9, 9) }));
     assert_eq!(asked, [send(9, 5, Body::PreVoteReply { granted: true })]);

@@ -1,4 +1,4 @@
-//! What is on the wire and on the disk.
+//! The wire and disk formats.
 
 use rand::{Rng, RngExt};
 
@@ -77,7 +77,7 @@ fn messages_survive_the_round_trip_and_no_prefix_of_one_is_another() {
 }
 
 #[test]
-fn damaged_messages_are_errors_or_messages_but_never_worse() {
+fn damaged_messages_cause_no_panic() {
     let mut random = Random::seed_from_u64(1);
     for _ in 0..20_000 {
         let mut bytes = messages()[random.random_range(0..messages().len())].to_bytes();

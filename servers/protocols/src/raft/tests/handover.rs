@@ -19,7 +19,7 @@ fn leading() -> Raft {
 }
 
 #[test]
-fn the_other_is_told_to_stand_when_it_has_all_and_nothing_more_is_taken_meanwhile() {
+fn a_transfer_blocks_proposals_and_sends_timeout_now_after_catch_up() {
     let mut raft = leading();
     assert_eq!(step(&mut raft, transfer(7, Some(3))), [], "n3 lacks an entry");
     let refused = Effect::Refuse {
@@ -52,7 +52,7 @@ fn the_other_is_told_to_stand_when_it_has_all_and_nothing_more_is_taken_meanwhil
 }
 
 #[test]
-fn who_has_most_is_chosen_if_nobody_is_named() {
+fn the_default_successor_has_the_longest_log() {
     assert_eq!(
         step(&mut leading(), transfer(7, None)),
         [send(2, 2, Body::TimeoutNow)]
@@ -60,7 +60,7 @@ fn who_has_most_is_chosen_if_nobody_is_named() {
 }
 
 #[test]
-fn what_can_not_be_is_rejected() {
+fn impossible_transfers_are_rejected() {
     for (to, why) in [(1, "it leads already"), (9, "it is no member")] {
         let rejected = Effect::Reject {
             request: RequestId(7),
@@ -107,7 +107,7 @@ fn a_leader_goes_on_if_the_other_does_not_take_over() {
 }
 
 #[test]
-fn a_node_that_is_told_stands_without_asking_first_and_is_not_refused_for_the_leaders_sake() {
+fn timeout_now_skips_pre_vote_and_leader_stickiness() {
     let mut raft = recovered(3, 2, &[1], None);
     assert_eq!(
         step(&mut raft, receive(2, 2, Body::TimeoutNow)),

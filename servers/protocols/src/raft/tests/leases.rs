@@ -71,7 +71,7 @@ fn a_lease_counts_from_when_its_round_was_sent() {
 }
 
 #[test]
-fn a_lease_is_as_long_as_the_shortest_patience_and_rests_on_answers_unless_planted() {
+fn a_lease_uses_the_shortest_election_timeout_and_needs_replies_unless_planted() {
     for (defect, answers, served) in [
         (None, true, false),
         (Some(&defects::LEASE_BY_OWN_PATIENCE), true, true),
@@ -91,7 +91,7 @@ fn a_lease_is_as_long_as_the_shortest_patience_and_rests_on_answers_unless_plant
 }
 
 #[test]
-fn a_leader_that_told_another_to_stand_has_no_lease_even_if_nothing_comes_of_it() {
+fn a_leader_loses_its_lease_even_if_the_transfer_fails() {
     let mut raft = leading(None);
     step(
         &mut raft,
@@ -109,7 +109,7 @@ fn a_leader_that_told_another_to_stand_has_no_lease_even_if_nothing_comes_of_it(
 }
 
 #[test]
-fn a_node_that_heard_a_leader_is_bound_in_later_terms_and_one_that_restarts_from_its_start() {
+fn the_vote_lockout_holds_in_later_terms_and_after_a_restart() {
     for (leases, bound) in [(false, false), (true, true)] {
         let mut raft = recovered(3, 1, &[1], None);
         raft.config.lease_reads = leases;

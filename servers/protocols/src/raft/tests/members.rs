@@ -124,7 +124,7 @@ fn a_node_that_leads_goes_on_with_a_change() {
     };
     let config = Config::new(n(1), [n(2), n(3)], HEARTBEAT_TICKS, ELECTION_TICKS).expect("a configuration");
     let mut raft = recover(config, &[record.to_bytes()]).expect("a good log");
-    let asked = lose_patience(&mut raft);
+    let asked = time_out(&mut raft);
     assert_eq!(asked.len(), 3, "everybody is asked: {asked:?}");
     let grant = |from| receive(from, 0, Body::PreVoteReply { granted: true });
     step(&mut raft, grant(3));
@@ -143,7 +143,7 @@ fn a_node_that_leads_goes_on_with_a_change() {
 }
 
 #[test]
-fn only_what_can_be_is_done_and_one_at_a_time() {
+fn only_valid_changes_are_made_and_one_at_a_time() {
     let mut raft = leading(None);
     let mut ask = |request, what| step(&mut raft, administer(request, what));
     use Administration::{AddMember, RemoveMember};
@@ -210,7 +210,7 @@ fn a_membership_goes_with_its_entry_unless_planted() {
 }
 
 #[test]
-fn a_node_that_nobody_has_welcomed_waits_and_elects_nobody() {
+fn a_node_that_was_never_added_does_not_campaign() {
     let config =
         Config::new(n(4), [n(1), n(2), n(3)], HEARTBEAT_TICKS, ELECTION_TICKS).expect("a configuration");
     let mut raft = recover(config.joining(), &[]).expect("nothing is a good log");
@@ -230,7 +230,7 @@ fn a_node_that_nobody_has_welcomed_waits_and_elects_nobody() {
 }
 
 /// The learner n4 with an entry of term 2, long after it has last heard of the leader.
-fn forsaken_learner() -> Raft {
+fn isolated_learner() -> Raft {
     let config = Config::new(n(4), [n(1), n(2), n(3)], HEARTBEAT_TICKS, ELECTION_TICKS);
     let mut raft = recover(config.expect("a configuration").joining(), &[]).expect("an empty log");
     let append = Body::Append {
@@ -247,8 +247,8 @@ fn forsaken_learner() -> Raft {
 }
 
 #[test]
-fn a_learner_stands_once_when_it_refuses_for_its_better_log() {
-    let mut raft = forsaken_learner();
+fn a_learner_campaigns_once_after_refusing_a_worse_log() {
+    let mut raft = isolated_learner();
     let ask = |last| receive(2, 2, Body::PreVote { last });
     let answer = |granted| send(2, 2, Body::PreVoteReply { granted });
     assert_eq!(step(&mut raft, ask(at(2, 1))), [answer(true)]);
@@ -266,7 +266,7 @@ fn a_learner_stands_once_when_it_refuses_for_its_better_log() {
 
 #[test]
 fn a_learner_wins_without_its_own_vote_and_hands_over_at_its_first_commit() {
-    let mut raft = forsaken_learner();
+    let mut raft = isolated_learner();
     step(&mut raft, receive(2, 2, Body::PreVote { last: at(1, 5) }));
     for voter in [2, 3] {
         assert_eq!(raft.term, 2);
@@ -294,7 +294,7 @@ fn a_learner_wins_without_its_own_vote_and_hands_over_at_its_first_commit() {
 
 /// It holds the one copy of a membership in which it has no vote, and without it nobody can win.
 #[test]
-fn a_node_stands_while_its_removal_is_not_committed() {
+fn a_node_campaigns_while_its_removal_is_not_committed() {
     let mut raft = recovered(3, 1, &[1], None);
     let append = |commit| Body::Append {
         previous: at(1, 1),
@@ -302,11 +302,7 @@ fn a_node_stands_while_its_removal_is_not_committed() {
         commit,
     };
     step(&mut raft, receive(2, 2, append(2)));
-    assert_eq!(
-        lose_patience(&mut raft).len(),
-        2,
-        "the two who have a vote are asked"
-    );
+    assert_eq!(time_out(&mut raft).len(), 2, "the two who have a vote are asked");
     step(&mut raft, receive(2, 2, append(3)));
     for _ in 0..ELECTION_TICKS * 3 {
         assert_eq!(step(&mut raft, Input::Tick), []);

@@ -169,8 +169,8 @@ fn persist_all(raft: &mut Raft) -> Vec<Effect<Message>> {
     step(raft, Input::Persisted(WriteId(u64::MAX)))
 }
 
-/// Has the node ask for pre-votes, by its own impatience.
-fn lose_patience(raft: &mut Raft) -> Vec<Effect<Message>> {
+/// Ticks until the election timeout makes the node ask for pre-votes.
+fn time_out(raft: &mut Raft) -> Vec<Effect<Message>> {
     for _ in 0..2 * ELECTION_TICKS {
         let effects = step(raft, Input::Tick);
         if !effects.is_empty() {
@@ -180,9 +180,9 @@ fn lose_patience(raft: &mut Raft) -> Vec<Effect<Message>> {
     panic!("patience has no end");
 }
 
-/// Has the node be elected by as many others as it takes; with its first entry not yet durable.
+/// Elects the node with a bare majority. Its first entry is not yet durable.
 fn elect(raft: &mut Raft) {
-    lose_patience(raft);
+    time_out(raft);
     let helpers = raft.config.quorum();
     for helper in 2..=helpers {
         step(

@@ -30,7 +30,7 @@ fn recycled_votes_elect_by_answers_to_something_else() {
         (Some(&defects::RECYCLED_VOTES), Role::Leader),
     ] {
         let mut raft = recovered(3, 1, &[1], defect);
-        lose_patience(&mut raft);
+        time_out(&mut raft);
         step(&mut raft, receive(2, 1, Body::PreVoteReply { granted: true }));
         persist_all(&mut raft);
         step(&mut raft, receive(3, 1, Body::PreVoteReply { granted: true }));
@@ -80,7 +80,7 @@ fn early_apply_does_not_wait_for_the_commit() {
 }
 
 #[test]
-fn commit_beyond_match_tells_of_entries_that_a_peer_may_not_have() {
+fn commit_beyond_match_commits_entries_that_a_peer_may_lack() {
     for (defect, commit) in [(None, 0), (Some(&defects::COMMIT_BEYOND_MATCH), 1)] {
         let mut raft = recovered(3, 1, &[], defect);
         elect(&mut raft);

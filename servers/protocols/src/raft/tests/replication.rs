@@ -85,7 +85,7 @@ fn a_follower_commits_no_further_than_it_is_known_to_agree() {
 }
 
 #[test]
-fn what_was_cut_off_is_not_durable_when_its_write_completes() {
+fn truncated_entries_are_not_durable_when_their_write_completes() {
     let mut raft = recovered(3, 1, &[], None);
     step(
         &mut raft,
@@ -170,7 +170,7 @@ fn entries_are_streamed_and_batched_once_logs_are_known_to_agree() {
 }
 
 #[test]
-fn what_is_under_way_is_bounded() {
+fn appends_in_flight_are_bounded() {
     let mut raft = recovered(2, 1, &[], None);
     elect(&mut raft);
     step(&mut raft, receive(2, 2, Body::Appended { matched: 1 }));

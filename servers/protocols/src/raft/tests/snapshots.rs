@@ -1,4 +1,4 @@
-//! Cutting the log, and sending a snapshot to who needs what is gone.
+//! Log compaction, and snapshots for followers that need compacted entries.
 
 use rand::RngExt;
 
@@ -119,7 +119,7 @@ fn an_operator_is_told_when_the_snapshot_is_durable() {
 }
 
 #[test]
-fn what_is_gone_was_the_leaders_too() {
+fn compacted_entries_count_as_matching() {
     let mut raft = with_eight(1, None);
     taken(&mut raft, 8, b"state");
     persist_all(&mut raft);
@@ -137,8 +137,8 @@ fn what_is_gone_was_the_leaders_too() {
     assert_eq!(persist_all(&mut raft), [acknowledged(9)]);
 }
 
-/// Has a leader with a compacted log, and the follower n2 with none, talk. Every write is durable at once.
-/// Each message is lost that `loses` wants lost.
+/// Exchanges messages between a leader with a compacted log and the empty follower n2. Writes are durable at once, and
+/// `loses` selects the messages to drop.
 fn talk(
     leader: &mut Raft,
     follower: &mut Raft,
@@ -191,7 +191,7 @@ fn talk(
 }
 
 #[test]
-fn who_needs_what_is_gone_is_sent_the_snapshot_whatever_is_lost() {
+fn a_lagging_follower_gets_the_snapshot_despite_losses() {
     let large: Vec<u8> = (0..CHUNK_BYTES_MAX * 2 + 9).map(|byte| byte as u8).collect();
     for lost_share in [0.0, 0.1, 0.3, 0.5] {
         let mut leader = with_eight(1, None);
@@ -250,7 +250,7 @@ fn a_snapshot_that_came_is_acknowledged_when_durable() {
 
 /// Figure 13, step 6.
 #[test]
-fn what_follows_a_snapshot_in_the_log_stays() {
+fn entries_after_a_snapshot_are_kept() {
     let mut raft = node(2, 3, 1, &[1; 9], None);
     let whole = snapshot(1, 7, b"state");
     step(&mut raft, receive(1, 1, Body::Chunk(chunk(&whole.bytes, 7, 0))));

@@ -81,7 +81,7 @@ fn a_snapshot_is_of_the_moment_at_which_it_was_taken() {
 }
 
 #[test]
-fn damaged_and_random_bytes_are_refused_or_are_a_store_and_nothing_worse() {
+fn damaged_and_random_bytes_cause_no_panic() {
     for seed in 0..20_000 {
         let mut random = Random::seed_from_u64(seed);
         let mut bytes = if seed % 2 == 0 {
@@ -124,7 +124,7 @@ fn damaged_and_random_bytes_are_refused_or_are_a_store_and_nothing_worse() {
 }
 
 #[test]
-fn a_number_of_items_is_not_believed_beyond_its_input() {
+fn an_item_count_beyond_the_input_is_refused() {
     // A thousand million objects, and then nothing.
     assert!(Store::from_bytes(&[0xff, 0xff, 0xff, 0xff, 3]).is_err());
     for tag in 0..5 {

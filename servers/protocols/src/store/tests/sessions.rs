@@ -24,7 +24,7 @@ fn a_retry_applies_once_and_gets_the_same_answer_whatever_it_does() {
 }
 
 #[test]
-fn what_has_no_session_applies_as_often_as_it_comes() {
+fn commands_without_a_session_are_not_deduplicated() {
     let mut client = Client::default();
     let unnumbered = Command {
         session: None,

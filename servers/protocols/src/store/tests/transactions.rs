@@ -5,7 +5,7 @@ use super::*;
 use crate::codec::Encode as _;
 
 #[test]
-fn a_transaction_sees_what_it_did_itself() {
+fn a_transaction_reads_its_own_writes() {
     let mut client = Client::default();
     client.perform(write("x", int(1)));
     let parts = |read: [Value; 4]| {

@@ -17,7 +17,7 @@ fn a_refused_compare_and_set_says_what_it_saw() {
 }
 
 #[test]
-fn what_was_proposed_first_is_decided_and_every_later_proposal_is_told() {
+fn the_first_proposal_wins_and_later_ones_return_it() {
     let mut client = Client::default();
     for value in [7, 8, 7] {
         let propose = Operation::Propose {
@@ -184,7 +184,7 @@ fn a_key_is_of_one_type_and_an_operation_of_another_changes_nothing() {
 }
 
 #[test]
-fn what_changes_nothing_does_not_decide_what_a_key_holds() {
+fn an_operation_without_effect_does_not_fix_the_type_of_a_key() {
     let mut client = Client::default();
     for operation in [
         dequeue("x"),

@@ -1,4 +1,4 @@
-//! What clusters do.
+//! Tests of whole clusters.
 
 use super::*;
 use crate::viewstamped::{Body, View};
@@ -27,7 +27,7 @@ fn the_first_start_needs_every_member_once() {
 }
 
 #[test]
-fn who_is_down_in_the_midst_of_the_first_start_is_no_stranger_afterwards() {
+fn a_replica_that_crashes_during_bootstrap_stays_a_member() {
     for crash_after in 0..30 {
         let mut cluster = Cluster::new(3);
         (1..=3).for_each(|node| {
@@ -112,7 +112,7 @@ fn a_second_loss_needs_a_second_epoch() {
 }
 
 #[test]
-fn one_that_comes_back_from_a_partition_deposes_nobody() {
+fn a_replica_back_from_a_partition_causes_no_view_change() {
     let mut cluster = Cluster::running(3);
     cluster.cut.insert(n(3));
     cluster.run(1000);

@@ -1,4 +1,4 @@
-//! What is written and said survives as bytes, and nothing else is taken for it.
+//! Records and messages round-trip, and invalid bytes are rejected.
 
 use super::super::log::{Entry, Operation, Position};
 use super::super::message::{Body, Condition, NewState};

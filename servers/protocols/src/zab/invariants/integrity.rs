@@ -26,7 +26,7 @@ impl Invariant<Zab> for Integrity {
         if status.role == Role::Leader {
             let history = core.history();
             let seen = self.seen.entry((node, status.term)).or_insert_with(|| {
-                // What is of its own epoch it has made since it leads; the rest is others'.
+                // It has proposed the transactions of its own epoch. Earlier leaders proposed the rest.
                 let others = Zxid {
                     epoch: status.term,
                     counter: 0,

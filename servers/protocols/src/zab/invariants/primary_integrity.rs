@@ -13,7 +13,7 @@ use crate::{Invariant, NodeId, Observed, Role};
 /// and nobody may then deliver what is of an earlier epoch and beyond that.
 #[derive(Debug, Default)]
 pub struct PrimaryIntegrity {
-    /// What anybody has delivered furthest.
+    /// The latest transaction that any node has delivered.
     furthest: Option<(u64, Zxid)>,
     /// For each epoch with an established leader, who that is, and the index of the last it delivered before.
     established: BTreeMap<u64, (NodeId, u64)>,

@@ -1,4 +1,4 @@
-//! Who should lead.
+//! Leader election.
 
 use super::*;
 
@@ -26,7 +26,7 @@ fn a_more_recent_history_is_voted_for_and_then_the_greater_name() {
 }
 
 #[test]
-fn when_all_agree_nothing_is_waited_for() {
+fn a_unanimous_election_ends_at_once() {
     let mut zab = node(3, 3, &[(1, 1)], None);
     let vote = notification(1, (1, z(1, 1), 3), Standing::Looking);
     step(&mut zab, from(1, vote.clone()));
@@ -37,7 +37,7 @@ fn when_all_agree_nothing_is_waited_for() {
 }
 
 #[test]
-fn who_comes_late_joins_the_leader_of_a_quorum() {
+fn a_late_node_joins_the_leader_of_a_quorum() {
     let mut zab = node(1, 5, &[(1, 1)], None);
     let says = |standing| notification(7, (1, z(1, 1), 5), standing);
     assert_eq!(step(&mut zab, from(2, says(Standing::Following))), []);
@@ -85,7 +85,7 @@ fn a_node_that_is_no_member_does_not_stand_for_election() {
 }
 
 #[test]
-fn who_is_behind_joins_a_leader_that_is_ahead_without_a_quorum_of_its_own() {
+fn a_lagging_node_joins_a_newer_leader_without_a_quorum_of_its_own() {
     // It takes n1 to n3 for the members; n4 has become one, and some of the others may be gone.
     let mut zab = node(1, 3, &[(1, 1)], None);
     let vote = |standing| notification(2, (1, z(1, 2), 4), standing);
@@ -106,7 +106,7 @@ fn who_is_behind_joins_a_leader_that_is_ahead_without_a_quorum_of_its_own() {
 }
 
 #[test]
-fn who_is_asked_by_one_that_is_ahead_votes_though_it_knows_of_no_membership() {
+fn a_node_without_a_membership_votes_for_a_newer_candidate() {
     let asked = |recency: (u64, u64)| {
         let config = Config::new(n(4), (1..=3).map(n), HEARTBEAT_TICKS, ELECTION_TICKS);
         let config = config.expect("a good configuration").joining();
@@ -136,8 +136,8 @@ fn a_vote_that_was_lost_counts_when_its_sender_follows_already() {
 }
 
 #[test]
-fn a_stranger_is_answered_once_a_tick() {
-    // n4 may take this node for a stranger, too, and answer each answer.
+fn a_non_member_is_answered_once_a_tick() {
+    // n4 may consider this node a non-member too, and answer each answer.
     let mut zab = node(3, 3, &[(1, 1)], None);
     let vote = || notification(1, (1, z(1, 1), 3), Standing::Looking);
     assert_eq!(step(&mut zab, from(4, vote())), [notify(4, vote())]);

@@ -10,7 +10,7 @@ fn acknowledge(zab: &mut Zab, from: usize, last: Zxid) -> Vec<Effect<Message>> {
     step(zab, receive(from, zab.accepted().epoch, Body::Ack { last }))
 }
 
-/// Has a node come to be led, and take over the history.
+/// Makes a node join the leader, and synchronize with it.
 fn join(zab: &mut Zab, from_node: usize) -> Vec<Effect<Message>> {
     let (epoch, last) = (zab.accepted().epoch, zab.history().last());
     step(zab, from(from_node, current_epoch(0, None)));
@@ -55,7 +55,7 @@ fn a_new_member_is_synchronized_first_and_both_quorums_commit_the_change() {
 
 /// It was synchronized in its earlier incarnation, with a disk that it has no more.
 #[test]
-fn who_was_removed_and_comes_back_at_once_with_an_empty_disk_is_synchronized_anew() {
+fn a_removed_node_that_returns_with_an_empty_disk_is_synchronized_again() {
     let mut zab = leader(&[(1, 1)], None);
     join(&mut zab, 1);
     step(&mut zab, administer(1, Administration::RemoveMember(n(1))));
@@ -79,7 +79,7 @@ fn who_was_removed_and_comes_back_at_once_with_an_empty_disk_is_synchronized_ane
 }
 
 #[test]
-fn who_was_removed_and_has_lost_its_disk_is_led_though_it_had_promised_the_epoch() {
+fn a_removed_node_that_lost_its_disk_can_follow_in_the_epoch_it_had_promised() {
     let mut zab = leader(&[(1, 1)], None);
     join(&mut zab, 1);
     step(&mut zab, administer(1, Administration::RemoveMember(n(1))));
@@ -124,7 +124,7 @@ fn a_new_leader_says_that_the_reconfiguration_it_found_is_committed() {
 }
 
 #[test]
-fn who_alone_holds_the_activation_of_its_own_removal_still_takes_part() {
+fn a_node_takes_part_while_only_it_holds_the_activation_of_its_removal() {
     // Node 3 has removed itself; the others hold the reconfiguration, and can't know that it is committed. Of the old
     // members, of whom they need a majority, it may be the one they lack.
     let reconfigure = made(z(1, 1), Payload::Reconfigure(vec![n(1), n(2)]));
@@ -223,7 +223,7 @@ fn a_successor_is_named_when_it_has_everything_and_leads_in_a_later_epoch() {
 }
 
 #[test]
-fn what_can_not_be_done_is_rejected() {
+fn impossible_changes_are_rejected() {
     let mut zab = leader(&[(1, 1)], None);
     for (what, why) in [
         (Administration::AddMember(n(2)), "it is a member already"),

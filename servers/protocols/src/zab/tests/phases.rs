@@ -150,7 +150,7 @@ fn a_follower_is_synchronized_by_what_it_lacks() {
 }
 
 #[test]
-fn newleader_is_not_acknowledged_by_who_lacks_something_or_has_too_much() {
+fn newleader_is_acknowledged_only_with_a_matching_history() {
     for (has, asked_after) in [(vec![(1, 1)], z(1, 1)), (vec![(1, 1), (1, 2), (1, 3)], z(1, 3))] {
         let mut zab = follower(&has, 2, None);
         let new_leader = Body::NewLeader { last: z(1, 2) };
@@ -165,7 +165,7 @@ fn newleader_is_not_acknowledged_by_who_lacks_something_or_has_too_much() {
 }
 
 #[test]
-fn what_the_leader_does_not_have_is_cut_before_anything_is_accepted() {
+fn a_divergent_suffix_is_truncated_before_anything_is_accepted() {
     let mut zab = follower(&[(1, 1), (1, 2), (1, 3)], 2, None);
     // A proposal that overtook TRUNC, or came from an earlier connection.
     let overtakes = receive(3, 2, proposal(z(1, 1), &[(2, 1)], Zxid::ZERO));
@@ -183,7 +183,7 @@ fn what_the_leader_does_not_have_is_cut_before_anything_is_accepted() {
 }
 
 #[test]
-fn a_gap_is_asked_for_once_and_what_is_there_is_skipped() {
+fn a_gap_is_requested_once_and_duplicates_are_skipped() {
     let mut zab = follower(&[(1, 1)], 2, None);
     step(&mut zab, receive(3, 2, Body::NewLeader { last: z(1, 1) }));
     persist_all(&mut zab);
@@ -204,7 +204,7 @@ fn a_gap_is_asked_for_once_and_what_is_there_is_skipped() {
 }
 
 #[test]
-fn a_leader_cuts_what_it_has_not_and_then_looks_again() {
+fn a_leader_truncates_a_follower_and_compares_again() {
     let mut zab = leader(&[(1, 1), (1, 2), (1, 3)], None);
     step(&mut zab, from(1, current_epoch(1, None)));
     // The leader has nothing between its beginning and the last of node 1.
@@ -222,7 +222,7 @@ fn a_leader_cuts_what_it_has_not_and_then_looks_again() {
 }
 
 #[test]
-fn what_a_follower_acknowledges_before_it_goes_by_the_history_does_not_count() {
+fn acknowledgements_before_synchronization_do_not_count() {
     let mut zab = node(3, 3, &[(1, 1)], None);
     step(
         &mut zab,
@@ -239,7 +239,7 @@ fn what_a_follower_acknowledges_before_it_goes_by_the_history_does_not_count() {
 }
 
 #[test]
-fn what_is_not_answered_is_sent_again() {
+fn unanswered_messages_are_resent() {
     let mut zab = leader(&[(1, 1)], None);
     step(&mut zab, propose(1, "x"));
     let sent = |effects: &[Effect<Message>]| {
@@ -275,7 +275,7 @@ fn a_leader_that_can_not_be_joined_makes_way_for_a_later_epoch() {
 }
 
 #[test]
-fn commit_before_sync_delivers_what_is_nobody_elses() {
+fn commit_before_sync_delivers_unreplicated_transactions() {
     let commit = || receive(3, 2, Body::Commit { last: z(1, 9) });
     let mut zab = follower(&[(1, 1)], 2, None);
     assert_eq!(step(&mut zab, commit()), []);
@@ -333,7 +333,7 @@ fn a_late_truncation_cuts_nothing_that_was_acknowledged_to_this_leader() {
 }
 
 #[test]
-fn who_has_promised_the_epoch_is_not_reset_by_what_it_said_before() {
+fn a_stale_message_does_not_reset_a_follower_that_promised_the_epoch() {
     let mut zab = leader(&[(1, 1)], None);
     assert_eq!(step(&mut zab, from(2, current_epoch(1, None))), [], "late");
     assert_eq!(

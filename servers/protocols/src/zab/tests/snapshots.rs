@@ -55,7 +55,7 @@ fn a_snapshot_takes_the_place_of_the_log_but_for_some_at_its_end() {
 }
 
 #[test]
-fn a_follower_that_lacks_what_is_gone_is_sent_the_snapshot_and_then_the_rest() {
+fn a_lagging_follower_gets_the_snapshot_and_then_the_log() {
     let (mut zab, _) = snapshotted();
     let bytes = snapshot(b"state at 3").to_bytes();
     step(&mut zab, from(1, current_epoch(0, None)));
@@ -73,7 +73,7 @@ fn a_follower_that_lacks_what_is_gone_is_sent_the_snapshot_and_then_the_rest() {
 }
 
 #[test]
-fn a_follower_begins_anew_from_a_snapshot_and_keeps_its_current_epoch_until_it_has_the_rest() {
+fn a_follower_keeps_its_current_epoch_after_a_snapshot_until_it_has_the_rest() {
     let mut zab = follower(&[(1, 1), (1, 9)], 3, None);
     let state = vec![7; CHUNK_BYTES_MAX];
     let bytes = snapshot(&state).to_bytes();
@@ -113,7 +113,7 @@ fn a_follower_that_was_synchronized_and_fell_behind_takes_a_snapshot_too() {
 }
 
 #[test]
-fn a_snapshot_that_is_none_changes_nothing() {
+fn an_invalid_snapshot_changes_nothing() {
     let mut zab = follower(&[(1, 1)], 3, None);
     let nonsense = Chunk {
         index: 9,
