@@ -288,7 +288,7 @@ fn imports_point_to_lower_layers() {
         let found: BTreeSet<&str> = imports.keys().map(String::as_str).collect();
         let unlisted = found.symmetric_difference(&listed);
         wrong
-            .extend(unlisted.map(|module| format!("{folder}: `{module}` is on no floor, or does not exist")));
+            .extend(unlisted.map(|module| format!("{folder}: `{module}` is on no layer, or does not exist")));
         for (module, used) in &imports {
             let upward = used
                 .iter()

@@ -67,7 +67,8 @@ fn lengthened(command: &Command, factor: u32) -> Command {
 }
 
 pub(crate) trait LongerRuns {
-    /// Runs a command that has a `--time-limit`, for longer if that may give the expected exit code. The caller checks the result.
+    /// Runs a command, and again if that may give the expected exit code: for longer, if it has a `--time-limit`. The caller checks
+    /// the result.
     fn output_for(&self, expected: i32) -> Output;
 
     /// Runs it for longer if one of these faults never took effect. It must have `--json`.

@@ -153,21 +153,24 @@ fn the_error_of_a_crashing_client_program_is_shown() {
 
 #[test]
 fn a_slow_program_is_up_before_the_clock_starts_and_no_node_is_claimed_for_it() {
-    // It needs longer to start than the load lasts, and reads nothing whatever was written.
+    // It needs longer to start than the load lasts, and reads null whatever was written, or "late" if the load began first.
     let client = r#"[client]
 command = ["python3", "-c", """
-import json, sys, time
+import json, pathlib, sys, time
 time.sleep(5)
+history = pathlib.Path("runs/latest").resolve(strict=True) / "history.jsonl"
+value = "late" if history.exists() and "invoke" in history.read_text() else None
 for line in sys.stdin:
-    print(json.dumps(dict(id=json.loads(line)["id"], type="ok", value=None)), flush=True)
+    print(json.dumps(dict(id=json.loads(line)["id"], type="ok", value=value)), flush=True)
 """]"#;
     if let Some(history) = ends("none", client, 1, &[]) {
-        let first = history
+        let mut events = history
             .lines()
-            .find(|line| line.contains(r#""type":"ok""#))
+            .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+        let first = events
+            .find(|event| event["type"] == "ok" && event["f"] == "read")
             .unwrap();
-        let first: serde_json::Value = serde_json::from_str(first).unwrap();
-        assert!(first["time"].as_u64().unwrap() < 4_000_000_000, "{first}");
+        assert!(first["value"].is_null(), "{first}");
         assert!(!history.contains(r#""node""#));
     }
 }

@@ -121,8 +121,8 @@ impl Twin {
         let ProcessState::Exited(exit) = self.process.state() else {
             return None;
         };
-        let exit_summary = self.process.log_tail(1);
-        Some(format!("the twin ended ({exit}): {}", exit_summary.trim()))
+        let last_words = self.process.log_tail(1);
+        Some(format!("the twin ended ({exit}): {}", last_words.trim()))
     }
 
     /// Ends it, and checks that its processes are gone.

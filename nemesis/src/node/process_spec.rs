@@ -135,7 +135,7 @@ pub struct UnexpectedExit {
     #[serde(with = "as_age")]
     pub at: Instant,
     /// The last lines of its log at that moment, with a stack trace reduced to its error. A restart adds others.
-    pub exit_summary: String,
+    pub last_words: String,
 }
 
 /// An instant means nothing on another machine, so it is sent as the time that has passed since.

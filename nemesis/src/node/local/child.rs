@@ -177,7 +177,7 @@ impl Process {
                 exit,
                 is_other: inner.is_other,
                 at: Instant::now(),
-                exit_summary: super::log_tail::exit_summary(&self.log, LAST_LINES).unwrap_or_default(),
+                last_words: super::log_tail::last_words(&self.log, LAST_LINES).unwrap_or_default(),
             };
             inner.exits.unexpected.push(ended);
             self.set_state(ProcessState::Exited(exit));

@@ -11,7 +11,7 @@ const LONGEST: u64 = 64 * 1024;
 const TRACE_MAX: u64 = 4 << 20;
 
 /// What a log says about the exit of its program: the gist of the stack trace in which it ends, or else its last lines.
-pub(crate) fn exit_summary(path: &Path, lines: usize) -> io::Result<String> {
+pub(crate) fn last_words(path: &Path, lines: usize) -> io::Result<String> {
     let trace = partita_target::stack_trace::ending(&last_bytes(path, TRACE_MAX)?);
     trace
         .filter(|trace| trace.len() as u64 <= LONGEST)

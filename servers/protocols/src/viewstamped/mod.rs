@@ -22,9 +22,9 @@
 //! | `state_transfer.rs` | fetching what is missing | 5.2 |
 //! | `snapshot.rs` | checkpoints in place of the log | 5.1 |
 //! | `read.rs` | reads without a place in the log, and leases | 6.3 |
-//! | `recovery.rs` | an empty disk: is the replica new, or did it lose its disk? | 4.3 |
+//! | `empty_disk_recovery.rs` | an empty disk: is the replica new, or did it lose its disk? | 4.3 |
 //! | `reconfiguration.rs` | epochs: StartEpoch, EpochStarted | 7 |
-//! | `epoch_end.rs` | an epoch has ended, and nobody knows with which operation | |
+//! | `find_epoch_end.rs` | an epoch has ended, and nobody knows with which operation | |
 //! | `leader_transfer.rs` | the primary lets another replica lead | |
 //! | `disk_waits.rs`, `wal_record.rs` | promises wait for the disk; the log as it is stored | |
 //! | `invariants/` | what the paper proves, as checks that the simulator makes after every step | 8.1 |
@@ -46,14 +46,14 @@
 //! - **With disks.** The paper's replicas need none while at most f fail at a time. These may all fail at once. So the view, v' and
 //!   the log are durable before PrepareOK, StartViewChange and DoViewChange leave, before a new primary begins its view, and before
 //!   a copy counts. A replica with an intact disk resumes where it was. Only a primary leaves its view, because it may have given
-//!   op-numbers that it has forgotten. The recovery protocol is for an empty disk (see `recovery.rs`).
+//!   op-numbers that it has forgotten. The recovery protocol is for an empty disk (see `empty_disk_recovery.rs`).
 //! - **Entries carry the view that made them.** In the paper they do not. With it, a position determines everything before it, and
 //!   two replicas find where their logs part in one question. So neither DoViewChange nor state transfer carries whole logs
 //!   (section 5.3). The log is chosen as in the paper, by v'.
 //! - **A wish comes before a move** (see `view_change.rs`), so a replica that was cut off does not depose a working primary.
 //! - **A log is cut only when its replacement is there** (see `state_transfer.rs`).
 //! - **Two messages more.** Commit is answered, for reads, and so that a primary notices that it is alone. OldLog lets a group find
-//!   out how its epoch ended (see `epoch_end.rs`).
+//!   out how its epoch ended (see `find_epoch_end.rs`).
 
 mod backup;
 mod defects;
