@@ -7,58 +7,53 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rustix::fs::RenameFlags;
 
-use super::tests::{FOR_EVER, Fixture, contents, make};
+use super::tests::{FOR_EVER, Setup, contents, make};
 use super::undo_unsynced_writes::Extent;
 
-fn strict() -> Fixture {
-    let fixture = Fixture::new(FOR_EVER);
-    fixture.volume.log.lock().make_strict();
-    fixture
+fn strict() -> Setup {
+    let setup = Setup::new(FOR_EVER);
+    setup.volume.log.lock().make_strict();
+    setup
 }
 
-fn make_directory(fixture: &Fixture, path: &str) {
-    let place = fixture.place(path);
-    let made = fixture
-        .volume
-        .make_directory(&place.directory, &place.name, 0o755);
+fn make_directory(setup: &Setup, path: &str) {
+    let place = setup.place(path);
+    let made = setup.volume.make_directory(&place.directory, &place.name, 0o755);
     made.unwrap();
 }
 
-fn make_synced(fixture: &Fixture, path: &str, content: &[u8]) {
-    fixture
-        .volume
-        .sync_file(&make(fixture, path, content), true)
-        .unwrap();
+fn make_synced(setup: &Setup, path: &str, content: &[u8]) {
+    setup.volume.sync_file(&make(setup, path, content), true).unwrap();
 }
 
-fn sync_directory(fixture: &Fixture, path: &str) {
-    fixture.volume.sync_directory(&fixture.inode(path)).unwrap();
+fn sync_directory(setup: &Setup, path: &str) {
+    setup.volume.sync_directory(&setup.inode(path)).unwrap();
 }
 
-fn rename(fixture: &Fixture, from: &str, to: &str) {
-    let (from, to) = (fixture.place(from), fixture.place(to));
-    fixture.volume.rename(&from, &to, RenameFlags::empty()).unwrap();
+fn rename(setup: &Setup, from: &str, to: &str) {
+    let (from, to) = (setup.place(from), setup.place(to));
+    setup.volume.rename(&from, &to, RenameFlags::empty()).unwrap();
 }
 
 #[test]
 fn a_name_is_durable_only_after_its_own_directory_was_synced() {
-    let fixture = strict();
-    make_directory(&fixture, "synced");
-    make_synced(&fixture, "deleted", b"");
-    sync_directory(&fixture, "");
-    make_synced(&fixture, "unnamed", b"");
-    let deleted = fixture.place("deleted");
-    fixture
+    let setup = strict();
+    make_directory(&setup, "synced");
+    make_synced(&setup, "deleted", b"");
+    sync_directory(&setup, "");
+    make_synced(&setup, "unnamed", b"");
+    let deleted = setup.place("deleted");
+    setup
         .volume
         .remove(&deleted.directory, &deleted.name, false)
         .unwrap();
-    make_directory(&fixture, "new");
+    make_directory(&setup, "new");
     for directory in ["new", "synced"] {
-        make_synced(&fixture, &format!("{directory}/file"), b"");
-        sync_directory(&fixture, directory);
+        make_synced(&setup, &format!("{directory}/file"), b"");
+        sync_directory(&setup, directory);
     }
-    assert_eq!(fixture.cut().names, 3);
-    let names = Vec::from_iter(contents(&fixture.data()).into_keys());
+    assert_eq!(setup.cut().names, 3);
+    let names = Vec::from_iter(contents(&setup.data()).into_keys());
     assert_eq!(names, ["deleted", "synced", "synced/file"]);
 }
 
@@ -66,19 +61,19 @@ fn a_name_is_durable_only_after_its_own_directory_was_synced() {
 fn a_file_is_replaced_safely_only_with_both_syncs() {
     let outcomes = |syncs_file: bool, syncs_directory: bool| -> Vec<String> {
         let outcome = |seed| {
-            let fixture = strict();
-            make(&fixture, "state", b"old");
-            fixture.volume.settle();
-            let new = make(&fixture, "state.tmp", b"new");
+            let setup = strict();
+            make(&setup, "state", b"old");
+            setup.volume.settle();
+            let new = make(&setup, "state.tmp", b"new");
             if syncs_file {
-                fixture.volume.sync_file(&new, false).unwrap();
+                setup.volume.sync_file(&new, false).unwrap();
             }
-            rename(&fixture, "state.tmp", "state");
+            rename(&setup, "state.tmp", "state");
             if syncs_directory {
-                sync_directory(&fixture, "");
+                sync_directory(&setup, "");
             }
-            fixture.cut_to(Extent::Scattered(seed));
-            std::fs::read_to_string(fixture.data().join("state")).unwrap()
+            setup.cut_to(Extent::Scattered(seed));
+            std::fs::read_to_string(setup.data().join("state")).unwrap()
         };
         Vec::from_iter((0..16).map(outcome).collect::<BTreeSet<_>>())
     };
@@ -91,14 +86,14 @@ fn a_file_is_replaced_safely_only_with_both_syncs() {
 #[test]
 fn renames_stay_atomic() {
     for seed in 0..30 {
-        let (fixture, mut rng) = (strict(), random(seed, "renames"));
+        let (setup, mut rng) = (strict(), random(seed, "renames"));
         let mut directories = vec!["a".to_owned(), "b".into(), "c".into()];
-        directories.iter().for_each(|path| make_directory(&fixture, path));
+        directories.iter().for_each(|path| make_directory(&setup, path));
         let mut paths: Vec<String> = (0..4).map(|file| format!("a/{file}")).collect();
         for (file, path) in (0..).zip(&paths) {
-            make(&fixture, path, &[file]);
+            make(&setup, path, &[file]);
         }
-        fixture.volume.settle();
+        setup.volume.settle();
         let mut promised = BTreeSet::new();
         for step in 0..25 {
             let directory = directories.choose(&mut rng).unwrap().clone();
@@ -106,35 +101,32 @@ fn renames_stay_atomic() {
             match rng.random_range(0..10) {
                 0 => {
                     directories.push(format!("d{step}"));
-                    make_directory(&fixture, &format!("d{step}"));
+                    make_directory(&setup, &format!("d{step}"));
                 }
                 1 | 2 if !paths.iter().any(is_in) => {
-                    let place = fixture.place(&directory);
-                    fixture
-                        .volume
-                        .remove(&place.directory, &place.name, true)
-                        .unwrap();
+                    let place = setup.place(&directory);
+                    setup.volume.remove(&place.directory, &place.name, true).unwrap();
                     directories.retain(|other| *other != directory);
-                    sync_directory(&fixture, "");
+                    sync_directory(&setup, "");
                 }
                 3 => {
-                    sync_directory(&fixture, &directory);
+                    sync_directory(&setup, &directory);
                     promised.extend(paths.iter().filter(|path| is_in(path)).cloned());
                 }
                 _ => {
                     let (path, to) = (&mut paths[rng.random_range(0..4)], format!("{directory}/f{step}"));
-                    rename(&fixture, path, &to);
+                    rename(&setup, path, &to);
                     promised.remove(&std::mem::replace(path, to));
                 }
             }
         }
-        fixture.cut_to(Extent::Scattered(seed));
-        let left = contents(&fixture.data());
+        setup.cut_to(Extent::Scattered(seed));
+        let left = contents(&setup.data());
         let mut files: Vec<u8> = left.values().flatten().flatten().copied().collect();
         files.sort_unstable();
         assert_eq!(files, [0, 1, 2, 3], "seed {seed}: {left:?}");
         assert!(promised.iter().all(|path| left.contains_key(path)), "seed {seed}");
-        assert_eq!(contents(&fixture.folder.path().join("attic")), BTreeMap::new());
+        assert_eq!(contents(&setup.folder.path().join("attic")), BTreeMap::new());
     }
 }
 
@@ -142,9 +134,9 @@ fn renames_stay_atomic() {
 fn each_sector_and_the_size_have_a_state_from_after_the_fsync() {
     let mut mixed = 0;
     for seed in 0..60 {
-        let (fixture, mut rng) = (strict(), random(seed, "sectors"));
-        let (volume, path) = (&fixture.volume, fixture.data().join("log"));
-        let file = make(&fixture, "log", &[255; 6000]);
+        let (setup, mut rng) = (strict(), random(seed, "sectors"));
+        let (volume, path) = (&setup.volume, setup.data().join("log"));
+        let file = make(&setup, "log", &[255; 6000]);
         volume.settle();
         let mut versions = vec![std::fs::read(&path).unwrap()];
         for step in 1..=8 {
@@ -159,7 +151,7 @@ fn each_sector_and_the_size_have_a_state_from_after_the_fsync() {
             }
             versions.push(std::fs::read(&path).unwrap());
         }
-        fixture.cut_to(Extent::Scattered(seed));
+        setup.cut_to(Extent::Scattered(seed));
         let left = std::fs::read(&path).unwrap();
         let sizes = || versions.iter().map(Vec::len);
         assert!(

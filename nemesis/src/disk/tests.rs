@@ -25,19 +25,19 @@ pub(super) const FOR_EVER: Options = Options {
     memory: 1 << 30,
 };
 
-pub(super) struct Fixture {
+pub(super) struct Setup {
     pub(super) folder: tempfile::TempDir,
     pub(super) volume: Volume,
 }
 
-impl Fixture {
-    pub(super) fn new(options: Options) -> Fixture {
+impl Setup {
+    pub(super) fn new(options: Options) -> Setup {
         let folder = tempfile::tempdir().unwrap();
         for name in ["data", "attic"] {
             std::fs::create_dir(folder.path().join(name)).unwrap();
         }
         let volume = Volume::new(&folder.path().join("data"), &folder.path().join("attic"), options).unwrap();
-        Fixture { folder, volume }
+        Setup { folder, volume }
     }
 
     pub(super) fn data(&self) -> PathBuf {
@@ -151,8 +151,8 @@ impl Model {
 }
 
 /// Applies one random operation to both.
-fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
-    let volume = &fixture.volume;
+fn step(setup: &Setup, model: &mut Model, rng: &mut Random) -> String {
+    let volume = &setup.volume;
     let fresh = |model: &Model, rng: &mut Random| {
         let name = format!("f{}", rng.random_range(0..8));
         match model.some(rng, true) {
@@ -166,7 +166,7 @@ fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
             if model.names.contains_key(&path) {
                 return String::new();
             }
-            let place = fixture.place(&path);
+            let place = setup.place(&path);
             drop(volume.create(&place.directory, &place.name, 0o644).unwrap());
             model.files.insert(model.next, Vec::new());
             model.names.insert(path.clone(), Some(model.next));
@@ -178,7 +178,7 @@ fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
             if model.names.contains_key(&path) {
                 return String::new();
             }
-            let place = fixture.place(&path);
+            let place = setup.place(&path);
             volume
                 .make_directory(&place.directory, &place.name, 0o755)
                 .unwrap();
@@ -192,7 +192,7 @@ fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
             let offset = rng.random_range(0..3000);
             let bytes = vec![rng.random_range(0..=255); rng.random_range(0..2000)];
             volume
-                .write(&fixture.inode(&path), offset as u64, &bytes, false)
+                .write(&setup.inode(&path), offset as u64, &bytes, false)
                 .unwrap();
             let file = model.names[&path].unwrap();
             let content = model.files.get_mut(&file).unwrap();
@@ -207,7 +207,7 @@ fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
                 return String::new();
             };
             let size = rng.random_range(0..5000);
-            volume.set_size(&fixture.inode(&path), size as u64).unwrap();
+            volume.set_size(&setup.inode(&path), size as u64).unwrap();
             let file = model.names[&path].unwrap();
             model.files.get_mut(&file).unwrap().resize(size, 0);
             model.add_to_next_commit(file);
@@ -217,7 +217,7 @@ fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
             let Some(path) = model.some(rng, false) else {
                 return String::new();
             };
-            let place = fixture.place(&path);
+            let place = setup.place(&path);
             volume.remove(&place.directory, &place.name, false).unwrap();
             model.names.remove(&path);
             format!("unlink {path}")
@@ -226,7 +226,7 @@ fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
             let Some(path) = model.some(rng, true) else {
                 return String::new();
             };
-            let place = fixture.place(&path);
+            let place = setup.place(&path);
             let removed = volume.remove(&place.directory, &place.name, true);
             assert_eq!(removed.is_ok(), model.is_empty(&path));
             if removed.is_ok() {
@@ -240,7 +240,7 @@ fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
             };
             let none = rustix::fs::RenameFlags::empty();
             volume
-                .rename(&fixture.place(&from), &fixture.place(&to), none)
+                .rename(&setup.place(&from), &setup.place(&to), none)
                 .unwrap();
             let file = model.names.remove(&from).unwrap();
             let replaced = model.names.insert(to.clone(), file);
@@ -253,7 +253,7 @@ fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
             let Some(path) = model.some(rng, false) else {
                 return String::new();
             };
-            volume.sync_file(&fixture.inode(&path), true).unwrap();
+            volume.sync_file(&setup.inode(&path), true).unwrap();
             model.sync_file(model.names[&path].unwrap());
             format!("fsync {path}")
         }
@@ -263,7 +263,7 @@ fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
             "fsync of the folder".into()
         }
         _ => {
-            fixture.cut();
+            setup.cut();
             model.cut();
             "power cut".into()
         }
@@ -271,53 +271,53 @@ fn step(fixture: &Fixture, model: &mut Model, rng: &mut Random) -> String {
 }
 
 /// Uses so many other files that all descriptors are closed.
-fn evict_descriptors(fixture: &Fixture) {
-    let root = &fixture.volume.root;
+fn evict_descriptors(setup: &Setup) {
+    let root = &setup.volume.root;
     let crowd = (0..=OPEN_MAX).map(|number| {
         let name = format!("crowd-{number}");
-        std::fs::write(fixture.data().join(&name), "").unwrap();
+        std::fs::write(setup.data().join(&name), "").unwrap();
         (Inode::at(root, OsStr::new(&name)).unwrap(), name)
     });
     for (_, name) in crowd.collect::<Vec<_>>() {
-        std::fs::remove_file(fixture.data().join(name)).unwrap();
+        std::fs::remove_file(setup.data().join(name)).unwrap();
     }
 }
 
 #[test]
 fn files_whose_descriptors_were_closed_are_undone_as_well() {
     for seed in 0..3 {
-        let (fixture, mut model) = (Fixture::new(FOR_EVER), Model::default());
+        let (setup, mut model) = (Setup::new(FOR_EVER), Model::default());
         let mut rng = random(seed, "closed files");
         let mut story = Vec::new();
         for _ in 0..100 {
-            story.push(step(&fixture, &mut model, &mut rng));
-            evict_descriptors(&fixture);
+            story.push(step(&setup, &mut model, &mut rng));
+            evict_descriptors(&setup);
         }
-        fixture.cut();
+        setup.cut();
         model.cut();
         assert!(
-            contents(&fixture.data()) == model.contents(),
+            contents(&setup.data()) == model.contents(),
             "seed {seed}: {story:#?}"
         );
-        assert_eq!(contents(&fixture.folder.path().join("attic")), [].into());
+        assert_eq!(contents(&setup.folder.path().join("attic")), [].into());
     }
 }
 
 #[test]
 fn a_closed_file_is_found_after_renames_and_unlinks() {
-    let fixture = Fixture::new(FOR_EVER);
-    let (volume, root) = (&fixture.volume, &fixture.volume.root);
+    let setup = Setup::new(FOR_EVER);
+    let (volume, root) = (&setup.volume, &setup.volume.root);
     let (name, none) = (OsStr::new, rustix::fs::RenameFlags::empty());
     volume.make_directory(root, name("old"), 0o755).unwrap();
     let names = ["old/moved", "linked", "deleted", "replaced", "left", "right"];
-    let files = names.map(|path| make(&fixture, path, path.as_bytes()));
-    make(&fixture, "new", b"new");
+    let files = names.map(|path| make(&setup, path, path.as_bytes()));
+    make(&setup, "new", b"new");
     files
         .iter()
         .for_each(|file| volume.sync_file(file, true).unwrap());
     let rename = |from, to, flags| {
         volume
-            .rename(&fixture.place(from), &fixture.place(to), flags)
+            .rename(&setup.place(from), &setup.place(to), flags)
             .unwrap()
     };
     rename("old", "folder", none);
@@ -328,11 +328,11 @@ fn a_closed_file_is_found_after_renames_and_unlinks() {
     volume.remove(root, name("deleted"), false).unwrap();
     volume.sync_directory(root).unwrap();
     for file in &files {
-        evict_descriptors(&fixture);
+        evict_descriptors(&setup);
         volume.write(file, 0, b"not synced, and longer", false).unwrap();
     }
-    evict_descriptors(&fixture);
-    fixture.cut();
+    evict_descriptors(&setup);
+    setup.cut();
     for (file, content) in files.iter().zip(names) {
         assert_eq!(volume.read(file, 0, 100).unwrap(), content.as_bytes());
     }
@@ -340,22 +340,22 @@ fn a_closed_file_is_found_after_renames_and_unlinks() {
     assert_eq!(files.each_ref().map(links), [1, 1, 0, 0, 1, 1]);
     assert_eq!(files[0].path(), Some("folder/moved".into()));
     drop(files);
-    assert_eq!(contents(&fixture.folder.path().join("attic")), [].into());
+    assert_eq!(contents(&setup.folder.path().join("attic")), [].into());
 }
 
 #[test]
 fn descriptors_do_not_grow_with_the_files() {
-    let fixture = Fixture::new(FOR_EVER);
-    let (volume, root) = (&fixture.volume, &fixture.volume.root);
+    let setup = Setup::new(FOR_EVER);
+    let (volume, root) = (&setup.volume, &setup.volume.root);
     for number in 0..4 * OPEN_MAX {
         let (folder, temporary) = (format!("d{number}"), OsStr::new("temporary"));
         volume.make_directory(root, OsStr::new(&folder), 0o755).unwrap();
-        make(&fixture, &format!("{folder}/file"), b"not synced");
-        make(&fixture, "temporary", b"not synced");
+        make(&setup, &format!("{folder}/file"), b"not synced");
+        make(&setup, "temporary", b"not synced");
         volume.remove(root, temporary, false).unwrap();
     }
     volume.sync_directory(root).unwrap();
-    let folder = fixture.folder.path().canonicalize().unwrap();
+    let folder = setup.folder.path().canonicalize().unwrap();
     let open = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
     let open = open.filter_map(|entry| std::fs::read_link(entry.path()).ok());
     // With the root and the directory of unlinked files.
@@ -363,37 +363,32 @@ fn descriptors_do_not_grow_with_the_files() {
         open.filter(|path| path.starts_with(&folder)).count(),
         OPEN_MAX + 2
     );
-    assert_eq!(fixture.cut().writes, 8 * OPEN_MAX);
-    let left: Vec<_> = contents(&fixture.data()).into_values().flatten().collect();
+    assert_eq!(setup.cut().writes, 8 * OPEN_MAX);
+    let left: Vec<_> = contents(&setup.data()).into_values().flatten().collect();
     assert_eq!(left, vec![Vec::<u8>::new(); 4 * OPEN_MAX]);
 }
 
 #[test]
 fn a_power_cut_leaves_exactly_the_durable_state() {
     for seed in 0..20 {
-        let (fixture, mut model) = (Fixture::new(FOR_EVER), Model::default());
+        let (setup, mut model) = (Setup::new(FOR_EVER), Model::default());
         let mut rng = random(seed, "files");
         let mut story = Vec::new();
         for _ in 0..120 {
-            story.push(step(&fixture, &mut model, &mut rng));
+            story.push(step(&setup, &mut model, &mut rng));
             assert!(
-                contents(&fixture.data()) == model.contents(),
+                contents(&setup.data()) == model.contents(),
                 "seed {seed}: the folder is not as the model after {story:#?}"
             );
         }
     }
 }
 
-pub(super) fn make(fixture: &Fixture, name: &str, content: &[u8]) -> Arc<Inode> {
-    let place = fixture.place(name);
-    drop(
-        fixture
-            .volume
-            .create(&place.directory, &place.name, 0o644)
-            .unwrap(),
-    );
-    let file = fixture.inode(name);
-    fixture.volume.write(&file, 0, content, false).unwrap();
+pub(super) fn make(setup: &Setup, name: &str, content: &[u8]) -> Arc<Inode> {
+    let place = setup.place(name);
+    drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
+    let file = setup.inode(name);
+    setup.volume.write(&file, 0, content, false).unwrap();
     file
 }
 
@@ -404,23 +399,23 @@ fn a_cut_undoes_data_that_is_older_than_the_last_commit() {
     assert_eq!(Options::default().commit_age, Duration::from_secs(5));
     assert!(Options::default().write_back_age >= Duration::from_secs(30));
     let commit_age = Duration::from_millis(1);
-    let fixture = Fixture::new(Options {
+    let setup = Setup::new(Options {
         commit_age,
         ..FOR_EVER
     });
-    make(&fixture, "plain", b"1");
-    make(&fixture, "replaced", b"old");
-    make(&fixture, "new", b"new");
+    make(&setup, "plain", b"1");
+    make(&setup, "replaced", b"old");
+    make(&setup, "new", b"new");
     let none = rustix::fs::RenameFlags::empty();
-    let (from, to) = (fixture.place("new"), fixture.place("replaced"));
-    fixture.volume.rename(&from, &to, none).unwrap();
-    let emptied = make(&fixture, "emptied", b"before");
-    fixture.volume.set_size(&emptied, 0).unwrap();
-    fixture.volume.write(&emptied, 0, b"after", false).unwrap();
-    fixture.volume.closed(&emptied);
-    fixture.volume.write(&emptied, 5, b" that", false).unwrap();
+    let (from, to) = (setup.place("new"), setup.place("replaced"));
+    setup.volume.rename(&from, &to, none).unwrap();
+    let emptied = make(&setup, "emptied", b"before");
+    setup.volume.set_size(&emptied, 0).unwrap();
+    setup.volume.write(&emptied, 0, b"after", false).unwrap();
+    setup.volume.closed(&emptied);
+    setup.volume.write(&emptied, 5, b" that", false).unwrap();
     std::thread::sleep(10 * commit_age);
-    let loss = fixture.cut();
+    let loss = setup.cut();
     assert_eq!((loss.writes, loss.names), (3, 0), "one of them was replaced");
     let file = |name: &str, content: &[u8]| (name.to_owned(), Some(content.to_vec()));
     let left = [
@@ -428,35 +423,30 @@ fn a_cut_undoes_data_that_is_older_than_the_last_commit() {
         file("replaced", b"new"),
         file("emptied", b"after"),
     ];
-    assert_eq!(contents(&fixture.data()), left.into());
+    assert_eq!(contents(&setup.data()), left.into());
 }
 
 #[test]
 fn preexisting_files_survive_a_power_cut() {
-    let fixture = Fixture::new(FOR_EVER);
-    let file = make(&fixture, "log", b"before");
-    fixture.volume.settle();
-    fixture.volume.write(&file, 6, b" and after", false).unwrap();
-    fixture.cut();
-    assert_eq!(std::fs::read(fixture.data().join("log")).unwrap(), b"before");
+    let setup = Setup::new(FOR_EVER);
+    let file = make(&setup, "log", b"before");
+    setup.volume.settle();
+    setup.volume.write(&file, 6, b" and after", false).unwrap();
+    setup.cut();
+    assert_eq!(std::fs::read(setup.data().join("log")).unwrap(), b"before");
 }
 
 #[test]
 fn a_torn_write_keeps_whole_sectors_and_what_came_before() {
     for seed in 0..50 {
-        let fixture = Fixture::new(FOR_EVER);
-        let place = fixture.place("log");
-        drop(
-            fixture
-                .volume
-                .create(&place.directory, &place.name, 0o644)
-                .unwrap(),
-        );
-        let file = fixture.inode("log");
-        fixture.volume.write(&file, 0, &[1; 700], false).unwrap();
-        fixture.volume.write(&file, 700, &[2; 3000], false).unwrap();
-        fixture.volume.cut();
-        let loss = roll_back(&fixture.volume, Extent::Tail(seed));
+        let setup = Setup::new(FOR_EVER);
+        let place = setup.place("log");
+        drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
+        let file = setup.inode("log");
+        setup.volume.write(&file, 0, &[1; 700], false).unwrap();
+        setup.volume.write(&file, 700, &[2; 3000], false).unwrap();
+        setup.volume.cut();
+        let loss = roll_back(&setup.volume, Extent::Tail(seed));
         let (name, kept, length) = loss.torn.unwrap();
         assert_eq!((name.as_str(), length), ("log", 3000));
         assert!(
@@ -464,29 +454,24 @@ fn a_torn_write_keeps_whole_sectors_and_what_came_before() {
             "seed {seed}: {kept}"
         );
         let expected = [vec![1; 700], vec![2; kept as usize]].concat();
-        assert_eq!(std::fs::read(fixture.data().join("log")).unwrap(), expected);
+        assert_eq!(std::fs::read(setup.data().join("log")).unwrap(), expected);
     }
 }
 
 #[test]
 fn an_armed_power_cut_tears_the_next_long_write() {
-    let fixture = Fixture::new(FOR_EVER);
-    let place = fixture.place("log");
-    drop(
-        fixture
-            .volume
-            .create(&place.directory, &place.name, 0o644)
-            .unwrap(),
-    );
-    let file = fixture.inode("log");
-    fixture
+    let setup = Setup::new(FOR_EVER);
+    let place = setup.place("log");
+    drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
+    let file = setup.inode("log");
+    setup
         .volume
         .is_armed
         .store(true, std::sync::atomic::Ordering::Relaxed);
-    let is_cut = || fixture.volume.gate.power() == super::power_switch::Power::Cut;
-    fixture.volume.write(&file, 0, &[1; 100], false).unwrap();
+    let is_cut = || setup.volume.gate.power() == super::power_switch::Power::Cut;
+    setup.volume.write(&file, 0, &[1; 100], false).unwrap();
     assert!(!is_cut(), "100 bytes lie within a sector");
-    let volume = &fixture.volume;
+    let volume = &setup.volume;
     std::thread::scope(|scope| {
         let writer = scope.spawn(|| volume.write(&file, 100, &[2; 1000], false));
         while !is_cut() {
@@ -506,15 +491,10 @@ fn an_armed_power_cut_tears_the_next_long_write() {
 #[test]
 fn an_fsync_interrupted_by_a_power_cut_has_no_effect() {
     use super::io_faults::IoFault;
-    let fixture = Fixture::new(FOR_EVER);
-    let place = fixture.place("log");
-    drop(
-        fixture
-            .volume
-            .create(&place.directory, &place.name, 0o644)
-            .unwrap(),
-    );
-    let (file, volume) = (fixture.inode("log"), &fixture.volume);
+    let setup = Setup::new(FOR_EVER);
+    let place = setup.place("log");
+    drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
+    let (file, volume) = (setup.inode("log"), &setup.volume);
     volume.sync_directory(&volume.root).unwrap();
     volume.write(&file, 0, b"promised", false).unwrap();
     volume.io_faults.begin(1, IoFault::Slow(None), None);
@@ -529,14 +509,14 @@ fn an_fsync_interrupted_by_a_power_cut_has_no_effect() {
     });
     let loss = roll_back(volume, Extent::All);
     assert_eq!((loss.writes, loss.bytes, loss.names), (1, 8, 0));
-    assert_eq!(std::fs::read(fixture.data().join("log")).unwrap(), b"");
+    assert_eq!(std::fs::read(setup.data().join("log")).unwrap(), b"");
 }
 
 #[test]
 fn a_stuck_fsync_completes_when_the_fault_ends() {
     use super::io_faults::IoFault;
-    let fixture = Fixture::new(FOR_EVER);
-    let volume = &fixture.volume;
+    let setup = Setup::new(FOR_EVER);
+    let volume = &setup.volume;
     volume.io_faults.begin(7, IoFault::Slow(None), None);
     std::thread::scope(|scope| {
         let syncing = scope.spawn(|| volume.sync_directory(&volume.root));
@@ -551,26 +531,18 @@ fn a_stuck_fsync_completes_when_the_fault_ends() {
 
 #[test]
 fn a_long_file_that_shrank_gets_its_length_and_its_content_back() {
-    let fixture = Fixture::new(FOR_EVER);
-    let place = fixture.place("log");
-    drop(
-        fixture
-            .volume
-            .create(&place.directory, &place.name, 0o644)
-            .unwrap(),
-    );
-    let file = fixture.inode("log");
-    fixture.volume.allocate(&file, 0, 64 << 20, 0).unwrap();
-    fixture
-        .volume
-        .write(&file, 5_000_000, b"far away", false)
-        .unwrap();
-    fixture.volume.sync_file(&file, true).unwrap();
-    fixture.volume.set_size(&file, 100).unwrap();
-    fixture.volume.allocate(&file, 200, 1000, 0).unwrap();
+    let setup = Setup::new(FOR_EVER);
+    let place = setup.place("log");
+    drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
+    let file = setup.inode("log");
+    setup.volume.allocate(&file, 0, 64 << 20, 0).unwrap();
+    setup.volume.write(&file, 5_000_000, b"far away", false).unwrap();
+    setup.volume.sync_file(&file, true).unwrap();
+    setup.volume.set_size(&file, 100).unwrap();
+    setup.volume.allocate(&file, 200, 1000, 0).unwrap();
     assert_eq!(file.metadata().unwrap().len(), 1200);
-    fixture.cut();
-    let content = std::fs::read(fixture.data().join("log")).unwrap();
+    setup.cut();
+    let content = std::fs::read(setup.data().join("log")).unwrap();
     assert_eq!(content.len(), 64 << 20);
     assert_eq!(&content[5_000_000..5_000_008], b"far away");
     assert!(content.iter().filter(|&&byte| byte != 0).count() == 8);
@@ -579,21 +551,16 @@ fn a_long_file_that_shrank_gets_its_length_and_its_content_back() {
 #[test]
 fn changes_beyond_the_memory_limit_become_durable() {
     let memory = 10_000;
-    let fixture = Fixture::new(Options { memory, ..FOR_EVER });
-    let place = fixture.place("log");
-    drop(
-        fixture
-            .volume
-            .create(&place.directory, &place.name, 0o644)
-            .unwrap(),
-    );
-    let file = fixture.inode("log");
+    let setup = Setup::new(Options { memory, ..FOR_EVER });
+    let place = setup.place("log");
+    drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
+    let file = setup.inode("log");
     for number in 0..100 {
-        fixture.volume.write(&file, 0, &[number; 1000], false).unwrap();
+        setup.volume.write(&file, 0, &[number; 1000], false).unwrap();
     }
-    assert!(fixture.volume.spilled() > 0);
-    fixture.cut();
-    let content = std::fs::read(fixture.data().join("log")).unwrap();
+    assert!(setup.volume.spilled() > 0);
+    setup.cut();
+    let content = std::fs::read(setup.data().join("log")).unwrap();
     assert!(
         (80..99).contains(&content[0]) && content.len() == 1000,
         "{}",

@@ -413,9 +413,7 @@ async fn damage(fixture: &Fixture) {
     let nothing = fixture.inject_with("bit-rot", "n2", 46, 46, &none).await;
     assert_eq!(nothing.outcome, FaultOutcome::Uncertain);
     assert!(
-        nothing
-            .evidence
-            .contains("no file with anything in it (of `*.none`)"),
+        nothing.evidence.contains("no non-empty file (of `*.none`)"),
         "{}",
         nothing.evidence
     );
