@@ -18,7 +18,7 @@ fn host() -> String {
     let mut all = read("/proc/self/mounts");
     all.push_str(&read("/proc/net/route"));
     all.push_str(&read("/proc/net/ipv6_route"));
-    // What an interface has carried changes by itself, and so does what a chain has seen.
+    // The counters of interfaces and chains change by themselves.
     for line in read("/proc/net/dev").lines() {
         all.push_str(line.split(':').next().unwrap_or_default());
     }
@@ -72,7 +72,7 @@ fn schedule() -> String {
     let table = |(number, fault): (usize, &serde_json::Value)| {
         let at_ms = 200 + 150 * number;
         format!(
-            "[[schedule]]\nfaults = [{}]\nat_ms = {at_ms}\nevery_ms = 2500\nfor_ms = [500, 2000]\n",
+            "[[schedule]]\nfaults = [{}]\nat_ms = {at_ms}\nuntil_ms = 60000\nevery_ms = 2500\nfor_ms = [500, 2000]\n",
             fault["fault"]
         )
     };
@@ -111,7 +111,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
         let after_ms = next(&mut state) % LATEST_MS;
         let whole = format!("PARTITA_SEED={seed}, kill {kill} after {after_ms} ms");
         let directory = runs.path().join(kill.to_string());
-        // Of our own servers the one that bears the most faults.
+        // The built-in server that supports the most faults.
         let mut child = partita(&[
             "run",
             "viewstamped",
@@ -119,7 +119,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
             "--nodes",
             "3",
             "--time-limit",
-            "60s",
+            &format!("{}s", partita_skip::beyond_wait_limit().as_secs()),
             "--schedule",
         ])
         .arg(&tracks)
@@ -135,7 +135,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
         if kill % 2 == 1 {
             until_fault(&directory, r#""phase":"injected""#);
         }
-        // The moment is what is tried here.
+        // This sleep picks the random moment of the kill.
         std::thread::sleep(Duration::from_millis(after_ms));
         let controller = child.id();
         match inner(controller).filter(|_| next(&mut state).is_multiple_of(2)) {
@@ -154,7 +154,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
             .unwrap();
         assert_eq!(cleaned.status.code(), Some(0), "{whole}: {}", printed(&cleaned));
         let needle = directory.display().to_string();
-        let deadline = Instant::now() + Duration::from_secs(10);
+        let deadline = Instant::now() + partita_skip::wait_limit();
         let mut left = processes_with(&needle);
         while !left.is_empty() && Instant::now() < deadline {
             std::thread::sleep(Duration::from_millis(20));

@@ -7,11 +7,12 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::formats::assert_documented;
+use crate::longer_runs::run_for;
 use crate::support::{assert_run_documented, json, partita, printed, processes_with, run, turn, until_fault};
 
 /// Runs tried before a bug counts as not seen: chance decides what a fault meets.
 const TRIES: u64 = 3;
-/// Of a run that would go on for two minutes, what must be saved at least.
+/// A run with this time limit must be stopped well before it.
 const LIMIT: &str = "120s";
 const ENDED_BY_MS: u64 = 100_000;
 
@@ -85,7 +86,7 @@ fn a_run_without_a_violation_is_not_ended() {
         "--seed",
         "3",
     ];
-    let output = run(runs.path(), &arguments);
+    let output = run_for(0, runs.path(), &arguments);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     assert_eq!(told["ended"], "time limit", "{told}");
@@ -125,7 +126,7 @@ fn a_run_that_is_to_stop_does_not_wait_for_a_node_that_has_ended() {
         ["invalid", "violation"],
         "{result}"
     );
-    // Each end is told with the log as it was then.
+    // Each exit is reported with the log as it was then.
     let ends = result["reason"].as_str().unwrap().split_once("; and ");
     let (first, second) = ends.unwrap_or_else(|| panic!("{result}"));
     assert!(

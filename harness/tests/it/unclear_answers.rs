@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::longer_runs::LongerRuns as _;
 use crate::support::{partita, printed, root, skip_without, turn};
 
 const CALLS: &str = r#"
@@ -35,7 +36,7 @@ fn definition(folder: &Path, oddity: &str, clients: &str) -> Option<PathBuf> {
     Some(path)
 }
 
-/// Runs it without faults. Holds it to an exit code and to texts on the terminal, and gives the history.
+/// Runs it without faults, expects an exit code and texts on the terminal, and returns the history.
 #[track_caller]
 fn ends(oddity: &str, clients: &str, code: i32, texts: &[&str]) -> Option<String> {
     let _turn = turn();
@@ -45,8 +46,7 @@ fn ends(oddity: &str, clients: &str, code: i32, texts: &[&str]) -> Option<String
     let output = partita(&["run", "--nodes", "1", "--nemesis", "none", "--time-limit", "4s"])
         .args(["--rate", "100", "--concurrency", "3", "--runs-dir"])
         .args([&runs, &definition])
-        .output()
-        .unwrap();
+        .output_for(code);
     assert_eq!(output.status.code(), Some(code), "{}", printed(&output));
     let stdout = String::from_utf8_lossy(&output.stdout);
     let stdout = stdout
@@ -141,7 +141,7 @@ fn where_too_little_succeeds_the_most_frequent_error_is_shown() {
 }
 
 #[test]
-fn a_program_that_does_not_get_through_is_heard() {
+fn the_error_of_a_crashing_client_program_is_shown() {
     let client = "[client]\ncommand = \"python3 -c 'import no_such_driver'\"";
     ends(
         "none",
@@ -153,21 +153,24 @@ fn a_program_that_does_not_get_through_is_heard() {
 
 #[test]
 fn a_slow_program_is_up_before_the_clock_starts_and_no_node_is_claimed_for_it() {
-    // It needs longer to start than the load lasts, and reads nothing whatever was written.
+    // It needs longer to start than the load lasts, and reads null whatever was written, or "late" if the load began first.
     let client = r#"[client]
 command = ["python3", "-c", """
-import json, sys, time
+import json, pathlib, sys, time
 time.sleep(5)
+history = pathlib.Path("runs/latest").resolve(strict=True) / "history.jsonl"
+value = "late" if history.exists() and "invoke" in history.read_text() else None
 for line in sys.stdin:
-    print(json.dumps(dict(id=json.loads(line)["id"], type="ok", value=None)), flush=True)
+    print(json.dumps(dict(id=json.loads(line)["id"], type="ok", value=value)), flush=True)
 """]"#;
     if let Some(history) = ends("none", client, 1, &[]) {
-        let first = history
+        let mut events = history
             .lines()
-            .find(|line| line.contains(r#""type":"ok""#))
+            .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+        let first = events
+            .find(|event| event["type"] == "ok" && event["f"] == "read")
             .unwrap();
-        let first: serde_json::Value = serde_json::from_str(first).unwrap();
-        assert!(first["time"].as_u64().unwrap() < 4_000_000_000, "{first}");
+        assert!(first["value"].is_null(), "{first}");
         assert!(!history.contains(r#""node""#));
     }
 }

@@ -1,8 +1,9 @@
-//! Nodes of a real system that change to another release, and what becomes of it.
+//! Upgrades and downgrades of a real system.
 
 use std::path::Path;
 
-use crate::support::{json, partita, printed, run, skip_without, turn};
+use crate::longer_runs::run_for;
+use crate::support::{json, partita, printed, skip_without, turn};
 
 fn etcd_is_there() -> bool {
     let there = std::process::Command::new("etcd")
@@ -13,7 +14,8 @@ fn etcd_is_there() -> bool {
 }
 
 fn upgrade(runs: &Path, binary: &str, shape: &str) -> (std::process::Output, String) {
-    let output = run(
+    let output = run_for(
+        0,
         runs,
         &[
             "etcd",
@@ -60,7 +62,7 @@ fn etcd_goes_back_to_the_same_release() {
 }
 
 #[test]
-fn etcd_goes_on_with_a_release_from_which_there_is_no_way_back() {
+fn etcd_keeps_a_release_that_cannot_be_downgraded() {
     let _turn = turn();
     if !etcd_is_there() {
         return;

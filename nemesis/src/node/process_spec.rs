@@ -114,7 +114,7 @@ impl fmt::Display for ProcessState {
             ProcessState::NotStarted => f.write_str("not started"),
             ProcessState::Running { .. } => f.write_str("running"),
             ProcessState::Paused { .. } => f.write_str("paused"),
-            ProcessState::Killed(exit) => write!(f, "gone because of us ({exit})"),
+            ProcessState::Killed(exit) => write!(f, "terminated by Partita ({exit})"),
             ProcessState::Exited(exit) => write!(f, "gone by itself ({exit})"),
         }
     }

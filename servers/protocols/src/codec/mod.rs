@@ -58,6 +58,12 @@ pub trait Encode {
     /// Appends the encoded form.
     fn encode(&self, out: &mut Vec<u8>);
 
+    /// The name of the variant, for an enum that is [`coded!`](crate::coded).
+    #[doc(hidden)]
+    fn coded_variant(&self) -> Option<&'static str> {
+        None
+    }
+
     /// The encoded form.
     fn to_bytes(&self) -> Vec<u8> {
         // Most of what is encoded is small; growing to that byte by byte costs more than the bytes.
@@ -270,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_counted_up_to_is_far_from_the_largest_number() {
+    fn counters_are_limited_far_below_overflow() {
         let read = |value| {
             let mut out = Vec::new();
             put_unsigned(&mut out, value);
@@ -297,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_is_not_believed_beyond_its_input() {
+    fn a_length_beyond_the_input_is_refused() {
         let mut bytes = Vec::new();
         put_unsigned(&mut bytes, 1 << 40);
         let mut input = Reader { rest: &bytes };

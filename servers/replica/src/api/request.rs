@@ -41,6 +41,16 @@ enum Type {
 }
 
 impl Type {
+    fn name(self) -> &'static str {
+        match self {
+            Type::Register => "register",
+            Type::Set => "set",
+            Type::Counter => "counter",
+            Type::Queue => "queue",
+            Type::Lock => "lock",
+        }
+    }
+
     fn functions(self) -> &'static str {
         match self {
             Type::Register => "read, write, cas, append, propose, txn",
@@ -155,7 +165,7 @@ impl Fields {
             },
             (Type::Lock, "holder") => Operation::Holder { key },
             (kind, f) => {
-                let kind_name = format!("{kind:?}").to_lowercase();
+                let kind_name = kind.name();
                 let functions = kind.functions();
                 return Err(format!(
                     "a {kind_name} has no function `{f}`, only {functions}; use \"type\" for another type"
@@ -286,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_understood_in_full_is_explained() {
+    fn invalid_requests_are_explained() {
         let long = "x".repeat(257);
         let parts = r#"["r","x",null],"#.repeat(257);
         let ops = [

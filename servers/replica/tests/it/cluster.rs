@@ -14,14 +14,11 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use partita_protocols::{Defect, ProtocolKind};
 use partita_replica::NodeOptions;
+use partita_skip::wait_limit;
 use serde_json::{Value, json};
 use tokio::net::TcpSocket;
 
 use crate::http::Client;
-
-/// For how long anything may take that should not take long. Generous: it is no measure, but the end of
-/// waiting.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 const NODE: &str = "PARTITA_TEST_NODE";
 const PEERS: &str = "PARTITA_TEST_PEERS";
@@ -290,7 +287,7 @@ impl Cluster {
 
     pub(crate) fn wait_for<T>(&self, what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
         let start = Instant::now();
-        while start.elapsed() < PATIENCE {
+        while start.elapsed() < wait_limit() {
             if let Some(found) = attempt() {
                 return found;
             }
@@ -330,8 +327,7 @@ pub(crate) fn own_host() -> Ipv4Addr {
     }
 }
 
-/// A port there that nobody has, and that nobody else is given while this process runs: a socket keeps it, which
-/// does not listen, so that a node can.
+/// A free port there that stays reserved while this process runs. The socket that holds it does not listen, so a node can.
 pub(crate) fn free(host: Ipv4Addr) -> SocketAddr {
     static KEPT: Mutex<Vec<TcpSocket>> = Mutex::new(Vec::new());
     let socket = TcpSocket::new_v4().expect("a socket");
