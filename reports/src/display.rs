@@ -413,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_terminal_would_obey_is_made_harmless() {
+    fn control_characters_are_escaped() {
         assert_eq!(logged("a\u{1b}[31;1mred\u{1b}[0m\u{7}"), "ared\\u{7}");
         assert_eq!(logged("\u{1b}]0;title"), "\\u{1b}]0;title");
         assert_eq!(logged("x\u{202e}y\tz\u{1b}["), "x\\u{202e}y\tz");

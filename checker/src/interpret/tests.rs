@@ -199,7 +199,7 @@ fn registers_that_are_read_together_are_known_by_their_values() {
 }
 
 #[test]
-fn what_does_not_fit_is_reported_with_what_does() {
+fn an_unsupported_operation_is_reported_with_the_supported_ones() {
     let misfit = |operations: &[(&str, &str, &str)], model: Option<&str>| {
         let model = model.map(|name| Model::by_name(name).unwrap());
         interpret(one_by_one(operations), model, None, &Options::default()).unwrap_err()
@@ -352,7 +352,7 @@ fn a_drain_takes_each_item() {
 }
 
 #[test]
-fn what_was_there_before_is_reported_as_the_explanation() {
+fn initial_data_is_reported_as_the_explanation() {
     let options = Options::default();
     let (verdict, Interpreted { history, model, .. }) =
         judge(file("leftover-from-last-run.jsonl"), None, &options);

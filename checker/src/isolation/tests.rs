@@ -148,7 +148,7 @@ fn from(model: &str, reads: &str, initial: &str) -> (Verdict, Option<String>, bo
 }
 
 #[test]
-fn what_was_there_before_can_be_given() {
+fn initial_values_can_be_given() {
     let valid = (Verdict::Valid, None, true);
     let nowhere = (Verdict::Invalid, Some("read-from-nowhere".to_owned()), false);
     for (model, held, other, nothing) in [

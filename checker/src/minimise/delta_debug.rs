@@ -41,7 +41,7 @@ mod tests {
     use super::reduce;
 
     #[test]
-    fn what_is_left_is_needed() {
+    fn the_result_is_minimal() {
         for needed in [&[3][..], &[0, 17, 39], &[], &[20, 21, 22]] {
             let kept = reduce(
                 (0..40).collect(),

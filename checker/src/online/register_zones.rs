@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lies_within_another_is_noticed_wherever_it_was_added() {
+    fn nested_zones_are_found_in_any_order() {
         let mut zones = Zones::new();
         let (a, b) = (zones.push(0, 10, 1), zones.push(1, 20, 15));
         assert!(zones.raise(b, 16));

@@ -267,7 +267,7 @@ fn keys_that_pass_alone_can_fail_together() {
 }
 
 #[test]
-fn what_can_not_be_decided_says_why_and_what_to_do() {
+fn an_unknown_verdict_has_a_cause_and_a_remedy() {
     let history = store_buffering("add", 1, 0.into());
     let mut options = Options {
         memory_bytes_max: 1,

@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn what_broke_is_no_trial_and_needs_no_history() {
+    fn a_broken_run_is_no_trial_and_needs_no_history() {
         let mut side = Side::new("a");
         let broken = run_subprocess::Outcome {
             verdict: Verdict::HarnessFailure,

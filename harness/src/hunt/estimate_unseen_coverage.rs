@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn what_few_episodes_showed_says_how_much_is_left() {
+    fn rare_coverage_estimates_unseen_coverage() {
         assert_eq!(Estimate::of(&corpus(1, &[(0, 1)])), None);
         // Two episodes of ten showed something that no other did, one of them two things.
         let some = Estimate::of(&corpus(10, &[(0, 10), (0, 1), (0, 1), (4, 1), (5, 2)])).unwrap();

@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_not_be_is_refused_with_the_reason() {
+    fn an_invalid_plan_is_refused_with_the_reason() {
         let refused = |change: fn(&mut Plan)| {
             let mut wrong = plan("kill");
             change(&mut wrong);

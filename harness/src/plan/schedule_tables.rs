@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_is_refused_before_anything_starts() {
+    fn an_impossible_schedule_is_refused_before_anything_starts() {
         for (table, expected) in [
             ("faults = [\"flood\"]", "unknown fault `flood`"),
             (
@@ -467,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_reported_with_the_file_and_the_table() {
+    fn errors_name_the_file_and_the_table() {
         let refused = |more: &str| {
             let plan = plan(&format!("{GOOD}\n[[schedule]]\n{more}"));
             format!("{:#}", plan.unwrap_err())

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn what_strays_among_the_nodes_stays_and_no_link_is_followed() {
+    fn stray_files_stay_and_no_link_is_followed() {
         let home = tempfile::tempdir().unwrap();
         let (nodes, elsewhere) = (home.path().join("run/nodes"), home.path().join("elsewhere"));
         for folder in [

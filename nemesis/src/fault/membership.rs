@@ -174,11 +174,11 @@ async fn ask<'a>(deadline: Instant, change: impl Fn() -> BoxFuture<'a, Changed>)
 }
 
 /// From when a request may have arrived to when it may have been committed, in microseconds.
-const SOON_US: std::ops::RangeInclusive<u64> = 100..=3_000;
+const KILL_DELAY_US: std::ops::RangeInclusive<u64> = 100..=3_000;
 
 /// Kills the leaders while they handle the request that was just sent, and restarts them.
 async fn kill_leaders_soon(hit: &Hit<'_>, is_over: &AtomicBool) -> Evidence {
-    let soon = random(hit.seed, "soon").random_range(SOON_US);
+    let soon = random(hit.seed, "soon").random_range(KILL_DELAY_US);
     tokio::time::sleep(Duration::from_micros(soon)).await;
     let mut evidence = Evidence::default();
     if is_over.load(Relaxed) {

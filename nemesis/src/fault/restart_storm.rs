@@ -22,7 +22,7 @@ pub(super) const RESTART_STORM: Builtin = Builtin {
 
 const TIMES: usize = 5;
 /// From before a server has opened its log to well into an election, in milliseconds.
-const LIFE_MS: std::ops::RangeInclusive<u64> = 1..=300;
+const UPTIME_MS: std::ops::RangeInclusive<u64> = 1..=300;
 
 async fn inject(hit: Hit<'_>) -> Injection {
     let (cluster, mut nodes) = (hit.cluster, hit.running()?);
@@ -33,7 +33,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
             for error in nodes.iter().filter_map(|&node| cluster.restart(node).err()) {
                 evidence.doubt(error.to_string());
             }
-            tokio::time::sleep(Duration::from_millis(rng.random_range(LIFE_MS))).await;
+            tokio::time::sleep(Duration::from_millis(rng.random_range(UPTIME_MS))).await;
         }
         let killed = Killed::all(cluster, &nodes);
         // A node that another fault has killed in between stays down until that fault is healed.

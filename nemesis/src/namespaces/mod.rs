@@ -74,7 +74,7 @@ pub(crate) enum Side {
         /// The child.
         child: Pid,
         /// As long as this is open the child knows that its parent lives.
-        life_line: OwnedFd,
+        liveness_pipe: OwnedFd,
     },
     /// The child, in its namespaces.
     Inner,
@@ -94,16 +94,16 @@ pub(crate) fn split(isolation: Isolation) -> Result<Side, Refused> {
     }
     // Buffered output would otherwise be written by both processes.
     let _ = (io::stdout().flush(), io::stderr().flush());
-    let (pulse, life_line) = pipe2(OFlag::O_CLOEXEC | OFlag::O_NONBLOCK).map_err(refused("pipe"))?;
+    let (pulse, liveness_pipe) = pipe2(OFlag::O_CLOEXEC | OFlag::O_NONBLOCK).map_err(refused("pipe"))?;
     #[expect(
         unsafe_code,
         reason = "the process has one thread, so no lock can be held across the fork"
     )]
     let forked = unsafe { fork() };
     match forked.map_err(refused("fork"))? {
-        ForkResult::Parent { child } => Ok(Side::Outer { child, life_line }),
+        ForkResult::Parent { child } => Ok(Side::Outer { child, liveness_pipe }),
         ForkResult::Child => {
-            drop(life_line);
+            drop(liveness_pipe);
             die_with_parent(pulse)?;
             // In a group of its own: a signal to the group, as the terminal or `timeout` sends it, comes once, by
             // way of the parent.
@@ -197,7 +197,7 @@ pub(crate) fn release_signals(before: &SigSet) -> Result<(), Refused> {
 }
 
 /// In the parent: forwards signals, and exits with the child's status.
-pub(crate) fn supervise(child: Pid, life_line: OwnedFd) -> ! {
+pub(crate) fn supervise(child: Pid, liveness_pipe: OwnedFd) -> ! {
     let signals = SignalFd::with_flags(&awaited(), SfdFlags::SFD_CLOEXEC);
     let code = loop {
         match waitpid(child, Some(WaitPidFlag::WNOHANG)) {
@@ -221,7 +221,7 @@ pub(crate) fn supervise(child: Pid, life_line: OwnedFd) -> ! {
             forward_signal(child, signal);
         }
     };
-    drop(life_line);
+    drop(liveness_pipe);
     std::process::exit(code)
 }
 

@@ -100,10 +100,10 @@ fn in_child(isolation: Isolation, work: impl FnOnce() -> Result<(), String>) -> 
     let ForkResult::Parent { child } = forked else {
         drop(report);
         let attempt = match split(isolation) {
-            Ok(Side::Outer { child, life_line }) => {
+            Ok(Side::Outer { child, liveness_pipe }) => {
                 drop(reporter);
                 let _ = waitpid(child, None);
-                drop(life_line);
+                drop(liveness_pipe);
                 std::process::exit(0);
             }
             Ok(Side::Inner) => finish_isolation(isolation).map(|()| work()),

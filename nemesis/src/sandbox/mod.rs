@@ -317,7 +317,7 @@ fn move_into(isolation: Isolation) -> Result<(), EnterError> {
     let mask = namespaces::hold_signals()?;
     let side = namespaces::split(isolation);
     match side {
-        Ok(Side::Outer { child, life_line }) => namespaces::supervise(child, life_line),
+        Ok(Side::Outer { child, liveness_pipe }) => namespaces::supervise(child, liveness_pipe),
         Ok(Side::Inner) => {
             namespaces::release_signals(&mask)?;
             Ok(namespaces::finish_isolation(isolation)?)

@@ -174,7 +174,7 @@ impl Context<'_> {
         let (accepted, f) = (self.accepted(other), display::function(other.f));
         let was = known.map(|known| match known.sure {
             true => format!("was {}", known.said.words()),
-            false => known.last_words(),
+            false => known.last_report(),
         });
         let gist = cut
             .as_ref()

@@ -42,12 +42,12 @@ impl Known<'_> {
         if self.sure {
             format!("considered itself {}", self.said.words())
         } else {
-            self.last_words()
+            self.last_report()
         }
     }
 
     /// `last reported at 1.250 s that it was the leader of term 3`.
-    pub(super) fn last_words(&self) -> String {
+    pub(super) fn last_report(&self) -> String {
         let last = super::moment(self.last);
         format!("last reported at {last} that it was {}", self.said.words())
     }

@@ -110,7 +110,7 @@ fn a_deposed_leader_that_was_cut_off_is_reported() {
 }
 
 #[test]
-fn what_a_node_said_before_it_fell_silent_is_not_taken_for_what_it_was() {
+fn the_last_status_of_a_silent_node_is_not_taken_as_current() {
     let (run, anomaly) = stale();
     let told = |metrics: Vec<Metric>| {
         let run = Run {

@@ -152,7 +152,7 @@ fn an_answer_from_just_before_an_election_is_no_resignation() {
 
 /// While its victims are chosen, a fault has begun, and the leader still serves.
 #[test]
-fn who_answers_a_write_still_leads() {
+fn a_node_that_answers_a_write_still_leads() {
     let leads = |ms: u64, node: &str| match (ms, node) {
         (..4_000, "n1") => Some(1),
         (5_000.., "n2") => Some(2),
@@ -301,7 +301,7 @@ fn a_leader_that_was_hit_and_never_changed_is_noted_everywhere() {
 }
 
 #[test]
-fn who_is_deposed_does_not_cover_for_who_comes_later() {
+fn a_deposed_leader_does_not_hide_a_later_one() {
     // The old leader never hears of the new one, which is killed in its turn.
     let leads = |ms: u64, node: &str| match (ms, node) {
         (_, "n1") => Some(1),

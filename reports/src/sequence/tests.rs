@@ -166,7 +166,7 @@ fn no_label_lies_on_another() {
 }
 
 #[test]
-fn what_is_said_to_all_alike_has_one_label() {
+fn a_broadcast_has_one_label() {
     let arrow = |to| Arrow {
         from: 0,
         to,

@@ -50,7 +50,7 @@ pub(super) struct Launch {
 #[derive(Debug, Default)]
 pub(super) struct ReadBehavior {
     /// One has answered an operation whose first byte was sent ahead.
-    waits_for_the_rest: AtomicBool,
+    buffers_lines: AtomicBool,
     /// One has failed to. It may treat the result of a single `read` as a whole line.
     misreads_early_byte: AtomicBool,
     /// One has reported the value that a refused compare-and-set observed.
@@ -59,7 +59,7 @@ pub(super) struct ReadBehavior {
 
 impl ReadBehavior {
     fn accepts_early_byte(&self) -> bool {
-        self.waits_for_the_rest.load(Relaxed) || !self.misreads_early_byte.load(Relaxed)
+        self.buffers_lines.load(Relaxed) || !self.misreads_early_byte.load(Relaxed)
     }
 }
 
@@ -163,7 +163,7 @@ impl ProgramClient {
         });
         let judged = answer.and_then(|answer| self.interpreter.interpret(running.id, request, &answer));
         match &judged {
-            Ok(_) if was_ahead => self.start.behavior.waits_for_the_rest.store(true, Relaxed),
+            Ok(_) if was_ahead => self.start.behavior.buffers_lines.store(true, Relaxed),
             // It may also end over that byte just before the rest is sent, and so never read the operation.
             Err(error) if took_the_byte || (was_ahead && matches!(error, OpError::Indefinite(_))) => {
                 self.start.behavior.misreads_early_byte.store(true, Relaxed)

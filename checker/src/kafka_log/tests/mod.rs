@@ -194,7 +194,7 @@ fn lag_is_the_age_of_what_a_poll_did_not_reach() {
 }
 
 #[test]
-fn what_is_no_history_of_logs_is_refused_in_words() {
+fn other_histories_are_refused_with_a_reason() {
     for (lines, expected) in [
         ("0 ok read null", "knows send, poll"),
         ("0 ok send 5", "a list of steps"),
