@@ -37,7 +37,7 @@ nightly:
     - apt-get install -y -qq --no-install-recommends etcd-server iproute2 iptables
     - target/release/partita doctor
     - target/release/partita matrix nightly.toml --dir "shard-$CI_NODE_INDEX" --seed "$CI_PIPELINE_IID" --shard auto
-    - target/release/partita hunt etcd --dir hunt --time 20m
+    - target/release/partita hunt etcd --dir hunt --time-budget 20m
   cache:
     key: hunt-$CI_NODE_INDEX
     # A hunt that finds something fails the job, after which nothing would be saved by default.

@@ -90,7 +90,7 @@ jobs:
       - name: The hunt
         env:
           HUNTED: ${{ matrix.hunted }}
-        run: target/release/partita hunt "$HUNTED" --dir hunt --time 20m
+        run: target/release/partita hunt "$HUNTED" --dir hunt --time-budget 20m
       # A hunt that finds something fails the job, after which actions/cache itself would save nothing.
       - name: Save the state of this hunt
         if: ${{ !cancelled() && hashFiles('hunt/corpus.json') != '' }}
@@ -167,7 +167,7 @@ jobs:
       - name: The hunt
         env:
           WORKLOAD: ${{ matrix.workload }}
-        run: target/release/partita hunt etcd --workload "$WORKLOAD" --binary ./etcd --dir hunt --time 20m
+        run: target/release/partita hunt etcd --workload "$WORKLOAD" --binary ./etcd --dir hunt --time-budget 20m
       - name: Reports and logs
         if: failure()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0

@@ -10,7 +10,7 @@ use crate::key_rotation::Keys;
 /// Every item is unique, and a list shows its whole history, so lost, duplicated and reordered appends stay visible.
 pub(crate) const LIST_APPEND: Builtin = Builtin {
     name: "list-append",
-    summary: "appends of unique items to several lists, and reads of whole lists; must be linearizable",
+    summary: "appends of unique items to several lists, and reads of whole lists; must be linearizable (for transactions: txn-append)",
     object: object::LIST,
     functions: None,
     model: "list",

@@ -131,8 +131,8 @@ impl Sequential<'_> {
                         (_, false) => printable(&list_first(names.into_iter(), NAMED_MAX)).into_owned(),
                     };
                     let (budget, remedy) = match stop() {
-                        true => ("time", "`--time`, or `--checker-time` in a run"),
-                        false => ("memory", "`--memory`, or `--checker-memory` in a run"),
+                        true => ("time", "`--checker-time`"),
+                        false => ("memory", "`--checker-memory`"),
                     };
                     let reason = format!(
                         "The {budget} ran out in the search for a sequential order of {what}. Give it more ({remedy}), or test \

@@ -275,7 +275,7 @@ fn an_unknown_verdict_has_a_cause_and_a_remedy() {
     };
     let analysis = checked(&history, sequential("counter"), &options);
     assert!(
-        analysis.verdict == Verdict::Unknown && analysis.reason.contains("`--memory`"),
+        analysis.verdict == Verdict::Unknown && analysis.reason.contains("`--checker-memory`"),
         "{analysis}"
     );
     options = Options {

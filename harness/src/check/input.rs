@@ -47,7 +47,7 @@ pub(crate) struct InputOptions {
     /// nil]`]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     independent: Option<bool>,
-    /// The model to check against (see `partita list models`) [default: `cas-register`, or the one that fits]
+    /// The model to check against (see `partita list models`) [default: detected from the history, else cas-register]
     #[arg(long)]
     model: Option<String>,
     /// The level that decides the verdict: linearizable, sequential, eventual, or an isolation level for transactions (see

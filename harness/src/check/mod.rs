@@ -30,11 +30,11 @@ pub(crate) struct Limits {
     /// The algorithm: a `monitor` (near-linear time), the `search`, or `auto`: a monitor where one applies
     #[arg(long, default_value = "auto", value_parser = ["auto", "monitor", "search"])]
     engine: String,
-    /// Time limit of the checker per file
-    #[arg(long, alias = "checker-time", default_value = "60s", value_parser = units::duration)]
+    /// Give up on a file after this time; its verdict is then unknown
+    #[arg(long = "checker-time", alias = "time", default_value = "60s", value_parser = units::duration)]
     time: Duration,
     /// Memory limit of the checker
-    #[arg(long, alias = "checker-memory", default_value = "4GiB", value_parser = units::bytes)]
+    #[arg(long = "checker-memory", alias = "memory", value_name = "SIZE", default_value = "4GiB", value_parser = units::bytes)]
     memory: u64,
 }
 

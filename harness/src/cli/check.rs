@@ -34,7 +34,7 @@ pub(super) struct Arguments {
     #[arg(long, conflicts_with = "json")]
     order: bool,
     /// Write an HTML report of one history to this file
-    #[arg(long)]
+    #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Print one JSON object on standard output
     #[arg(long)]

@@ -58,7 +58,7 @@ pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
             let missing: Vec<_> = missing.map(|f| format!("`{f}`")).collect();
             let _ = writeln!(
                 text,
-                "  no   {name}: needs {} on a {}",
+                "  no   {name}: needs {} on the object `{}`",
                 missing.join(", "),
                 workload.object()
             );

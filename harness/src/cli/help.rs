@@ -1,30 +1,106 @@
 //! Arranges the help pages by what people want to do, the common things first.
 
+use clap::builder::{Resettable, Str};
 use clap::{Arg, Command};
 
 /// The commands, by heading.
 const COMMANDS: [(&str, &str); 5] = [
     ("Test", "run check maelstrom new check-target"),
-    ("Study a result", "serve shrink replay report compare verify"),
+    ("Study a result", "serve replay shrink report compare verify"),
     ("Test harder", "hunt simulate matrix merge calibrate"),
     ("Look up", "list doctor man"),
     ("Maintain", "clean completions"),
 ];
 
 /// For each command with many options: those that come first, and that `-h` shows.
-const COMMON: [(&str, &str); 5] = [
+const COMMON: [(&str, &str); 8] = [
     (
         "run",
         "workload nemesis time-limit nodes rate consistency binary seed json",
     ),
-    ("hunt", "time workload nemesis nodes binary jobs resume json"),
-    ("check", "model consistency initial columns html json"),
+    (
+        "hunt",
+        "time-budget workload nemesis nodes binary jobs resume json",
+    ),
+    (
+        "check",
+        "model consistency initial columns checker-time html json",
+    ),
+    ("verify", "model consistency initial"),
     ("shrink", "time-budget out seed defect json"),
     ("simulate", "seeds seed defect guided until-found report json"),
+    ("matrix", "time-budget jobs on dry-run resume json"),
+    (
+        "maelstrom test",
+        "bin workload node-count time-limit rate concurrency latency nemesis log-stderr",
+    ),
 ];
 
-/// Their other options, by heading. A name means the same in every command that has it.
-const OPTIONS: [(&str, &str); 13] = [
+/// The end of a command's help: whole command lines, and what people ask next.
+const EXAMPLES: [(&str, &[&str], &str); 8] = [
+    (
+        "run",
+        &[
+            "run etcd --nodes 3 --nemesis partition,kill --time-limit 2m",
+            "run postgres --workload txn-append --isolation repeatable-read",
+            "run ./mykv.toml --nemesis power-cut:all   # are acknowledged writes on the disk?",
+            "run etcd --hosts lab1,lab2,lab3           # a node on each machine",
+            "run etcd --attach n1=127.0.0.1:2379       # a cluster that already runs",
+        ],
+        "Writes report.html, junit.xml and the history to a new folder in runs/. Exit codes: `partita -h`.",
+    ),
+    (
+        "check",
+        &[
+            "check history.jsonl --html report.html",
+            "check history.edn --model list-append --consistency snapshot-isolation",
+        ],
+        "",
+    ),
+    (
+        "hunt",
+        &["hunt etcd --workload watch --time-budget 1h"],
+        "Stops at the first violation, repeats it and shrinks it. --time-limit is the length of one run.",
+    ),
+    (
+        "replay",
+        &["replay --times 5   # the newest run, whether it passed or not"],
+        "The faults repeat, but the timing of processes does not: a violation may take several tries.",
+    ),
+    (
+        "shrink",
+        &[
+            "shrink                       # the newest run, whether it passed or not",
+            "run --plan small-plan.toml   # the result",
+        ],
+        "",
+    ),
+    (
+        "matrix",
+        &[
+            "matrix nightly.toml",
+            "matrix --on lab1,lab2   # whole tests on each machine",
+        ],
+        "A cell is one test of the matrix. docs/ci.md has a sample file.",
+    ),
+    (
+        "new",
+        &["new mykv", "check-target mykv/mykv.toml", "run mykv/mykv.toml"],
+        "The sample is an HTTP server and its definition. Edit mykv.toml to start and call your own server.",
+    ),
+    (
+        "maelstrom test",
+        &["maelstrom test -w broadcast --bin ./node --node-count 5 --nemesis partition"],
+        "",
+    ),
+];
+
+const EXIT_CODES: &str = "\
+Exit codes: 0 valid (also a weak pass), 1 invalid (a violation), 2 unknown (the checker gave up),
+3 not exercised (too few operations or faults to judge), 254 usage, 255 harness failure.";
+
+/// The other options of the commands in [`COMMON`], by heading. A name means the same in every command that has it.
+const OPTIONS: [(&str, &str); 14] = [
     ("How files are read", "format columns functions independent"),
     (
         "Faults",
@@ -36,38 +112,52 @@ const OPTIONS: [(&str, &str); 13] = [
     ),
     (
         "The mix of operations",
-        "read-percent txn-length key-count key-skew max-writes-per-key",
+        "read-percent txn-length max-txn-length key-count key-skew max-writes-per-key",
     ),
     (
         "What is checked",
-        "model consistency initial fail nil-reads availability max-median-latency max-stable-latency min-ok",
+        "model consistency consistency-models initial fail nil-reads availability max-median-latency max-stable-latency min-ok",
     ),
+    ("Nodes", "nodes node nodes-file"),
     ("Nodes elsewhere", "hosts attach agent-image context"),
-    ("Whole runs elsewhere", "on kubernetes shards job-patch dry-run"),
+    (
+        "Whole runs elsewhere",
+        "on kubernetes shards shard job-patch linger dry-run",
+    ),
     (
         "The built-in servers",
-        "defect nodes spares invariants lease-reads snapshot-entries",
+        "defect spares invariants lease-reads snapshot-entries",
     ),
     (
         "Maelstrom's nodes",
         "node-names node-arg latency latency-dist topology max-msgs-per-op",
     ),
-    ("Repeating", "seed first plan scenario tries final-runs"),
-    ("Limits", "time-limit shrink-time on-violation jobs"),
-    ("The checker", "checker-time time checker-memory memory engine"),
-    ("Output", "runs-dir dir witness order minimize trace svg quiet"),
+    (
+        "Repeating",
+        "seed first plan scenario tries final-runs test-count",
+    ),
+    ("Limits", "time-budget time-limit shrink-time on-violation jobs"),
+    ("The checker", "checker-time checker-memory engine"),
+    (
+        "Output",
+        "runs-dir dir keep keep-failures witness order minimize trace svg log-net-send log-net-recv quiet",
+    ),
 ];
 
 /// The command line of Partita, with its help arranged.
 pub(super) fn arranged(mut partita: Command) -> Command {
-    for (name, common) in COMMON {
-        partita = partita.mut_subcommand(name, |command| with_headings(command, common));
+    let styles = partita.get_styles();
+    let (header, literal) = (*styles.get_header(), *styles.get_literal());
+    partita = partita.mut_args(|arg| arg.hide_short_help(true));
+    for (path, common) in COMMON {
+        partita = change(partita, path, |command| with_headings(command, common));
+    }
+    for (path, lines, note) in EXAMPLES {
+        let lines = String::from_iter(lines.iter().map(|line| format!("  partita {line}\n")));
+        let text = format!("{header}Examples:{header:#}\n{lines}\n{note}");
+        partita = change(partita, path, |command| command.after_help(text));
     }
     // Clap has only one heading for commands.
-    let (header, literal) = (
-        partita.get_styles().get_header(),
-        partita.get_styles().get_literal(),
-    );
     let mut page = String::from("{about}\n\n{usage-heading} {usage}\n");
     for (heading, names) in COMMANDS {
         page += &format!("\n{header}{heading}:{header:#}\n");
@@ -77,7 +167,16 @@ pub(super) fn arranged(mut partita: Command) -> Command {
         }
     }
     page += &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}");
-    partita.help_template(page)
+    partita.help_template(page).after_help(EXIT_CODES)
+}
+
+/// Changes the command at `path`, such as `maelstrom test`, if this system has it.
+fn change(command: Command, path: &str, how: impl FnOnce(Command) -> Command) -> Command {
+    match path.split_once(' ').unwrap_or((path, "")) {
+        ("", _) => how(command),
+        (name, _) if command.find_subcommand(name).is_none() => command,
+        (name, rest) => command.mut_subcommand(name, |inner| change(inner, rest, how)),
+    }
 }
 
 fn with_headings(mut command: Command, common: &'static str) -> Command {
@@ -95,13 +194,17 @@ fn with_headings(mut command: Command, common: &'static str) -> Command {
         if let Some(id) = found.map(Arg::get_id).cloned() {
             // This also moves the option to the end, which puts the headings in order.
             command = command.mut_arg(id, |arg| {
-                arg.help_heading(heading)
+                let own = arg.get_help_heading().map(str::to_owned);
+                let heading = own.or(heading.map(str::to_owned));
+                arg.help_heading(Resettable::from(heading.map(Str::from)))
                     .display_order(place)
-                    .hide_short_help(heading.is_some())
             });
         }
     }
-    command
+    command.mut_args(|arg| {
+        let is_rare = arg.get_help_heading().is_some();
+        arg.hide_short_help(is_rare)
+    })
 }
 
 #[cfg(all(test, target_os = "linux"))]
@@ -120,24 +223,37 @@ mod tests {
             assert!(COMMANDS.iter().any(|(_, names)| is_in(names, name)), "{name}");
         }
         partita.build();
-        for (name, common) in COMMON {
-            let command = partita.find_subcommand_mut(name).unwrap();
+        for (path, common) in COMMON {
+            let names = path.split(' ');
+            let command = names.fold(&partita, |outer, name| outer.find_subcommand(name).unwrap());
             let first = command
                 .get_arguments()
                 .filter(|it| it.get_help_heading().is_none() && !it.is_hide_set());
             let first = Vec::from_iter(first.filter_map(Arg::get_long));
             assert_eq!(first.join(" "), format!("{common} help"));
+        }
+        let mut pages = vec![partita];
+        while let Some(mut command) = pages.pop() {
             let help = command.render_help().to_string();
             assert!(help.lines().count() <= 40, "{help}");
+            pages.extend(command.get_subcommands().filter(|it| !it.is_hide_set()).cloned());
         }
     }
 
     #[test]
-    fn a_spelling_that_works_in_one_place_works_in_the_others() {
+    fn the_examples_parse() {
+        for line in EXAMPLES.iter().flat_map(|(_, lines, _)| *lines) {
+            let partita = crate::cli::command().no_binary_name(true);
+            partita.try_get_matches_from(shlex::split(line).unwrap()).unwrap();
+        }
+    }
+
+    #[test]
+    fn other_spellings_work_too() {
         for line in [
-            "hunt --time-budget 1m",
-            "simulate raft --time-budget 1m",
-            "check h --checker-time 1s --checker-memory 1GiB",
+            "hunt --time 1m",
+            "simulate raft --time-limit 1m",
+            "check h --time 1s --memory 1GiB",
         ] {
             crate::cli::command()
                 .no_binary_name(true)

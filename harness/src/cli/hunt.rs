@@ -43,8 +43,8 @@ pub(super) struct Arguments {
     // First, because parsing a value also removes the record of its source.
     #[command(flatten)]
     given: Given,
-    /// How long to hunt
-    #[arg(long, alias = "time-budget", default_value = "30m", value_parser = units::duration)]
+    /// How long to hunt in all
+    #[arg(long = "time-budget", alias = "time", default_value = "30m", value_parser = units::duration)]
     time: Duration,
     /// How many clusters run at a time [default: one for every two cores; for our own servers, four per core]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]

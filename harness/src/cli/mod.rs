@@ -83,8 +83,7 @@ use terminal::BAD;
 #[command(
     name = "partita",
     version,
-    about = "Is a replicated system linearizable under faults? If not, why; if so, how hard was it tried?",
-    after_help = "Exit codes: 0 valid, 1 invalid, 2 unknown, 3 not exercised, 254 usage, 255 harness failure."
+    about = "Finds consistency bugs in replicated systems, under real faults"
 )]
 pub(crate) struct Arguments {
     /// (internal) End when our parent, this process, ends
@@ -111,7 +110,7 @@ enum Verb {
     Maelstrom(maelstrom::Arguments),
     /// Create a sample system of your own, or a node for Maelstrom, to start from
     New(new::Arguments),
-    /// Try a system of your own: call each function once, and show what can be tested
+    /// Verify the definition of your own system, and show what can be tested
     CheckTarget(check_target::Arguments),
     /// Check a linearization that `check --witness` wrote
     Verify(verify::Arguments),

@@ -12,7 +12,7 @@ use crate::failure::usage;
 /// Arguments of `report`.
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// The run directory [default: the last run]
+    /// The run directory
     #[arg(default_value = "runs/latest")]
     run: PathBuf,
     /// Print the summary as Markdown instead of the path of the report

@@ -52,7 +52,8 @@ pub(crate) struct RunRequest {
     /// follows a colon, as in consul:stale
     #[arg(default_value = "raft")]
     pub(crate) target: String,
-    /// Test a cluster that already runs, as in n1=127.0.0.1:2379,n2=db2:2379. For Partita's own faults, name containers:
+    /// Test a cluster that already runs, as in n1=127.0.0.1:2379,n2=db2:2379. Use a test cluster: the run leaves its keys
+    /// there, under a prefix of its own. Addresses get no faults by default; for Partita's own faults, name containers:
     /// n1=docker:NAME, n1=pod:NAMESPACE/NAME, compose:PROJECT or pods:NAMESPACE/LABEL=VALUE
     #[arg(
         long,
@@ -70,7 +71,8 @@ pub(crate) struct RunRequest {
     #[arg(long, value_name = "NAME")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) context: Option<String>,
-    /// Run the nodes on these machines, over ssh: one on each, unless --nodes is given
+    /// Spread the nodes of the cluster over these machines, by ssh: one on each, unless --nodes is given. Partita copies
+    /// itself there; the system under test must be installed
     #[arg(long, value_name = "HOST,...", value_delimiter = ',')]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) hosts: Vec<String>,
@@ -129,7 +131,8 @@ pub(crate) struct RunRequest {
     /// Read consistency: linearizable, or local to the node asked
     #[arg(long, value_enum, default_value_t)]
     pub(crate) reads: Reads,
-    /// The isolation level that clients ask a database for, such as serializable [default: depends on the target]
+    /// The isolation level that clients ask a database for, such as repeatable-read; --consistency is what is checked
+    /// [default: depends on the target]
     #[arg(long, value_name = "LEVEL")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) isolation: Option<String>,
@@ -142,7 +145,8 @@ pub(crate) struct RunRequest {
     )]
     #[serde(skip)]
     pub(crate) schedule_file: Option<PathBuf>,
-    /// Faults and sets of faults, separated by commas (see `partita list faults` and `partita list sets`), or `none`.
+    /// Faults, as in partition,kill; a set, such as hard; or none (see `partita list faults` and `partita list sets`)
+    ///
     /// Network faults also accept links, as in 'partition:n1>n2+n3'. A role narrows a fault, as in kill@broker
     #[arg(long, default_value = nemesis_syntax::DEFAULT, value_delimiter = ',')]
     pub(crate) nemesis: Vec<String>,

@@ -71,7 +71,7 @@ fn attempt(
 
 /// A switch between two ends, with all that it is going to need.
 fn open_switch() -> Result<Switch, String> {
-    create_veth_pair().map_err(|error| format!("make interfaces: {error}"))?;
+    create_veth_pair().map_err(|error| format!("create a veth pair: {error}"))?;
     let interfaces = BTreeMap::from([
         (Endpoint::Clients, VETH.to_owned()),
         (Endpoint::Node(0), OTHER_VETH.to_owned()),
@@ -97,7 +97,7 @@ fn exercise(tools: &Iptables) -> Result<(), String> {
         netlink::add_bridge("br0")?;
         netlink::set_master(VETH, "br0")
     };
-    lay().map_err(|error| format!("make interfaces: {error}"))?;
+    lay().map_err(|error| format!("create a veth pair: {error}"))?;
     let lock = memfd_create("xtables.lock", MFdFlags::MFD_CLOEXEC).map_err(|error| error.to_string())?;
     // iptables opens the path in a process of its own, hence no /proc/self.
     let lock_path = format!("/proc/{}/fd/{}", std::process::id(), lock.as_raw_fd());

@@ -34,7 +34,7 @@ pub(super) struct TestFlags {
     /// The number of nodes, which are named n0, n1, ... Overrides the names
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     node_count: Option<u16>,
-    /// The names of the nodes, separated by commas [default: n1,n2,n3,n4,n5]
+    /// The names of the nodes, separated by commas; for a number, use --node-count [default: n1,n2,n3,n4,n5]
     #[arg(long, value_name = "NAMES")]
     nodes: Option<String>,
     /// The name of one node; can be repeated

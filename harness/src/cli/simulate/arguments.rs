@@ -84,7 +84,7 @@ pub(in crate::cli) struct Arguments {
     #[arg(long)]
     pub(super) jobs: Option<NonZeroUsize>,
     /// Start no further seed after this time
-    #[arg(long, alias = "time-budget", value_parser = units::duration)]
+    #[arg(long = "time-budget", alias = "time-limit", value_name = "TIME", value_parser = units::duration)]
     pub(super) time_limit: Option<Duration>,
     /// Print one JSON object on standard output, and nothing else
     #[arg(long)]
