@@ -217,6 +217,13 @@ impl Online {
         }
     }
 
+    /// Is a violation reported at the first event that shows one? A check of the whole history gives the end of an example, and
+    /// may choose an earlier example from a longer history.
+    #[doc(hidden)]
+    pub fn finds_shortest_prefix(&self) -> bool {
+        self.prefixes.is_none()
+    }
+
     /// As [`Online::new`], and forgets whatever can be at every opportunity.
     #[cfg(test)]
     pub(crate) fn eager(model: &Model, options: &Options) -> Online {

@@ -62,6 +62,8 @@ pub(crate) struct OnlineResult {
     alarm: Option<Alarm>,
     /// What is known of each key, as far as it was followed.
     keys: Vec<(Option<Value>, Standing)>,
+    /// Whether a violation is at the first event that shows one.
+    finds_shortest_prefix: bool,
     /// Why no more events were followed, if there were more.
     failed: Option<String>,
 }
@@ -86,7 +88,10 @@ fn work(
     events: &Receiver<(u32, OpEvent)>,
     raise: &watch::Sender<Option<Alarm>>,
 ) -> OnlineResult {
-    let mut result = OnlineResult::default();
+    let mut result = OnlineResult {
+        finds_shortest_prefix: online.finds_shortest_prefix(),
+        ..OnlineResult::default()
+    };
     loop {
         let (position, event) = match events.try_recv() {
             Ok(next) => next,
@@ -208,7 +213,8 @@ impl OnlineResult {
                 }
                 (Standing::Violated(violation), Some(verdict)) => {
                     let events = violation.position + 1;
-                    let is_late = anomaly.is_some_and(|anomaly| anomaly.prefix_events < events);
+                    let is_late = self.finds_shortest_prefix
+                        && anomaly.is_some_and(|anomaly| anomaly.prefix_events < events);
                     let text = format!("the first {events} events are no longer linearizable");
                     (text, is_late || *verdict == Verdict::Valid)
                 }
@@ -283,6 +289,7 @@ mod tests {
     fn a_disagreement_between_the_checkers_is_never_hidden() {
         let result = |position| OnlineResult {
             keys: vec![(Some("x".into()), standing(position))],
+            finds_shortest_prefix: true,
             ..OnlineResult::default()
         };
         let agree = |position, verdict, prefix| result(position).agree(&analysis(verdict, prefix));
@@ -309,6 +316,18 @@ mod tests {
         let mut behind = result(None);
         behind.failed = Some("too slow".into());
         assert!(behind.agree(&analysis(Verdict::Invalid, 8)).is_ok());
+    }
+
+    #[test]
+    fn only_checks_of_single_keys_must_agree_on_the_first_event() {
+        for (model, agrees) in [("register", false), ("list-append", true)] {
+            let online = Online::new(Model::by_name(model).unwrap(), &Options::default());
+            let (_, no_events) = sync_channel(1);
+            let mut result = work(online, &no_events, &watch::channel(None).0);
+            result.keys = vec![(Some("x".into()), standing(Some(7)))];
+            assert_eq!(result.agree(&analysis(Verdict::Invalid, 6)).is_ok(), agrees);
+            assert!(result.agree(&analysis(Verdict::Valid, 0)).is_err());
+        }
     }
 
     #[tokio::test]
