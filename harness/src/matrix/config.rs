@@ -189,7 +189,7 @@ fn of_runs(
         };
         let found = target_and_fault_lookup::target(&named)
             .map_err(|wrong| source.error(target.span(), &format!("{wrong:#}")))?;
-        let is_started = common.attach.is_empty() && found.attached().is_empty();
+        let is_started = common.attach.is_empty() && found.facts().attached.is_empty();
         if is_started {
             partita_targets::check_has_nodes(&named).map_err(|why| source.error(target.span(), &why))?;
         }
