@@ -147,8 +147,14 @@ impl Interpretation {
         for (key, history) in self.history.with_possible_keys() {
             let stop = || stop() || !key.is_likely && Instant::now() >= enough;
             let name = &key.name;
-            match partita_checker::check(&history, self.model, &self.options, &stop).map(|it| it.verdict) {
-                Ok(Verdict::Valid | Verdict::Unknown) if key.is_likely => bail!(
+            match partita_checker::judge(&history, self.model, &self.options, &stop)
+                .map(|it| it.analysis().verdict)
+            {
+                Ok(Verdict::Unknown) if key.is_likely => bail!(
+                    "`{name}` is not read, and the checker gave up on whether the violation stays if it is the key: \
+                     --columns key={name} uses it for the key; --columns ignore={name} says that it means nothing"
+                ),
+                Ok(Verdict::Valid) if key.is_likely => bail!(
                     "`{name}` is not read, but a violation shows only if it is not the key: --columns key={name} uses it for \
                      the key; --columns ignore={name} says that it means nothing"
                 ),

@@ -74,29 +74,40 @@ pub(crate) fn check<'a>(
     let deadline = Instant::now().checked_add(limits.time);
     let stop = || deadline.is_some_and(|deadline| Instant::now() >= deadline);
     let refused = |error| Failure::Usage(input.explain(error).context(format!("`{}`", file.display())));
-    let mut findings = Vec::new();
-    let mut check = |model, wants_permanent_loss| {
+    let judge = |model, wants_permanent_loss| {
         let check = Check {
             wants_findings,
             wants_permanent_loss,
             ..Check::new(history, model, options)
         };
-        check.judge(&stop).map(|judged| {
-            let (analysis, witnesses, found) = judged.explain(&stop);
-            findings.extend(wants_findings.then_some(found));
-            (analysis, witnesses)
-        })
+        check.judge(&stop)
     };
-    let (mut analysis, witnesses) = check(model, true).map_err(refused)?;
+    // All that decides the exit code comes first: explanations and tables may use up the time.
+    let judged = judge(model, true).map_err(refused)?;
+    let unread_key = match judged.analysis().verdict {
+        Verdict::Invalid => input.unread_key(&stop, ALTERNATIVES_MAX),
+        _ => Ok(None),
+    };
+    let unread_key =
+        unread_key.map_err(|error| Failure::Usage(error.context(format!("`{}`", file.display()))))?;
+    let others: Vec<_> = input
+        .extra_checks
+        .iter()
+        .map(|&model| judge(model, false))
+        .collect();
+    let mut findings = Vec::new();
+    let mut explain = |judged: partita_checker::JudgedCheck<'_>| {
+        let (analysis, witnesses, found) = judged.explain(&stop);
+        findings.extend(wants_findings.then_some(found));
+        (analysis, witnesses)
+    };
+    let (mut analysis, witnesses) = explain(judged);
     let mut lints = partita_checker::lint(history, model, options);
     // That a test could miss bugs is of no interest once it has found one.
     lints.retain(|it| analysis.verdict != Verdict::Invalid || it.kind != FindingKind::NoConcurrency);
     let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
-        let unread_key = input.unread_key(&stop, ALTERNATIVES_MAX);
-        notes.extend(
-            unread_key.map_err(|error| Failure::Usage(error.context(format!("`{}`", file.display()))))?,
-        );
+        notes.extend(unread_key);
         if let Some(weaker) = model.at(ObjectLevel::Eventual).filter(|it| it.name != model.name)
             && partita_checker::check(history, weaker, options, &stop)
                 .is_ok_and(|it| it.verdict == Verdict::Valid)
@@ -109,8 +120,10 @@ pub(crate) fn check<'a>(
         notes.extend(input.alternatives(&|| stop() || Instant::now() >= enough));
     }
     let mut other_checks = Vec::new();
-    let check = |&model| check(model, false).map(|(analysis, _)| analysis);
-    let others: Vec<_> = input.extra_checks.iter().map(check).collect();
+    let others: Vec<_> = others
+        .into_iter()
+        .map(|other| other.map(|judged| explain(judged).0))
+        .collect();
     let is_violated = others
         .iter()
         .flatten()

@@ -93,7 +93,10 @@ impl<'a> Queue<'a> {
 
     /// The operations that found nothing, began after this insertion, and ended before `until`.
     fn found_nothing(&self, put: &Operation<'a>, until: u32) -> impl Iterator<Item = Operation<'a>> {
-        let after = self.empty.iter().filter(move |empty| put.precedes(empty));
+        let first = self.empty.partition_point(|empty| !put.precedes(empty));
+        let after = self.empty[first..]
+            .iter()
+            .take_while(move |empty| empty.invoked.position < until);
         after.filter(move |empty| end(empty) < until).copied()
     }
 
