@@ -51,7 +51,10 @@ impl Plan {
         if !self.schedule.is_empty() || is_attached && self.nemesis.is_empty() {
             request.nemesis = RunRequest::default().nemesis;
         }
-        let defaults = Defaults::new(&request, target.run_defaults_for(self.workload.object()));
+        let defaults = Defaults::new(
+            &request,
+            super::target_defaults::for_object(target, self.workload.object()),
+        );
         omit(&mut request.nemesis_interval_ms, defaults.nemesis_interval_ms);
         omit(&mut request.concurrency, Some(defaults.concurrency));
         omit(

@@ -39,7 +39,10 @@ impl Plan {
         let isolation = isolation(options.isolation.as_deref(), target)?;
         options.isolation = isolation.map(str::to_owned);
         let workload = workload(options.workload.as_deref(), target, placement.is_attached())?;
-        let defaults = Defaults::new(&options, target.run_defaults_for(workload.object()));
+        let defaults = Defaults::new(
+            &options,
+            super::target_defaults::for_object(target, workload.object()),
+        );
         options.nemesis_interval_ms = options.nemesis_interval_ms.or(defaults.nemesis_interval_ms);
         check_settings(&options, workload)?;
         if options.reads == Reads::Local && !target.facts().reads_locally {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use partita_targets::RunDefaults;
+use partita_targets::{RunDefaults, Target};
 
 use super::RunRequest;
 use super::nemesis::DRAWN_INTERVAL_MS;
@@ -11,6 +11,19 @@ const TIME_LIMIT_MS: u64 = 30_000;
 const CONCURRENCY: u32 = 10;
 pub(super) const RATE: f64 = 500.0;
 const OPERATION_TIMEOUT_MS: u64 = 1_000;
+
+/// The target's defaults for this type of object: its facts, unless it has special ones.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "it is what `run_defaults_for` gives if the target has no special ones"
+)]
+pub(super) fn for_object(target: &dyn Target, object: &str) -> RunDefaults {
+    match target.run_defaults_for(object) {
+        usual if usual == target.run_defaults() => target.facts().run_defaults,
+        special => special,
+    }
+}
+
 /// An operation has at least the time for so many messages, one after the other.
 const MESSAGES_IN_TIME: u64 = 10;
 

@@ -108,9 +108,13 @@ pub trait Target: Send + Sync {
     }
 
     /// The [defaults for a run](TargetFacts::run_defaults), if they depend on the type of the objects that clients use.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "an older method may call this one, and `facts` calls all of those"
+    )]
     fn run_defaults_for(&self, object: &str) -> RunDefaults {
         let _ = object;
-        self.facts().run_defaults
+        self.run_defaults()
     }
 
     /// Finds the program of the nodes, and its version.
