@@ -4,12 +4,11 @@ use clap::builder::{Resettable, Str};
 use clap::{Arg, Command};
 
 /// The commands, by heading.
-const COMMANDS: [(&str, &str); 5] = [
+const COMMANDS: [(&str, &str); 4] = [
     ("Test", "run check maelstrom new check-target"),
     ("Study a result", "serve replay shrink report compare verify"),
     ("Test harder", "hunt simulate matrix merge calibrate"),
-    ("Look up", "list doctor man"),
-    ("Maintain", "clean completions"),
+    ("Look up and maintain", "list doctor man clean completions"),
 ];
 
 /// For each command with many options: those that come first, and that `-h` shows.
@@ -140,7 +139,7 @@ const OPTIONS: [(&str, &str); 14] = [
     ("The checker", "checker-time checker-memory engine"),
     (
         "Output",
-        "runs-dir dir keep keep-failures witness order minimize trace svg log-net-send log-net-recv quiet",
+        "runs-dir dir keep keep-failures witness order minimize trace svg print-command json log-net-send log-net-recv quiet",
     ),
 ];
 
