@@ -18,13 +18,13 @@
 //! | `fault` | what each fault does, as requests to nodes and changes of links |
 //! | `cluster` | nodes and network of one run |
 //! | `image` | unpacks a container image as the root of nodes |
-//! | `hosts`, `containers` | start agents, and reach nodes through them |
+//! | `hosts`, `containers`, `shard_connection` | start agents, and reach nodes and shards through them |
 //! | `sandbox`, `shape` | what this machine allows; which nodes and links a fault hits |
 //! | `network`, `clean` | namespaces joined by a bridge or our switch, or a proxy on loopback; leftovers of runs |
 //! | `node` | the one interface to a node, with a started and an attached implementation |
-//! | `disk`, `clock`, `cgroup` | the mechanisms behind faults of nodes |
+//! | `disk`, `clock`, `cgroup_freezer` | the mechanisms behind faults of nodes |
 //! | `namespaces`, `mark`, `channel` | making and trying namespaces; recognising a run's processes; messages to and from an agent |
-//! | `procfs`, `tcp_table`, `netlink`, `fd_limit`, `fault_evidence`, `ssh` | interfaces of the kernel; results of probes; the command that reaches a host |
+//! | `procfs`, `tcp_table`, `netlink`, `fd_limit`, `fault_evidence` | interfaces of the kernel; results of probes |
 //!
 //! The call sequence:
 //!

@@ -58,7 +58,8 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// With the findings in the run's directory. For a run without them, the checker makes them again.
+    /// With the findings in the run's directory. For a run without them, the checker makes them again, with the options that
+    /// runs have. For a history that was checked with others, use [`Report::new`].
     pub fn of(run: &'a Run) -> Report<'a> {
         let is_stored = run.judged && !run.directory.as_os_str().is_empty();
         let read = is_stored.then(|| read_json::<StoredFindings>(&run.directory.join(FILE)));

@@ -29,7 +29,10 @@ pub(crate) fn load(
     warn: Warn<'_>,
 ) -> Run {
     warn(verdict::write(directory, &summary));
-    warn(partita_reports::write_findings(directory, findings).context("can't store the findings"));
+    // If the explanation failed there are none; without the file, a later report makes them.
+    if !findings.is_empty() {
+        warn(partita_reports::write_findings(directory, findings).context("can't store the findings"));
+    }
     let draw = || match message_diagram::diagram(directory, &summary, &history)
         .context("can't draw the messages")?
     {

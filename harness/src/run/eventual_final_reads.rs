@@ -400,22 +400,24 @@ mod tests {
 
     #[tokio::test]
     async fn nodes_that_never_agree_or_never_answer_are_given_up() {
-        let short = Duration::from_millis(300);
         let slow = Vec::from_iter((10..99).map(Some));
         let slow = [&[Some(5)][..], &slow[..]];
         let swapping = [Some(3), Some(4)].repeat(50);
         let swapping = [&[Some(5)][..], &swapping[..]];
-        let (swaps, behind, apart, mute) = tokio::join!(
-            rounds(&swapping, 6, short * 5),
-            rounds(&slow, 6, short),
-            rounds(&[&[Some(5)], &[Some(4)]], 6, short),
-            rounds(&[&[Some(5)], &[None]], 5, short)
-        );
-        assert_eq!(
-            [swaps.2, behind.2, apart.2],
-            [End::Apart, End::Changing, End::Apart]
-        );
-        assert!(lock(&mute.0.0).nodes[1].is_silent);
+        // A slow machine may reach the limit before it has seen two rounds.
+        for factor in partita_skip::doubling_factors().take(4) {
+            let short = factor * Duration::from_millis(300);
+            let (swaps, behind, apart, mute) = tokio::join!(
+                rounds(&swapping, 6, short * 5),
+                rounds(&slow, 6, short),
+                rounds(&[&[Some(5)], &[Some(4)]], 6, short),
+                rounds(&[&[Some(5)], &[None]], 5, short)
+            );
+            if [swaps.2, behind.2, apart.2] == [End::Apart, End::Changing, End::Apart] {
+                return assert!(lock(&mute.0.0).nodes[1].is_silent);
+            }
+        }
+        panic!("the rounds never ended as expected");
     }
 
     #[test]

@@ -100,7 +100,10 @@ impl OfflineChecker {
                 .iter()
                 .map(|it| &it.findings)
                 .chain(&findings)
-                .find_map(StableLatency::of);
+                .zip(&models)
+                // Items of a user's check may have latencies too, which the thresholds don't mean.
+                .filter(|(_, model)| model.name == "eventual-set")
+                .find_map(|(found, _)| StableLatency::of(found));
             let verdict = (Arc::clone(&history), analyses, stable_latency);
             // If the verdict is no longer wanted, neither is the explanation.
             if send_judged.send(Ok(verdict)).is_err() {

@@ -15,7 +15,8 @@ use crate::sandbox::NetworkKind;
 pub struct FaultFacts {
     /// Shapes that are never drawn at random. They have to be asked for by name, like a single node.
     pub shapes_on_request: &'static [Shape],
-    /// What it attacks. This decides whether it is in the [set](super::SETS) `disk` or `clock`.
+    /// What it attacks. This decides whether it is in the [set](super::SETS) `disk` or `clock`. The default is `Other`, whatever
+    /// its name and its other facts are.
     pub category: Category,
     /// Whether it is in the default [set](super::SETS), `standard`.
     pub is_standard: bool,

@@ -47,7 +47,9 @@ pub(crate) fn of(
     rows_max: usize,
 ) -> Option<ItemTable> {
     let findings = run.findings(check)?;
-    let is_of_key = |key: &Option<Value>| anomaly.key.is_none() || *key == anomaly.key;
+    // Where keys are judged apart, the operations without one are an object of their own.
+    let is_of_all = anomaly.key.is_none() && check.keys.len() <= 1;
+    let is_of_key = |key: &Option<Value>| is_of_all || *key == anomaly.key;
     let items = findings.items.iter();
     let mut items: Vec<&Item> = items
         .filter(|it| it.contradicted_by.is_some() && is_of_key(&it.key))

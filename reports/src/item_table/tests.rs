@@ -1,6 +1,6 @@
 //! Small histories in which something is wrong with some items, and all is well with others.
 
-use partita_checker::{Analysis, Verdict};
+use partita_checker::{Analysis, Model, Options, Verdict, check_with_findings};
 use partita_history::jsonl;
 
 use super::*;
@@ -207,4 +207,27 @@ fn a_removal_of_unknown_outcome_excuses_one_that_never_came_out() {
             && lines.contains("1 removal of unknown outcome may have taken it"),
         "{lines}"
     );
+}
+
+#[test]
+fn the_object_without_a_key_lists_only_its_own_items() {
+    let keyless = Script::new()
+        .op(0, "add", "1", "ok", "1")
+        .op(0, "read", "null", "ok", "[]");
+    let text = keyless.text.replace(r#""key":"k","#, "");
+    let both = Script { text, ..keyless }
+        .op(0, "add", "2", "ok", "2")
+        .op(0, "read", "null", "ok", "[]");
+    let run = Run {
+        history: jsonl::read(both.text.as_bytes(), false).unwrap(),
+        ..Run::default()
+    };
+    let (model, options) = (Model::by_name("set").unwrap(), Options::default());
+    let (check, findings) = check_with_findings(&run.history, model, &options, &|| false).unwrap();
+    let report = Report::new(&run, std::slice::from_ref(&findings));
+    let rows = check
+        .anomalies
+        .iter()
+        .map(|anomaly| of(&report, &check, anomaly, 9).unwrap().rows.len());
+    assert_eq!(Vec::from_iter(rows), [1, 1]);
 }
