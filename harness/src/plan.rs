@@ -211,8 +211,11 @@ impl Plan {
         };
         self.options.faults = drawn.faults;
         self.options.left_out = drawn.left_out;
-        self.is_paced =
-            self.schedule.is_empty() && self.nemesis_interval_ms.is_none() && !self.faults.is_empty();
+        // In virtual time the plan must repeat the run, so its times are not changed afterwards.
+        self.is_paced = !self.virtual_time
+            && self.schedule.is_empty()
+            && self.nemesis_interval_ms.is_none()
+            && !self.faults.is_empty();
         self.entries = entries(&self.options.faults, self.target)?;
         if self.schedule.is_empty() && self.nemesis.iter().any(|name| name == failpoints::SET) {
             failpoints::aim(self.seed, &mut self.options.faults, &self.entries);
@@ -287,6 +290,9 @@ impl Plan {
 
     /// The network to build.
     pub(crate) fn sandbox_options(&self) -> SandboxOptions {
+        if self.virtual_time {
+            return NetworkChoice::Proxy.into();
+        }
         let mut faults = self.planned().map(|(fault, _)| fault);
         SandboxOptions {
             network: self.network,
@@ -302,6 +308,7 @@ impl Plan {
             target: self.target,
             network: self.network,
             has_other_program: self.binary_b.is_some(),
+            virtual_time: self.virtual_time,
             placement: &self.placement,
             obstacle,
         }

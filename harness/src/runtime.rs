@@ -11,3 +11,12 @@ pub(crate) fn start(threads: usize, owner: &str) -> anyhow::Result<Runtime> {
         .build();
     runtime.with_context(|| format!("can't start the threads of {owner}"))
 }
+
+/// A runtime without threads, whose clock stands still while any task can run, and then jumps to the next timer.
+pub(crate) fn in_virtual_time() -> anyhow::Result<Runtime> {
+    let runtime = Builder::new_current_thread()
+        .enable_all()
+        .start_paused(true)
+        .build();
+    runtime.context("can't start the controller")
+}

@@ -23,7 +23,8 @@
 //! | `network`, `clean` | namespaces joined by a bridge or our switch, or a proxy on loopback; leftovers of runs |
 //! | `crash_points` | which calls to the disk were visited, and which are next |
 //! | `failpoint` | how the call is written at which a fault strikes |
-//! | `node` | the one interface to a node, with a started and an attached implementation |
+//! | `node` | the one interface to a node, with a started, a virtual and an attached implementation |
+//! | `virtual_time` | runs unchanged programs one thread at a time, on a clock of ours |
 //! | `disk`, `clock`, `cgroup_freezer`, `thread_stall` | the mechanisms behind faults of nodes |
 //! | `namespaces`, `mark`, `channel` | making and trying namespaces; recognising a run's processes; messages to and from an agent |
 //! | `procfs`, `tcp_table`, `netlink`, `fd_limit`, `fault_evidence` | interfaces of the kernel; results of probes |
@@ -114,6 +115,7 @@ mod shape;
 pub mod shard_connection;
 mod tcp_table;
 mod thread_stall;
+mod virtual_time;
 
 #[doc(hidden)]
 pub use cluster::diagnostics;

@@ -5,6 +5,7 @@ use std::fs;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use nix::libc;
 use serde::{Deserialize, Serialize};
@@ -152,10 +153,45 @@ fn parse_call(line: &str) -> Option<String> {
     Some(known.map_or_else(|| number.to_string(), |(_, name)| name.replace("SYS_", "")))
 }
 
+/// The signals of a thread and its process. Signal 1 is the lowest bit.
+pub(crate) struct Signals {
+    pub(crate) pending: u64,
+    pub(crate) blocked: u64,
+    pub(crate) ignored: u64,
+    pub(crate) caught: u64,
+}
+
+pub(crate) fn signals(thread: i32) -> Option<Signals> {
+    let status = fs::read(format!("/proc/{thread}/status")).ok()?;
+    let status = String::from_utf8_lossy(&status);
+    let set = |name| u64::from_str_radix(field(&status, name)?, 16).ok();
+    Some(Signals {
+        pending: set("SigPnd")? | set("ShdPnd")?,
+        blocked: set("SigBlk")?,
+        ignored: set("SigIgn")?,
+        caught: set("SigCgt")?,
+    })
+}
+
+/// Whether a process has this thread.
+pub(crate) fn has_thread(pid: i32, thread: i32) -> bool {
+    Path::new(&format!("/proc/{pid}/task/{thread}")).exists()
+}
+
+/// How long a thread has run, to a tick of 10 ms.
+pub(crate) fn processor_time(thread: i32) -> Option<Duration> {
+    let stat = fs::read(format!("/proc/{thread}/task/{thread}/stat")).ok()?;
+    let stat = String::from_utf8_lossy(&stat);
+    // After the name, the 12th and the 13th field are the times in the program and in the kernel.
+    let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
+    Some(Duration::from_millis(
+        10 * times.flat_map(str::parse::<u64>).sum::<u64>(),
+    ))
+}
+
 /// Whether a process has a handler for a signal.
 pub(crate) fn catches(pid: i32, signal: i32) -> bool {
-    let caught = status_field(pid, "SigCgt").and_then(|mask| u64::from_str_radix(&mask, 16).ok());
-    caught.is_some_and(|mask| (mask >> (signal - 1)) & 1 == 1)
+    signals(pid).is_some_and(|signals| (signals.caught >> (signal - 1)) & 1 == 1)
 }
 
 /// Opens the program of a process, even if that was deleted or is in another root.
@@ -242,9 +278,12 @@ pub(crate) fn command(pid: i32) -> String {
 /// One line of `/proc/<pid>/status`, without its name.
 pub(crate) fn status_field(pid: i32, name: &str) -> Option<String> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    status
-        .lines()
-        .find_map(|line| Some(line.strip_prefix(name)?.strip_prefix(':')?.trim().to_owned()))
+    field(&status, name).map(str::to_owned)
+}
+
+fn field<'a>(status: &'a str, name: &str) -> Option<&'a str> {
+    let mut lines = status.lines();
+    lines.find_map(|line| Some(line.strip_prefix(name)?.strip_prefix(':')?.trim()))
 }
 
 /// The private memory of a process, in bytes.

@@ -111,7 +111,8 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
     if !quiet {
         announce(plan, &run.programs, &summary, &run.directory);
     }
-    let mut execute = || run.runtime.block_on(phases::execute(&run, &mut summary));
+    let runtime = run.virtual_runtime.as_ref().unwrap_or(&run.runtime);
+    let mut execute = || runtime.block_on(phases::execute(&run, &mut summary));
     let ran = match results.store {
         Some(store) => store.logs.during(&run, execute),
         None => execute(),

@@ -101,6 +101,7 @@ impl RunRequest {
         let has_interval = self.nemesis_flip_flop || self.nemesis_interval_ms.is_some();
         (counts.iter()).all(|(count, range)| count.is_none_or(|count| range.contains(&count.into())))
             && self.snapshot_entries != Some(0)
+            && self.requests.is_none()
             && self
                 .topology
                 .as_deref()
@@ -125,6 +126,7 @@ impl RunRequest {
             node_args,
             latency_ms,
             latency_dist,
+            virtual_time,
             workload,
             model,
             txn_length,
@@ -162,6 +164,7 @@ impl RunRequest {
             checker_memory_bytes,
             on_violation,
             seed,
+            requests: _,
             left_out: _,
             schedule: _,
             faults: _,
@@ -183,6 +186,7 @@ impl RunRequest {
         }
         words.time("latency", unless(*latency_ms, default.latency_ms));
         words.choice("latency-dist", latency_dist);
+        words.flag("virtual-time", *virtual_time);
         words.value("workload", workload.as_ref());
         words.value("model", model.as_ref());
         words.value("txn-length", *txn_length);

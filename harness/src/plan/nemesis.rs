@@ -33,6 +33,7 @@ pub(super) struct Constraints<'a> {
     /// The network as asked for.
     pub(super) network: NetworkChoice,
     pub(super) has_other_program: bool,
+    pub(super) virtual_time: bool,
     pub(super) placement: &'a Placement,
     pub(super) obstacle: Obstacle,
 }
@@ -97,7 +98,13 @@ fn favour_the_leader(kind: &mut FaultKind) {
 impl Constraints<'_> {
     /// Why a fault is not possible, if it isn't. A shape that is asked for is checked separately.
     fn lacks(&self, fault: &dyn Fault, shape: Option<&str>) -> Option<String> {
+        if self.virtual_time && !fault.facts().in_virtual_time {
+            return Some(
+                "virtual time has only faults of the network, kills, pauses and changes of clocks".into(),
+            );
+        }
         let network = match self.network {
+            _ if self.virtual_time => None,
             NetworkChoice::Auto => None,
             NetworkChoice::Netns => Some(NetworkKind::Netns),
             NetworkChoice::Switch => Some(NetworkKind::Switch),
@@ -146,6 +153,7 @@ impl Constraints<'_> {
     /// Why the machines of the nodes can't inject a fault, as far as that is known.
     fn obstacle_at_nodes(&self, fault: &dyn Fault) -> Option<String> {
         match self.placement {
+            _ if self.virtual_time => None,
             Placement::Local | Placement::Addresses(_) => (self.obstacle)(fault),
             Placement::Containers(_) => None,
             Placement::Hosts { agents, .. } => {

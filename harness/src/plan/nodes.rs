@@ -29,6 +29,7 @@ pub(super) fn settle(
         ("--node-names", !options.node_names.is_empty()),
         ("--node-arg", !options.node_args.is_empty()),
         ("--latency", options.latency_ms > 0),
+        ("--virtual-time", options.virtual_time),
         (
             "--latency-dist",
             options.latency_dist != LatencyDistribution::default(),
@@ -98,6 +99,7 @@ impl Plan {
         options.node_arguments.clone_from(&self.node_args);
         options.latency = Duration::from_millis(self.latency_ms);
         options.latency_distribution = self.latency_dist;
+        options.virtual_time = self.virtual_time;
         let hosts = self.attach.iter().filter_map(|it| match it {
             AttachedNode::Address { node, host, .. } => Some((node.clone(), host.clone()?)),
             _ => None,

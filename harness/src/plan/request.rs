@@ -95,6 +95,10 @@ pub(crate) struct RunRequest {
     #[arg(long, value_name = "DISTRIBUTION", value_enum, default_value_t)]
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) latency_dist: LatencyDistribution,
+    /// For Maelstrom's nodes: run them one thread at a time on a simulated clock, so that a seed repeats exactly
+    #[arg(long)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) virtual_time: bool,
     /// What clients do (see `partita list workloads`), or the path of a script [default: the first that fits the target]
     #[arg(long)]
     pub(crate) workload: Option<String>,
@@ -234,6 +238,10 @@ pub(crate) struct RunRequest {
     /// The seed of everything random
     #[arg(long, default_value = RANDOM, value_parser = or_unset(RANDOM, option_values::seed))]
     pub(crate) seed: Unsettable<u64>,
+    /// In virtual time: the only requests of the load, each by its client and its millisecond. `shrink` lists them.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) requests: Option<Vec<(u32, u64)>>,
     /// The faults left out of a set that was asked for, and why.
     #[arg(skip)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -263,6 +271,7 @@ impl Default for RunRequest {
             node_args: Vec::new(),
             latency_ms: 0,
             latency_dist: LatencyDistribution::default(),
+            virtual_time: false,
             workload: None,
             model: None,
             txn_length: None,
@@ -300,6 +309,7 @@ impl Default for RunRequest {
             checker_memory_bytes: 4 << 30,
             on_violation: OnViolation::default(),
             seed: None,
+            requests: None,
             left_out: BTreeMap::new(),
             schedule: Vec::new(),
             faults: Vec::new(),

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
@@ -14,6 +14,7 @@ use partita_target::padding::Padding;
 use partita_targets::{Client, ClientOptions, ClusterTarget, Completion, Node, Request};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use super::lock;
 use super::operation_dispatch::Operations;
@@ -140,10 +141,10 @@ async fn worker(
             client.ready().await;
             match pause.take() {
                 Some(pause) => tokio::time::sleep(pause).await,
-                None => match operations.next_begin() {
+                None => match operations.next_begin(number) {
                     // A timer takes until its next millisecond, which would hold each client below 1000 operations a second.
                     due if due <= Instant::now() => tokio::task::yield_now().await,
-                    begin => tokio::time::sleep_until(begin.into()).await,
+                    begin => tokio::time::sleep_until(begin).await,
                 },
             }
         };

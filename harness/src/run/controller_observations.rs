@@ -15,6 +15,8 @@ use crate::verdict::{CheckOutcome, EndReason};
 pub(super) struct Observations {
     /// When the run's clock read 0, in microseconds since 1970 (UTC).
     pub(super) time_zero_us: Option<i64>,
+    /// The same moment, on the clock of the runtime.
+    pub(super) began: Option<std::time::Instant>,
     pub(super) ended: EndReason,
     /// How long clients worked, in seconds, without the final reads.
     pub(super) load_seconds: f64,

@@ -341,12 +341,17 @@ async fn is_complete(run: &RunContext<'_>) -> bool {
     let (model, options) = (run.plan.models[0], run.plan.checker_options());
     let path = run.directory.join("history.jsonl");
     let in_time = until(Duration::from_millis(run.plan.checker_time_ms));
-    let verdict = tokio::task::spawn_blocking(move || {
+    let judge = move || {
         let history = read_history(&path).ok()?;
         let judged = partita_checker::judge(&history, model, &options, &|| !in_time()).ok()?;
         Some(judged.analysis().verdict)
-    });
-    verdict.await.ok().flatten() != Some(Verdict::Invalid)
+    };
+    // Virtual time must not pass meanwhile.
+    let verdict = match run.plan.virtual_time {
+        true => judge(),
+        false => tokio::task::spawn_blocking(judge).await.ok().flatten(),
+    };
+    verdict != Some(Verdict::Invalid)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! After the load: all faults are healed, the cluster must serve again, and everything that was used is read once more.
 
 use std::pin::pin;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::bail;
 use partita_checker::ObjectLevel;
@@ -10,6 +10,7 @@ use partita_history::object;
 use partita_nemesis::fault::{self, Capability};
 use partita_nemesis::schedule;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::controller_observations::Observations;
 use super::eventual_final_reads::{self, Rounds};
@@ -44,6 +45,7 @@ pub(super) async fn heal_and_read(
 ) -> anyhow::Result<()> {
     let mut violated = pin!(violated(run, live, online));
     tokio::select! {
+        biased;
         recovered = recover(run, live, observed) => recovered?,
         () = &mut violated => {
             observed.ended = EndReason::Violation;
@@ -74,6 +76,7 @@ async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineCheck
         }
     };
     tokio::select! {
+        biased;
         _ = online.alarm() => {}
         () = ended => {}
     }
@@ -104,6 +107,7 @@ async fn recover(
         false => GRACE,
     };
     let not_ready = tokio::select! {
+        biased;
         ready = live.status.ready(limit, || None) => ready.err(),
         error = keep_restarting(live) => return Err(error),
     };
@@ -168,6 +172,7 @@ async fn resume_load(
     let (stop, stopped) = watch::channel(false);
     let mut work = pin!(live.clients.work(next, &stopped));
     tokio::select! {
+        biased;
         // All is shown, or the workload has no more operations.
         done = &mut work => return done,
         error = keep_restarting(live) => return Err(error),

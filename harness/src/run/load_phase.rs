@@ -44,6 +44,7 @@ pub(super) async fn apply(
     let broken = OptionFuture::from(invariants.map(InvariantChecker::broken));
     let (mut saved, mut early) = (Ok(()), None);
     observed.ended = tokio::select! {
+        biased;
         () = run.progress.show(|| (recorder.now(), recorder.counts())) => unreachable!("progress is shown until the load ends"),
         () = driver.until_the_end(online) => EndReason::TimeLimit,
         lost = lost_agent(&live.faults.cluster) => {

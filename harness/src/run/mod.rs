@@ -6,6 +6,7 @@
 //! | the cluster comes up | [`startup`], [`padding_trial`], [`host_versions`]; [`deployment`]: started or attached; [`cluster_operator`]: starts and reconfigures nodes |
 //! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
 //! | meanwhile | [`online_checker`], [`assertions`], [`node_status`], [`service_record`], [`replica_progress`], [`phase_timings`]; all that is seen goes into [`controller_observations`] |
+//! | in virtual time | [`virtual_clock`] runs the nodes through all of that; [`request_times`] |
 //! | the cluster recovers | [`heal_and_final_reads`], [`resumed_load`], [`eventual_final_reads`], [`failed_final_reads`], [`replica_catch_up`]; if not, [`recovery_failure`] |
 //! | the verdict | [`offline_checker`], [`gossip_stats`] and [`checks`], joined by [`crate::verdict`]; [`evidence`] unless it is a plain pass; [`teardown`] |
 //! | after the verdict | [`explanation`], [`broken_clients`], [`node_diagnostics`]; [`after_verdict`], [`message_diagram`], [`free_preallocated_space`], [`used_files`] |
@@ -46,6 +47,7 @@ mod recorder;
 mod recovery_failure;
 mod replica_catch_up;
 mod replica_progress;
+mod request_times;
 mod resumed_load;
 pub(crate) mod retention;
 mod service_record;
@@ -54,6 +56,7 @@ mod startup;
 mod teardown;
 pub(crate) mod try_each_function;
 pub(crate) mod used_files;
+mod virtual_clock;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -183,6 +183,7 @@ impl StatusPoller {
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             tokio::select! {
+                biased;
                 _ = stop.wait_for(|&stop| stop) => return Ok(()),
                 _ = ticks.tick() => {}
             }

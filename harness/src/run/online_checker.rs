@@ -1,9 +1,9 @@
-//! The online checker: follows the events of a run on its own thread, and reports a violation as soon as it happens.
+//! The online checker: follows the events of a run on its own thread or, in virtual time, in step. It reports a violation as soon as it happens.
 //!
 //! The offline checker decides the verdict. If the two disagree, one of them is wrong.
 
 use std::collections::BTreeMap;
-use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_channel};
+use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -28,28 +28,31 @@ pub(crate) struct Alarm {
 }
 
 /// Sends events to the online checker.
-pub(crate) struct Tap {
-    /// None once the checker was too slow.
-    sender: Option<SyncSender<(u32, OpEvent)>>,
+pub(crate) enum Tap {
+    /// `None` once the checker was too slow.
+    ToThread(Option<SyncSender<(u32, OpEvent)>>),
+    /// In virtual time each event is checked at once, so that an alarm comes at the same moment in every run.
+    Direct(Box<Follower>),
 }
 
 impl Tap {
     /// Sends an operation's event, with its position in the history.
     pub(crate) fn send(&mut self, position: u64, event: OpEvent) {
-        let Some(sender) = &self.sender else { return };
-        let sent = match u32::try_from(position) {
-            Ok(position) => sender.try_send((position, event)),
-            Err(_) => Err(TrySendError::Disconnected((u32::MAX, event))),
-        };
-        if sent.is_err() {
-            self.sender = None;
+        match (self, u32::try_from(position)) {
+            (Tap::Direct(follower), Ok(position)) => follower.follow(position, &event),
+            (Tap::Direct(_), Err(_)) => {}
+            (Tap::ToThread(sender), position) => {
+                sender.take_if(|sender| {
+                    !position.is_ok_and(|position| sender.try_send((position, event)).is_ok())
+                });
+            }
         }
     }
 }
 
-/// The thread, and what it has found so far.
+/// The thread, unless the tap is direct, and what was found so far.
 pub(crate) struct OnlineChecker {
-    thread: JoinHandle<OnlineResult>,
+    thread: Option<JoinHandle<OnlineResult>>,
     alarm: watch::Receiver<Option<Alarm>>,
 }
 
@@ -72,55 +75,79 @@ pub(crate) struct OnlineResult {
 ///
 /// # Errors
 /// When the thread can't be started.
-pub(crate) fn start(model: &Model, options: &Options) -> std::io::Result<(Tap, OnlineChecker)> {
+pub(crate) fn start(
+    model: &Model,
+    options: &Options,
+    is_direct: bool,
+) -> std::io::Result<(Tap, OnlineChecker)> {
+    let (follower, alarm) = Follower::new(model, options);
+    if is_direct {
+        return Ok((
+            Tap::Direct(Box::new(follower)),
+            OnlineChecker { thread: None, alarm },
+        ));
+    }
     let (sender, events) = sync_channel(WAITING_MAX);
-    let (raise, alarm) = watch::channel(None);
-    let online = Online::new(model, options);
-    let thread = thread::Builder::new()
-        .name("online checker".to_owned())
-        .spawn(move || work(online, &events, &raise))?;
-    let tap = Tap { sender: Some(sender) };
-    Ok((tap, OnlineChecker { thread, alarm }))
+    let thread = thread::Builder::new().name("online checker".to_owned());
+    let thread = Some(thread.spawn(move || follower.work(&events))?);
+    Ok((Tap::ToThread(Some(sender)), OnlineChecker { thread, alarm }))
 }
 
-fn work(
-    mut online: Online,
-    events: &Receiver<(u32, OpEvent)>,
-    raise: &watch::Sender<Option<Alarm>>,
-) -> OnlineResult {
-    let mut result = OnlineResult {
-        finds_shortest_prefix: online.finds_shortest_prefix(),
-        ..OnlineResult::default()
-    };
-    loop {
-        let (position, event) = match events.try_recv() {
-            Ok(next) => next,
-            Err(TryRecvError::Empty) => {
-                thread::sleep(PERIOD);
-                continue;
-            }
-            Err(TryRecvError::Disconnected) => break,
+/// Checks one event after another.
+pub(crate) struct Follower {
+    online: Online,
+    result: OnlineResult,
+    raise: watch::Sender<Option<Alarm>>,
+}
+
+impl Follower {
+    fn new(model: &Model, options: &Options) -> (Follower, watch::Receiver<Option<Alarm>>) {
+        let ((raise, alarm), online) = (watch::channel(None), Online::new(model, options));
+        let result = OnlineResult {
+            finds_shortest_prefix: online.finds_shortest_prefix(),
+            ..OnlineResult::default()
         };
-        match online.push(position, &event) {
-            Ok(None) => {}
-            Ok(Some(violation)) => {
-                let time = event.time;
-                let alarm = result.alarm.get_or_insert(Alarm { violation, time });
-                raise.send_if_modified(|first| {
-                    let is_first = first.is_none();
-                    first.get_or_insert_with(|| alarm.clone());
-                    is_first
-                });
-            }
-            Err(error) => {
-                result.failed = Some(error.to_string());
-                break;
+        (
+            Follower {
+                online,
+                result,
+                raise,
+            },
+            alarm,
+        )
+    }
+
+    fn work(mut self, events: &Receiver<(u32, OpEvent)>) -> OnlineResult {
+        while self.result.failed.is_none() {
+            match events.try_recv() {
+                Ok((position, event)) => self.follow(position, &event),
+                Err(TryRecvError::Empty) => thread::sleep(PERIOD),
+                Err(TryRecvError::Disconnected) => break,
             }
         }
-        result.events += 1;
+        self.finish()
     }
-    result.keys = online.finish();
-    result
+
+    fn follow(&mut self, position: u32, event: &OpEvent) {
+        if self.result.failed.is_some() {
+            return;
+        }
+        match self.online.push(position, event) {
+            Ok(Some(violation)) if self.result.alarm.is_none() => {
+                let time = event.time;
+                self.result.alarm = Some(Alarm { violation, time });
+                self.raise.send_replace(self.result.alarm.clone());
+            }
+            Ok(_) => {}
+            Err(error) => return self.result.failed = Some(error.to_string()),
+        }
+        self.result.events += 1;
+    }
+
+    fn finish(mut self) -> OnlineResult {
+        self.result.keys = self.online.finish();
+        self.result
+    }
 }
 
 impl OnlineChecker {
@@ -146,9 +173,14 @@ impl OnlineChecker {
     /// # Errors
     /// When the checker panicked.
     pub(crate) async fn finish(self, tap: Option<Tap>, patience: Duration) -> anyhow::Result<OnlineResult> {
-        let fell_behind = tap.is_none_or(|tap| tap.sender.is_none());
+        let fell_behind = match tap {
+            Some(Tap::Direct(follower)) => return Ok(follower.finish()),
+            Some(Tap::ToThread(sender)) => sender.is_none(),
+            None => true,
+        };
+        let thread = self.thread.context("the online checker has lost its events")?;
         let began = Instant::now();
-        while !self.thread.is_finished() {
+        while !thread.is_finished() {
             if began.elapsed() > patience {
                 return Ok(OnlineResult {
                     alarm: self.alarm.borrow().clone(),
@@ -158,8 +190,7 @@ impl OnlineChecker {
             }
             tokio::time::sleep(PERIOD).await;
         }
-        let mut result = self
-            .thread
+        let mut result = thread
             .join()
             .ok()
             .context("the online checker panicked; the history is whole, and can be checked")?;
@@ -347,7 +378,7 @@ mod tests {
     #[tokio::test]
     async fn a_checker_that_is_too_slow_says_so_and_does_not_block_the_load() {
         let (sender, events) = sync_channel(1);
-        let mut tap = Tap { sender: Some(sender) };
+        let mut tap = Tap::ToThread(Some(sender));
         let event = OpEvent {
             index: 0,
             time: 0,
@@ -363,10 +394,8 @@ mod tests {
         tap.send(0, event.clone());
         tap.send(1, event.clone());
         tap.send(2, event);
-        let (raise, alarm) = watch::channel(None);
-        let model = Model::by_name("register").unwrap();
-        let online = Online::new(model, &Options::default());
-        let thread = thread::spawn(move || work(online, &events, &raise));
+        let (follower, alarm) = Follower::new(Model::by_name("register").unwrap(), &Options::default());
+        let thread = Some(thread::spawn(move || follower.work(&events)));
         let result = OnlineChecker { thread, alarm }
             .finish(Some(tap), Duration::MAX)
             .await

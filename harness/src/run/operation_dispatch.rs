@@ -2,18 +2,20 @@
 
 use std::io;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_generator::{Client, Generator, Op, Poll, Random, Turn, UntilOk, random};
 use partita_history::{EventType, OpEvent, Outcome};
 use partita_targets::Completion;
+use tokio::time::Instant;
 
 use super::failed_final_reads::FailedReads;
 use super::lock;
 use super::online_checker::Tap;
 use super::recorder::Recorder;
+use super::request_times::RequestTimes;
 use super::resumed_load::ResumedLoad;
 use super::service_record::{Ended, ServiceRecord};
 use crate::plan::Plan;
@@ -32,6 +34,9 @@ pub(crate) struct Operations {
 struct Inner {
     generator: Box<dyn Generator>,
     pace: Pace,
+    /// They replace the pace during a load in virtual time.
+    request_times: Option<RequestTimes>,
+    seed: u64,
     rng: Random,
     tap: Option<Tap>,
     /// None before the final reads.
@@ -46,6 +51,10 @@ impl Operations {
         let inner = Inner {
             generator: plan.workload.generator_for(&plan.settings()),
             pace: Pace::new(plan.seed, plan.rate),
+            request_times: plan
+                .virtual_time
+                .then(|| RequestTimes::new(plan.seed, plan.concurrency, plan.rate, plan.requests.as_deref())),
+            seed: plan.seed,
             rng: random(plan.seed, "operations"),
             tap: Some(tap),
             failed_reads: None,
@@ -65,10 +74,13 @@ impl Operations {
         }
     }
 
-    /// When the next operation should begin.
-    pub(super) fn next_begin(&self) -> Instant {
-        let now = self.recorder.now();
-        let begin = lock(&self.inner).pace.next(now);
+    /// When the next operation of a worker should begin.
+    pub(super) fn next_begin(&self, worker: u32) -> Instant {
+        let (now, mut inner) = (self.recorder.now(), lock(&self.inner));
+        let begin = match &mut inner.request_times {
+            Some(times) => times.next(worker, now),
+            None => inner.pace.next(now),
+        };
         self.recorder.moment(begin)
     }
 
@@ -76,6 +88,11 @@ impl Operations {
     pub(super) fn invoke(&self, client: Client, mut turn: Turn, node: Option<&str>) -> io::Result<Poll> {
         let mut inner = lock(&self.inner);
         let inner = &mut *inner;
+        if inner.request_times.is_some() {
+            // What a client does at one time must not depend on what others did before.
+            let topic = format!("operation of {} at {}", turn.worker, self.recorder.now());
+            inner.rng = random(inner.seed, &topic);
+        }
         let mut next = if inner.generator.polls() {
             turn.elapsed = Duration::from_nanos(self.recorder.now() - inner.began);
             inner.generator.poll(client, turn, &mut inner.rng)
@@ -138,7 +155,7 @@ impl Operations {
         let mut inner = lock(&self.inner);
         let workload = std::mem::replace(&mut inner.generator, Box::new(UntilOk::new([], 0)));
         inner.generator = Box::new(ResumedLoad::new(workload, Arc::clone(&self.service), overwrites));
-        inner.pace = pace;
+        (inner.pace, inner.request_times) = (pace, None);
     }
 
     /// Ends the load, and returns the generator of the workload's final operations.
@@ -151,7 +168,7 @@ impl Operations {
     pub(super) fn finally(&self, generator: Box<dyn Generator>, pace: Pace) {
         let mut inner = lock(&self.inner);
         (inner.generator, inner.pace, inner.began) = (generator, pace, self.recorder.now());
-        inner.failed_reads = Some(FailedReads::default());
+        (inner.failed_reads, inner.request_times) = (Some(FailedReads::default()), None);
     }
 
     /// Whether the generator [polls](Generator::polls).

@@ -23,7 +23,7 @@ use super::setup::RunContext;
 use super::startup::{self, LiveCluster};
 use super::{
     actual_message_latency, after_verdict, broken_clients, evidence, heal_and_final_reads, load_phase,
-    node_diagnostics, replica_catch_up, teardown,
+    node_diagnostics, replica_catch_up, teardown, virtual_clock,
 };
 use crate::verdict::{self, CheckResults, EndReason};
 
@@ -43,8 +43,12 @@ pub(crate) async fn execute(
     // 2. Hosts and network come up.
     let preparing = run.times.first("preparation");
     let cluster = startup::prepare_hosts(run, &mut observed).await?;
-    let (tap, online) = online_checker::start(run.plan.models[0], &run.plan.checker_options())
-        .context("can't start the online checker's thread")?;
+    let (tap, online) = online_checker::start(
+        run.plan.models[0],
+        &run.plan.checker_options(),
+        run.plan.virtual_time,
+    )
+    .context("can't start the online checker's thread")?;
     let invariants = InvariantChecker::start(run.plan, &run.directory)?;
     let assertions = AssertionWatcher::start(run.plan, &run.directory)?;
     drop(preparing);
@@ -52,7 +56,8 @@ pub(crate) async fn execute(
     // 2. to 5. The cluster is tested. Whatever its nodes do after that is no part of the test.
     let mut started = None;
     let checkers = (&online, invariants.as_ref(), &assertions);
-    let tested = test(run, &cluster, tap, checkers, &mut started, &mut observed).await;
+    let tested = test(run, &cluster, tap, checkers, &mut started, &mut observed);
+    let tested = virtual_clock::during(run, &cluster, tested).await;
     let exits = teardown::record_exits(run, &cluster, &mut observed);
     let invariants = OptionFuture::from(invariants.map(InvariantChecker::finish)).await;
     let disturbance = cluster
@@ -131,6 +136,7 @@ async fn test(
     // 3. and 4. Clients work while the nemesis injects faults. All events go to the history and to the online checker.
     let mut checksums = None;
     let next_process = tokio::select! {
+        biased;
         next = load_phase::apply(run, &live, online, invariants, assertions, observed) => next?,
         never = async {
             replica_catch_up::follow_checksums(run, &live, &mut checksums).await;

@@ -34,6 +34,8 @@ pub(crate) struct RunContext<'a> {
     pub(crate) times: Timings,
     pub(crate) progress: Progress,
     pub(crate) runtime: Runtime,
+    /// It runs the test, if that is in virtual time. Signals are still handled by the other.
+    pub(crate) virtual_runtime: Option<Runtime>,
     /// `plan.toml`, which is locked while the run goes on.
     _lock: File,
     pub(crate) sandbox: Sandbox,
@@ -58,6 +60,10 @@ impl<'a> RunContext<'a> {
         let (directory, lock) = directory::create(location, plan, times.started()).map_err(Failure::Usage)?;
         let runtime = crate::runtime::start(CONTROLLER_THREADS, "the controller")?;
         let progress = runtime.block_on(async { Progress::new(quiet, on_interrupt(&directory)) });
+        let virtual_runtime = plan
+            .virtual_time
+            .then(crate::runtime::in_virtual_time)
+            .transpose()?;
         Ok(RunContext {
             plan,
             target: plan.target,
@@ -68,6 +74,7 @@ impl<'a> RunContext<'a> {
             times,
             progress: progress.context("can't handle signals")?,
             runtime,
+            virtual_runtime,
             _lock: lock,
             sandbox,
         })
@@ -78,6 +85,7 @@ impl<'a> RunContext<'a> {
         let (plan, sandbox) = (self.plan, &self.sandbox);
         let name = self.directory.file_name().unwrap_or_default();
         let why = match plan.target.facts().relays_messages {
+            true if plan.virtual_time => "Partita carries the nodes' messages in virtual time",
             true => "Partita carries the nodes' messages, and faults act on each",
             false => sandbox.why(),
         };

@@ -5,12 +5,13 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, anyhow};
 use humantime::format_rfc3339_micros;
 use partita_nemesis::{Cluster, PortRole, disk, fault};
 use partita_targets::{ClientOptions, ClusterTarget, Node, Remark};
+use tokio::time::Instant;
 
 use super::clients::{ClientFactory, Clients};
 use super::cluster_operator::{Launcher, Operator};
@@ -164,6 +165,7 @@ pub(super) async fn start_nodes(
         status.ready(limit, hopeless).await
     };
     tokio::select! {
+        biased;
         ready = ready => ready.map_err(|why| anyhow!(run.deployment.not_ready(cluster, target, &why)))?,
         () = run.progress.interrupted() => return Ok(None),
     }
@@ -193,6 +195,7 @@ async fn follow_starts(
             std::future::pending().await
         };
         tokio::select! {
+            biased;
             () = changed => {}
             () = steps => {}
         }
@@ -243,6 +246,7 @@ impl LiveCluster {
             (None, _) => {}
             (Some(size), Ok(_)) => {
                 tokio::select! {
+                    biased;
                     tried = padding_trial::run(plan, &factory) => tried?,
                     () = run.progress.interrupted() => return Ok(None),
                 }
@@ -262,12 +266,14 @@ impl LiveCluster {
             administrator: Some(Arc::new(Operator::new(cluster, launcher)?)),
         };
         let ready = tokio::select! {
+            biased;
             ready = factory.first_clients(plan.concurrency) => ready?,
             () = run.progress.interrupted() => return Ok(None),
         };
 
         let recorder = Arc::new(Recorder::new(&run.directory).context("can't create the history")?);
-        let zero = SystemTime::now();
+        let zero = cluster.time_of_day();
+        observed.began = Some(recorder.moment(0).into_std());
         let zero_us = zero.duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         observed.time_zero_us = Some(i64::try_from(zero_us).unwrap_or(i64::MAX));
         observed.fact(

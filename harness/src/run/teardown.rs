@@ -1,6 +1,6 @@
 //! Stops the nodes, and finds out whether the machine is to blame for any that exited earlier.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use anyhow::bail;
 use partita_nemesis::{Cluster, UnexpectedExit};
@@ -35,9 +35,8 @@ pub(super) fn record_exits(
         .sees_processes()
         .then(|| node_diagnostics::unexpected_exits(cluster));
     let first = cluster.unexpected_exits().into_iter().min_by_key(|exit| exit.at);
-    observed.first_exit = first.zip(observed.time_zero_us).and_then(|(exit, zero_us)| {
-        let zero = UNIX_EPOCH + Duration::from_micros(zero_us.try_into().ok()?);
-        let time = zero.elapsed().ok()?.saturating_sub(exit.at.elapsed());
+    observed.first_exit = first.zip(observed.began).and_then(|(exit, began)| {
+        let time = exit.at.saturating_duration_since(began);
         Some((exit.node, time.as_nanos().try_into().ok()?))
     });
     for failure in &mut observed.not_recovered {

@@ -36,16 +36,17 @@ const LINKING: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Where the library shares state with child processes. A killed process leaves two files there.
-const SHARED: &str = "/dev/shm";
+pub(crate) const SHARED_MEMORY: &str = "/dev/shm";
 
 /// Mounts a private `/dev/shm` for our children: the library names its files there by pid, and pids of other namespaces
-/// collide. Does nothing if that would hide one of these paths.
-pub(crate) fn own_shared_memory(paths: &[&Path]) -> io::Result<()> {
-    if paths.iter().any(|path| path.starts_with(SHARED)) {
-        return Ok(());
+/// collide. Returns false and does nothing if that would hide one of these paths.
+pub(crate) fn own_shared_memory(paths: &[&Path]) -> io::Result<bool> {
+    if paths.iter().any(|path| path.starts_with(SHARED_MEMORY)) {
+        return Ok(false);
     }
     let (kind, flags) = (Some("tmpfs"), MsFlags::MS_NOSUID | MsFlags::MS_NODEV);
-    Ok(mount(kind, SHARED, kind, flags, Some("mode=1777"))?)
+    mount(kind, SHARED_MEMORY, kind, flags, Some("mode=1777"))?;
+    Ok(true)
 }
 
 /// The note in which Go's linker names the build (`.note.go.buildid`), from its type on. It lies in the first page.
@@ -252,7 +253,7 @@ impl Drop for Preload {
         self.file.changed.notify_all();
         for pid in &self.leaders {
             for name in ["sem.faketime_sem_", "faketime_shm_"] {
-                let _ = fs::remove_file(format!("{SHARED}/{name}{pid}"));
+                let _ = fs::remove_file(format!("{SHARED_MEMORY}/{name}{pid}"));
             }
         }
     }

@@ -47,13 +47,14 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use detect_support::{Mechanism, mechanism};
-pub(crate) use faketime::own_shared_memory;
-pub(crate) use skew_over_time::{ClockFault, UNIT};
+pub(crate) use faketime::{SHARED_MEMORY, own_shared_memory};
+pub(crate) use skew_over_time::{ClockFault, ClockFaults, Distortion, UNIT};
 pub(crate) use time_namespace::{boot_ahead, shift_boot_time, try_boot};
+#[cfg(target_arch = "x86_64")]
+pub(crate) use vdso::redirect as redirect_vdso;
 
 use crate::procfs;
 use faketime::Preload;
-use skew_over_time::{ClockFaults, Distortion};
 
 /// Which clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -68,7 +69,7 @@ impl ClockKind {
     pub(crate) const ALL: [ClockKind; 2] = [ClockKind::Wall, ClockKind::Monotonic];
 
     /// The kind of the clock with this id (linux/time.h); `None` if we never distort it.
-    fn of(number: usize) -> Option<ClockKind> {
+    pub(crate) fn of(number: usize) -> Option<ClockKind> {
         match number {
             // REALTIME, REALTIME_COARSE, TAI
             0 | 5 | 11 => Some(ClockKind::Wall),

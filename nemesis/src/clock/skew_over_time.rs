@@ -32,7 +32,7 @@ const SLOWEST: i64 = UNIT / 16;
 
 /// A clock's offset over time. The patch in the process computes with exactly these numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Distortion {
+pub(crate) struct Distortion {
     pub(super) step: i64,
     pub(super) rate: i64,
     pub(super) amplitude: i64,
@@ -63,7 +63,7 @@ impl Distortion {
     };
 
     /// How far the clock is ahead, in nanoseconds, at this time since the epoch.
-    pub(super) fn offset(&self, at: i64) -> i64 {
+    pub(crate) fn offset(&self, at: i64) -> i64 {
         let mut whole = self.step;
         let mut part = 0;
         if self.half > 0 {
@@ -100,7 +100,7 @@ impl Distortion {
     /// The distortion for a clock that must never go back, as POSIX promises for the monotonic one. Until `at` the process
     /// had `before`; `None` if it was not patched. A clock that is too far ahead runs slowly until the wanted time has caught
     /// up.
-    pub(super) fn never_decreasing(self, before: Option<&Distortion>, at: i64) -> Distortion {
+    pub(crate) fn never_decreasing(self, before: Option<&Distortion>, at: i64) -> Distortion {
         let shown = before.map_or(0, |before| before.offset(at));
         let offset = self.offset(at);
         if offset >= shown {
@@ -131,30 +131,30 @@ impl Distortion {
 
 /// The faults that are in force on one clock of a node.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ClockFaults {
+pub(crate) struct ClockFaults {
     /// By fault, with the time since the epoch when it began.
     changes: BTreeMap<u64, (ClockFault, i64)>,
     distortion: Distortion,
 }
 
 impl ClockFaults {
-    pub(super) fn distortion(&self) -> Distortion {
+    pub(crate) fn distortion(&self) -> Distortion {
         self.distortion
     }
 
-    pub(super) fn begin(&mut self, fault: u64, change: ClockFault, now: i64) {
+    pub(crate) fn begin(&mut self, fault: u64, change: ClockFault, now: i64) {
         self.changes.insert(fault, (change, now));
         self.turn(now);
     }
 
-    pub(super) fn end(&mut self, fault: u64, now: i64) {
+    pub(crate) fn end(&mut self, fault: u64, now: i64) {
         if self.changes.remove(&fault).is_some() {
             self.turn(now);
         }
     }
 
     /// Whether no fault is in force.
-    pub(super) fn is_free(&self) -> bool {
+    pub(crate) fn is_free(&self) -> bool {
         self.changes.is_empty()
     }
 

@@ -27,6 +27,7 @@ pub(super) struct Image {
     entries: [usize; 3],
     /// Where our code goes.
     site: usize,
+    symbols: Vec<Symbol>,
     /// Where a system call can be made.
     system_call: usize,
 }
@@ -81,6 +82,7 @@ impl Image {
             bytes,
             entries,
             site,
+            symbols,
             system_call: 0,
         };
         let calls = image
@@ -180,6 +182,21 @@ impl Image {
     }
 }
 
+/// Replaces every function of the vDSO at this address, in a process whose program has not begun. `entry` says where in `code`
+/// the function of a name begins.
+pub(crate) fn redirect(pid: i32, address: u64, code: &[u8], entry: fn(&str) -> usize) -> io::Result<()> {
+    debug_assert!(code.len() <= LENGTH);
+    let image = Image::own().map_err(io::Error::other)?;
+    let mut bytes = image.bytes.clone();
+    bytes[image.site..][..code.len()].copy_from_slice(code);
+    for function in image.symbols.iter().filter(|symbol| symbol.length > 0) {
+        let begin = (image.site + entry(&function.name)) as u64;
+        bytes[function.listed_at..][..8].copy_from_slice(&begin.to_le_bytes());
+    }
+    let memory = File::options().write(true).open(format!("/proc/{pid}/mem"))?;
+    memory.write_all_at(&bytes, address)
+}
+
 fn read(pid: i32, range: &Range<u64>) -> io::Result<Vec<u8>> {
     let length = usize::try_from(range.end - range.start).map_err(io::Error::other)?;
     let mut bytes = vec![0; length];
@@ -187,8 +204,11 @@ fn read(pid: i32, range: &Range<u64>) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+#[derive(Debug)]
 struct Symbol {
     name: String,
+    /// Where the table says where it begins.
+    listed_at: usize,
     begin: usize,
     length: usize,
 }
@@ -229,6 +249,7 @@ fn symbols(image: &[u8]) -> Option<Vec<Symbol>> {
         image.get(begin..begin.checked_add(length)?)?;
         Some(Symbol {
             name: String::from_utf8_lossy(name).into_owned(),
+            listed_at: at + 8,
             begin,
             length,
         })

@@ -8,6 +8,7 @@ mod node_setup;
 mod stdio_cluster;
 mod through_agents;
 mod twin;
+mod virtual_cluster;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -15,9 +16,10 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use self::command_faults::InForce;
 use self::corrupted_nodes::CorruptedNodes;
@@ -28,6 +30,7 @@ use crate::network::{Endpoint, Interference, Link, LinkFault, Netns, Network, Po
 use crate::node::{AttachedNode, CommandSpec, LocalNode, Node, OsError, ProcessState, UnexpectedExit};
 use crate::sandbox::{NetworkKind, Sandbox};
 use crate::shape::CLIENTS;
+use crate::virtual_time::Supervisor;
 
 /// Why a cluster can't be built or controlled. This is a failure of the harness, not of the system under test.
 #[derive(Debug, thiserror::Error)]
@@ -105,6 +108,8 @@ pub struct Cluster {
     pub(crate) healings: AtomicU64,
     crash_points: Mutex<crate::crash_points::Search>,
     relay: stdio_cluster::RelaySlot,
+    /// In virtual time, it runs the nodes.
+    supervisor: Option<Arc<Mutex<Supervisor>>>,
     twins: twin::Twins,
     image: Mutex<Option<crate::image::Mounted>>,
 }
@@ -187,6 +192,7 @@ impl Cluster {
             healings: AtomicU64::new(0),
             crash_points: Mutex::default(),
             relay: stdio_cluster::RelaySlot::default(),
+            supervisor: None,
             twins: twin::Twins::new(sandbox),
             image: Mutex::default(),
         }
@@ -203,6 +209,14 @@ impl Cluster {
         nodes: &[usize],
         request: impl FnOnce(usize, &dyn Node) -> T + Clone + Send + 'static,
     ) -> Vec<T> {
+        // Nothing waits in virtual time, and another thread would answer at a moment that the seed does not decide.
+        if self.supervisor.is_some() {
+            return Vec::from_iter(
+                nodes
+                    .iter()
+                    .map(|&index| request.clone()(index, self.node(index))),
+            );
+        }
         let spawn = |&index: &usize| {
             let (node, request) = (Arc::clone(&self.nodes[index]), request.clone());
             tokio::task::spawn_blocking(move || request(index, &*node))

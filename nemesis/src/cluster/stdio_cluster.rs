@@ -1,7 +1,7 @@
 //! A cluster whose nodes have no networking code: a relay carries their messages, on standard input and output.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use partita_target::{MessageNetwork, Relay};
@@ -17,6 +17,18 @@ use crate::{fd_limit, netlink};
 /// A cluster's relay, once it has one.
 #[derive(Clone, Default)]
 pub(super) struct RelaySlot(pub(super) Arc<OnceLock<Arc<dyn Relay>>>);
+
+impl RelaySlot {
+    /// Hands the pipes of a node to the relay.
+    pub(super) fn pipes(&self, node: usize) -> Pipes {
+        let slot = self.clone();
+        Pipes(Box::new(move |input, output| {
+            if let Some(relay) = slot.0.get() {
+                relay.started(node, input, output);
+            }
+        }))
+    }
+}
 
 impl std::fmt::Debug for RelaySlot {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -37,26 +49,33 @@ impl Cluster {
         let (folders, slot) = (folders(names, run_dir)?, RelaySlot::default());
         let mut nodes = Vec::<Arc<dyn Node>>::new();
         for (index, (name, folder)) in names.iter().zip(&folders).enumerate() {
-            let slot = slot.clone();
-            let pipes = Pipes(Box::new(move |input, output| {
-                if let Some(relay) = slot.0.get() {
-                    relay.started(index, input, output);
-                }
-            }));
             nodes.push(piped_node(
                 name,
                 folder,
                 sandbox.mark(),
                 sandbox.netns().is_some(),
-                pipes,
+                slot.pipes(index),
             )?);
         }
         let switch = MessageSwitch::new(nodes.iter().map(Arc::downgrade).collect());
+        Ok(Arc::new(Cluster::of_relay(
+            sandbox, names, folders, nodes, switch, slot,
+        )))
+    }
+
+    pub(super) fn of_relay(
+        sandbox: &Sandbox,
+        names: &[String],
+        folders: Vec<PathBuf>,
+        nodes: Vec<Arc<dyn Node>>,
+        switch: MessageSwitch,
+        slot: RelaySlot,
+    ) -> Cluster {
         let network = Network::Messages(Arc::new(switch));
         let mut cluster = Cluster::new(sandbox, names.to_vec(), folders, nodes, network);
         cluster.facts.extend(cluster.network.facts());
         cluster.relay = slot;
-        Ok(Arc::new(cluster))
+        cluster
     }
 
     /// Starts the relay of a [`relayed`](Cluster::relayed) cluster on its network. Does nothing for another cluster.

@@ -36,7 +36,7 @@ const LOAD: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
 const JUMP_IF_EQUAL: u32 = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K;
 const RETURN: u32 = libc::BPF_RET | libc::BPF_K;
 
-const fn step(code: u32, k: u32, if_so: u8, if_not: u8) -> libc::sock_filter {
+pub(crate) const fn step(code: u32, k: u32, if_so: u8, if_not: u8) -> libc::sock_filter {
     libc::sock_filter {
         code: code as u16,
         jt: if_so,

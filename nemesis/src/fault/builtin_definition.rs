@@ -54,6 +54,8 @@ pub(super) struct Builtin {
     pub(super) stops_gracefully: bool,
     pub(super) damages_files: bool,
     pub(super) breaks_promises: bool,
+    /// Faults of links need not say so.
+    pub(super) in_virtual_time: bool,
     pub(super) settings: &'static [Setting],
     /// [`Fault::go_together`]
     pub(super) validate: fn(&Settings) -> Result<(), String>,
@@ -100,6 +102,7 @@ impl Builtin {
         stops_gracefully: false,
         damages_files: false,
         breaks_promises: false,
+        in_virtual_time: false,
         settings: &[],
         validate: |_| Ok(()),
         impossible: || None,
@@ -192,6 +195,7 @@ impl Fault for Builtin {
             stops_gracefully: self.stops_gracefully,
             damages_files: self.damages_files,
             breaks_promises: self.breaks_promises,
+            in_virtual_time: self.in_virtual_time || self.explicit_victims == ExplicitVictims::Links,
             settings: self.settings,
             jepsen_shapes: self.jepsen_shapes,
             since: self.since,

@@ -18,6 +18,7 @@ pub(super) const CLOCK_FAULT: Builtin = Builtin {
     category: Category::Clock,
     impossible: || clock::mechanism().err().map(ToString::to_string),
     impossible_with,
+    in_virtual_time: true,
     mechanism: || clock::mechanism().ok().map(|mechanism| mechanism.to_string()),
     ..Builtin::PLAIN
 };

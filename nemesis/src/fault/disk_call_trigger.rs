@@ -156,7 +156,7 @@ pub(super) async fn strike(
     let (held, struck) = (armed.held(), Instant::now().into_std());
     let during = failpoint.cause().map(|cause| format!(", during `{cause}`"));
     let moment = armed.describe(&held) + &during.unwrap_or_default();
-    cluster.imposed.lock().insert(id, struck);
+    cluster.imposed.lock().insert(id, struck.into());
     let mut injecting = inject(hit);
     let early = timeout(HOLD_MAX, &mut injecting).await;
     let armed_at = armed.since;

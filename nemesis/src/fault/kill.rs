@@ -20,6 +20,7 @@ pub(super) const KILL: Builtin = Builtin {
     is_standard: true,
     is_outage: true,
     crash_rank: 1,
+    in_virtual_time: true,
     inject: |hit| Box::pin(inject(hit)),
     on_containers: Some(Access::Restart),
     ..Builtin::PLAIN

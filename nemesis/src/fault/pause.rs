@@ -17,6 +17,7 @@ pub(super) const PAUSE: Builtin = Builtin {
     lengths_ms: PAUSES_MS,
     is_standard: true,
     is_outage: true,
+    in_virtual_time: true,
     inject: |hit| Box::pin(inject(hit)),
     on_containers: Some(Access::Pause),
     ..Builtin::PLAIN

@@ -16,6 +16,7 @@ pub(super) const RESTART_STORM: Builtin = Builtin {
     summary: "Kills node processes (SIGKILL) five times in a row, each time up to 300 ms after their restart.",
     nodes_were: "killed and restarted several times",
     lasts: false,
+    in_virtual_time: true,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

@@ -1,7 +1,8 @@
 //! Probes whether links really are cut, or really carry traffic again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 use super::link::{Interference, Link};
 use super::message_switch::MessageSwitch;

@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
-use std::time::{Duration, Instant};
+use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use partita_target::MessageNetwork;
+use tokio::time::Instant;
 
 use super::link::{Endpoint, Interference, Link, LinkFault, LinkFaults, all_links};
 use super::netns::Expected;
@@ -18,6 +19,8 @@ pub(crate) struct MessageSwitch {
     /// Weak, because the relay may outlive the cluster, and must not keep its disks mounted.
     nodes: Vec<Weak<dyn Node>>,
     began: Instant,
+    /// In virtual time, the time of day when it began.
+    pub(crate) start_of_day: Option<SystemTime>,
     /// Its lock is taken before the core's.
     faults: Mutex<LinkFaults>,
     core: Mutex<Core>,
@@ -37,6 +40,7 @@ impl MessageSwitch {
         MessageSwitch {
             nodes,
             began: Instant::now(),
+            start_of_day: None,
             faults: Mutex::default(),
             core: Mutex::default(),
         }
@@ -101,8 +105,14 @@ impl MessageNetwork for MessageSwitch {
         core.arrive(self.began.elapsed(), link, &frame) == Action::PassOn
     }
 
-    fn next_due(&self) -> Option<Instant> {
-        self.core.lock().next_due().map(|due: Duration| self.began + due)
+    fn next_due(&self) -> Option<std::time::Instant> {
+        let due = self.core.lock().next_due();
+        due.map(|due: Duration| (self.began + due).into_std())
+    }
+
+    fn time_of_day(&self) -> SystemTime {
+        let start = self.start_of_day;
+        start.map_or_else(SystemTime::now, |start| start + self.began.elapsed())
     }
 
     fn take_due(&self) -> Option<(Option<usize>, Option<usize>, Vec<u8>)> {

@@ -1,7 +1,8 @@
 //! Probes whether links really delay, drop, duplicate or reorder packets as a fault intends.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 use super::link::{Interference, Jitter, Link};
 use super::message_switch::{MessageSwitch, on_messages};

@@ -6,6 +6,7 @@
 //!
 //! - [`requests`]: the list of requests. To add one, add a line there and a method of that name to `LocalNode`.
 //! - [`local`]: a node that Partita starts on this machine.
+//! - [`virtual_node`]: one that it runs in virtual time.
 //! - [`AttachedNode`]: a node that somebody else started.
 //! - [`process_spec`]: how a node is started, and the state of its process.
 
@@ -14,6 +15,7 @@ mod process_spec;
 mod requests;
 #[cfg(test)]
 mod tests;
+mod virtual_node;
 
 use std::{fmt, io};
 
@@ -24,6 +26,7 @@ pub(crate) use local::{LocalNode, Pipes, Resource, Root, poll, read_from, tail, 
 pub(crate) use local::{run_bounded, unpack_kept_data};
 pub use process_spec::{CommandSpec, Exit, ProcessState, UnexpectedExit};
 pub(crate) use requests::{Request, Response};
+pub(crate) use virtual_node::VirtualNode;
 
 /// Carries out requests on one node. Call it through the typed methods that [`requests`] defines on `dyn Node`.
 pub(crate) trait Node: fmt::Debug + Send + Sync + 'static {

@@ -58,14 +58,18 @@ pub enum ScheduleError {
 pub async fn run(
     nemesis: &Nemesis,
     schedule: &[PlannedFault],
-    stop: watch::Receiver<bool>,
+    mut stop: watch::Receiver<bool>,
 ) -> Result<(), ScheduleError> {
     check(schedule, |name| nemesis.context.find(name))?;
     let start = Instant::now();
     let safety_net = Arc::new(SafetyNet::under(&nemesis.context.cluster));
     let mut turns: BTreeMap<&str, Arc<Mutex<bool>>> = BTreeMap::new();
     let mut tasks = JoinSet::new();
+    // A channel wakes several receivers in a random order, so each fault has one of its own.
+    let mut stops = Vec::new();
     for planned in schedule {
+        let (own_stop, is_stopped) = watch::channel(*stop.borrow());
+        stops.push(own_stop);
         let turn = Arc::clone(turns.entry(&planned.fault).or_default());
         let scheduled = ScheduledFault {
             nemesis: nemesis.clone(),
@@ -74,8 +78,15 @@ pub async fn run(
             turn,
             safety_net: Arc::clone(&safety_net),
         };
-        tasks.spawn(scheduled.run(stop.clone()));
+        tasks.spawn(scheduled.run(is_stopped));
     }
+    let mut passing_on = JoinSet::new();
+    passing_on.spawn(async move {
+        stopped(&mut stop).await;
+        for stop in &stops {
+            stop.send_replace(true);
+        }
+    });
     let mut result = Ok(());
     while let Some(ended) = tasks.join_next().await {
         if let Err(error) = ended {
@@ -187,6 +198,7 @@ impl ScheduledFault {
         let context = &self.nemesis.context;
         if let Some(when) = &self.planned.when {
             let waited = tokio::select! {
+                biased;
                 held = trigger::wait(when, context) => held,
                 () = stopped(&mut stop) => Err("the run ended".into()),
             };
@@ -202,6 +214,7 @@ impl ScheduledFault {
             }
         };
         let mut turn = tokio::select! {
+            biased;
             turn = turn => turn,
             () = stopped(&mut stop) => {
                 return self.skip(began, "the run ended before the last fault of this name was healed".into());
@@ -215,10 +228,11 @@ impl ScheduledFault {
             // The stop came during the wait for other faults. A fault injected now would hit the end of the run.
             return self.skip(began, "the run ended before it began".into());
         }
-        let (mut began, clock_read) = (self.now(), std::time::Instant::now());
+        let (mut began, clock_read) = (self.now(), Instant::now());
         let failpoint = self.planned.settings.text(Failpoint::SETTING);
         let mut injecting = fault.inject(context, &self.planned);
         let injected = tokio::select! {
+            biased;
             injected = &mut injecting => injected,
             () = stopped(&mut stop), if failpoint.is_some() => match context.cluster.imposed_at(self.planned.id) {
                 Some(_) => injecting.await,

@@ -20,6 +20,8 @@ use serde::{Deserialize, Serialize};
 
 use self::choice::Chooser;
 pub(crate) use self::choice::StallOptions;
+#[cfg(target_arch = "x86_64")]
+pub(crate) use self::ptrace_calls::resume_freely;
 use self::tracer::Tracer;
 use crate::procfs;
 

@@ -72,9 +72,9 @@ pub(super) fn resume(thread: i32, stop: Stop) {
     };
 }
 
-/// Lets a thread go on from a system call, and not stop at further ones until it gets a signal.
-pub(super) fn resume_freely(thread: i32) {
-    let _ = request(CONTINUE, thread, 0);
+/// Lets a thread go on, with a signal unless that is 0, and not stop at each further system call.
+pub(crate) fn resume_freely(thread: i32, signal: c_int) {
+    let _ = request(CONTINUE, thread, signal);
 }
 
 /// The call of a thread that has stopped at one; `None` at its exit.

@@ -30,6 +30,9 @@ pub struct ClusterOptions {
     pub latency: Duration,
     /// How delays vary around that.
     pub latency_distribution: LatencyDistribution,
+    /// Whether the run is in virtual time, in which the relay is [stepped](crate::Relay::step).
+    #[doc(hidden)]
+    pub virtual_time: bool,
 }
 
 /// How the delays of messages vary around their mean.

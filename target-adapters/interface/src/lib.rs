@@ -146,8 +146,10 @@ pub use deprecated::*;
 pub use diagnostics::Remark;
 pub use node_role::Role;
 pub use partita_history::{Outcome, Value};
-pub use recorded_message::{CLIENT_NAMES, MESSAGES, RecordedMessage};
+pub use recorded_message::{CLIENT_NAMES, LOG_TIMES, MESSAGES, RecordedMessage};
 pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay, TwinStatus};
+#[doc(hidden)]
+pub use relay::{Sent, Step, Wake};
 pub use status_observer::{Checksum, Observer, Status};
 pub use target::{
     ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, ProcessEnv, Program, RunDefaults, Start, Target,

@@ -5,6 +5,10 @@ use serde::{Deserialize, Serialize};
 /// The file beside a node's data directory that has one [`RecordedMessage`] per line.
 pub const MESSAGES: &str = "messages.jsonl";
 
+/// The file beside it that says, for a run in virtual time, when the node's log had which length: `at_us` and `bytes` on each line.
+#[doc(hidden)]
+pub const LOG_TIMES: &str = "log-times.jsonl";
+
 /// The file in a run directory that gives each process of the history its name in messages, as one JSON object.
 #[doc(hidden)]
 pub const CLIENT_NAMES: &str = "clients.json";

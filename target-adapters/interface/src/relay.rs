@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::process::{ChildStdin, ChildStdout};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
@@ -37,11 +37,50 @@ pub trait Relay: Send + Sync {
         false
     }
 
+    /// In [virtual time](crate::ClusterOptions::virtual_time) a relay has no thread. This reads what the `active` nodes have
+    /// written, and carries the messages that are due. The relay calls `wake` when it needs another step before the next is.
+    #[doc(hidden)]
+    fn step(&self, _active: &[usize], _wake: &Wake) -> Step {
+        Step::default()
+    }
+
     /// Stops carrying messages, and completes their logs. The nodes' pipes stay open.
     ///
     /// # Errors
     /// When the relay itself has lost messages. The run then says nothing about the nodes.
     fn finish(&self) -> Result<MessageStats, String>;
+}
+
+/// Asks for another [step](Relay::step).
+#[doc(hidden)]
+pub type Wake = Arc<dyn Fn() + Send + Sync>;
+
+/// What a [step](Relay::step) of a relay has done.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Step {
+    /// The nodes to whose standard input it has written.
+    pub fed: Vec<usize>,
+    /// The messages that it has taken from nodes.
+    pub sent: Vec<Sent>,
+    /// How many messages anybody has sent so far, which is the id of the next.
+    pub messages: u64,
+    /// When it needs the next step at the latest.
+    pub next_due: Option<Instant>,
+}
+
+/// A message that a node has sent.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Sent {
+    /// The sender.
+    pub node: usize,
+    /// The `type` of its body.
+    pub kind: String,
+    /// Whether it goes to a client of the workload.
+    pub is_to_client: bool,
 }
 
 /// The links over which a [`Relay`] sends, and on which faults act. An end of a link is a node's index, or `None` for the
@@ -59,6 +98,12 @@ pub trait MessageNetwork: Send + Sync {
 
     /// Whether a node has a process that is not paused.
     fn is_running(&self, node: usize) -> bool;
+
+    /// What a clock of a node shows that has no fault.
+    #[doc(hidden)]
+    fn time_of_day(&self) -> SystemTime {
+        SystemTime::now()
+    }
 }
 
 /// How far a [twin](Relay::add_twin) has got.

@@ -55,6 +55,8 @@ impl ClientNames {
     }
 
     pub(super) fn give_back(&mut self, node: usize, name: String, last_id: i64) {
-        self.free[node].push((name, last_id));
+        // Clients that end together do so in any order.
+        let at = self.free[node].partition_point(|(other, _)| *other > name);
+        self.free[node].insert(at, (name, last_id));
     }
 }

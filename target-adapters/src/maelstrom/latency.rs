@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
+use tokio::time::Instant;
 
 use super::message::Party;
 use crate::{ClusterOptions, LatencyDistribution};
@@ -14,12 +16,18 @@ use crate::{ClusterOptions, LatencyDistribution};
 /// How finely lateness is measured, in microseconds.
 const RESOLUTION_US: u128 = 100;
 
+/// How long pipes and relay take for a message in virtual time, in nanoseconds. Without that, no time would pass while nodes keep
+/// answering each other, and two events could have the same time.
+const HOP_NS: Range<u64> = 50_000..250_000;
+
 pub(super) struct Latency {
     mean: Duration,
     distribution: LatencyDistribution,
     seed: u64,
     /// One for each sender and receiver, so that a delay does not depend on how the messages of others happen to interleave.
     streams: HashMap<(Party, Party), ChaCha8Rng>,
+    /// In virtual time, for each sender and receiver: its stream, and when its last message is through.
+    hops: Option<HashMap<(Party, Party), (ChaCha8Rng, Instant)>>,
     /// How many messages were late by how much.
     late: BTreeMap<u64, u64>,
     /// The scheduler's statistics of the router's thread, once it has woken; an error if the kernel has none.
@@ -37,6 +45,7 @@ impl Latency {
             distribution: options.latency_distribution,
             seed: options.seed,
             streams: HashMap::new(),
+            hops: options.virtual_time.then(HashMap::new),
             late: BTreeMap::new(),
             schedstat: None,
             awake: Duration::ZERO,
@@ -49,13 +58,22 @@ impl Latency {
         if self.distribution == LatencyDistribution::Constant {
             return self.mean;
         }
-        let stream = self.streams.entry((from, to)).or_insert_with(|| {
-            let number = |party: Party| party.node().map_or(0, |node| node as u64 + 1);
-            let mut stream = ChaCha8Rng::seed_from_u64(self.seed);
-            stream.set_stream(number(from) << 32 | number(to));
-            stream
-        });
+        let stream = self
+            .streams
+            .entry((from, to))
+            .or_insert_with(|| stream(self.seed, (from, to)));
         self.distribution.quantile(self.mean, stream.random())
+    }
+
+    /// When a message that is sent now is through, apart from its latency. Those of one sender and receiver keep their order.
+    pub(super) fn hop(&mut self, link: (Party, Party), now: Instant) -> Instant {
+        let Some(hops) = &mut self.hops else { return now };
+        let (stream, last) = hops
+            .entry(link)
+            .or_insert_with(|| (stream(!self.seed, link), now));
+        let through = now + Duration::from_nanos(stream.random_range(HOP_NS));
+        *last = through.max(*last + Duration::from_micros(1));
+        *last
     }
 
     /// Call it on the router's thread, whenever that has woken. A pipe does not say when it was written to, but nothing can
@@ -94,6 +112,13 @@ impl Latency {
         };
         percentile(50).zip(percentile(99))
     }
+}
+
+fn stream(seed: u64, (from, to): (Party, Party)) -> ChaCha8Rng {
+    let number = |party: Party| party.node().map_or(0, |node| node as u64 + 1);
+    let mut stream = ChaCha8Rng::seed_from_u64(seed);
+    stream.set_stream(number(from) << 32 | number(to));
+    stream
 }
 
 #[cfg(test)]

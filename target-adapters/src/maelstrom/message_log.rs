@@ -30,19 +30,19 @@ impl MessageLog {
     }
 
     /// Records that a message was sent.
-    pub(super) fn sent(&mut self, envelope: &Envelope) {
+    pub(super) fn sent(&mut self, envelope: &Envelope, at: SystemTime) {
         let body = envelope.message.body.get();
-        self.record(envelope, false, &body[..body.floor_char_boundary(BODY_MAX)]);
+        self.record(envelope, at, false, &body[..body.floor_char_boundary(BODY_MAX)]);
     }
 
     /// Records that it arrived.
-    pub(super) fn arrived(&mut self, envelope: &Envelope) {
-        self.record(envelope, true, "");
+    pub(super) fn arrived(&mut self, envelope: &Envelope, at: SystemTime) {
+        self.record(envelope, at, true, "");
     }
 
-    fn record(&mut self, envelope: &Envelope, arrived: bool, body: &str) {
+    fn record(&mut self, envelope: &Envelope, at: SystemTime, arrived: bool, body: &str) {
         let message = &envelope.message;
-        let since = SystemTime::now().duration_since(UNIX_EPOCH);
+        let since = at.duration_since(UNIX_EPOCH);
         let record = RecordedMessage {
             at_us: since.map_or(0, |since| u64::try_from(since.as_micros()).unwrap_or(u64::MAX)),
             arrived,

@@ -227,18 +227,20 @@ impl NodeProcess {
         self.unwritten.len() + in_pipe.map_or(0, |bytes| bytes as usize)
     }
 
-    /// Writes as much to its standard input as fits.
-    pub(super) fn write(&mut self) {
+    /// Writes as much to its standard input as fits. Returns whether that was anything.
+    pub(super) fn write(&mut self) -> bool {
+        let before = self.unwritten.len();
         while !self.unwritten.is_empty()
             && let Some(input) = &mut self.input
         {
             match input.write(self.unwritten.as_slices().0) {
                 Ok(length) => drop(self.unwritten.drain(..length)),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
                 // It has ended, but what it wrote before may still be unread.
                 Err(_) => (self.input, self.unwritten) = Default::default(),
             }
         }
+        self.unwritten.len() < before
     }
 
     /// Reads once from its standard output. Returns the messages that are complete; `None` if there was nothing to read.

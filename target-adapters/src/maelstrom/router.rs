@@ -1,4 +1,5 @@
-//! Routes all messages between nodes, clients and services, on the thread of the [relay](super::relay).
+//! Routes all messages between nodes, clients and services, on the thread of the [relay](super::router_thread), or in
+//! virtual time step by step.
 //!
 //! ```text
 //! a node's standard output --\                                     /--> a node's standard input
@@ -15,12 +16,14 @@ use std::process::{ChildStdin, ChildStdout};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use partita_target::{Sent, Step};
 use serde_json::Value as Json;
 use tokio::sync::mpsc::UnboundedSender;
+use tokio::time::Instant;
 
 use super::client_names::init_client;
 use super::diagnostics::{DiagnosticKind, Diagnostics, quoted};
@@ -37,6 +40,9 @@ use crate::{ClusterOptions, MessageCounts, MessageNetwork, MessageStats, Node, T
 const TICK: Duration = Duration::from_millis(100);
 /// The most that may wait for its latency or its receiver, in bytes.
 const WAITING_MAX: usize = 256 << 20;
+
+/// How much of a node's output is read at once.
+pub(super) const BUFFER_BYTES: usize = 1 << 16;
 
 /// What other threads ask of the relay.
 pub(super) enum Command {
@@ -69,7 +75,7 @@ pub(super) struct Router {
     /// Whether each node is ready for clients, for other threads to see.
     pub(super) are_up: Arc<[AtomicBool]>,
     /// By name: the node that each has connected to, and where its messages go.
-    clients: HashMap<String, (usize, UnboundedSender<Message>)>,
+    clients: BTreeMap<String, (usize, UnboundedSender<Message>)>,
     services: Services,
     network: Arc<dyn MessageNetwork>,
     latency: Latency,
@@ -80,6 +86,9 @@ pub(super) struct Router {
     /// One figure of those, for other threads to see.
     pub(super) sent_by_servers: Arc<AtomicU64>,
     pub(super) read_effects: ReadEffects,
+    next_tick: Instant,
+    /// In virtual time: what nodes have sent in this step.
+    sent: Option<Vec<Sent>>,
 }
 
 impl Router {
@@ -106,13 +115,15 @@ impl Router {
             read_effects: ReadEffects::new(names.len(), remarks),
             sent_by_servers: Arc::default(),
             names,
-            clients: HashMap::new(),
+            clients: BTreeMap::new(),
             services: Services::default(),
             network,
             latency: Latency::new(options),
             queue: BTreeMap::new(),
             queued_bytes: 0,
             stats: MessageStats::default(),
+            next_tick: Instant::now() + TICK,
+            sent: options.virtual_time.then(Vec::new),
         })
     }
 
@@ -126,6 +137,11 @@ impl Router {
         waker: &UnixStream,
     ) -> Result<MessageStats, String> {
         let carried = self.carry(commands, waker);
+        self.finish(carried)
+    }
+
+    /// Ends the router, which has `carried` all messages or not.
+    pub(super) fn finish(&mut self, carried: io::Result<()>) -> Result<MessageStats, String> {
         self.logs.iter_mut().for_each(MessageLog::flush);
         self.are_up.iter().for_each(|is_up| is_up.store(false, Relaxed));
         self.clients.clear();
@@ -136,43 +152,65 @@ impl Router {
     }
 
     fn carry(&mut self, commands: &Receiver<Command>, mut waker: &UnixStream) -> io::Result<()> {
-        let mut buffer = vec![0; 1 << 16];
-        let mut next_tick = Instant::now() + TICK;
+        let mut buffer = vec![0; BUFFER_BYTES];
         loop {
-            let (has_commands, have_written) = self.wait(waker, next_tick)?;
+            let (has_commands, have_written) = self.wait(waker)?;
             self.latency.woke();
-            for node in have_written {
-                self.read(node, &mut buffer);
-            }
             if has_commands {
                 let _ = waker.read(&mut buffer);
-                loop {
-                    match commands.try_recv() {
-                        Ok(Command::Finish) | Err(TryRecvError::Disconnected) => return Ok(()),
-                        Ok(command) => self.handle_command(command, &mut buffer),
-                        Err(TryRecvError::Empty) => break,
-                    }
-                }
             }
-            if Instant::now() >= next_tick {
-                self.tick()?;
-                next_tick = Instant::now() + TICK;
+            if self.step(&have_written, commands, &mut buffer)?.is_none() {
+                return Ok(());
             }
-            self.release_due();
-            if let Some(twin) = self.processes.get_mut(self.names.len()) {
-                self.twins.replay(twin);
-            }
-            self.processes.iter_mut().for_each(NodeProcess::write);
         }
     }
 
-    /// Waits until there is something to do. Returns whether there are commands, and which nodes have written.
-    fn wait(&self, waker: &UnixStream, next_tick: Instant) -> io::Result<(bool, Vec<usize>)> {
+    /// Reads what these nodes have written, follows the commands, and passes on the messages that are due. `None` if it was told to
+    /// finish.
+    ///
+    /// # Errors
+    /// When it can't carry all messages.
+    pub(super) fn step(
+        &mut self,
+        have_written: &[usize],
+        commands: &Receiver<Command>,
+        buffer: &mut [u8],
+    ) -> io::Result<Option<Step>> {
+        for &node in have_written {
+            // A node in virtual time does not write meanwhile, and may have ended.
+            while self.read(node, buffer) && self.sent.is_some() {}
+        }
+        loop {
+            match commands.try_recv() {
+                Ok(Command::Finish) | Err(TryRecvError::Disconnected) => return Ok(None),
+                Ok(command) => self.handle_command(command, buffer),
+                Err(TryRecvError::Empty) => break,
+            }
+        }
+        if Instant::now() >= self.next_tick {
+            self.tick()?;
+            self.next_tick = Instant::now() + TICK;
+        }
+        self.release_due();
+        if let Some(twin) = self.processes.get_mut(self.names.len()) {
+            self.twins.replay(twin);
+        }
+        let mut step = Step::default();
+        step.fed = Vec::from_iter((0..self.processes.len()).filter(|&node| self.processes[node].write()));
+        step.sent = self.sent.as_mut().map(std::mem::take).unwrap_or_default();
+        (step.messages, step.next_due) = (self.stats.all().sent, Some(self.next_due().into_std()));
+        Ok(Some(step))
+    }
+
+    fn next_due(&self) -> Instant {
         let queued = self.queue.first_key_value().map(|(&(due, _), _)| due);
-        let due = [queued, self.network.next_due()].into_iter().flatten();
-        let time = due
-            .fold(next_tick, Instant::min)
-            .saturating_duration_since(Instant::now());
+        let due = [queued, self.network.next_due().map(Instant::from_std)];
+        due.into_iter().flatten().fold(self.next_tick, Instant::min)
+    }
+
+    /// Waits until there is something to do. Returns whether there are commands, and which nodes have written.
+    fn wait(&self, waker: &UnixStream) -> io::Result<(bool, Vec<usize>)> {
+        let time = self.next_due().saturating_duration_since(Instant::now());
         // Rounded up, so that no message is early, and those of one millisecond share a wake-up.
         let timeout = PollTimeout::try_from(time.as_nanos().div_ceil(1_000_000)).unwrap_or(PollTimeout::MAX);
         let mut files = vec![PollFd::new(waker.as_fd(), PollFlags::POLLIN)];
@@ -341,8 +379,14 @@ impl Router {
 
     fn send(&mut self, from: Party, to: Party, message: Message) {
         let envelope = self.number(from, to, message);
-        let mut due = Instant::now();
-        self.read_effects.sent(&envelope, due);
+        if let (Some(all), Party::Node(node)) = (&mut self.sent, from) {
+            let mut sent = Sent::default();
+            (sent.node, sent.kind, sent.is_to_client) = (node, envelope.kind.clone(), to == Party::Client);
+            all.push(sent);
+        }
+        let now = Instant::now();
+        self.read_effects.sent(&envelope, now.into_std());
+        let mut due = self.latency.hop((from, to), now);
         if !envelope.is_of_clients() {
             due += self.latency.draw((from, to));
         }
@@ -363,7 +407,8 @@ impl Router {
         };
         self.counts(&envelope).sent += 1;
         self.sent_by_servers.store(self.stats.servers.sent, Relaxed);
-        self.log(from, to).sent(&envelope);
+        let now = self.network.time_of_day();
+        self.log(from, to).sent(&envelope, now);
         envelope
     }
 
@@ -452,7 +497,8 @@ impl Router {
                 // A twin is another caller, whose answers must find their way back to it.
                 let caller = envelope.from.label(&envelope.message.src);
                 let src = std::mem::replace(&mut envelope.message.src, caller);
-                if let Some((mut answer, is_stale)) = self.services.answer(&envelope.message, Instant::now())
+                if let Some((mut answer, is_stale)) =
+                    self.services.answer(&envelope.message, Instant::now().into_std())
                 {
                     if is_stale && let Party::Node(node) = envelope.from {
                         self.read_effects.got_stale_value(node);
@@ -471,7 +517,8 @@ impl Router {
 
     fn arrived(&mut self, envelope: &Envelope) {
         self.counts(envelope).received += 1;
-        self.log(envelope.to, envelope.from).arrived(envelope);
+        let now = self.network.time_of_day();
+        self.log(envelope.to, envelope.from).arrived(envelope, now);
     }
 
     /// The log for what happens at one end of a message. Only nodes have logs, and a service may answer a client.

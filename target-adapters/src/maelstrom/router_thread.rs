@@ -1,20 +1,22 @@
 //! The relay: the thread that runs the [router](super::router), and what the controller and clients use to reach it.
+//! In virtual time there is no thread, and the cluster steps the router between the turns of the nodes.
 
 use std::io::{self, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::{ChildStdin, ChildStdout};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, Mutex, OnceLock, mpsc};
 use std::thread::JoinHandle;
 
+use partita_target::{Step, Wake};
 use serde_json::Value as Json;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::client_names::ClientNames;
 use super::diagnostics::Diagnostics;
 use super::message::Message;
-use super::router::{Command, Router};
+use super::router::{BUFFER_BYTES, Command, Router};
 use crate::{
     BoxFuture, CLIENT_NAMES, ClusterOptions, MessageNetwork, MessageStats, Node, Observer, Relay, Status,
     TwinStatus, lock,
@@ -23,14 +25,23 @@ use crate::{
 /// What a node that is up is called in reports.
 const ROLE: &str = "node";
 
+/// What takes the router from one step to the next.
+enum Driver {
+    Thread(JoinHandle<Result<MessageStats, String>>),
+    /// The cluster, in virtual time. With the router's commands, its buffer, and whether it has carried all messages.
+    Cluster(mpsc::Receiver<Command>, Vec<u8>, io::Result<()>),
+}
+
 /// The thread ends when this is dropped.
 pub(super) struct MaelstromRelay {
     commands: mpsc::Sender<Command>,
     /// Wakes the thread. After `commands`, so that it finds them closed when this is.
     waker: UnixStream,
-    thread: Mutex<Option<JoinHandle<Result<MessageStats, String>>>>,
+    /// Takes its place in virtual time.
+    wake: OnceLock<Wake>,
+    driver: Mutex<Option<Driver>>,
     /// It has the nodes' pipes, which must stay open after the thread has ended: a node would take that as its own end.
-    _router: Arc<Mutex<Router>>,
+    router: Arc<Mutex<Router>>,
     network: Arc<dyn MessageNetwork>,
     are_up: Arc<[AtomicBool]>,
     heard: Arc<[AtomicU64]>,
@@ -59,15 +70,22 @@ impl MaelstromRelay {
         let (waker, wake_ups) = UnixStream::pair()?;
         waker.set_nonblocking(true)?;
         let router = Arc::new(Mutex::new(router));
-        let of_thread = Arc::clone(&router);
-        let thread = std::thread::Builder::new().name("relay".into());
-        let thread = thread.spawn(move || lock(&of_thread).run(&received, &wake_ups))?;
+        let driver = if options.virtual_time {
+            Driver::Cluster(received, vec![0; BUFFER_BYTES], Ok(()))
+        } else {
+            let (router, thread) = (
+                Arc::clone(&router),
+                std::thread::Builder::new().name("relay".into()),
+            );
+            Driver::Thread(thread.spawn(move || lock(&router).run(&received, &wake_ups))?)
+        };
         let data = |node: &Node| options.directory.join("nodes").join(&node.name).join("data");
         Ok(MaelstromRelay {
             commands,
             waker,
-            thread: Mutex::new(Some(thread)),
-            _router: router,
+            wake: OnceLock::new(),
+            driver: Mutex::new(Some(driver)),
+            router,
             network,
             are_up,
             heard: heard_by_nodes,
@@ -85,14 +103,20 @@ impl MaelstromRelay {
     /// If the thread has ended, [`finish`](Relay::finish) says why.
     fn ask(&self, command: Command) {
         if self.commands.send(command).is_ok() {
-            // If the socket is full, a wake-up is pending.
-            let _ = (&self.waker).write(&[0]);
+            match self.wake.get() {
+                Some(wake) => wake(),
+                // If the socket is full, a wake-up is pending.
+                None => drop((&self.waker).write(&[0])),
+            }
         }
     }
 
-    /// Whether the thread has ended before it was told to.
+    /// Whether the router has ended before it was told to.
     pub(super) fn has_failed(&self) -> bool {
-        lock(&self.thread).as_ref().is_some_and(JoinHandle::is_finished)
+        lock(&self.driver).as_ref().is_some_and(|driver| match driver {
+            Driver::Thread(thread) => thread.is_finished(),
+            Driver::Cluster(.., carried) => carried.is_err(),
+        })
     }
 
     /// Whether a node is ready for clients; if not, why.
@@ -159,13 +183,29 @@ impl Relay for MaelstromRelay {
         self.reads_have_effects.load(Relaxed)
     }
 
+    fn step(&self, active: &[usize], wake: &Wake) -> Step {
+        self.wake.get_or_init(|| Arc::clone(wake));
+        let mut driver = lock(&self.driver);
+        let Some(Driver::Cluster(commands, buffer, carried @ Ok(()))) = &mut *driver else {
+            return Step::default();
+        };
+        let step = lock(&self.router).step(active, commands, buffer);
+        step.map_err(|error| *carried = Err(error))
+            .ok()
+            .flatten()
+            .unwrap_or_default()
+    }
+
     fn finish(&self) -> Result<MessageStats, String> {
         // Only diagrams need it, so an error does not stop the test.
         let names = serde_json::to_vec(&lock(&self.client_names).by_process).unwrap_or_default();
         let _ = std::fs::write(&self.client_names_file, names);
         self.ask(Command::Finish);
-        let thread = lock(&self.thread).take().ok_or("the relay has finished before")?;
-        thread.join().map_err(|_| "the relay panicked")?
+        let driver = lock(&self.driver).take().ok_or("the relay has finished before")?;
+        match driver {
+            Driver::Thread(thread) => thread.join().map_err(|_| "the relay panicked")?,
+            Driver::Cluster(.., carried) => lock(&self.router).finish(carried),
+        }
     }
 }
 

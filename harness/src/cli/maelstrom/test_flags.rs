@@ -99,6 +99,9 @@ pub(super) struct TestFlags {
     /// The seed of everything random; each further test takes the next
     #[arg(long, help_heading = OURS, default_value = "random", value_parser = plan::seed)]
     seed: u64,
+    /// Run the nodes one thread at a time on a simulated clock, so that a seed repeats exactly
+    #[arg(long, help_heading = OURS)]
+    virtual_time: bool,
     /// Print the equal `partita run` command, and run nothing
     #[arg(long, help_heading = OURS)]
     pub(super) print_command: bool,
@@ -163,6 +166,7 @@ impl TestFlags {
             rate: Some(self.rate),
             time_limit_ms: Some(self.time_limit),
             latency_ms: self.latency,
+            virtual_time: self.virtual_time,
             max_msgs_per_op: self.max_msgs_per_op,
             max_median_latency_ms: self.max_median_latency,
             max_stable_latency_ms: self.max_stable_latency,
@@ -193,7 +197,7 @@ impl TestFlags {
             let fault = name.split(':').next().and_then(fault::find);
             *name == "none" || fault.is_some_and(|fault| fault.facts().networks.contains(&NetworkKind::Proxy))
         };
-        if faults.iter().all(needs_no_namespace) {
+        if faults.iter().all(needs_no_namespace) && !self.virtual_time {
             request.network = NetworkKind::Proxy.to_string();
         }
 

@@ -7,6 +7,19 @@ use partita_nemesis::sandbox::{NetworkKind, Sandbox};
 use crate::plan::{Placement, Plan};
 
 pub(crate) fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<()> {
+    if plan.virtual_time {
+        // A plan may have been edited. The rest is about mechanisms that virtual time does without.
+        let real = plan.planned().find(|(fault, _)| !fault.facts().in_virtual_time);
+        return match real
+            .map(|(fault, _)| fault.name())
+            .or(plan.disk_faults().pop_first())
+        {
+            Some(name) => bail!(
+                "fault `{name}` is not possible in virtual time as it is planned: leave one of the two out"
+            ),
+            None => Ok(()),
+        };
+    }
     for fault in plan.asked_by_name() {
         if !fault.facts().networks.contains(&sandbox.kind()) && !plan.placement.has_containers() {
             bail!(

@@ -5,7 +5,7 @@ mod visited_crash_points;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::Context;
 use partita_generator::faults::PlannedFault;
@@ -15,6 +15,7 @@ use partita_nemesis::fault::Observer as _;
 use partita_nemesis::schedule::{self, ScheduleError};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use self::fault_timing::{Action, Impact, Limits, Measured, Pacer, RunState, median};
 use super::controller_observations::Observations;
@@ -91,7 +92,7 @@ impl<'a> FaultDriver<'a> {
     pub(super) async fn until_the_end(&mut self, online: &OnlineChecker) {
         let (recorder, plan) = (&self.live.recorder, self.run.plan);
         if self.pacer.is_none() {
-            return tokio::time::sleep_until((recorder.moment(0) + plan.time_limit()).into()).await;
+            return tokio::time::sleep_until(recorder.moment(0) + plan.time_limit()).await;
         }
         while self.result.is_ok() && self.step(online).await {
             tokio::time::sleep(TICK).await;
@@ -123,7 +124,11 @@ impl<'a> FaultDriver<'a> {
         }
         let search = self.live.faults.cluster.crash_points().clone();
         if !search.visits.is_empty() {
-            visited_crash_points::name_in(&mut carried_out, &search.visits, self.live.recorder.moment(0));
+            visited_crash_points::name_in(
+                &mut carried_out,
+                &search.visits,
+                self.live.recorder.moment(0).into_std(),
+            );
         }
         if plan.faults.iter().any(failpoints::searches) {
             let text = serde_json::to_string(&search.own)?;

@@ -27,7 +27,7 @@ use crate::node::process_spec::{CommandSpec, Exit, Exits, ProcessState, Unexpect
 use crate::{fd_limit, procfs};
 
 /// How many lines of its log are kept with an unexpected exit.
-const LAST_LINES: usize = 3;
+pub(in crate::node) const LAST_LINES: usize = 3;
 
 /// Takes the standard input and output of each process of a node.
 pub(crate) struct Pipes(pub(crate) Box<dyn Fn(ChildStdin, ChildStdout) + Send + Sync>);

@@ -223,12 +223,17 @@ impl LocalNode {
 }
 
 fn describe(kind: ClockKind, reading: &Reading) -> String {
-    let seconds = reading.ahead.unsigned_abs() as f64 / 1e9;
-    let side = if reading.ahead < 0 { "behind" } else { "ahead of" };
     let verdict = if reading.is_as_wanted() {
         ""
     } else {
         ", which is not as intended"
     };
-    format!("{} clock {seconds:.3} s {side} ours{verdict}", kind.name())
+    describe_offset(kind, reading.ahead) + verdict
+}
+
+/// Describes a clock that is this many nanoseconds ahead.
+pub(in crate::node) fn describe_offset(kind: ClockKind, ahead: i64) -> String {
+    let seconds = ahead.unsigned_abs() as f64 / 1e9;
+    let side = if ahead < 0 { "behind" } else { "ahead of" };
+    format!("{} clock {seconds:.3} s {side} ours", kind.name())
 }

@@ -26,13 +26,16 @@ use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
 
+pub(super) use self::child::LAST_LINES;
 use self::child::Process;
 pub(crate) use self::child::{Pipes, Root, tied_to_thread};
+pub(super) use self::clock_requests::describe_offset;
 pub(crate) use self::crash_copy::unpack_kept_data;
 pub use self::crash_copy::{DATA_AT_CRASH, KeptData};
 pub(crate) use self::diagnostics_requests::run_bounded;
 pub use self::diagnostics_requests::{CommandEnd, ProcessThreads};
 use self::expected_exit::ExpectedExit;
+pub(super) use self::log_tail::last_words;
 pub(crate) use self::log_tail::{read_from, tail};
 pub(crate) use self::rlimit::Resource;
 use super::process_spec::Exits;

@@ -1,0 +1,141 @@
+//! A cluster in [virtual time](crate::virtual_time), which is the paused clock of the caller's runtime.
+//!
+//! That runtime has one thread, on which clients and faults take their turns with the nodes. When all wait, its clock jumps.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use futures_util::FutureExt as _;
+use parking_lot::Mutex;
+use partita_target::{Step, Wake};
+use tokio::sync::Notify;
+use tokio::time::{Instant, advance, sleep_until};
+
+use super::stdio_cluster::RelaySlot;
+use super::{Cluster, ClusterError, folders, system};
+use crate::clock::{SHARED_MEMORY, own_shared_memory};
+use crate::network::MessageSwitch;
+use crate::node::{Node, VirtualNode};
+use crate::sandbox::{NetworkKind, Sandbox};
+use crate::virtual_time::{Supervisor, since};
+
+/// The runtime's timers fire only on whole ticks.
+const TICK: Duration = Duration::from_millis(1);
+
+impl Cluster {
+    /// Like [`relayed`](Cluster::relayed), in virtual time. Its nodes run only during [`pass_time`](Cluster::pass_time). `program` is
+    /// the file that they will start from.
+    #[doc(hidden)]
+    pub fn in_virtual_time(
+        sandbox: &Sandbox,
+        names: &[String],
+        run_dir: &Path,
+        (program, seed): (&Path, u64),
+    ) -> Result<Arc<Cluster>, ClusterError> {
+        crate::fd_limit::allow_many();
+        let (folders, slot) = (folders(names, run_dir)?, RelaySlot::default());
+        let supervisor = Supervisor::new(seed, names.len(), sandbox.has_own_mounts());
+        let supervisor = Arc::new(Mutex::new(supervisor.map_err(system("start a thread"))?));
+        let has_own_folder = sandbox.has_own_mounts()
+            && own_shared_memory(&[program, &folders[0]]).map_err(system("mount a folder for the nodes"))?;
+        let node = |index: usize| -> Arc<dyn Node> {
+            Arc::new(VirtualNode {
+                index,
+                name: names[index].clone(),
+                folder: folders[index].clone(),
+                seen_at: has_own_folder.then(|| Path::new(SHARED_MEMORY).join(&names[index])),
+                supervisor: Arc::clone(&supervisor),
+                pipes: slot.pipes(index),
+                past: Mutex::default(),
+            })
+        };
+        let nodes = Vec::from_iter((0..names.len()).map(node));
+        let mut switch = MessageSwitch::new(nodes.iter().map(Arc::downgrade).collect());
+        switch.start_of_day = Some(supervisor.lock().time_of_day());
+        let mut cluster = Cluster::of_relay(sandbox, names, folders, nodes, switch, slot);
+        // Whatever the machine allows, the switch of messages has every fault of a network.
+        (cluster.kind, cluster.supervisor) = (NetworkKind::Switch, Some(supervisor));
+        Ok(Arc::new(cluster))
+    }
+
+    /// What a clock of a node shows that has no fault.
+    #[doc(hidden)]
+    pub fn time_of_day(&self) -> SystemTime {
+        let supervisor = self.supervisor.as_ref();
+        supervisor.map_or_else(SystemTime::now, |supervisor| supervisor.lock().time_of_day())
+    }
+
+    /// Runs the nodes of a cluster in virtual time, and the relay between them, until this is dropped or `see` returns false. That
+    /// gets each step of the relay. In real time it never returns.
+    ///
+    /// # Errors
+    /// When a node can't run in virtual time.
+    #[doc(hidden)]
+    pub async fn pass_time(&self, mut see: impl FnMut(&Step) -> bool) -> Result<(), String> {
+        let Some(supervisor) = &self.supervisor else {
+            return std::future::pending().await;
+        };
+        let (origin, stirred) = (supervisor.lock().origin, Arc::<Notify>::default());
+        let notify = Arc::clone(&stirred);
+        let wake: Wake = Arc::new(move || notify.notify_one());
+        supervisor.lock().stirred = Arc::clone(&stirred);
+        loop {
+            let mut active = Vec::new();
+            let next_message = loop {
+                let step = self.relay().map(|relay| relay.step(&active, &wake));
+                let mut step = step.unwrap_or_default();
+                if !see(&step) {
+                    return Ok(());
+                }
+                // The pipes that were emptied have room again.
+                active.append(&mut step.fed);
+                let ran = supervisor.lock().run(&active);
+                active = ran.map_err(|(node, stuck)| format!("{} {stuck}", self.name(node)))?;
+                if active.is_empty() {
+                    break step.next_due.map(|due| since(origin, due.into()));
+                }
+                // So that an exit is recorded now.
+                for &node in &active {
+                    self.status(node);
+                }
+            };
+            // Clients take their replies before time passes.
+            tokio::task::yield_now().await;
+            if stirred.notified().now_or_never().is_none() {
+                let next = supervisor.lock().next_due().into_iter().chain(next_message).min();
+                wait(
+                    origin,
+                    next.map(|next| Duration::from_nanos(next.cast_unsigned())),
+                    &stirred,
+                )
+                .await;
+            }
+        }
+    }
+}
+
+/// Lets time pass until `next` after the origin, or only as long as nothing else happens.
+async fn wait(origin: Instant, next: Option<Duration>, stirred: &Notify) {
+    let now = origin.elapsed();
+    let last_tick = |time: Duration| Duration::from_millis(time.as_millis() as u64);
+    let next_tick = last_tick(now) + TICK;
+    // Between two ticks no timer can fire. From one, the runtime moves its clock by whole ticks.
+    if last_tick(now) < now || next.is_some_and(|next| next < next_tick) {
+        return advance(
+            next.map_or(next_tick, |next| next.min(next_tick))
+                .saturating_sub(now),
+        )
+        .await;
+    }
+    // The runtime takes no timer for more than two years.
+    let until = last_tick(
+        next.unwrap_or(Duration::MAX)
+            .min(now + Duration::from_secs(3_600)),
+    );
+    tokio::select! {
+        biased;
+        () = stirred.notified() => {}
+        () = sleep_until(origin + until) => {}
+    }
+}

@@ -1,0 +1,359 @@
+//! Runs the threads of a node, one at a time, until all wait.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::process::{ChildStdin, ChildStdout};
+
+use nix::libc;
+
+use super::launch::{Launch, launch};
+use super::state::{Call, Process, Thread, Traced};
+use super::tracee::{self, Event, Tracee};
+use super::waits::{Answer, Awaited, Wait, Wakeup};
+use super::{clock_page, system_calls};
+use crate::clock::ClockKind;
+use crate::procfs;
+use crate::virtual_time::choices::Choices;
+use crate::virtual_time::node_clocks::NodeClocks;
+use crate::virtual_time::watchdog::Watchdog;
+use crate::virtual_time::{Stuck, Time};
+
+/// How often a node may stop while time stands still. A start of the JVM takes a few thousand.
+const STOPS_MAX: u32 = 250_000;
+/// How often a process may read the clock in one moment before that counts as polling, and how often once it does.
+const READINGS: i64 = 5_000;
+const READINGS_WHILE_POLLING: i64 = 50;
+
+/// The moment in which a node runs.
+#[derive(Clone, Copy)]
+struct Moment<'a> {
+    now: Time,
+    clocks: &'a NodeClocks,
+}
+
+impl Traced {
+    pub(in crate::virtual_time) fn start(
+        how: &Launch,
+        choices: Choices,
+        now: Time,
+    ) -> io::Result<(Traced, ChildStdin, ChildStdout)> {
+        let (first, input, output) = launch(how, system_calls::HANDLED)?;
+        let mut node = Traced {
+            group: first.0,
+            choices,
+            threads: Vec::new(),
+            started_threads: 0,
+            processes: BTreeMap::new(),
+            timers: BTreeMap::new(),
+            output: rustix::fs::fstat(&output)?.st_ino,
+            messages: 0,
+            random_requests: BTreeMap::new(),
+            is_signalled: false,
+            exit: None,
+            stops: (now, 0),
+        };
+        node.add_thread(first, first.0, now + choices.start_delay())?;
+        node.processes.insert(first.0, Process::new(first.0, 0, 0)?);
+        node.prepare_program(first)?;
+        Ok((node, input, output))
+    }
+
+    /// Runs its threads until all wait, or its first process has ended. Returns whether anything happened.
+    pub(in crate::virtual_time) fn run(
+        &mut self,
+        now: Time,
+        clocks: &NodeClocks,
+        watchdog: &Watchdog,
+    ) -> Result<bool, Stuck> {
+        if self.stops.0 != now {
+            self.stops = (now, 0);
+        }
+        self.fire_timers(now);
+        let mut has_run = false;
+        while self.exit.is_none() {
+            has_run |= self.continue_writes();
+            let Some((at, why)) = self.next_thread(now) else {
+                break;
+            };
+            let thread = &mut self.threads[at];
+            if let Some(wait) = thread.wait.take() {
+                wait.end(thread.tracee, thread.registers, why, now);
+            }
+            let tracee = thread.tracee;
+            self.turn(tracee, Moment { now, clocks }, watchdog)?;
+            has_run = true;
+        }
+        self.is_signalled = false;
+        Ok(has_run)
+    }
+
+    /// Goes on with the writes that wait for room. Returns whether any got further.
+    fn continue_writes(&mut self) -> bool {
+        let mut has_written = false;
+        for wait in self.threads.iter_mut().filter_map(|thread| thread.wait.as_mut()) {
+            if let Awaited::Room(write) = &mut wait.on {
+                let before = write.written;
+                wait.until = write.proceed().then_some(0);
+                has_written |= write.written > before;
+            }
+        }
+        has_written
+    }
+
+    /// Of the threads that can run, the one that the seed prefers. Those that poll let the others go first.
+    fn next_thread(&self, now: Time) -> Option<(usize, Wakeup)> {
+        let round = self.messages + self.started_threads;
+        let ready = self.threads.iter().enumerate().filter_map(|(at, thread)| {
+            let why = self.wakeup(thread, now)?;
+            Some(((thread.idle, self.choices.rank(thread.number, round)), (at, why)))
+        });
+        ready.min_by_key(|(rank, _)| *rank).map(|(_, next)| next)
+    }
+
+    fn wakeup(&self, thread: &Thread, now: Time) -> Option<Wakeup> {
+        let wait = thread.wait.as_ref()?;
+        let is_ready = match &wait.on {
+            Awaited::Files(files) => files.is_ready(),
+            &Awaited::Child(child) => self.can_collect(thread.process, child),
+            Awaited::Vfork(child) => !self.processes.contains_key(child),
+            _ => false,
+        };
+        if is_ready {
+            Some(Wakeup::Ready)
+        } else if self.is_signalled && wait.is_interrupted(thread.tracee) {
+            Some(Wakeup::Signal)
+        } else {
+            wait.until.filter(|&until| until <= now).map(|_| Wakeup::Timeout)
+        }
+    }
+
+    /// Whether waiting for this child, or for any if it is not positive, returns at once.
+    fn can_collect(&self, parent: i32, child: i32) -> bool {
+        let is_meant = |pid: i32| child <= 0 || pid == child;
+        let mut ended = self
+            .processes
+            .get(&parent)
+            .into_iter()
+            .flat_map(|it| &it.ended_children);
+        ended.any(|&pid| is_meant(pid) && procfs::exists(pid))
+            || !self
+                .processes
+                .iter()
+                .any(|(&pid, it)| it.parent == parent && is_meant(pid))
+    }
+
+    /// Runs a thread until it waits or ends.
+    fn turn(&mut self, mut tracee: Tracee, moment: Moment<'_>, watchdog: &Watchdog) -> Result<(), Stuck> {
+        let mut signal = 0;
+        while let Some(at) = self
+            .position(tracee)
+            .filter(|&at| self.threads[at].wait.is_none())
+        {
+            self.stops.1 += 1;
+            if self.stops.1 > STOPS_MAX {
+                return Err(Stuck::Restless(STOPS_MAX));
+            }
+            self.set_clock_page(at, moment);
+            let call = self.threads[at].registers.orig_rax as libc::c_long;
+            tracee.resume(std::mem::take(&mut signal));
+            let (event, early) = watchdog.during(self.group, tracee.0, || self.next_event(&mut tracee))?;
+            let Some(at) = self.position(tracee) else { break };
+            // These fail only if the thread was killed from outside, which the next wait says.
+            match event {
+                Event::Ended(status) => self.has_ended(tracee, status, call == libc::SYS_exit),
+                Event::Call => self.answer(at, moment)?,
+                Event::Cloned | Event::Vforked => drop(self.has_cloned(at, event, early, moment.now)),
+                Event::Executed => drop(self.prepare_program(tracee)),
+                Event::Signal(libc::SIGSEGV) if read_cycle_counter(tracee, moment) => {}
+                // A node that stops itself would stay stopped in the kernel.
+                Event::Signal(libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) => {}
+                Event::Signal(number) => signal = number,
+            }
+            self.collect_killed();
+        }
+        Ok(())
+    }
+
+    fn position(&self, tracee: Tracee) -> Option<usize> {
+        self.threads.iter().position(|thread| thread.tracee == tracee)
+    }
+
+    fn set_clock_page(&mut self, at: usize, Moment { now, clocks }: Moment<'_>) {
+        let thread = &self.threads[at];
+        if let Some(process) = self.processes.get_mut(&thread.process)
+            && process.clock_set.replace(now) != Some(now)
+        {
+            let readings = if thread.is_polling() {
+                READINGS_WHILE_POLLING
+            } else {
+                READINGS
+            };
+            clock_page::set(thread.tracee, process.clock_page, clocks, now, readings);
+        }
+    }
+
+    /// Waits for the running thread. Others of the group can only end meanwhile, or stop for the first time, which the second
+    /// result says. A thread that starts a program gets the id of its process.
+    fn next_event(&mut self, running: &mut Tracee) -> (Event, bool) {
+        let mut has_new_thread = false;
+        loop {
+            match tracee::next_event(self.group) {
+                None => return (Event::Ended(libc::SIGKILL), false),
+                Some((tracee, event)) if tracee == *running => return (event, has_new_thread),
+                Some((tracee, Event::Executed)) => {
+                    self.threads.retain(|thread| thread.tracee != tracee);
+                    if let Some(at) = self.position(*running) {
+                        (self.threads[at].tracee, *running) = (tracee, tracee);
+                    }
+                    return (Event::Executed, false);
+                }
+                Some((tracee, Event::Ended(status))) => self.forget(tracee, status),
+                Some(_) => has_new_thread = true,
+            }
+        }
+    }
+
+    fn answer(&mut self, at: usize, Moment { now, clocks }: Moment<'_>) -> Result<(), Stuck> {
+        let thread = &mut self.threads[at];
+        let (tracee, process) = (thread.tracee, thread.process);
+        let Ok(registers) = tracee.registers() else {
+            return Ok(());
+        };
+        thread.registers = registers;
+        let mut call = Call {
+            node: self,
+            at,
+            tracee,
+            process,
+            now,
+            clocks,
+        };
+        let number = registers.orig_rax as libc::c_long;
+        match system_calls::handle(&mut call, number, tracee::arguments(&registers)) {
+            Ok(Answer::Pass) | Err(_) => {}
+            Ok(Answer::Return(result)) => tracee.answer(registers, result),
+            Ok(Answer::Wait(wait)) => self.threads[at].wait = Some(wait),
+            Ok(Answer::Unknown(name)) => return Err(Stuck::UnknownWait(name.to_owned())),
+        }
+        Ok(())
+    }
+
+    fn add_thread(&mut self, tracee: Tracee, process: i32, from: Time) -> io::Result<()> {
+        self.threads.push(Thread {
+            tracee,
+            process,
+            number: self.started_threads,
+            wait: Some(Wait::on(Awaited::Turn(None), Some(from))),
+            registers: tracee.registers()?,
+            idle: 0,
+        });
+        self.started_threads += 1;
+        Ok(())
+    }
+
+    /// The thread at this position has started another, which `has_stopped` already or is about to. Either may go on first.
+    fn has_cloned(&mut self, at: usize, event: Event, has_stopped: bool, now: Time) -> io::Result<()> {
+        let (child, parent) = (self.threads[at].tracee.other()?, self.threads[at].process);
+        if !has_stopped {
+            child.next_event();
+        }
+        let is_thread = procfs::has_thread(parent, child.0);
+        self.add_thread(child, if is_thread { parent } else { child.0 }, now)?;
+        if !is_thread {
+            let page = self.processes.get(&parent).map_or(0, |parent| parent.clock_page);
+            self.processes
+                .insert(child.0, Process::new(child.0, parent, page)?);
+        }
+        self.threads[at].wait = Some(match event {
+            Event::Vforked => Wait::on(Awaited::Vfork(child.0), None),
+            _ => Wait::turn(None),
+        });
+        Ok(())
+    }
+
+    /// Prepares the program that a process has just started.
+    fn prepare_program(&mut self, tracee: Tracee) -> io::Result<()> {
+        for wait in self.threads.iter_mut().filter_map(|thread| thread.wait.as_mut()) {
+            if matches!(wait.on, Awaited::Vfork(child) if child == tracee.0) {
+                *wait = Wait::turn(None);
+            }
+        }
+        let page = clock_page::prepare(tracee, &self.random_bytes(16))?;
+        if let Some(process) = self.processes.get_mut(&tracee.0) {
+            (process.clock_page, process.clock_set) = (page, None);
+        }
+        Ok(())
+    }
+
+    /// The running thread has ended: alone, or with its whole process.
+    fn has_ended(&mut self, tracee: Tracee, status: i32, is_alone: bool) {
+        let Some(process) = self.position(tracee).map(|at| self.threads[at].process) else {
+            return;
+        };
+        self.forget(tracee, status);
+        if is_alone {
+            // The kernel has cleared the futex on which it is joined, and has found nobody to wake.
+            self.wake(usize::MAX, |thread, address, value, _| {
+                thread.process == process && thread.tracee.read_u32(address) != Ok(value)
+            });
+        } else {
+            self.collect(process);
+        }
+    }
+
+    /// Waits until the processes are gone that the node itself has killed, so that its next step does not depend on how fast they die.
+    fn collect_killed(&mut self) {
+        if self.is_signalled && self.processes.len() > 1 {
+            let is_killed = |pid: &i32| {
+                procfs::signals(*pid).is_some_and(|signals| signals.pending & 1 << (libc::SIGKILL - 1) != 0)
+            };
+            for process in Vec::from_iter(self.processes.keys().copied().filter(is_killed)) {
+                self.collect(process);
+            }
+        }
+    }
+
+    /// Waits until a process that is dying is gone.
+    fn collect(&mut self, process: i32) {
+        while self.processes.contains_key(&process)
+            && let Some((tracee, event)) = tracee::next_event(self.group)
+        {
+            if let Event::Ended(status) = event {
+                self.forget(tracee, status);
+            }
+        }
+    }
+
+    /// A thread is gone. The first of a process goes last.
+    fn forget(&mut self, tracee: Tracee, status: i32) {
+        self.threads.retain(|thread| thread.tracee != tracee);
+        let Some(process) = self.processes.remove(&tracee.0) else {
+            return;
+        };
+        self.timers.retain(|(of, _), _| *of != tracee.0);
+        if let Some(parent) = self.processes.get_mut(&process.parent) {
+            parent.ended_children.retain(|&child| procfs::exists(child));
+            parent.ended_children.push(tracee.0);
+            self.is_signalled = true;
+        }
+        if tracee.0 == self.group {
+            self.exit = Some(status);
+        }
+    }
+}
+
+/// If a thread has faulted on `rdtsc` or `rdtscp`, carries that out with one cycle for each nanosecond.
+fn read_cycle_counter(tracee: Tracee, Moment { now, clocks }: Moment<'_>) -> bool {
+    let Ok(mut registers) = tracee.registers() else {
+        return false;
+    };
+    match tracee.read(registers.rip, 3).as_deref() {
+        Ok([0x0f, 0x31, _]) => registers.rip += 2,
+        Ok([0x0f, 0x01, 0xf9]) => (registers.rip, registers.rcx) = (registers.rip + 3, 0),
+        _ => return false,
+    }
+    let cycles = clocks.read(ClockKind::Monotonic, now).cast_unsigned();
+    (registers.rax, registers.rdx) = (cycles & u64::from(u32::MAX), cycles >> 32);
+    tracee.set_registers(registers);
+    true
+}

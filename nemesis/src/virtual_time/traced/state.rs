@@ -1,0 +1,241 @@
+//! The threads and processes of one life of a node.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::os::fd::OwnedFd;
+
+use nix::errno::Errno;
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
+
+use super::tracee::{self, Registers, Tracee};
+use super::waits::{Awaited, Wait};
+use crate::virtual_time::choices::Choices;
+use crate::virtual_time::node_clocks::NodeClocks;
+use crate::virtual_time::{MICROSECOND, MILLISECOND, Time};
+
+/// A timer fires this much after its time, as on Linux. Programs that round their timeouts down rely on that.
+const TIMER_SLACK: Time = 50 * MICROSECOND;
+/// So much [idling](Thread::idle) is free. Runtimes poll a few times before they block.
+const IDLE_FREE: u32 = 16;
+/// The longest that a thread which polls is put off.
+const NAP_MAX: Time = 4 * MILLISECOND;
+
+/// Dropping it kills all its processes, and waits until they are gone.
+#[derive(Debug)]
+pub(in crate::virtual_time) struct Traced {
+    /// The pid of the first process, and so its group.
+    pub(super) group: i32,
+    pub(super) choices: Choices,
+    /// In the order of their starts.
+    pub(super) threads: Vec<Thread>,
+    pub(super) started_threads: u64,
+    pub(super) processes: BTreeMap<i32, Process>,
+    pub(super) timers: BTreeMap<(i32, TimerId), Timer>,
+    /// The inode of its standard output.
+    pub(super) output: u64,
+    pub(super) messages: u64,
+    /// How often it has asked for random bytes, by their number.
+    pub(super) random_requests: BTreeMap<usize, u64>,
+    /// Whether a signal may be pending.
+    pub(super) is_signalled: bool,
+    /// The status of the first process, once that has ended.
+    pub(super) exit: Option<i32>,
+    /// A moment, and how often its threads have stopped in it.
+    pub(super) stops: (Time, u32),
+}
+
+#[derive(Debug)]
+pub(super) struct Thread {
+    pub(super) tracee: Tracee,
+    pub(super) process: i32,
+    /// How many threads of the node were started before it.
+    pub(super) number: u64,
+    /// `None` while it runs.
+    pub(super) wait: Option<Wait>,
+    /// Those of the call at which it has stopped.
+    pub(super) registers: Registers,
+    /// Grows while it polls in vain, and is 0 once it has blocked, read or written.
+    pub(super) idle: u32,
+}
+
+#[derive(Debug)]
+pub(super) struct Process {
+    pidfd: OwnedFd,
+    pub(super) parent: i32,
+    /// Its children that have ended, and may wait to be collected.
+    pub(super) ended_children: Vec<i32>,
+    pub(super) clock_page: u64,
+    /// When that page was written.
+    pub(super) clock_set: Option<Time>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum TimerId {
+    /// Of `alarm` and `setitimer`.
+    Alarm,
+    /// Of `timer_create`.
+    Posix(u32),
+    /// A timerfd, by its descriptor.
+    File(i32),
+}
+
+#[derive(Debug)]
+pub(super) struct Timer {
+    pub(super) clock: u64,
+    pub(super) due: Option<Time>,
+    /// 0 if it fires once.
+    pub(super) interval: Time,
+    pub(super) signal: Option<Signal>,
+    /// The eventfd that stands for a timerfd, once it was set.
+    pub(super) counter: Option<OwnedFd>,
+}
+
+/// The system call of the thread that runs.
+pub(super) struct Call<'a> {
+    pub(super) node: &'a mut Traced,
+    /// The thread's position in [`Traced::threads`].
+    pub(super) at: usize,
+    pub(super) tracee: Tracee,
+    pub(super) process: i32,
+    pub(super) now: Time,
+    pub(super) clocks: &'a NodeClocks,
+}
+
+impl Process {
+    pub(super) fn new(pid: i32, parent: i32, clock_page: u64) -> io::Result<Process> {
+        let pid = rustix::process::Pid::from_raw(pid).ok_or(Errno::ESRCH)?;
+        Ok(Process {
+            pidfd: pidfd_open(pid, PidfdFlags::empty())?,
+            parent,
+            ended_children: Vec::new(),
+            clock_page,
+            clock_set: None,
+        })
+    }
+}
+
+impl Thread {
+    pub(super) fn is_polling(&self) -> bool {
+        self.idle > IDLE_FREE
+    }
+}
+
+impl Traced {
+    pub(in crate::virtual_time) fn pid(&self) -> i32 {
+        self.group
+    }
+
+    /// The status of its first process, if that has ended.
+    pub(in crate::virtual_time) fn exit(&self) -> Option<i32> {
+        self.exit
+    }
+
+    /// When a wait or a timer ends next.
+    pub(in crate::virtual_time) fn next_due(&self) -> Option<Time> {
+        let waits = self
+            .threads
+            .iter()
+            .filter_map(|thread| thread.wait.as_ref()?.until);
+        waits
+            .chain(self.timers.values().filter_map(|timer| timer.due))
+            .min()
+    }
+
+    pub(super) fn random_bytes(&mut self, length: usize) -> Vec<u8> {
+        let requests = self.random_requests.entry(length).or_default();
+        *requests += 1;
+        self.choices.bytes(length, *requests)
+    }
+
+    /// Lets up to `most` threads run again that wait on a futex for which `is_meant` holds, given the thread and the futex's
+    /// address, expected value and bits. Returns how many there were.
+    pub(super) fn wake(&mut self, most: usize, is_meant: impl Fn(&Thread, u64, u32, u32) -> bool) -> usize {
+        let waits = |thread: &&mut Thread| match thread.wait.as_ref().map(|wait| &wait.on) {
+            Some(&Awaited::Futex { address, value, bits }) => is_meant(thread, address, value, bits),
+            _ => false,
+        };
+        let woken = self.threads.iter_mut().filter(waits).take(most);
+        woken
+            .map(|thread| thread.wait = Some(Wait::turn(Some(0))))
+            .count()
+    }
+}
+
+impl Drop for Traced {
+    fn drop(&mut self) {
+        // While we have not collected all of the group, its number can't be another's.
+        if !self.threads.is_empty() {
+            let _ = killpg(Pid::from_raw(self.group), Signal::SIGKILL);
+            while tracee::next_event(self.group).is_some() {}
+        }
+    }
+}
+
+impl Call<'_> {
+    /// Our copy of one of the caller's descriptors.
+    pub(super) fn file(&self, descriptor: u64) -> nix::Result<OwnedFd> {
+        let process = self.node.processes.get(&self.process).ok_or(Errno::ESRCH)?;
+        pidfd_getfd(&process.pidfd, descriptor as i32, PidfdGetfdFlags::empty()).map_err(|_| Errno::EBADF)
+    }
+
+    /// The caller has done something, so it is not polling in vain.
+    pub(super) fn is_at_work(&mut self) {
+        self.node.threads[self.at].idle = 0;
+    }
+
+    /// The caller has polled in vain. Returns when it may go on: a loop of such calls must let time pass.
+    pub(super) fn idles(&mut self, weight: u32) -> Time {
+        let idle = &mut self.node.threads[self.at].idle;
+        *idle = idle.saturating_add(weight);
+        self.now + nap(*idle)
+    }
+
+    /// The end of a wait of this length. Very short ones count as polling.
+    pub(super) fn after(&mut self, length: Time) -> Time {
+        match length {
+            ..=0 => self.idles(1),
+            1..MILLISECOND => self.idles(IDLE_FREE / 2).max(self.now + length + TIMER_SLACK),
+            // The usual pause of a loop that polls.
+            MILLISECOND => self.now + length + TIMER_SLACK,
+            _ => {
+                self.is_at_work();
+                self.now.saturating_add(length).saturating_add(TIMER_SLACK)
+            }
+        }
+    }
+
+    /// The end of a wait whose timeout may be none.
+    pub(super) fn until(&mut self, timeout: Option<Time>) -> Option<Time> {
+        if timeout.is_none() {
+            self.is_at_work();
+        }
+        timeout.map(|length| self.after(length))
+    }
+
+    /// The `timespec` or `timeval` at this address, by the unit of its fraction; `None` for the address 0.
+    pub(super) fn duration(&self, address: u64, unit: Time) -> nix::Result<Option<Time>> {
+        let words = (address != 0)
+            .then(|| self.tracee.read_words(address))
+            .transpose()?;
+        words.map(|words| nanoseconds(words, unit)).transpose()
+    }
+}
+
+/// Seconds and a fraction of this unit, in nanoseconds.
+pub(super) fn nanoseconds([seconds, fraction]: [i64; 2], unit: Time) -> nix::Result<Time> {
+    let second = crate::virtual_time::SECOND;
+    if seconds < 0 || !(0..second / unit).contains(&fraction) {
+        return Err(Errno::EINVAL);
+    }
+    Ok(seconds.saturating_mul(second).saturating_add(fraction * unit))
+}
+
+/// How long a thread is put off that has idled so much.
+fn nap(idle: u32) -> Time {
+    match idle.checked_sub(IDLE_FREE + 1) {
+        None => 0,
+        Some(excess) => NAP_MAX.min(TIMER_SLACK << (excess / 2).min(16)),
+    }
+}
