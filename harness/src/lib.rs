@@ -66,6 +66,8 @@ mod consistency;
 mod console;
 #[cfg(test)]
 mod documented_formats;
+#[cfg(target_os = "linux")]
+mod exact_replay;
 mod failure;
 mod files;
 mod html_builder;
@@ -79,6 +81,8 @@ mod maelstrom_store;
 mod matrix;
 mod name_lookup;
 mod night;
+#[cfg(target_os = "linux")]
+mod node_search;
 mod own_executable;
 #[cfg(target_os = "linux")]
 mod plan;

@@ -12,7 +12,7 @@
 //! - [`nemesis_syntax`]: how faults are named. [`faults_by_role`]: faults that are aimed at a role.
 //! - [`flip_flop`]: the schedule of `--nemesis-flip-flop`.
 //! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the moments at which random schedules crash nodes.
-//! - [`file`]: plans that are read from files.
+//! - [`file`]: plans that are read from files. [`until`]: where a replay stops.
 
 mod attach;
 mod attach_syntax;
@@ -36,6 +36,7 @@ mod schedule_syntax;
 mod schedule_tables;
 mod scripts;
 mod target_defaults;
+mod until;
 mod validate_thresholds;
 mod value_size;
 
@@ -68,6 +69,7 @@ pub(crate) use self::request::{OnViolation, RunRequest};
 pub(crate) use self::resolve::{fitting_workloads, missing_function};
 pub(crate) use self::schedule_syntax::ScheduleTable;
 pub(crate) use self::target_defaults::LONGEST_MS;
+pub(crate) use self::until::Until;
 pub(crate) use self::value_size::ValueSize;
 use crate::failure::Failure;
 use crate::name_lookup::unknown;
@@ -116,6 +118,10 @@ pub(crate) struct Plan {
     /// What the earlier episodes of a hunt have seen and visited.
     pub(crate) crash_points: CrashPoints,
     pub(crate) unset: target_defaults::Unset,
+    /// In virtual time: the faults that are drawn during the run, after the nodes' steps.
+    pub(crate) guided: Option<BTreeSet<String>>,
+    /// In virtual time: where the run is cut off.
+    pub(crate) until: Option<Until>,
 }
 
 impl Deref for Plan {
@@ -187,6 +193,21 @@ impl Plan {
             seed: Some(self.seed),
             ..self.options.clone()
         }
+    }
+
+    /// The same plan without a schedule, which draws its faults as it goes.
+    pub(crate) fn guided(&self) -> anyhow::Result<Plan> {
+        let mut plan = self.varied(|request| {
+            (request.nemesis, request.schedule, request.faults) = Default::default();
+            (request.nemesis_flip_flop, request.nemesis_interval_ms) = (false, None);
+        })?;
+        plan.guided = Some(
+            self.asked()
+                .into_iter()
+                .map(|(name, _)| name.to_owned())
+                .collect(),
+        );
+        Ok(plan)
     }
 
     /// The same plan with the faults that its seed draws.

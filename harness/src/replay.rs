@@ -1,15 +1,18 @@
 //! Runs the plan of a run again, and counts how often its result is reproduced.
 
-use std::path::Path;
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::run::Summary;
 
+use crate::exact_replay::{self, Parting};
 use crate::failure::{Failure, usage};
 use crate::files;
 use crate::own_executable::quoted;
-use crate::plan::Plan;
+use crate::plan::{Plan, Until};
+use crate::run::{message_diagram, timed_logs};
 use crate::run_subprocess::{self, Outcome};
 use crate::verdict::CheckKind;
 
@@ -56,6 +59,8 @@ pub(crate) struct Counts {
     pub(crate) trials: u64,
     pub(crate) same_verdict: u64,
     pub(crate) same_anomaly: u64,
+    /// In virtual time: where each run parts from the original, if it does.
+    pub(crate) partings: Vec<Option<Parting>>,
 }
 
 /// Repeats a run. `finished` is called with the number and the result of each repetition.
@@ -79,7 +84,14 @@ pub(crate) fn replay(
     let file = run.join("plan.toml");
     let plan = Plan::read(&file).map_err(Failure::Usage)?;
     let original = Original::read(&run).map_err(Failure::Usage)?;
-    let words = ["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
+    let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
+    // Each is compared with the original instead, for which its messages must stay.
+    words.extend(
+        ["--once", "--keep-data"]
+            .map(OsStr::new)
+            .into_iter()
+            .filter(|_| plan.virtual_time),
+    );
     let timeout = run_subprocess::run_timeout(&plan);
     let (mut counts, mut runs) = (Counts::default(), Vec::new());
     for number in 1..=times {
@@ -93,9 +105,80 @@ pub(crate) fn replay(
         if let Some(original) = &original {
             counts.same_verdict += u64::from(is_trial && original.verdict == outcome.verdict);
             counts.same_anomaly += u64::from(original.comes_again_in(&outcome.findings()));
+            if plan.virtual_time && is_trial {
+                counts
+                    .partings
+                    .push(exact_replay::parting(&run, &outcome.run_dir)?);
+            }
         }
         finished(number, &outcome);
         runs.push(outcome);
     }
     Ok((original, counts, runs))
+}
+
+/// A replay that was stopped.
+pub(crate) struct Stopped {
+    pub(crate) run_dir: PathBuf,
+    /// Whether it got as far as was asked, and did not end before.
+    pub(crate) is_there: bool,
+    /// The last lines of the nodes' logs and their last messages, each after its time in microseconds of the run.
+    pub(crate) lines: Vec<(i64, String)>,
+}
+
+/// Repeats a run in virtual time up to a moment or a message. Returns the last `most` things that happened.
+pub(crate) fn replay_until(
+    run: &Path,
+    until: Until,
+    runs_dir: &Path,
+    most: usize,
+) -> Result<Stopped, Failure> {
+    let file = run
+        .canonicalize()
+        .unwrap_or_else(|_| run.to_owned())
+        .join("plan.toml");
+    let plan = Plan::read(&file).map_err(Failure::Usage)?;
+    if !plan.virtual_time {
+        return Err(usage!(
+            "`{}` ran in real time, and --until needs a run with --virtual-time",
+            run.display()
+        ));
+    }
+    let until = format!("--until={until}");
+    let mut words = Vec::from(["run", "--once", "--keep-data", &until, "--plan"].map(OsStr::new));
+    words.push(file.as_os_str());
+    let outcome = run_subprocess::run_words(&words, run_subprocess::run_timeout(&plan), runs_dir)?;
+    if outcome.verdict == Verdict::HarnessFailure {
+        return Err(anyhow::anyhow!(outcome.reason).into());
+    }
+    let run_dir = outcome.run_dir;
+    let summary: Summary = files::read_json(&run_dir.join("verdict.json"))?;
+    let logs =
+        timed_logs::log_lines(&run_dir, &plan.nodes, 0..=u64::MAX, most).context("can't read the logs")?;
+    let messages = message_diagram::of_nodes(&run_dir, &plan.nodes)
+        .context("can't read the messages")?
+        .concat();
+    // In one moment a node gets a message, logs, and sends.
+    let logs = logs
+        .into_iter()
+        .map(|line| (line.at_us, 1, format!("{} logs: {}", line.node, line.text)));
+    let messages = messages
+        .iter()
+        .map(|it| (it.at_us, if it.arrived { 0 } else { 2 }, exact_replay::event(it)));
+    let mut lines = Vec::from_iter(logs.chain(messages));
+    lines.sort_by_key(|&(at_us, order, _)| (at_us, order));
+    // If the load has not begun, times count from the first line.
+    let zero = summary
+        .time_zero_us
+        .or(lines.first().map(|line| line.0.cast_signed()))
+        .unwrap_or_default();
+    let last = lines.split_off(lines.len().saturating_sub(most));
+    Ok(Stopped {
+        run_dir,
+        is_there: outcome.ended == crate::verdict::EndReason::Interrupted,
+        lines: last
+            .into_iter()
+            .map(|(at_us, _, text)| (at_us.cast_signed() - zero, text))
+            .collect(),
+    })
 }

@@ -49,6 +49,7 @@ pub(crate) struct Outcome {
     pub(crate) faults: BTreeMap<String, FaultCount>,
     pub(crate) run_dir: PathBuf,
     pub(crate) command: String,
+    pub(crate) facts: BTreeMap<String, String>,
 }
 
 /// The name of an anomaly, and its operations.
@@ -92,6 +93,14 @@ impl Outcome {
     /// Whether the only violation is a late recovery, which a correct cluster can have on a busy machine.
     pub(crate) fn is_only_late(&self) -> bool {
         self.verdict == Verdict::Invalid && self.failed().all(|check| check == CheckKind::Recovery)
+    }
+
+    /// The name of its first anomaly, or else of the first check that failed.
+    pub(crate) fn property(&self) -> String {
+        let anomaly = self.anomalies.first().map(|anomaly| anomaly.name.clone());
+        anomaly
+            .or_else(|| Some(self.failed().next()?.name().to_owned()))
+            .unwrap_or_default()
     }
 
     /// The names of the violations. If there is no name, as for a node that exited, the reason instead.
@@ -201,7 +210,9 @@ pub(crate) fn run(
     let file = runs_dir.join(format!(".candidate-{}.toml", gettid()));
     fs::write(&file, toml::to_string(plan)?).with_context(cannot)?;
     let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
-    words.extend(options.iter().map(OsStr::new));
+    // The caller repeats what it wants to.
+    let once = plan.virtual_time.then_some(&"--once");
+    words.extend(options.iter().chain(once).map(OsStr::new));
     let timeout = match plan.placement.is_attached() {
         true => run_timeout(plan),
         false => run_timeout(plan).min(time.saturating_add(GRACE)),

@@ -47,6 +47,8 @@ pub use partita_target::CLIENT_NAMES;
 pub use definition::shipped::{SHIPPED, Shipped};
 pub use deprecated::*;
 pub use etcd::join_cluster::Joining as EtcdJoining;
+#[doc(hidden)]
+pub use maelstrom::NAME as MAELSTROM;
 pub use maelstrom::is_reserved_name;
 pub use maelstrom::topology::TOPOLOGIES;
 #[doc(hidden)]

@@ -63,7 +63,8 @@ pub(crate) static TARGET: Maelstrom = Maelstrom {
     command: OnceLock::new(),
 };
 
-const NAME: &str = "maelstrom";
+/// The name of the target.
+pub const NAME: &str = "maelstrom";
 
 /// Whether Maelstrom's protocol gives this name to a client or a service, so that no node can have it.
 pub fn is_reserved_name(name: &str) -> bool {

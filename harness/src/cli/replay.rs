@@ -3,13 +3,19 @@
 use std::path::PathBuf;
 
 use partita_checker::Verdict;
+use partita_history::printable;
 use serde_json::json;
 
 use super::{Failure, last_run, print, print_json, say};
 use crate::console::json_result;
-use crate::replay::{Counts, Original, replay};
+use crate::failure::usage;
+use crate::plan::Until;
+use crate::replay::{Counts, Original, replay, replay_until};
 use crate::run_subprocess::Outcome;
 use crate::statistics::confidence;
+
+/// How many lines `--until` shows. The files have all.
+const LINES: usize = 60;
 
 /// Arguments of `replay`.
 #[derive(clap::Args)]
@@ -20,6 +26,9 @@ pub(super) struct Arguments {
     /// How many times
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     times: u64,
+    /// For a run in virtual time: stop at a time, such as 3.25s, or once a message was sent, such as m812, and show the logs
+    #[arg(long, value_name = "TIME|MESSAGE", conflicts_with_all = ["times", "json"])]
+    until: Option<Until>,
     /// Where to create the new run directories
     #[arg(long, default_value = "runs")]
     runs_dir: PathBuf,
@@ -29,6 +38,9 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    if let Some(until) = arguments.until {
+        return stop_at(arguments, until);
+    }
     let times = arguments.times;
     let finished = |number, run: &Outcome| {
         if !arguments.json {
@@ -55,6 +67,26 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(worst(&runs))
 }
 
+/// Nothing is judged, so it succeeds if it gets there.
+fn stop_at(arguments: &Arguments, until: Until) -> Result<Verdict, Failure> {
+    let stopped = replay_until(&arguments.run, until, &arguments.runs_dir, LINES)?;
+    let line =
+        |(at_us, text): &(i64, String)| format!("{:>11.6} s  {}\n", *at_us as f64 / 1e6, printable(text));
+    print(&String::from_iter(stopped.lines.iter().map(line)));
+    let nodes = stopped.run_dir.join("nodes");
+    if !stopped.is_there {
+        return Err(usage!(
+            "the run ends before {until}; its logs are in {}",
+            nodes.display()
+        ));
+    }
+    print(&format!(
+        "stopped at {until}; each node's log and files so far are in {}\n",
+        nodes.display()
+    ));
+    Ok(Verdict::Valid)
+}
+
 fn worst(runs: &[Outcome]) -> Verdict {
     runs.iter()
         .map(|run| run.verdict)
@@ -73,6 +105,7 @@ fn json(original: Option<&Original>, counts: &Counts, runs: &[Outcome]) -> serde
         "trials": counts.trials,
         "verdict_again": counts.same_verdict,
         "anomaly_again": counts.same_anomaly,
+        "exactly_again": counts.partings.iter().filter(|parting| parting.is_none()).count(),
         "runs": each.collect::<Vec<_>>(),
     });
     json_result(worst, members)
@@ -97,6 +130,11 @@ fn text(original: Option<&Original>, counts: &Counts) -> String {
         let names = anomalies.join("` or `");
         text += &format!("the anomaly `{names}` {}", reproduced(counts.same_anomaly));
     }
+    match counts.partings.iter().flatten().next() {
+        Some(parting) => text += &format!("a run was not the same as the original: {parting}\n"),
+        None if counts.partings.is_empty() => {}
+        None => text += "it repeats exactly\n",
+    }
     text
 }
 
@@ -117,6 +155,7 @@ mod tests {
             trials: 4,
             same_verdict: 3,
             same_anomaly: 2,
+            partings: Vec::new(),
         };
         insta::assert_snapshot!(
             "replayed-text",
@@ -128,11 +167,7 @@ mod tests {
             run_dir: "runs/a".into(),
             ..Outcome::default()
         };
-        let none = Counts {
-            trials: 0,
-            same_verdict: 0,
-            same_anomaly: 0,
-        };
+        let none = Counts::default();
         let again = json(Some(&original), &none, std::slice::from_ref(&broken));
         assert_documented("partita replay --json", &again);
         assert_documented("partita replay --json", &json(None, &none, &[broken]));

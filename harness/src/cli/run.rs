@@ -14,7 +14,7 @@ use super::{Failure, config_file, last_run, say, terminal};
 use crate::files;
 use crate::hunt::saved_state::Corpus;
 use crate::maelstrom_store::Store;
-use crate::plan::{Plan, RunRequest};
+use crate::plan::{Plan, RunRequest, Until};
 use crate::run::directory::Location;
 use crate::run::gossip_stats::Figures;
 use crate::run::phases;
@@ -41,6 +41,18 @@ pub(super) struct Arguments {
     /// (internal) Go on with the search of crash points in this `corpus.json`
     #[arg(long, hide = true, requires = "plan")]
     corpus: Option<PathBuf>,
+    /// (internal) In virtual time, draw faults after the steps of nodes
+    #[arg(long, hide = true, requires = "plan")]
+    guided: bool,
+    /// (internal) In virtual time, stop there
+    #[arg(long, hide = true, requires = "plan")]
+    until: Option<Until>,
+    /// (internal) In virtual time, don't run again after a violation
+    #[arg(long, hide = true)]
+    once: bool,
+    /// (internal) The name of the run directory
+    #[arg(long, hide = true)]
+    run_name: Option<String>,
     /// Show no progress
     #[arg(long, short)]
     quiet: bool,
@@ -59,11 +71,17 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     if let Some(corpus) = &arguments.corpus {
         plan.crash_points = crate::files::read_json::<Corpus>(corpus)?.crash_points;
     }
+    if arguments.guided {
+        plan = plan.guided().map_err(Failure::Usage)?;
+    }
+    plan.until = arguments.until;
     let results = Results {
         runs_dir: &arguments.runs_dir,
         json: arguments.json,
         quiet: arguments.quiet,
         keep_data: arguments.keep_data,
+        once: arguments.once,
+        name: arguments.run_name.as_deref(),
         store: None,
     };
     perform(&plan, &results)
@@ -75,6 +93,10 @@ pub(super) struct Results<'a> {
     pub(super) json: bool,
     pub(super) quiet: bool,
     pub(super) keep_data: bool,
+    /// Whether a violation in virtual time goes without a second run.
+    pub(super) once: bool,
+    /// The name of the run directory, if it is not the usual one.
+    pub(super) name: Option<&'a str>,
     /// For `maelstrom test`.
     pub(super) store: Option<&'a Store>,
 }
@@ -97,7 +119,7 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
     let on_interrupt = |directory: &Path| output::without_verdict(directory, quiet);
     let location = Location {
         runs: results.runs_dir,
-        name: results.store.map(|store| store.name.as_str()),
+        name: results.name,
     };
     let run = RunContext::new(plan, programs, sandbox, location, began, quiet, on_interrupt)?;
     if let Some(store) = results.store {
@@ -111,7 +133,10 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
     if !quiet {
         announce(plan, &run.programs, &summary, &run.directory);
     }
-    let runtime = run.virtual_runtime.as_ref().unwrap_or(&run.runtime);
+    let runtime = run
+        .virtual_clock
+        .as_ref()
+        .map_or(&run.runtime, |clock| &clock.runtime);
     let mut execute = || runtime.block_on(phases::execute(&run, &mut summary));
     let ran = match results.store {
         Some(store) => store.logs.during(&run, execute),
@@ -122,6 +147,7 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
         json: results.json,
         quiet: results.quiet,
         keep_data: results.keep_data,
+        once: results.once,
         store: results.store,
     };
     output.finish(summary, ran).map_err(Failure::Harness)

@@ -255,13 +255,18 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
     let program = quoted(crate::own_executable::name());
     let again = match (shrunk.hits, shrunk.runs) {
         (_, 0) => "it failed the same way once, and was not run again".to_owned(),
+        (1, 1) if before.virtual_time => "it failed the same way when it was run again".to_owned(),
         (hits, runs) => format!(
             "it fails the same way in {hits} of {runs} runs {}",
             confidence(hits, runs)
         ),
     };
+    let load = match &shrunk.plan.requests {
+        Some(requests) => units::counted(requests.len() as u64, "request"),
+        None => format!("{} of {} operations per second", shrunk.plan.rate, before.rate),
+    };
     format!(
-        "smaller: {} of {} faults ({faults}), {} of {} nodes, {} of {} clients, {} of {} operations per second, {} of {} s\n  \
+        "smaller: {} of {} faults ({faults}), {} of {} nodes, {} of {} clients, {load}, {} of {} s\n  \
          reproduce: {program} run --plan {}\n  {again}\n",
         shrunk.plan.faults.len(),
         before.faults.len(),
@@ -269,8 +274,6 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
         before.nodes.len(),
         shrunk.plan.concurrency,
         before.concurrency,
-        shrunk.plan.rate,
-        before.rate,
         shrunk.plan.time_limit_ms as f64 / 1000.0,
         before.time_limit_ms as f64 / 1000.0,
         quoted(&file.display().to_string()),

@@ -101,6 +101,8 @@ impl Plan {
             placement,
             entries: entries(&options.faults, target)?,
             is_paced: false,
+            guided: None,
+            until: None,
             crash_points: Default::default(),
             unset: Unset {
                 time_limit: time_limit_ms.is_none(),

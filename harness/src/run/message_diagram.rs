@@ -9,15 +9,20 @@ use std::path::Path;
 use partita_history::{History, OpId, Operation};
 use partita_reports::run::Summary;
 use partita_reports::sequence::{Arrow, Diagram, Mark, MarkKind};
+use partita_target::LOG_TIMES;
 use partita_targets::{CLIENT_NAMES, MESSAGES, RecordedMessage};
 
-use super::directory;
+use super::{annotate_diagram, directory};
 use crate::files;
 
 /// More arrows than these are hard to read.
 const ARROWS_MAX: usize = 60;
 /// How far back the drawing may begin: longer than it takes to send that many.
 const WINDOW_US: u64 = 2_000_000;
+
+/// The same two in virtual time, where messages that only repeat themselves are left out.
+const VIRTUAL_ARROWS_MAX: usize = 150;
+const VIRTUAL_WINDOW_US: u64 = 10_000_000;
 
 /// How long after its addition the messages with an element are followed, and how long each may take to arrive.
 const SPREAD_US: u64 = 5_000_000;
@@ -60,6 +65,22 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
     let Some(zero) = summary.time_zero_us.and_then(|zero| u64::try_from(zero).ok()) else {
         return Ok(None);
     };
+    let has_log_times = |node| directory::node_directory(run, node).join(LOG_TIMES).exists();
+    let is_virtual = summary.nodes.iter().map(String::as_str).any(has_log_times);
+    let mut diagram = messages(run, summary, history, zero, is_virtual)?;
+    if let Some(diagram) = diagram.as_mut().filter(|_| is_virtual) {
+        annotate_diagram::annotate(diagram, run, &summary.nodes, history, zero)?;
+    }
+    Ok(diagram)
+}
+
+fn messages(
+    run: &Path,
+    summary: &Summary,
+    history: &History,
+    zero: u64,
+    is_virtual: bool,
+) -> io::Result<Option<Diagram>> {
     let anomaly = summary.checks.iter().find_map(|check| check.anomalies.first());
     let last = anomaly.and_then(|anomaly| history.get(anomaly.culprit));
     let names: BTreeMap<u64, String> = files::read_json(&run.join(CLIENT_NAMES)).unwrap_or_default();
@@ -99,9 +120,17 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
             operation.completed.unwrap_or(operation.invoked).time / 1_000
         });
     // Messages in flight at the end may have arrived later.
-    let window = end.saturating_sub(WINDOW_US)..=end + WINDOW_US;
+    let (before, arrows_max) = match is_virtual {
+        true => (VIRTUAL_WINDOW_US, VIRTUAL_ARROWS_MAX),
+        false => (WINDOW_US, ARROWS_MAX),
+    };
+    let window = end.saturating_sub(before)..=end + WINDOW_US;
     let mut records = read_nodes(run, &summary.nodes, &|at| window.contains(&at))?.concat();
     records.retain(|record| record.arrived || record.at_us <= end);
+    if is_virtual {
+        records.retain(|record| record.at_us >= zero);
+        annotate_diagram::without_repeats(&mut records, &summary.nodes);
+    }
     let client = |&id: &OpId| Some(name(history.get(id)?.process));
     let violation = anomaly.and_then(|anomaly| {
         Some(MarkedViolation {
@@ -110,7 +139,7 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
             others: anomaly.operations.iter().filter_map(client).collect(),
         })
     });
-    Ok(draw(records, zero, &summary.nodes, violation.as_ref(), ARROWS_MAX).map(with_legend))
+    Ok(draw(records, zero, &summary.nodes, violation.as_ref(), arrows_max).map(with_legend))
 }
 
 /// Draws how an element spread after `client` had added it, and marks a lost message that kept it from the node `lacking`.

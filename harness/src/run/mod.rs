@@ -6,7 +6,7 @@
 //! | the cluster comes up | [`startup`], [`padding_trial`], [`host_versions`]; [`deployment`]: started or attached; [`cluster_operator`]: starts and reconfigures nodes |
 //! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
 //! | meanwhile | [`online_checker`], [`assertions`], [`node_status`], [`service_record`], [`replica_progress`], [`phase_timings`]; all that is seen goes into [`controller_observations`] |
-//! | in virtual time | [`virtual_clock`] runs the nodes through all of that; [`request_times`] |
+//! | in virtual time | [`virtual_clock`] runs the nodes through all of that; [`request_times`], [`guided_faults`]; [`timed_logs`], [`annotate_diagram`] |
 //! | the cluster recovers | [`heal_and_final_reads`], [`resumed_load`], [`eventual_final_reads`], [`failed_final_reads`], [`replica_catch_up`]; if not, [`recovery_failure`] |
 //! | the verdict | [`offline_checker`], [`gossip_stats`] and [`checks`], joined by [`crate::verdict`]; [`evidence`] unless it is a plain pass; [`teardown`] |
 //! | after the verdict | [`explanation`], [`broken_clients`], [`node_diagnostics`]; [`after_verdict`], [`message_diagram`], [`free_preallocated_space`], [`used_files`] |
@@ -15,6 +15,7 @@
 
 mod actual_message_latency;
 pub(crate) mod after_verdict;
+mod annotate_diagram;
 pub(crate) mod assertions;
 pub(crate) mod broken_clients;
 mod checks;
@@ -29,6 +30,7 @@ pub(crate) mod explanation;
 mod failed_final_reads;
 mod free_preallocated_space;
 pub(crate) mod gossip_stats;
+mod guided_faults;
 mod heal_and_final_reads;
 mod host_versions;
 mod load_phase;
@@ -54,6 +56,7 @@ mod service_record;
 pub(crate) mod setup;
 mod startup;
 mod teardown;
+pub(crate) mod timed_logs;
 pub(crate) mod try_each_function;
 pub(crate) mod used_files;
 mod virtual_clock;

@@ -9,6 +9,7 @@ use partita_checker::Verdict;
 use partita_history::History;
 use partita_nemesis::Cluster;
 use partita_reports::run::Summary;
+use partita_targets::Relay;
 use tokio::task::JoinSet;
 
 use super::assertions::AssertionWatcher;
@@ -23,7 +24,7 @@ use super::setup::RunContext;
 use super::startup::{self, LiveCluster};
 use super::{
     actual_message_latency, after_verdict, broken_clients, evidence, heal_and_final_reads, load_phase,
-    node_diagnostics, replica_catch_up, teardown, virtual_clock,
+    node_diagnostics, replica_catch_up, teardown,
 };
 use crate::verdict::{self, CheckResults, EndReason};
 
@@ -57,7 +58,14 @@ pub(crate) async fn execute(
     let mut started = None;
     let checkers = (&online, invariants.as_ref(), &assertions);
     let tested = test(run, &cluster, tap, checkers, &mut started, &mut observed);
-    let tested = virtual_clock::during(run, &cluster, tested).await;
+    let tested = match &run.virtual_clock {
+        Some(clock) => clock.during(&cluster, tested).await,
+        None => tested.await,
+    };
+    if run.plan.until.is_some() {
+        // The relay's logs are complete only then.
+        let _ = cluster.relay().map(Relay::finish);
+    }
     let exits = teardown::record_exits(run, &cluster, &mut observed);
     let invariants = OptionFuture::from(invariants.map(InvariantChecker::finish)).await;
     let disturbance = cluster
@@ -74,7 +82,12 @@ pub(crate) async fn execute(
         observed.assertions = assertions.finish().await?;
         summary.facts.append(&mut observed.facts);
         let Some((tap, offline)) = tested else {
-            verdict::decide(summary, &History::default(), not_begun());
+            let mut results = not_begun();
+            if let Some(until) = run.plan.until {
+                results.not_exercised = vec![format!("the run was stopped at {until}, as was asked")];
+                summary.time_zero_us = observed.time_zero_us;
+            }
+            verdict::decide(summary, &History::default(), results);
             return Ok(None);
         };
         judge(run, offline, online, tap, &mut observed, summary)

@@ -16,6 +16,7 @@ use super::deployment::{self, Deployment};
 use super::directory::{self, Location};
 use super::phase_timings::Timings;
 use super::program_fingerprints::Programs;
+use super::virtual_clock::VirtualClock;
 use crate::failure::Failure;
 use crate::plan::Plan;
 use crate::progress::{OnInterrupt, Progress};
@@ -34,8 +35,8 @@ pub(crate) struct RunContext<'a> {
     pub(crate) times: Timings,
     pub(crate) progress: Progress,
     pub(crate) runtime: Runtime,
-    /// It runs the test, if that is in virtual time. Signals are still handled by the other.
-    pub(crate) virtual_runtime: Option<Runtime>,
+    /// In virtual time the test runs on its runtime. Signals are still handled by the other.
+    pub(crate) virtual_clock: Option<VirtualClock>,
     /// `plan.toml`, which is locked while the run goes on.
     _lock: File,
     pub(crate) sandbox: Sandbox,
@@ -60,10 +61,7 @@ impl<'a> RunContext<'a> {
         let (directory, lock) = directory::create(location, plan, times.started()).map_err(Failure::Usage)?;
         let runtime = crate::runtime::start(CONTROLLER_THREADS, "the controller")?;
         let progress = runtime.block_on(async { Progress::new(quiet, on_interrupt(&directory)) });
-        let virtual_runtime = plan
-            .virtual_time
-            .then(crate::runtime::in_virtual_time)
-            .transpose()?;
+        let virtual_clock = plan.virtual_time.then(|| VirtualClock::new(plan)).transpose()?;
         Ok(RunContext {
             plan,
             target: plan.target,
@@ -74,7 +72,7 @@ impl<'a> RunContext<'a> {
             times,
             progress: progress.context("can't handle signals")?,
             runtime,
-            virtual_runtime,
+            virtual_clock,
             _lock: lock,
             sandbox,
         })

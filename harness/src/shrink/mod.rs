@@ -3,11 +3,12 @@
 //! Real processes don't repeat exactly, so a smaller plan is tried several times, and counts as failing if it has a violation
 //! once. The final plan is run more often, to estimate how often it fails.
 //!
-//! - [`fn@shrink`]: the search.
+//! - [`fn@shrink`]: the search. [`exact`]: how it goes in virtual time, where runs do repeat.
 //! - [`plan_reductions`]: how a plan is made smaller. [`time_budget`]: which runs there is time for.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
 
 pub(crate) mod build_subhistory;
+mod exact;
 pub(crate) mod history;
 mod plan_reductions;
 mod time_budget;
@@ -133,8 +134,8 @@ impl Shrunk {
 
 /// What came of one run.
 enum Tried {
-    /// In the same way, by what happened in this many milliseconds.
-    Fails(u64),
+    /// In the same way, by what happened in this many milliseconds; with its directory.
+    Fails(u64, PathBuf),
     Passes,
     /// It was not begun, or was cut short.
     NoTime,
@@ -156,7 +157,10 @@ impl Trials {
         self.budget.record(load, began.elapsed());
         let outcome = outcome?;
         Ok(match violated_ms(&outcome, &self.failed)? {
-            Some(detected) => Tried::Fails(caused_ms(&outcome, plan.time_limit_ms).unwrap_or(detected)),
+            Some(detected) => Tried::Fails(
+                caused_ms(&outcome, plan.time_limit_ms).unwrap_or(detected),
+                outcome.run_dir,
+            ),
             None => Tried::Passes,
         })
     }
@@ -197,6 +201,8 @@ struct Search<'a> {
     trials: &'a Trials,
     report: &'a dyn Fn(Progress<'_>),
     best: Plan,
+    /// The directory of its run, if it has had one.
+    best_run: Option<PathBuf>,
     /// How much of its load the best plan needed for its violation, in milliseconds.
     violated_ms: u64,
     /// Whether [`Progress::OutOfTime`] was reported.
@@ -219,6 +225,7 @@ pub(crate) fn shrink(
         trials,
         report,
         best: plan.clone(),
+        best_run: None,
         violated_ms: plan.time_limit_ms,
         reported_late: false,
         has_tried: false,
@@ -238,13 +245,17 @@ pub(crate) fn shrink(
             runs: 0,
         }));
     }
-    if let Err(error) = search.search() {
+    let (searched, final_runs) = match plan.virtual_time {
+        true => (search.search_exactly(), 1),
+        false => (search.search(), trials.final_runs),
+    };
+    if let Err(error) = searched {
         report(Progress::Broke(&error));
     }
     let (hits, runs) = repeat(
         &search.best,
         "final plan",
-        trials.final_runs,
+        final_runs,
         trials.budget.total,
         trials,
         report,
@@ -272,7 +283,7 @@ pub(crate) fn repeat(
         match trials.run(plan, end) {
             Ok(Tried::NoTime) => break,
             Ok(tried) => {
-                let fails = matches!(tried, Tried::Fails(_));
+                let fails = matches!(tried, Tried::Fails(..));
                 runs += 1;
                 hits += u64::from(fails);
                 report(Progress::Again(what, number, times, fails));
@@ -313,7 +324,7 @@ impl Search<'_> {
     fn search(&mut self) -> anyhow::Result<()> {
         let violated_ms = self.violated_ms;
         self.change("less time", |plan| plan_reductions::end_after(plan, violated_ms))?;
-        self.leave_out()?;
+        self.leave_out_faults()?;
         self.fewer_restarts()?;
         // With fewer nodes, a pair of twins can break a correct protocol too, and a role may lack what it needs.
         let may_resize = !self.best.has_twins() && self.best.target.facts().roles.is_empty();
@@ -385,22 +396,28 @@ impl Search<'_> {
         self.improves(what, candidate)
     }
 
-    /// Removes faults, larger groups first (delta debugging).
-    fn leave_out(&mut self) -> anyhow::Result<()> {
-        let mut size = self.best.faults.len();
+    fn leave_out_faults(&mut self) -> anyhow::Result<()> {
+        self.leave_out("fault", |plan| Some(&mut plan.faults))
+    }
+
+    /// Removes items from a list of the plan, larger groups first (delta debugging).
+    fn leave_out<T>(
+        &mut self,
+        item: &str,
+        list: fn(&mut RunRequest) -> Option<&mut Vec<T>>,
+    ) -> anyhow::Result<()> {
+        let length = |plan: &Plan| list(&mut plan.to_request()).map_or(0, |list| list.len());
+        let mut size = length(&self.best);
         while size > 0 {
             let mut start = 0;
-            while start < self.best.faults.len() {
-                let end = self.best.faults.len().min(start + size);
-                let what = match (end - start, self.best.faults.len()) {
-                    (some, all) if some == all => "without any fault".to_owned(),
-                    (1, all) => format!("without fault {end} of {all}"),
-                    (_, all) => format!("without faults {} to {end} of {all}", start + 1),
+            while start < length(&self.best) {
+                let end = length(&self.best).min(start + size);
+                let what = match (end - start, length(&self.best)) {
+                    (some, all) if some == all => format!("without any {item}"),
+                    (1, all) => format!("without {item} {end} of {all}"),
+                    (_, all) => format!("without {item}s {} to {end} of {all}", start + 1),
                 };
-                let left_out = self.change(&what, |plan| {
-                    plan.faults.drain(start..end);
-                })?;
-                if !left_out {
+                if !self.change(&what, |plan| drop(list(plan).map(|list| list.drain(start..end))))? {
                     start += size;
                 }
             }
@@ -411,13 +428,18 @@ impl Search<'_> {
 
     /// Does it fail the same way within the tries? Then it is the best so far.
     fn improves(&mut self, what: &str, candidate: Plan) -> anyhow::Result<bool> {
-        for number in 1..=self.trials.tries {
+        let tries = if candidate.virtual_time {
+            1
+        } else {
+            self.trials.tries
+        };
+        for number in 1..=tries {
             let end = self.trials.budget.end_of_search(self.trials.final_runs);
             match self.trials.run(&candidate, end)? {
-                Tried::Fails(violated_ms) => {
+                Tried::Fails(violated_ms, run) => {
                     self.trials.save(&candidate)?;
                     (self.report)(Progress::Tried(what, Some(number)));
-                    (self.best, self.violated_ms) = (candidate, violated_ms);
+                    (self.best, self.violated_ms, self.best_run) = (candidate, violated_ms, Some(run));
                     return Ok(true);
                 }
                 Tried::Passes => self.has_tried = true,

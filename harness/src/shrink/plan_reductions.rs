@@ -12,13 +12,20 @@ const AFTERWARDS_MS: u64 = 2_000;
 
 /// Ends the load soon after this time, and removes later faults.
 pub(super) fn end_after(plan: &mut RunRequest, violated_ms: u64) {
-    let end = violated_ms + AFTERWARDS_MS;
+    end_at(plan, violated_ms + AFTERWARDS_MS);
+}
+
+/// Ends the load at this millisecond, and removes later faults and requests.
+pub(super) fn end_at(plan: &mut RunRequest, end: u64) {
     if plan.time_limit_ms.is_some_and(|limit| limit <= end) {
         return;
     }
     plan.time_limit_ms = Some(end);
     expect_few_operations(plan);
     plan.faults.retain(|fault| fault.at_ms < end);
+    plan.requests
+        .iter_mut()
+        .for_each(|all| all.retain(|&(_, at_ms)| at_ms < end));
     for fault in &mut plan.faults {
         fault.for_ms = fault.for_ms.min(end - fault.at_ms);
     }

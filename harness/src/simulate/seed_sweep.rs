@@ -15,10 +15,7 @@ use super::{SimulatedRun, Simulation, store_operations};
 use crate::units;
 
 /// The seeds to run, and when to stop.
-pub(crate) struct Sweep<'a> {
-    pub(crate) simulation: Simulation,
-    /// The options of each seed.
-    pub(crate) options: &'a (dyn Fn(u64) -> Options + Sync),
+pub(crate) struct Sweep {
     pub(crate) seeds: Range<u64>,
     /// Whether to stop after the first seed that fails.
     pub(crate) until_found: bool,
@@ -44,30 +41,36 @@ pub(crate) struct Totals {
     pub(crate) wall: Duration,
 }
 
-impl Sweep<'_> {
-    /// Runs the seeds, and calls `progress` at least once a second.
+/// Runs a seed as the job of a number. Returns whether it has failed, and its result.
+type RunSeed<'a, T> = &'a (dyn Fn(usize, u64) -> anyhow::Result<(bool, T)> + Sync);
+
+impl Sweep {
+    /// Runs the seeds, and passes each result to `take`. That is called at least once a second, if need be with none.
     ///
     /// # Errors
-    /// When a history can't be checked.
-    pub(crate) fn run(&self, progress: &mut dyn FnMut(&Totals)) -> anyhow::Result<Totals> {
-        let (began, processor_before) = (Instant::now(), processor_seconds());
+    /// The first of `run`.
+    pub(crate) fn each<T: Send>(
+        &self,
+        run: RunSeed<'_, T>,
+        is_cancelled: &(dyn Fn() -> bool + Sync),
+        take: &mut dyn FnMut(Option<T>),
+    ) -> anyhow::Result<()> {
         let (next, end) = (&AtomicU64::new(self.seeds.start), &AtomicU64::new(self.seeds.end));
-        let cores = thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
-        let mut totals = Totals::new(self.simulation);
-        thread::scope(|scope| -> anyhow::Result<()> {
+        let (began, cores) = (
+            Instant::now(),
+            thread::available_parallelism().unwrap_or(NonZeroUsize::MIN),
+        );
+        thread::scope(|scope| {
             let (sender, results) = channel();
-            for sender in std::iter::repeat_n(sender, self.jobs.unwrap_or(cores).get()) {
+            for (job, sender) in std::iter::repeat_n(sender, self.jobs.unwrap_or(cores).get()).enumerate() {
                 scope.spawn(move || {
-                    while self.time_limit.is_none_or(|limit| began.elapsed() < limit) {
+                    while self.time_limit.is_none_or(|limit| began.elapsed() < limit) && !is_cancelled() {
                         let seed = next.fetch_add(1, Ordering::Relaxed);
                         if seed >= end.load(Ordering::Relaxed) {
                             return;
                         }
-                        let run = self
-                            .simulation
-                            .run(seed, &(self.options)(seed), Overrides::default());
-                        let result = run.map(SimulatedRun::result);
-                        if self.until_found && result.as_ref().is_ok_and(|(it, _)| it.violation.is_some()) {
+                        let result = run(job, seed);
+                        if self.until_found && matches!(result, Ok((true, _))) {
                             end.fetch_min(seed, Ordering::Relaxed);
                         }
                         if sender.send(result).is_err() {
@@ -78,12 +81,35 @@ impl Sweep<'_> {
             }
             loop {
                 match results.recv_timeout(Duration::from_secs(1)) {
-                    Ok(result) => totals.add(result?),
-                    Err(RecvTimeoutError::Timeout) => {}
+                    Ok(result) => take(Some(result?.1)),
+                    Err(RecvTimeoutError::Timeout) => take(None),
                     Err(RecvTimeoutError::Disconnected) => return Ok(()),
                 }
-                progress(&totals);
             }
+        })
+    }
+
+    /// Simulates the seeds, each with its `options`, and calls `progress` at least once a second.
+    ///
+    /// # Errors
+    /// When a history can't be checked.
+    pub(crate) fn run(
+        &self,
+        simulation: Simulation,
+        options: &(dyn Fn(u64) -> Options + Sync),
+        progress: &mut dyn FnMut(&Totals),
+    ) -> anyhow::Result<Totals> {
+        let (began, processor_before) = (Instant::now(), processor_seconds());
+        let mut totals = Totals::new(simulation);
+        let run = |_, seed| {
+            let result = simulation
+                .run(seed, &options(seed), Overrides::default())?
+                .result();
+            Ok((result.0.violation.is_some(), result))
+        };
+        self.each(&run, &|| false, &mut |result| {
+            result.into_iter().for_each(|result| totals.add(result));
+            progress(&totals);
         })?;
         totals.found.sort_by_key(|&(seed, _)| seed);
         if self.until_found {

@@ -31,7 +31,7 @@ pub(super) const PACKETS: Builtin = Builtin {
     ..STREAMS
 };
 
-const PERCENT: Setting = Setting {
+pub(super) const PERCENT: Setting = Setting {
     name: "percent",
     summary: "percentage of packets",
     allowed: Allowed::Whole { least: 1, most: 100 },

@@ -24,7 +24,7 @@ pub(super) fn svg(diagram: &Diagram, styled: bool) -> String {
     let legend = if layout.legend.is_empty() {
         0.0
     } else {
-        (layout.legend.len() + 2) as f64 * LINE
+        (layout.legend.len() + layout.long_writes.len() + 2) as f64 * LINE
     };
     let lanes_end = x_of(diagram.lanes.len().max(1)) - LANE / 3.0;
     let (width, height) = (lanes_end.max(WIDTH_MIN), bottom + legend);
@@ -132,10 +132,21 @@ fn arrows(diagram: &Diagram, layout: &Layout, out: &mut String) {
     }
 }
 
-/// The legend: the full text of each message.
+/// The legend: the full text of each message, and between them that of long lines in logs.
 fn write_legend(diagram: &Diagram, layout: &Layout, bottom: f64, out: &mut String) {
     let name = |lane: usize| diagram.lanes.get(lane).map_or("", String::as_str);
-    for (number, line) in (0..).zip(&layout.legend) {
+    let writes = layout
+        .long_writes
+        .iter()
+        .map(|&at| &diagram.marks[at])
+        .map(|mark| {
+            let (time, node) = (mark.time_us as f64 / 1e3, mark.lane.map_or("", name));
+            (
+                mark.time_us,
+                format!("{:7}  {time:.3} ms  {node}: {}", "", mark.text),
+            )
+        });
+    let messages = layout.legend.iter().map(|line| {
         let to: Vec<_> = line.to.iter().map(|&lane| name(lane)).collect();
         let text = format!(
             "{:>7}  {:.3} ms  {} to {}  {}",
@@ -145,6 +156,11 @@ fn write_legend(diagram: &Diagram, layout: &Layout, bottom: f64, out: &mut Strin
             to.join(", "),
             line.label
         );
+        (line.sent_us, text)
+    });
+    let mut lines = Vec::from_iter(writes.chain(messages));
+    lines.sort_by_key(|(time_us, _)| *time_us);
+    for (number, (_, text)) in (0..).zip(lines) {
         let _ = write!(
             out,
             "<text x=\"12\" y=\"{:.0}\" xml:space=\"preserve\">{}</text>",

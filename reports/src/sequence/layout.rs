@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Diagram, MarkKind};
+use super::{Diagram, Mark, MarkKind};
 
 pub(super) const TOP: f64 = 70.0;
 const LEFT: f64 = 330.0;
@@ -53,6 +53,8 @@ pub(super) struct Layout {
     pub(super) places: BTreeMap<u64, f64>,
     pub(super) labels: Vec<Label>,
     pub(super) legend: Vec<Line>,
+    /// The writes to disks and logs that are too long for their labels, by their positions in the diagram's marks.
+    pub(super) long_writes: Vec<usize>,
 }
 
 /// Beside which lane, and on which side.
@@ -111,6 +113,7 @@ impl Layout {
         Layout {
             labels: labels.collect(),
             legend,
+            long_writes: long_writes(diagram),
             places,
         }
     }
@@ -206,6 +209,13 @@ fn legend(diagram: &Diagram) -> Vec<Line> {
         }
     }
     lines
+}
+
+fn long_writes(diagram: &Diagram) -> Vec<usize> {
+    let is_long = |mark: &Mark| mark.kind == MarkKind::Disk && mark.text.chars().count() > LABEL_MAX;
+    let marks = diagram.marks.iter().enumerate();
+    let long = marks.filter(|(_, mark)| is_long(mark) && within(diagram, mark.time_us));
+    long.map(|(at, _)| at).collect()
 }
 
 /// One number, or the first and the last.

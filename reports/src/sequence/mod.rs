@@ -69,7 +69,7 @@ pub struct Mark {
 pub enum MarkKind {
     /// A node changed its role.
     State,
-    /// A disk operation.
+    /// A disk operation, or a line in a log.
     Disk,
     /// A node applied an entry.
     Applied,

@@ -113,6 +113,8 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
         json: flags.json,
         quiet: flags.quiet,
         keep_data: false,
+        once: false,
+        name: Some(&store.name),
         store: Some(&store),
     };
     let verdict = run::perform(&plan, &results);

@@ -16,7 +16,7 @@ use crate::progress::OnInterrupt;
 use crate::run::explanation::PendingExplanation;
 use crate::run::setup::RunContext;
 use crate::run::{after_verdict, broken_clients, directory, node_diagnostics};
-use crate::{files, verdict};
+use crate::{exact_replay, files, verdict};
 
 /// The progress message while only the report is missing.
 const STILL_TO_COME: &str = "still to come: the report";
@@ -48,6 +48,7 @@ pub(super) struct Output<'a> {
     pub(super) json: bool,
     pub(super) quiet: bool,
     pub(super) keep_data: bool,
+    pub(super) once: bool,
     pub(super) store: Option<&'a Store>,
 }
 
@@ -66,6 +67,14 @@ impl Output<'_> {
             self.print_verdict(&summary)?;
             self.run.runtime.block_on(pending.wait(&mut summary)).map(Some)
         });
+        let run = self.run;
+        if run.plan.virtual_time && !self.once && explained.is_ok() && summary.verdict == Verdict::Invalid {
+            let _lap = run.times.lap(exact_replay::FACT);
+            run.progress
+                .on_terminal("still to come: a second run, the report");
+            let second = exact_replay::run_again(&run.directory, run.plan, &|| run.progress.is_interrupted());
+            summary.facts.insert(exact_replay::FACT.to_owned(), second);
+        }
         let phases = times(&self.run.times.phases());
         summary.facts.insert("time taken".to_owned(), phases);
         match explained {
@@ -173,6 +182,12 @@ impl Output<'_> {
             }
         }
         self.print_part(&report, Part::Story);
+        if let Some(second) = run.summary.facts.get(exact_replay::FACT).filter(|_| !self.json) {
+            print(&terminal::fitted(&format!(
+                "  {:<14}{second}\n",
+                exact_replay::FACT
+            )));
+        }
         self.run.progress.on_terminal(STILL_TO_COME);
         after_verdict::write(self.run, &report, lap, self.keep_data, &warn);
         run.summary.phases = self.run.times.phases();

@@ -1,8 +1,9 @@
 //! The arguments of `partita simulate`.
 
+use std::io::IsTerminal;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, ensure};
 use clap::Parser;
@@ -11,13 +12,22 @@ use partita_simulator::Options;
 use crate::own_executable::first_line;
 use crate::own_executable::quoted;
 use crate::simulate::Simulation;
-use crate::units;
+use crate::simulate::seed_sweep::Sweep;
+use crate::{cli::say, units};
 
 /// Arguments of `simulate`.
 #[derive(clap::Args)]
 pub(in crate::cli) struct Arguments {
-    /// Protocol to simulate
+    /// Protocol to simulate, or `maelstrom` for a node of your own
     pub(super) protocol: String,
+    /// For `maelstrom`: the program of your node
+    #[arg(long, alias = "bin", value_name = "FILE", conflicts_with_all = [
+        "scenario", "spares", "calm", "lease_reads", "clock_drift", "jumps_under_leases", "defect", "minimize", "trace", "svg",
+    ])]
+    pub(super) binary: Option<PathBuf>,
+    /// For `maelstrom`: options of `partita run`, such as --nemesis standard,kill
+    #[arg(last = true, value_name = "RUN_OPTIONS", requires = "binary")]
+    pub(super) run_options: Vec<String>,
     /// Number of seeds
     #[arg(long, default_value_t = 1_000, conflicts_with_all = ["seed", "scenario"])]
     pub(super) seeds: u64,
@@ -108,6 +118,10 @@ impl Arguments {
 
     /// The simulation, and the options that all its seeds have in common.
     pub(super) fn simulation(&self) -> anyhow::Result<(Simulation, Options)> {
+        ensure!(
+            self.binary.is_none(),
+            "--binary is for `partita simulate maelstrom`, on Linux"
+        );
         let simulation = Simulation::new(&self.protocol, self.workload.as_deref())?;
         let default = simulation.options(self.defect.as_deref())?;
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX / 2_000);
@@ -127,6 +141,45 @@ impl Arguments {
             "--nodes and --clients must be at least 1"
         );
         Ok((simulation, options))
+    }
+
+    /// The seeds, and when to stop.
+    pub(super) fn sweep(&self) -> Sweep {
+        let (first, count) = self.seed.map_or((self.first, self.seeds), |seed| (seed, 1));
+        Sweep {
+            seeds: first..first.saturating_add(count),
+            until_found: self.until_found,
+            jobs: self.jobs,
+            time_limit: self.time_limit,
+        }
+    }
+
+    /// Says now and then how many seeds have run, and how many have failed.
+    pub(super) fn progress(&self) -> impl FnMut(u64, usize) {
+        let every = Duration::from_secs(if std::io::stderr().is_terminal() { 1 } else { 10 });
+        let (mut printed, count) = (Instant::now(), self.seed.map_or(self.seeds, |_| 1));
+        move |seeds, failed| {
+            if !self.quiet && printed.elapsed() >= every {
+                printed = Instant::now();
+                say(&format!(
+                    "{seeds} of {count} seeds, {}",
+                    units::counted(failed as u64, "violation")
+                ));
+            }
+        }
+    }
+
+    /// A line with the options that continue a search, if that has ended early and without a violation.
+    pub(super) fn way_to_go_on(&self, seeds: u64, failed: usize) -> String {
+        if self.seed.is_some() || self.scenario.is_some() || failed > 0 || seeds >= self.seeds {
+            return String::new();
+        }
+        // Seeds begin in order, and each that began has ended.
+        format!(
+            "to go on: --first {} --seeds {}\n",
+            self.first + seeds,
+            self.seeds - seeds
+        )
     }
 
     /// Whether an output needs the trace of a run.
@@ -160,6 +213,12 @@ impl Arguments {
             }
         };
         let milliseconds = |time: Duration| format!("{}ms", time.as_millis());
+        add(
+            "binary",
+            self.binary
+                .as_ref()
+                .map(|it| quoted(&it.display().to_string()).to_string()),
+        );
         add("nodes", self.nodes.map(|it| it.to_string()));
         add("spares", self.spares.map(|it| it.to_string()));
         add("clients", self.clients.map(|it| it.to_string()));

@@ -1,12 +1,12 @@
 //! `partita simulate PROTOCOL`: our own protocols in virtual time. The work is done in [`crate::simulate`].
 
 pub(super) mod arguments;
+#[cfg(target_os = "linux")]
+mod maelstrom;
 mod output;
 
 use std::fs::OpenOptions;
-use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use partita_checker::Verdict;
@@ -17,9 +17,8 @@ pub(crate) use self::arguments::check;
 pub(super) use self::output::smaller;
 use super::{Failure, last_run, print, print_json, say};
 use crate::simulate::run_directory::RunDirectory;
-use crate::simulate::seed_sweep::{Sweep, Totals};
+use crate::simulate::seed_sweep::Totals;
 use crate::simulate::{Simulation, diagram, scenario_file, silence_panics};
-use crate::units::counted;
 
 /// A command line that has been checked.
 struct Job<'a> {
@@ -31,6 +30,10 @@ struct Job<'a> {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    #[cfg(target_os = "linux")]
+    if arguments.protocol == partita_targets::MAELSTROM {
+        return maelstrom::main(arguments);
+    }
     let job = Job::new(arguments).map_err(Failure::Usage)?;
     silence_panics();
     if job.options.lease_reads == Some(true) && !job.simulation.protocol.facts().has_leases {
@@ -103,11 +106,7 @@ impl<'a> Job<'a> {
         let violations = || output::violations(&totals.found, &command);
         if !arguments.json {
             print(&(violations() + &output::text(&totals, options, verdict)));
-            if single.is_none() && totals.found.is_empty() && totals.seeds < arguments.seeds {
-                // Seeds begin in order, and each that began has ended.
-                let (next, left) = (arguments.first + totals.seeds, arguments.seeds - totals.seeds);
-                print(&format!("to go on: --first {next} --seeds {left}\n"));
-            }
+            print(&arguments.way_to_go_on(totals.seeds, totals.found.len()));
         }
         let first_found = totals.found.first().map(|&(seed, _)| seed);
         let seed = single.or(first_found).unwrap_or(arguments.first);
@@ -128,25 +127,10 @@ impl<'a> Job<'a> {
 
     fn sweep(&self) -> anyhow::Result<Totals> {
         let (arguments, options) = (self.arguments, &self.options);
-        let (first, count) = arguments
-            .seed
-            .map_or((arguments.first, arguments.seeds), |seed| (seed, 1));
-        let sweep = Sweep {
-            simulation: self.simulation,
-            options: &|seed| arguments.options_of(seed, options),
-            seeds: first..first.saturating_add(count),
-            until_found: arguments.until_found,
-            jobs: arguments.jobs,
-            time_limit: arguments.time_limit,
-        };
-        let every = Duration::from_secs(if std::io::stderr().is_terminal() { 1 } else { 10 });
-        let mut printed = Instant::now();
-        sweep.run(&mut |totals| {
-            if !arguments.quiet && printed.elapsed() >= every {
-                printed = Instant::now();
-                let violations = counted(totals.found.len() as u64, "violation");
-                say(&format!("{} of {count} seeds, {violations}", totals.seeds));
-            }
+        let mut progress = arguments.progress();
+        let (options, sweep) = (|seed| arguments.options_of(seed, options), arguments.sweep());
+        sweep.run(self.simulation, &options, &mut |totals| {
+            progress(totals.seeds, totals.found.len())
         })
     }
 

@@ -46,7 +46,18 @@ pub(super) struct FaultDriver<'a> {
         mpsc::UnboundedSender<Injection>,
         mpsc::UnboundedReceiver<Injection>,
     ),
+    /// In virtual time, unless faults flip-flop.
+    timed: Option<Timed>,
     result: anyhow::Result<()>,
+}
+
+/// Faults that are each injected at their millisecond. Guided ones take the same way as planned ones, so that the plan which lists
+/// them afterwards repeats the run.
+struct Timed {
+    /// By time and id.
+    due: BTreeMap<(u64, u64), PlannedFault>,
+    guided: mpsc::UnboundedReceiver<PlannedFault>,
+    begun: Vec<PlannedFault>,
 }
 
 type Injection = (usize, FaultValue);
@@ -78,10 +89,20 @@ impl<'a> FaultDriver<'a> {
             tasks: JoinSet::new(),
             stops: BTreeMap::new(),
             injections: mpsc::unbounded_channel(),
+            timed: None,
             result: Ok(()),
         };
+        let clock = run.virtual_clock.as_ref();
+        let guided = clock.map(|clock| clock.begin_load(live.recorder.moment(0)));
         if plan.nemesis_flip_flop {
             driver.spawn_in_turn();
+        } else if let Some(guided) = guided {
+            let due = plan
+                .faults
+                .iter()
+                .map(|fault| ((fault.at_ms, fault.id), fault.clone()));
+            let (due, begun) = (due.collect(), Vec::new());
+            driver.timed = Some(Timed { due, guided, begun });
         } else if driver.pacer.is_none() {
             driver.spawn(0, driver.nemesis.clone(), plan.faults.clone());
         }
@@ -91,6 +112,23 @@ impl<'a> FaultDriver<'a> {
     /// Injects and heals faults until the load should end.
     pub(super) async fn until_the_end(&mut self, online: &OnlineChecker) {
         let (recorder, plan) = (&self.live.recorder, self.run.plan);
+        while let Some(timed) = &mut self.timed {
+            let next_ms = timed
+                .due
+                .keys()
+                .next()
+                .map_or(plan.time_limit_ms, |&(at_ms, _)| at_ms);
+            tokio::select! {
+                biased;
+                Some(fault) = timed.guided.recv() => drop(timed.due.insert((fault.at_ms, fault.id), fault)),
+                () = tokio::time::sleep_until(recorder.moment(next_ms * 1_000_000)) => {
+                    let Some((_, fault)) = timed.due.pop_first() else { return };
+                    timed.begun.push(fault.clone());
+                    let position = timed.begun.len();
+                    self.spawn(position, self.nemesis.clone(), vec![PlannedFault { at_ms: 0, ..fault }]);
+                }
+            }
+        }
         if self.pacer.is_none() {
             return tokio::time::sleep_until(recorder.moment(0) + plan.time_limit()).await;
         }
@@ -122,6 +160,10 @@ impl<'a> FaultDriver<'a> {
             (carried_out.faults, carried_out.time_limit_ms) = (faults, Some(time_limit_ms));
             carried_out.rate = observed.lowered_rate.or(Some(plan.rate));
         }
+        if let Some(timed) = self.timed.take().filter(|_| plan.guided.is_some()) {
+            carried_out.faults = timed.begun;
+            carried_out.name_faults();
+        }
         let search = self.live.faults.cluster.crash_points().clone();
         if !search.visits.is_empty() {
             visited_crash_points::name_in(
@@ -136,7 +178,7 @@ impl<'a> FaultDriver<'a> {
                 .result
                 .and(files::write(directory, files::CRASH_POINTS, &text));
         }
-        if self.pacer.is_none() && search.visits.is_empty() {
+        if self.pacer.is_none() && search.visits.is_empty() && plan.guided.is_none() {
             return self.result;
         }
         self.result

@@ -9,7 +9,6 @@ use rand::seq::IndexedRandom;
 
 use super::membership::{self, Timing};
 use super::{ClusterView, speed_percent, split};
-use crate::baseline_conditions::Stress;
 use crate::event_queue::{MILLISECOND, Time};
 use crate::schedule::{Entry, Fault};
 
@@ -74,6 +73,9 @@ const KINDS: [(Kind, usize); 22] = [
 
 /// The average number of ordinary steps between faults. Each run draws one of these.
 const STEPS: [u32; 3] = [20, 35, 70];
+/// The [weights](weight) of the steps in which a node commits, and in which it begins to lead.
+pub(super) const COMMITS: u32 = 12;
+pub(super) const LEADS: u32 = 8;
 /// About as long as a message and a sync take.
 const MOMENT: Time = 10 * MILLISECOND;
 
@@ -92,14 +94,14 @@ pub(crate) struct GuidedFaults {
 }
 
 impl GuidedFaults {
-    pub(crate) fn new(mut random: Random, stress: Stress, clock_drift_percent: u32) -> GuidedFaults {
+    pub(crate) fn new(mut random: Random, election: Time, clock_drift_percent: u32) -> GuidedFaults {
         let chosen = KINDS.into_iter().filter(|_| random.random_bool(0.9));
         let kinds = chosen.flat_map(|(kind, weight)| std::iter::repeat_n(kind, weight));
         GuidedFaults {
             kinds: kinds.collect(),
             steps: STEPS[random.random_range(0..STEPS.len())],
             random,
-            election: stress.election(),
+            election,
             clock_drift_percent,
             target: None,
             quiet_until: 0,
@@ -108,7 +110,12 @@ impl GuidedFaults {
 
     /// A node has taken a step.
     pub(crate) fn see(&mut self, node: NodeId, before: &Status, after: &Status) {
-        if self.random.random_ratio(weight(before, after), self.steps) {
+        self.weigh(node, weight(before, after));
+    }
+
+    /// A node has taken a step, after which a fault is this many times as likely as usual.
+    pub(super) fn weigh(&mut self, node: NodeId, weight: u32) {
+        if self.random.random_ratio(weight, self.steps) {
             self.target.get_or_insert(node);
         }
     }
@@ -210,9 +217,9 @@ impl GuidedFaults {
 /// committed, knows something that no other node does yet.
 fn weight(before: &Status, after: &Status) -> u32 {
     match (before.role, after.role) {
-        (Role::Leader, Role::Leader) if after.commit > before.commit => 12,
+        (Role::Leader, Role::Leader) if after.commit > before.commit => COMMITS,
         (Role::Leader, _) => 1,
-        (_, Role::Leader) => 8,
+        (_, Role::Leader) => LEADS,
         _ => 1,
     }
 }

@@ -220,7 +220,7 @@ impl<P: Protocol> Simulation<P> {
         let drift = options.clock_drift_percent;
         let (faults, guided_faults) = match (&overrides.schedule, options.stress) {
             (Some(_), _) => (None, None),
-            (None, Some(stress)) => (None, Some(GuidedFaults::new(random(5), stress, drift))),
+            (None, Some(stress)) => (None, Some(GuidedFaults::new(random(5), stress.election(), drift))),
             (None, None) => (Some(TimedFaults::new(random(5), drift, options.faulty_ms)), None),
         };
         let mut timetable = Timetable::default();

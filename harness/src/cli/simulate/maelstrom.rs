@@ -1,0 +1,228 @@
+//! `partita simulate maelstrom`: the user's own nodes in virtual time. The work is done in [`crate::node_search`].
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use anyhow::{Context, ensure};
+use partita_checker::Verdict;
+use partita_history::printable;
+use partita_simulator::Options;
+use serde_json::json;
+
+use super::arguments::Arguments;
+use crate::cli::{Failure, last_run, print, print_json, run_options};
+use crate::console::json_result;
+use crate::exact_replay;
+use crate::node_search::{NodeSearch, Totals};
+use crate::own_executable::{command, quoted};
+use crate::plan::{OnViolation, Plan, RunRequest, node_names, option_values};
+use crate::progress::{OnInterrupt, Progress};
+use crate::run::program_fingerprints::Programs;
+use crate::units::counted;
+
+/// Unless they are given: the length of an ordinary and of a guided load, and the requests a second.
+const LOAD_MS: u64 = 20_000;
+const GUIDED_LOAD_MS: u64 = 6_000;
+const RATE: f64 = 20.0;
+const CLIENTS_PER_NODE: usize = 2;
+
+pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    let (common, sweep) = (request(arguments).map_err(Failure::Usage)?, arguments.sweep());
+    Programs::locate(&plan(arguments, &common, sweep.seeds.start).map_err(Failure::Usage)?)?;
+    let (runs, name) = place_of_report(arguments).map_err(Failure::Usage)?;
+    let ending = OnInterrupt {
+        early: "no further seed is begun",
+        at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
+    };
+    let (signals, _runtime) = Progress::on_own_thread(arguments.quiet, ending)?;
+    let search = NodeSearch {
+        sweep,
+        plan: &|seed| plan(arguments, &common, seed),
+        is_guided: arguments.guided,
+        runs: &runs,
+        name: name.as_deref(),
+        keeps_first: arguments.report.is_some() || arguments.seed.is_some(),
+        is_interrupted: &|| signals.is_interrupted(),
+    };
+    let mut progress = arguments.progress();
+    let totals = search.run(&mut |totals| progress(totals.seeds, totals.found.len()))?;
+    if let Some((_, kept)) = &totals.kept {
+        last_run::remember(&kept.run_dir);
+    }
+    match arguments.json {
+        true => print_json(&json(arguments, &totals)),
+        false => print(&text(arguments, &totals)),
+    }
+    Ok(totals.verdict())
+}
+
+/// What all seeds have in common.
+fn request(arguments: &Arguments) -> anyhow::Result<RunRequest> {
+    let reserved = ["target", "seed", "binary"];
+    let mut request = run_options::parse(&arguments.run_options, &reserved).context("after `--`")?;
+    let binary = arguments.binary.clone();
+    let binary = binary
+        .context("give the program of your node, as in: partita simulate maelstrom --binary ./my_node.py")?;
+    request.binary = Some(option_values::program_path(binary)?);
+    (request.target, request.virtual_time) = (arguments.protocol.clone(), true);
+    request.workload = arguments.workload.clone().or(request.workload);
+    request.nodes = arguments.nodes.map(node_names).or(request.nodes);
+    request.concurrency = arguments
+        .clients
+        .map(u32::try_from)
+        .transpose()?
+        .or(request.concurrency);
+    let load_ms = if arguments.guided { GUIDED_LOAD_MS } else { LOAD_MS };
+    let faulty = arguments
+        .faulty
+        .map(|time| u64::try_from(time.as_millis()))
+        .transpose()?;
+    request.time_limit_ms = faulty.or(request.time_limit_ms).or(Some(load_ms));
+    request.rate.get_or_insert(RATE);
+    request.min_ok.get_or_insert(1);
+    request.on_violation = OnViolation::Stop;
+    Ok(request)
+}
+
+fn plan(arguments: &Arguments, common: &RunRequest, seed: u64) -> anyhow::Result<Plan> {
+    let mut request = common.clone();
+    request.seed = Some(seed);
+    if arguments.guided && request.nodes.is_none() && request.node_names.is_empty() {
+        request.nodes = Some(node_names(Options::default().guided(seed).nodes));
+    }
+    let nodes = Plan::settled(request.clone())?.nodes.len();
+    request
+        .concurrency
+        .get_or_insert(u32::try_from(CLIENTS_PER_NODE * nodes)?);
+    Plan::new(request)
+}
+
+/// The folder of the run that is kept, and its name if the user has chosen one.
+fn place_of_report(arguments: &Arguments) -> anyhow::Result<(PathBuf, Option<String>)> {
+    let Some(Some(path)) = &arguments.report else {
+        return Ok(("runs".into(), None));
+    };
+    let path = std::path::absolute(path)?;
+    let name = path.file_name().and_then(|name| name.to_str());
+    let name = name
+        .context("--report needs the name of a directory, in UTF-8")?
+        .to_owned();
+    // The run makes it again.
+    let is_free = !path.exists() || std::fs::remove_dir(&path).is_ok();
+    ensure!(is_free, "`{}` must be a new or empty directory", path.display());
+    Ok((path.with_file_name(""), Some(name)))
+}
+
+/// The command that repeats a seed.
+fn again(arguments: &Arguments, seed: u64) -> String {
+    let mut text = arguments.command(seed, None);
+    if !arguments.run_options.is_empty() {
+        text += " --";
+        text.extend(
+            arguments
+                .run_options
+                .iter()
+                .map(|word| format!(" {}", quoted(word))),
+        );
+    }
+    text
+}
+
+fn reason(totals: &Totals) -> String {
+    let seeds = counted(totals.seeds, "seed");
+    let (count, what, seed) = match totals.verdict() {
+        Verdict::Invalid => (
+            totals.found.len(),
+            "violated a property",
+            totals.found.first_key_value(),
+        ),
+        Verdict::Unknown => (
+            totals.unknown.len(),
+            "could not be judged",
+            totals.unknown.first_key_value(),
+        ),
+        Verdict::Valid => return format!("nothing was violated in {seeds}"),
+        _ => (
+            totals.seeds as usize,
+            "did too little for a pass",
+            totals.first.as_ref().map(|(a, b)| (a, b)),
+        ),
+    };
+    let first =
+        seed.map(|(seed, tried)| format!(", first seed {seed}: {}", printable(&tried.outcome.reason)));
+    format!("{count} of {seeds} {what}{}", first.unwrap_or_default())
+}
+
+fn counts(totals: &Totals) -> [(&'static str, u64); 3] {
+    [
+        ("valid_seeds", totals.valid_seeds),
+        ("ok_operations", totals.ok_operations),
+        ("faults", totals.faults),
+    ]
+}
+
+fn text(arguments: &Arguments, totals: &Totals) -> String {
+    let (mut text, mut seen) = (String::new(), BTreeSet::new());
+    // One bug fails many seeds, which must not hide a rarer one.
+    for (&seed, tried) in totals
+        .found
+        .iter()
+        .filter(|(_, tried)| seen.insert(tried.outcome.property()))
+    {
+        let reason = printable(&tried.outcome.reason);
+        text += &format!("seed {seed}: {reason}\n  again: {}\n", again(arguments, seed));
+    }
+    text += &match totals.verdict() {
+        Verdict::Invalid => format!(
+            "invalid: {} of {} failed\n",
+            totals.found.len(),
+            counted(totals.seeds, "seed")
+        ),
+        verdict => format!("{verdict}: {}\n", reason(totals)),
+    };
+    for (name, count) in counts(totals) {
+        text += &format!("  {:20} {count:>14}\n", name.replace('_', " "));
+    }
+    let (simulated, wall) = (totals.virtual_ms / 1_000, totals.wall.as_secs_f64());
+    text += &format!("{simulated} s of load in {wall:.1} s\n");
+    text += &arguments.way_to_go_on(totals.seeds, totals.found.len());
+    if let Some((seed, kept)) = &totals.kept {
+        text += &format!(
+            "report of seed {seed}: {}\n",
+            kept.run_dir.join("report.html").display()
+        );
+        if let Some(second) = kept.facts.get(exact_replay::FACT) {
+            let shrink = command(&["shrink".into(), kept.run_dir.display().to_string()]);
+            text += &format!("  {}: {second}\n  smaller: {shrink}\n", exact_replay::FACT);
+        } else if totals.found.contains_key(seed) {
+            text += &format!("  it does not repeat: from its plan it was {}\n", kept.verdict);
+        }
+    }
+    text
+}
+
+fn json(arguments: &Arguments, totals: &Totals) -> serde_json::Value {
+    let found = totals.found.iter().map(|(&seed, tried)| {
+        json!({
+            "seed": seed,
+            "property": tried.outcome.property(),
+            "time_us": tried.outcome.duration_ms * 1_000,
+            "what": tried.outcome.reason,
+            "command": again(arguments, seed),
+        })
+    });
+    let kept = totals.kept.as_ref().map(|(_, kept)| &kept.run_dir);
+    let members = json!({
+        "reason": reason(totals),
+        "protocol": arguments.protocol,
+        "guided": arguments.guided,
+        "seeds": totals.seeds,
+        "violations": found.collect::<Vec<_>>(),
+        "counts": serde_json::Map::from_iter(counts(totals).map(|(name, count)| (name.to_owned(), count.into()))),
+        "cluster_seconds": totals.virtual_ms as f64 / 1e3,
+        "wall_seconds": totals.wall.as_secs_f64(),
+        "run_dir": kept.map(|run| run.display().to_string()),
+        "report": kept.map(|run| run.join("report.html").display().to_string()),
+    });
+    json_result(totals.verdict(), members)
+}

@@ -1,0 +1,119 @@
+//! What the diagram of a run in virtual time has beyond that of a real one. All is on one clock there, so the nodes' log lines
+//! and the faults can stand between the messages.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+
+use partita_history::{FaultOutcome, FaultPhase, History};
+use partita_reports::sequence::{Diagram, Mark, MarkKind};
+use partita_targets::RecordedMessage;
+
+use super::timed_logs::log_lines;
+
+/// The most lines of logs in a diagram.
+const LINES_MAX: usize = 120;
+
+/// Leaves out each message between nodes that says the same as the last of its type on that link, and met the same fate. Heartbeats
+/// would crowd out the rest. The others get their ids, by which `replay --until` finds them.
+pub(super) fn without_repeats(records: &mut Vec<RecordedMessage>, nodes: &[String]) {
+    records.sort_by_key(|record| record.at_us);
+    let arrived = records.iter().filter(|record| record.arrived);
+    let arrived = std::collections::BTreeSet::from_iter(arrived.map(|record| record.id));
+    let mut last = BTreeMap::new();
+    records.retain_mut(|record| {
+        if record.arrived {
+            return true;
+        }
+        let is_between_nodes = nodes.contains(&record.src) && nodes.contains(&record.dest);
+        let link = (record.src.clone(), record.dest.clone(), record.word.clone());
+        let says = (meaning(&record.body), arrived.contains(&record.id));
+        record.body = format!("m{} {}", record.id, record.body);
+        !is_between_nodes || last.insert(link, says.clone()) != Some(says)
+    });
+}
+
+/// A body without the numbers that each message has anew.
+fn meaning(body: &str) -> String {
+    let Ok(mut members) = serde_json::from_str::<serde_json::Map<_, _>>(body) else {
+        return body.to_owned();
+    };
+    members.retain(|name, _| name != "msg_id" && name != "in_reply_to");
+    serde_json::Value::from(members).to_string()
+}
+
+/// Adds the log lines and the faults of its window to a diagram. `zero` is the time of day at which the run's clock began.
+///
+/// # Errors
+/// When a log can't be read.
+pub(super) fn annotate(
+    diagram: &mut Diagram,
+    run: &Path,
+    nodes: &[String],
+    history: &History,
+    zero: u64,
+) -> io::Result<()> {
+    for line in log_lines(
+        run,
+        nodes,
+        zero + diagram.from_us..=zero + diagram.to_us,
+        LINES_MAX,
+    )? {
+        diagram.marks.push(Mark {
+            lane: diagram.lanes.iter().position(|lane| *lane == line.node),
+            time_us: line.at_us - zero,
+            kind: MarkKind::Disk,
+            text: line.text,
+        });
+    }
+    for fault in history
+        .faults
+        .iter()
+        .filter(|fault| fault.value.outcome == Some(FaultOutcome::Took))
+    {
+        let (value, name) = (&fault.value, &fault.f);
+        let text = match value.phase {
+            FaultPhase::Injected => format!("{name} {}", value.what),
+            _ => format!("end of {name} {}", value.what),
+        };
+        // An event is recorded after its probe, and says when it began.
+        let time_us = value.started / 1_000;
+        if (diagram.from_us..=diagram.to_us).contains(&time_us) {
+            let (lane, kind) = (None, MarkKind::Fault);
+            diagram.marks.push(Mark {
+                lane,
+                time_us,
+                kind,
+                text,
+            });
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_heartbeat_is_drawn_when_it_says_something_new_or_is_the_first_to_be_lost() {
+        let record = |id: u64, arrived, commit: u32| RecordedMessage {
+            at_us: id,
+            arrived,
+            src: "n1".into(),
+            dest: "n2".into(),
+            id,
+            word: "append".into(),
+            body: format!(r#"{{"msg_id": {id}, "commit": {commit}}}"#),
+        };
+        let sent =
+            [(0, 1), (1, 1), (2, 2), (3, 2), (4, 2), (5, 2)].map(|(id, commit)| record(id, false, commit));
+        let mut records = Vec::from_iter(sent.into_iter().chain((0..4).map(|id| record(id, true, 0))));
+        without_repeats(&mut records, &["n1".into(), "n2".into()]);
+        let drawn = records.iter().filter(|record| !record.arrived);
+        assert_eq!(
+            Vec::from_iter(drawn.map(|record| &record.body[..2])),
+            ["m0", "m2", "m4"]
+        );
+    }
+}
