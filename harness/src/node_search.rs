@@ -15,7 +15,6 @@ use crate::files;
 use crate::plan::Plan;
 use crate::run_subprocess::{self, Outcome};
 use crate::simulate::seed_sweep::Sweep;
-use crate::verdict::EndReason;
 
 pub(crate) struct NodeSearch<'a> {
     pub(crate) sweep: Sweep,
@@ -64,12 +63,18 @@ impl NodeSearch<'_> {
             keep_to_processor(job, self.sweep.jobs);
             let tried = self
                 .try_seed(seed, &scratch)
-                .with_context(|| format!("seed {seed}"))?;
-            Ok((tried.outcome.verdict == Verdict::Invalid, (seed, tried)))
+                .with_context(|| format!("seed {seed}"));
+            // Ctrl-C reaches the runs too, which then say nothing about their seeds.
+            if (self.is_interrupted)() {
+                return Ok((false, None));
+            }
+            let tried = tried?;
+            Ok((tried.outcome.verdict == Verdict::Invalid, Some((seed, tried))))
         };
         let swept = self.sweep.each(&run, self.is_interrupted, &mut |tried| {
             tried
                 .into_iter()
+                .flatten()
                 .for_each(|(seed, tried)| totals.add(seed, tried));
             progress(&totals);
         });
@@ -95,6 +100,7 @@ impl NodeSearch<'_> {
     fn keep(&self, totals: &mut Totals, scratch: &Path) -> anyhow::Result<()> {
         if self.sweep.until_found {
             // Concurrent seeds may have failed, too. All earlier seeds have run, so the first is always the same.
+            totals.seeds -= (totals.found.len() as u64).saturating_sub(1);
             totals.found = totals.found.pop_first().into_iter().collect();
         }
         let first = totals.first.as_ref().map(|(seed, tried)| (seed, tried));
@@ -122,9 +128,6 @@ impl NodeSearch<'_> {
 impl Totals {
     fn add(&mut self, seed: u64, tried: Tried) {
         let outcome = &tried.outcome;
-        if outcome.ended == EndReason::Interrupted {
-            return;
-        }
         self.seeds += 1;
         self.valid_seeds += u64::from(outcome.verdict == Verdict::Valid);
         self.ok_operations += outcome.ops.values().map(|count| count.ok).sum::<u64>();

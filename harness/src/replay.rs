@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::run::Summary;
+use partita_targets::RecordedMessage;
 
 use crate::exact_replay::{self, Parting};
 use crate::failure::{Failure, usage};
@@ -158,13 +159,18 @@ pub(crate) fn replay_until(
     let messages = message_diagram::of_nodes(&run_dir, &plan.nodes)
         .context("can't read the messages")?
         .concat();
-    // In one moment a node gets a message, logs, and sends.
+    // In one moment a node is sent `init`, gets a message, logs, and sends.
+    let order = |message: &RecordedMessage| match message.arrived {
+        false if !plan.nodes.contains(&message.src) => 0,
+        true => 1,
+        false => 3,
+    };
     let logs = logs
         .into_iter()
-        .map(|line| (line.at_us, 1, format!("{} logs: {}", line.node, line.text)));
+        .map(|line| (line.at_us, 2, format!("{} logs: {}", line.node, line.text)));
     let messages = messages
         .iter()
-        .map(|it| (it.at_us, if it.arrived { 0 } else { 2 }, exact_replay::event(it)));
+        .map(|it| (it.at_us, order(it), exact_replay::event(it)));
     let mut lines = Vec::from_iter(logs.chain(messages));
     lines.sort_by_key(|&(at_us, order, _)| (at_us, order));
     // If the load has not begun, times count from the first line.

@@ -173,6 +173,12 @@ pub(crate) fn signals(thread: i32) -> Option<Signals> {
     })
 }
 
+/// The process to which a pidfd of another refers.
+pub(crate) fn process_of_descriptor(pid: i32, descriptor: i32) -> Option<i32> {
+    let info = fs::read_to_string(format!("/proc/{pid}/fdinfo/{descriptor}")).ok()?;
+    field(&info, "Pid")?.parse().ok()
+}
+
 /// Whether a process has this thread.
 pub(crate) fn has_thread(pid: i32, thread: i32) -> bool {
     Path::new(&format!("/proc/{pid}/task/{thread}")).exists()

@@ -64,7 +64,7 @@ const EXAMPLES: [(&str, &[&str], &str); 8] = [
     (
         "replay",
         &["replay --times 5   # the newest run, whether it passed or not"],
-        "The faults repeat, but the timing of processes does not: a violation may take several tries.",
+        "Outside virtual time the timing of processes does not repeat, so a violation may take several tries.",
     ),
     (
         "shrink",

@@ -22,6 +22,11 @@ const ELECTION_MS: (u64, u64) = (200, 3_000);
 /// The shares of messages that are lost, and that are late, from the first fault on. Each run draws one of each.
 const LOST_PERCENT: [i64; 4] = [0, 0, 5, 20];
 const LATE_PERCENT: [i64; 4] = [0, 5, 15, 30];
+/// The delay of all messages, in percent of the election timeout. The simulator shortens that timeout instead, to the same end: that
+/// nodes stand for election at the same time, and answers come when their question is out of date.
+const DELAY_PERCENT: [i64; 4] = [0, 4, 10, 20];
+/// One run in so many has kills. A start of a program takes longer than all that it does in seconds of virtual time.
+const KILLS_ONE_IN: u32 = 3;
 /// Whole numbers in a plan keep to 52 bits.
 const SEEDS: u64 = 1 << 52;
 
@@ -44,12 +49,16 @@ pub(super) struct GuidedFaults {
 impl GuidedFaults {
     pub(super) fn new(plan: &Plan, allowed: &BTreeSet<String>) -> GuidedFaults {
         let id = |node| NodeId::new(&format!("n{node}")).expect("it is short");
+        let (mut random, mut allowed) = (random(plan.seed, "guided faults"), allowed.clone());
+        if !random.random_ratio(1, KILLS_ONE_IN) && allowed.len() > 1 {
+            allowed.remove("kill");
+        }
         GuidedFaults {
             seed: plan.seed,
-            random: random(plan.seed, "guided faults"),
+            random,
             names: plan.nodes.clone(),
             ids: (0..plan.nodes.len()).map(id).collect(),
-            allowed: allowed.clone(),
+            allowed,
             end_ms: plan.time_limit_ms,
             guide: None,
             leader: None,
@@ -109,14 +118,20 @@ impl GuidedFaults {
 
     /// Any protocol that survives partitions must survive these.
     fn unreliable_network(&mut self, from_ms: u64, election_ms: u64) -> Vec<PlannedFault> {
-        let [lost, late] =
-            [LOST_PERCENT, LATE_PERCENT].map(|all| all.choose(&mut self.random).copied().unwrap_or(0));
+        let [lost, late, slow] = [LOST_PERCENT, LATE_PERCENT, DELAY_PERCENT]
+            .map(|all| all.choose(&mut self.random).copied().unwrap_or(0));
         let by_ms = self
             .random
             .random_range(election_ms / 10..=2 * election_ms)
             .cast_signed();
         let percent = |percent| ("percent", Value::Whole(percent));
+        let delay_ms = Value::Whole(election_ms.cast_signed() * slow / 100);
         let faults = [
+            (
+                "delay",
+                slow,
+                vec![("delay_ms", delay_ms.clone()), ("jitter_ms", delay_ms)],
+            ),
             ("loss", lost, vec![percent(lost)]),
             (
                 "reorder",
@@ -169,7 +184,7 @@ impl GuidedFaults {
         settings: Vec<(&str, Value)>,
     ) -> Option<PlannedFault> {
         let like_partition =
-            ["loss", "reorder", "hold"].contains(&fault) && self.allowed.contains("partition");
+            ["delay", "loss", "reorder", "hold"].contains(&fault) && self.allowed.contains("partition");
         if !(like_partition || self.allowed.contains(fault)) || at_ms >= self.end_ms {
             return None;
         }
@@ -227,7 +242,7 @@ mod tests {
             request.name_faults();
             Plan::of(request).unwrap();
         }
-        assert_eq!(names.len(), 8, "{names:?}");
+        assert_eq!(names.len(), 9, "{names:?}");
     }
 
     #[test]

@@ -352,9 +352,8 @@ mod tests {
     #[test]
     fn only_checks_of_single_keys_must_agree_on_the_first_event() {
         for (model, agrees) in [("register", false), ("list-append", true)] {
-            let online = Online::new(Model::by_name(model).unwrap(), &Options::default());
-            let (_, no_events) = sync_channel(1);
-            let mut result = work(online, &no_events, &watch::channel(None).0);
+            let (follower, _) = Follower::new(Model::by_name(model).unwrap(), &Options::default());
+            let mut result = follower.finish();
             result.keys = vec![(Some("x".into()), standing(Some(7)))];
             assert_eq!(result.agree(&analysis(Verdict::Invalid, 6)).is_ok(), agrees);
             assert!(result.agree(&analysis(Verdict::Valid, 0)).is_err());
@@ -365,7 +364,7 @@ mod tests {
     async fn a_verdict_does_not_wait_for_ever() {
         let model = Model::by_name("register").unwrap();
         // The thread goes on for as long as there is a tap.
-        let (_tap, online) = start(model, &Options::default()).unwrap();
+        let (_tap, online) = start(model, &Options::default(), false).unwrap();
         let result = online.finish(None, Duration::ZERO).await.unwrap();
         assert!(
             result

@@ -10,7 +10,7 @@ use crate::plan::Plan;
 impl Search<'_> {
     /// Leaves out faults and requests in turn, as long as that helps: with fewer of the one, fewer of the other may do.
     pub(super) fn search_exactly(&mut self) -> anyhow::Result<()> {
-        self.end_at_violation()?;
+        self.end_early()?;
         if let Some(run) = self.best_run.clone() {
             let requests = requests(&run, &self.best)?;
             self.change("only the requests that were made", |plan| {
@@ -21,16 +21,26 @@ impl Search<'_> {
             let before = size(&self.best);
             self.leave_out_faults()?;
             self.leave_out("request", |plan| plan.requests.as_mut())?;
-            self.end_at_violation()?;
+            self.end_early()?;
             if size(&self.best) == before {
                 return Ok(());
             }
         }
     }
 
-    fn end_at_violation(&mut self) -> anyhow::Result<bool> {
-        let end_ms = self.violated_ms + 1;
-        self.change("less time", |plan| super::plan_reductions::end_at(plan, end_ms))
+    /// Ends the load after the violation; or, as final reads may show that, after the last request and fault.
+    fn end_early(&mut self) -> anyhow::Result<()> {
+        let requests = self.best.requests.iter().flatten().map(|&(_, at_ms)| at_ms);
+        let last = requests
+            .chain(self.best.faults.iter().map(|fault| fault.at_ms + fault.for_ms))
+            .max();
+        let last = last.filter(|_| self.best.requests.is_some());
+        for end_ms in [Some(self.violated_ms), last].into_iter().flatten() {
+            self.change("less time", |plan| {
+                super::plan_reductions::end_at(plan, end_ms + 1)
+            })?;
+        }
+        Ok(())
     }
 }
 

@@ -111,13 +111,17 @@ impl Shrunk {
     /// For a program.
     pub(crate) fn json(&self, before: &Plan, file: &Path) -> serde_json::Value {
         let size = |plan: &Plan| {
-            serde_json::json!({
+            let mut size = serde_json::json!({
                 "faults": plan.faults.len(),
                 "nodes": plan.nodes.len(),
                 "concurrency": plan.concurrency,
                 "rate": plan.rate,
                 "time_limit_ms": plan.time_limit_ms,
-            })
+            });
+            if let Some(requests) = &plan.requests {
+                size["requests"] = requests.len().into();
+            }
+            size
         };
         let members = serde_json::json!({
             "before": size(before),

@@ -102,11 +102,12 @@ fn follow(workload: &str, language: &str, home: &Path, codes: &[i32]) {
     }
 }
 
-/// Runs a row of `ci/challenges`, and again for longer if it is wrong with one of the `inconclusive` verdicts.
-fn expect_row(row: &str, home: &Path, inconclusive: &[&str]) {
+/// Runs a row of `ci/challenges`, named last, and again for longer if it is wrong with one of the `inconclusive` verdicts.
+fn expect_row(row: &[&str], home: &Path, inconclusive: &[&str]) {
     until_enough(|factor| {
         let output = Command::new(root().join("ci/challenges"))
-            .args(["--short", row])
+            .arg("--short")
+            .args(row)
             .env("SHORT_SECONDS", (3 * factor).to_string())
             .env("PARTITA", env!("CARGO_BIN_EXE_partita"))
             .env("OUTPUT", home)
@@ -124,15 +125,21 @@ fn expect_row(row: &str, home: &Path, inconclusive: &[&str]) {
 }
 
 #[test]
-#[ignore = "tier 2: twenty runs"]
-fn each_example_passes_and_a_bug_in_it_is_explained() {
+#[ignore = "tier 2: forty runs"]
+fn each_example_passes_and_a_bug_in_it_is_explained_on_both_clocks() {
     if lacks("python3", "--version") {
         return;
     }
     for_each_workload(|workload, row, home| {
-        expect_row(row, home, &["unknown"]);
-        // A short run may also show the bug by another anomaly than the one that the row names.
-        expect_row(&format!("bug-{workload}"), home, &["unknown", "valid", "invalid"]);
+        let bug = format!("bug-{workload}");
+        for clock in [&[][..], &["--virtual-time"]]
+            .into_iter()
+            .take(if cfg!(target_arch = "x86_64") { 2 } else { 1 })
+        {
+            expect_row(&[clock, &[row]].concat(), home, &["unknown"]);
+            // A short run may also show the bug by another anomaly than the one that the row names.
+            expect_row(&[clock, &[&bug]].concat(), home, &["unknown", "valid", "invalid"]);
+        }
     });
 }
 

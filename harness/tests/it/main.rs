@@ -68,3 +68,4 @@ mod twins;
 mod unclear_answers;
 mod unread_data;
 mod upgrades;
+mod virtual_time;

@@ -72,9 +72,9 @@ pub(super) fn resume(thread: i32, stop: Stop) {
     };
 }
 
-/// Lets a thread go on, with a signal unless that is 0, and not stop at each further system call.
-pub(crate) fn resume_freely(thread: i32, signal: c_int) {
-    let _ = request(CONTINUE, thread, signal);
+/// Lets a thread go on, with a signal unless that is 0, and not stop at each further system call. False if it was killed.
+pub(crate) fn resume_freely(thread: i32, signal: c_int) -> bool {
+    request(CONTINUE, thread, signal).is_ok()
 }
 
 /// The call of a thread that has stopped at one; `None` at its exit.

@@ -92,7 +92,8 @@ impl<'a> Tracer<'a> {
                 let naps = self.naps.entry(thread).or_default();
                 *naps = naps.saturating_add_signed(if entry.is_nap() { 1 } else { -1 });
                 if *naps > NAPS_MAX {
-                    return ptrace_calls::resume_freely(thread, 0);
+                    ptrace_calls::resume_freely(thread, 0);
+                    return;
                 }
                 let kind = CallKind::new(entry.number, entry.stack_pointer, entry.logged(thread).as_deref());
                 let chosen = self.stalls.chooser.lock().choose(&kind, self.stalls.now());

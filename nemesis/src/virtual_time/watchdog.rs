@@ -6,7 +6,7 @@ use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, killpg};
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use parking_lot::Mutex;
 
@@ -24,8 +24,8 @@ pub(super) struct Watchdog(Arc<Mutex<Watched>>);
 
 #[derive(Debug, Default)]
 struct Watched {
-    /// The process group and the thread that run now.
-    running: Option<(i32, i32)>,
+    /// The thread that runs now.
+    running: Option<i32>,
     /// Its processor time at the first look.
     busy_before: Option<Duration>,
     asleep: u32,
@@ -46,9 +46,9 @@ impl Watchdog {
         Ok(Watchdog(watched))
     }
 
-    /// Watches a thread while `wait` waits for it. If it is stuck, its whole group is killed, which must end `wait`.
-    pub(super) fn during<T>(&self, group: i32, thread: i32, wait: impl FnOnce() -> T) -> Result<T, Stuck> {
-        self.0.lock().running = Some((group, thread));
+    /// Watches a thread while `wait` waits for it. If it is stuck, its process is killed, which must end `wait`.
+    pub(super) fn during<T>(&self, thread: i32, wait: impl FnOnce() -> T) -> Result<T, Stuck> {
+        self.0.lock().running = Some(thread);
         let waited = wait();
         std::mem::take(&mut *self.0.lock()).stuck.map_or(Ok(waited), Err)
     }
@@ -56,7 +56,7 @@ impl Watchdog {
 
 impl Watched {
     fn look(&mut self) {
-        let Some((group, thread)) = self.running.filter(|_| self.stuck.is_none()) else {
+        let Some(thread) = self.running.filter(|_| self.stuck.is_none()) else {
             return;
         };
         let (Some(seen), Some(busy)) = (
@@ -72,7 +72,7 @@ impl Watched {
             self.stuck = Some(Stuck::Loop(seen.name));
         }
         if self.stuck.is_some() {
-            let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
+            let _ = kill(Pid::from_raw(thread), Signal::SIGKILL);
         }
     }
 }

@@ -23,8 +23,8 @@ use crate::units::counted;
 /// Unless they are given: the length of an ordinary and of a guided load, and the requests a second.
 const LOAD_MS: u64 = 20_000;
 const GUIDED_LOAD_MS: u64 = 6_000;
-const RATE: f64 = 20.0;
-const CLIENTS_PER_NODE: usize = 2;
+const RATE: f64 = 50.0;
+const CLIENTS_PER_NODE: usize = 3;
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let (common, sweep) = (request(arguments).map_err(Failure::Usage)?, arguments.sweep());
@@ -153,9 +153,11 @@ fn reason(totals: &Totals) -> String {
     format!("{count} of {seeds} {what}{}", first.unwrap_or_default())
 }
 
-fn counts(totals: &Totals) -> [(&'static str, u64); 3] {
+fn counts(totals: &Totals) -> [(&'static str, u64); 4] {
+    let judged = totals.valid_seeds + (totals.found.len() + totals.unknown.len()) as u64;
     [
         ("valid_seeds", totals.valid_seeds),
+        ("seeds_not_exercised", totals.seeds - judged),
         ("ok_operations", totals.ok_operations),
         ("faults", totals.faults),
     ]

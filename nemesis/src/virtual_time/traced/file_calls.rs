@@ -5,11 +5,14 @@ use std::os::fd::OwnedFd;
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::PollFlags;
+use nix::sys::socket::sockopt::{self, ReceiveTimeout};
+use nix::sys::socket::{SockType, getsockopt};
+use nix::sys::time::TimeValLike as _;
 use rustix::fs::{FileType, OFlags, fcntl_getfl, fstat, makedev};
 
 use super::state::Call;
 use super::waits::{Answer, Awaited, Files, PipeWrite, Wait};
-use crate::virtual_time::Time;
+use crate::virtual_time::{MICROSECOND, Time};
 
 /// The most descriptors of a poll, and pieces of a write. The kernel refuses more pieces.
 const FILES_MAX: u64 = 1 << 16;
@@ -42,13 +45,15 @@ impl Call<'_> {
             _ => {}
         }
         let blocks = is_blocking(&file) && flags & libc::MSG_DONTWAIT == 0;
+        let timeout =
+            getsockopt(&file, ReceiveTimeout).map(|timeout| timeout.num_microseconds() * MICROSECOND);
         let files = Files {
             files: vec![(file, PollFlags::POLLIN)],
-            restarts: true,
+            is_read: true,
             ..Files::default()
         };
         if blocks || files.is_ready() {
-            return self.wait_for(files, None, 0);
+            return self.wait_for(files, timeout.ok().filter(|&timeout| timeout > 0), 0);
         }
         Ok(match self.idles(1) {
             until if until > self.now => Answer::Wait(Wait::on(Awaited::Turn(None), Some(until))),
@@ -73,7 +78,8 @@ impl Call<'_> {
     pub(super) fn write(&mut self, descriptor: u64, pieces: &[[u64; 2]]) -> nix::Result<Answer> {
         let pipe = self.file(descriptor)?;
         let status = fstat(&pipe).map_err(|_| Errno::EBADF)?;
-        if FileType::from_raw_mode(status.st_mode) != FileType::Fifo {
+        let is_stream = || getsockopt(&pipe, sockopt::SockType) == Ok(SockType::Stream);
+        if FileType::from_raw_mode(status.st_mode) != FileType::Fifo && !is_stream() {
             return Ok(Answer::Pass);
         }
         let mut bytes = Vec::new();
@@ -98,6 +104,7 @@ impl Call<'_> {
         }
         // Others can see the message now, so the order of threads matters here.
         self.node.messages += 1;
+        self.node.now += MICROSECOND;
         let until = self.now + self.node.choices.preemption(self.node.messages);
         Ok(Answer::Wait(Wait::on(Awaited::Turn(Some(result)), Some(until))))
     }

@@ -70,6 +70,7 @@ pub(super) fn launch(launch: &Launch, calls: &[c_long]) -> io::Result<(Tracee, C
                 for (number, file) in (0..).zip(standard) {
                     libc::dup2(file, number);
                 }
+                libc::syscall(libc::SYS_close_range, 3, libc::c_uint::MAX, 0);
                 for signal in 1..32 {
                     libc::signal(signal, libc::SIG_DFL);
                 }
@@ -115,7 +116,7 @@ fn follow_to_exec(child: Tracee) -> io::Result<()> {
                 return Err(io::Error::from_raw_os_error(libc::WEXITSTATUS(status)));
             }
             Some(Event::Ended(_)) | None => return Err(io::Error::other(NOT_ALLOWED)),
-            Some(_) if ptrace::setoptions(child.pid(), options).is_ok() => child.resume(0),
+            Some(_) if ptrace::setoptions(child.pid(), options).is_ok() => _ = child.resume(0),
             Some(_) => kill(child.pid(), Signal::SIGKILL)?,
         }
     }
@@ -125,7 +126,10 @@ fn follow_to_exec(child: Tracee) -> io::Result<()> {
 fn environment() -> io::Result<Vec<CString>> {
     let mut variables = Vec::from_iter(std::env::vars_os());
     variables.retain(|(name, _)| CHANGING_VARIABLES.iter().all(|changing| name != changing));
+    // Python's memory is laid out differently when it finds a cache that the run before has written.
+    variables.push(("PYTHONDONTWRITEBYTECODE".into(), "1".into()));
     variables.sort();
+    variables.dedup();
     let joined =
         |(name, value): (OsString, OsString)| CString::new([name, value].join(OsStr::new("=")).into_vec());
     Ok(variables.into_iter().map(joined).collect::<Result<_, _>>()?)

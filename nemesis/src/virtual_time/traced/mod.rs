@@ -1,4 +1,4 @@
-//! The processes of one life of a node, under ptrace. They are one process group, and only one of their threads runs at a time.
+//! The processes of one life of a node, under ptrace. Only one of their threads runs at a time.
 //!
 //! - [`scheduler`]: which thread runs, and what happens when it stops.
 //! - [`system_calls`]: the calls that we answer, or that wait. [`file_calls`]: those on descriptors. [`timers`]: those that set timers.

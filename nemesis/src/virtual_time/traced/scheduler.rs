@@ -24,13 +24,6 @@ const STOPS_MAX: u32 = 250_000;
 const READINGS: i64 = 5_000;
 const READINGS_WHILE_POLLING: i64 = 50;
 
-/// The moment in which a node runs.
-#[derive(Clone, Copy)]
-struct Moment<'a> {
-    now: Time,
-    clocks: &'a NodeClocks,
-}
-
 impl Traced {
     pub(in crate::virtual_time) fn start(
         how: &Launch,
@@ -39,7 +32,8 @@ impl Traced {
     ) -> io::Result<(Traced, ChildStdin, ChildStdout)> {
         let (first, input, output) = launch(how, system_calls::HANDLED)?;
         let mut node = Traced {
-            group: first.0,
+            first_process: first.0,
+            now,
             choices,
             threads: Vec::new(),
             started_threads: 0,
@@ -68,19 +62,20 @@ impl Traced {
         if self.stops.0 != now {
             self.stops = (now, 0);
         }
-        self.fire_timers(now);
+        self.now = self.now.max(now);
+        self.fire_timers(self.now);
         let mut has_run = false;
         while self.exit.is_none() {
             has_run |= self.continue_writes();
-            let Some((at, why)) = self.next_thread(now) else {
+            let Some((at, why)) = self.next_thread(self.now) else {
                 break;
             };
             let thread = &mut self.threads[at];
             if let Some(wait) = thread.wait.take() {
-                wait.end(thread.tracee, thread.registers, why, now);
+                wait.end(thread.tracee, thread.registers, why, self.now);
             }
             let tracee = thread.tracee;
-            self.turn(tracee, Moment { now, clocks }, watchdog)?;
+            self.turn(tracee, clocks, watchdog)?;
             has_run = true;
         }
         self.is_signalled = false;
@@ -143,7 +138,7 @@ impl Traced {
     }
 
     /// Runs a thread until it waits or ends.
-    fn turn(&mut self, mut tracee: Tracee, moment: Moment<'_>, watchdog: &Watchdog) -> Result<(), Stuck> {
+    fn turn(&mut self, mut tracee: Tracee, clocks: &NodeClocks, watchdog: &Watchdog) -> Result<(), Stuck> {
         let mut signal = 0;
         while let Some(at) = self
             .position(tracee)
@@ -153,18 +148,20 @@ impl Traced {
             if self.stops.1 > STOPS_MAX {
                 return Err(Stuck::Restless(STOPS_MAX));
             }
-            self.set_clock_page(at, moment);
+            self.set_clock_page(at, clocks);
             let call = self.threads[at].registers.orig_rax as libc::c_long;
-            tracee.resume(std::mem::take(&mut signal));
-            let (event, early) = watchdog.during(self.group, tracee.0, || self.next_event(&mut tracee))?;
+            let (event, early) = match tracee.resume(std::mem::take(&mut signal)) {
+                true => watchdog.during(tracee.0, || self.next_event(&mut tracee))?,
+                false => (Event::Ended(libc::SIGKILL), false),
+            };
             let Some(at) = self.position(tracee) else { break };
             // These fail only if the thread was killed from outside, which the next wait says.
             match event {
                 Event::Ended(status) => self.has_ended(tracee, status, call == libc::SYS_exit),
-                Event::Call => self.answer(at, moment)?,
-                Event::Cloned | Event::Vforked => drop(self.has_cloned(at, event, early, moment.now)),
+                Event::Call => self.answer(at, clocks)?,
+                Event::Cloned | Event::Vforked => drop(self.has_cloned(at, event, early)),
                 Event::Executed => drop(self.prepare_program(tracee)),
-                Event::Signal(libc::SIGSEGV) if read_cycle_counter(tracee, moment) => {}
+                Event::Signal(libc::SIGSEGV) if read_cycle_counter(tracee, clocks, self.now) => {}
                 // A node that stops itself would stay stopped in the kernel.
                 Event::Signal(libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) => {}
                 Event::Signal(number) => signal = number,
@@ -178,8 +175,8 @@ impl Traced {
         self.threads.iter().position(|thread| thread.tracee == tracee)
     }
 
-    fn set_clock_page(&mut self, at: usize, Moment { now, clocks }: Moment<'_>) {
-        let thread = &self.threads[at];
+    fn set_clock_page(&mut self, at: usize, clocks: &NodeClocks) {
+        let (thread, now) = (&self.threads[at], self.now);
         if let Some(process) = self.processes.get_mut(&thread.process)
             && process.clock_set.replace(now) != Some(now)
         {
@@ -192,12 +189,12 @@ impl Traced {
         }
     }
 
-    /// Waits for the running thread. Others of the group can only end meanwhile, or stop for the first time, which the second
+    /// Waits for the running thread. Others can only end meanwhile, or stop for the first time, which the second
     /// result says. A thread that starts a program gets the id of its process.
     fn next_event(&mut self, running: &mut Tracee) -> (Event, bool) {
         let mut has_new_thread = false;
         loop {
-            match tracee::next_event(self.group) {
+            match tracee::next_event() {
                 None => return (Event::Ended(libc::SIGKILL), false),
                 Some((tracee, event)) if tracee == *running => return (event, has_new_thread),
                 Some((tracee, Event::Executed)) => {
@@ -213,8 +210,8 @@ impl Traced {
         }
     }
 
-    fn answer(&mut self, at: usize, Moment { now, clocks }: Moment<'_>) -> Result<(), Stuck> {
-        let thread = &mut self.threads[at];
+    fn answer(&mut self, at: usize, clocks: &NodeClocks) -> Result<(), Stuck> {
+        let (thread, now) = (&mut self.threads[at], self.now);
         let (tracee, process) = (thread.tracee, thread.process);
         let Ok(registers) = tracee.registers() else {
             return Ok(());
@@ -252,13 +249,13 @@ impl Traced {
     }
 
     /// The thread at this position has started another, which `has_stopped` already or is about to. Either may go on first.
-    fn has_cloned(&mut self, at: usize, event: Event, has_stopped: bool, now: Time) -> io::Result<()> {
+    fn has_cloned(&mut self, at: usize, event: Event, has_stopped: bool) -> io::Result<()> {
         let (child, parent) = (self.threads[at].tracee.other()?, self.threads[at].process);
         if !has_stopped {
             child.next_event();
         }
         let is_thread = procfs::has_thread(parent, child.0);
-        self.add_thread(child, if is_thread { parent } else { child.0 }, now)?;
+        self.add_thread(child, if is_thread { parent } else { child.0 }, self.now)?;
         if !is_thread {
             let page = self.processes.get(&parent).map_or(0, |parent| parent.clock_page);
             self.processes
@@ -281,6 +278,7 @@ impl Traced {
         let page = clock_page::prepare(tracee, &self.random_bytes(16))?;
         if let Some(process) = self.processes.get_mut(&tracee.0) {
             (process.clock_page, process.clock_set) = (page, None);
+            process.make_room_for_log();
         }
         Ok(())
     }
@@ -293,9 +291,7 @@ impl Traced {
         self.forget(tracee, status);
         if is_alone {
             // The kernel has cleared the futex on which it is joined, and has found nobody to wake.
-            self.wake(usize::MAX, |thread, address, value, _| {
-                thread.process == process && thread.tracee.read_u32(address) != Ok(value)
-            });
+            self.wake_changed(|of| of == process);
         } else {
             self.collect(process);
         }
@@ -315,8 +311,13 @@ impl Traced {
 
     /// Waits until a process that is dying is gone.
     fn collect(&mut self, process: i32) {
+        // If it was killed from outside, the wait for another node may have taken its end.
+        if !procfs::exists(process) {
+            self.threads.retain(|thread| thread.process != process);
+            self.forget(Tracee(process), libc::SIGKILL);
+        }
         while self.processes.contains_key(&process)
-            && let Some((tracee, event)) = tracee::next_event(self.group)
+            && let Some((tracee, event)) = tracee::next_event()
         {
             if let Event::Ended(status) = event {
                 self.forget(tracee, status);
@@ -336,14 +337,14 @@ impl Traced {
             parent.ended_children.push(tracee.0);
             self.is_signalled = true;
         }
-        if tracee.0 == self.group {
+        if tracee.0 == self.first_process {
             self.exit = Some(status);
         }
     }
 }
 
 /// If a thread has faulted on `rdtsc` or `rdtscp`, carries that out with one cycle for each nanosecond.
-fn read_cycle_counter(tracee: Tracee, Moment { now, clocks }: Moment<'_>) -> bool {
+fn read_cycle_counter(tracee: Tracee, clocks: &NodeClocks, now: Time) -> bool {
     let Ok(mut registers) = tracee.registers() else {
         return false;
     };

@@ -5,12 +5,15 @@ use std::io;
 use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
-use nix::sys::signal::{Signal, killpg};
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 use super::tracee::{self, Registers, Tracee};
 use super::waits::{Awaited, Wait};
+use crate::procfs;
 use crate::virtual_time::choices::Choices;
 use crate::virtual_time::node_clocks::NodeClocks;
 use crate::virtual_time::{MICROSECOND, MILLISECOND, Time};
@@ -25,8 +28,9 @@ const NAP_MAX: Time = 4 * MILLISECOND;
 /// Dropping it kills all its processes, and waits until they are gone.
 #[derive(Debug)]
 pub(in crate::virtual_time) struct Traced {
-    /// The pid of the first process, and so its group.
-    pub(super) group: i32,
+    pub(super) first_process: i32,
+    /// Its own time. Each message that it sends takes a microsecond, so that no two requests find the same time on its clock.
+    pub(super) now: Time,
     pub(super) choices: Choices,
     /// In the order of their starts.
     pub(super) threads: Vec<Thread>,
@@ -114,6 +118,13 @@ impl Process {
             clock_set: None,
         })
     }
+
+    /// If a wrapper has made standard error a pipe, enlarges that. We don't stop writes to it, so it must not fill up in one turn.
+    pub(super) fn make_room_for_log(&self) {
+        if let Ok(log) = pidfd_getfd(&self.pidfd, nix::libc::STDERR_FILENO, PidfdGetfdFlags::empty()) {
+            let _ = fcntl(&log, FcntlArg::F_SETPIPE_SZ(1 << 20));
+        }
+    }
 }
 
 impl Thread {
@@ -124,7 +135,7 @@ impl Thread {
 
 impl Traced {
     pub(in crate::virtual_time) fn pid(&self) -> i32 {
-        self.group
+        self.first_process
     }
 
     /// The status of its first process, if that has ended.
@@ -161,14 +172,32 @@ impl Traced {
             .map(|thread| thread.wait = Some(Wait::turn(Some(0))))
             .count()
     }
+
+    /// Wakes the threads of the chosen processes whose futex has changed, where we don't know its address in theirs.
+    pub(super) fn wake_changed(&mut self, is_chosen: impl Fn(i32) -> bool) {
+        self.wake(usize::MAX, |thread, address, value, _| {
+            is_chosen(thread.process) && thread.tracee.read_u32(address) != Ok(value)
+        });
+    }
 }
 
 impl Drop for Traced {
     fn drop(&mut self) {
-        // While we have not collected all of the group, its number can't be another's.
-        if !self.threads.is_empty() {
-            let _ = killpg(Pid::from_raw(self.group), Signal::SIGKILL);
-            while tracee::next_event(self.group).is_some() {}
+        // A pid can't be another's until we have collected its end.
+        self.threads.retain(|thread| procfs::exists(thread.tracee.0));
+        for thread in &self.threads {
+            let _ = kill(thread.tracee.pid(), Signal::SIGKILL);
+        }
+        while !self.threads.is_empty()
+            && let Some((tracee, _)) = tracee::next_event()
+        {
+            self.threads.retain(|thread| thread.tracee != tracee);
+        }
+        // Orphans become our children, if we are the first process of the namespace.
+        for (pid, process) in self.processes.iter().filter(|_| std::process::id() == 1) {
+            for &orphan in process.ended_children.iter().chain([pid]) {
+                let _ = waitpid(Pid::from_raw(orphan), Some(WaitPidFlag::WNOHANG));
+            }
         }
     }
 }

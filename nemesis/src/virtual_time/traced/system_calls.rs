@@ -5,9 +5,10 @@
 use nix::libc::{self, c_long};
 
 use super::clock_page::{kind, timespec};
-use super::state::Call;
+use super::state::{Call, TimerId};
 use super::waits::{Answer, Awaited, Wait, error};
 use crate::clock::ClockKind;
+use crate::procfs;
 use crate::virtual_time::{MICROSECOND, MILLISECOND, SECOND, Time};
 
 /// The processors that a node sees, on any machine. With one, runtimes would start fewer threads, and have fewer orders.
@@ -70,6 +71,9 @@ calls! { |call, [a, b, c, d, e, f]|
     },
     SYS_alarm => call.alarm(a as u32),
     SYS_setitimer => call.set_interval_timer(a as i32, b, c)?,
+    SYS_getitimer => call.get_timer((a as i32 == libc::ITIMER_REAL).then_some(TimerId::Alarm), b, MICROSECOND)?,
+    SYS_timer_gettime => call.get_timer(Some(TimerId::Posix(a as u32)), b, 1)?,
+    SYS_timerfd_gettime => call.get_timer(Some(TimerId::File(a as i32)), b, 1)?,
     SYS_timer_create => call.create_timer(a, b, c)?,
     SYS_timer_settime => call.set_posix_timer(a as u32, b as i32, c, d)?,
     SYS_timer_delete => call.set_posix_timer(a as u32, 0, 0, 0)?,
@@ -88,7 +92,14 @@ calls! { |call, [a, b, c, d, e, f]|
         Answer::Pass
     },
     SYS_wait4 => call.wait_for_child(a as i32, c as i32),
-    SYS_waitid => call.wait_for_child(if a as u32 == libc::P_PID { b as i32 } else { -1 }, d as i32),
+    SYS_waitid => {
+        let child = match a as u32 {
+            libc::P_PID => Some(b as i32),
+            libc::P_PIDFD => procfs::process_of_descriptor(call.process, b as i32),
+            _ => None,
+        };
+        call.wait_for_child(child.unwrap_or(-1), d as i32)
+    },
     // The end of a first thread is reported only with that of the last, so we would wait for ever.
     SYS_exit => match call.tracee.0 == call.process && call.node.threads.iter().filter(|it| it.process == call.process).count() > 1 {
         true => Answer::Wait(Wait::on(Awaited::Turn(None), None)),
@@ -112,9 +123,10 @@ calls! { |call, [a, b, c, d, e, f]|
         call.tracee.write_words(a, &[0; 4])?;
         Answer::Return(call.clocks.read(ClockKind::Monotonic, call.now) / (10 * MILLISECOND))
     },
-    // Nothing cuts the power, and we find a node's processes by their group.
-    SYS_fsync | SYS_fdatasync | SYS_sched_setaffinity | SYS_setpgid => Answer::Return(0),
-    SYS_setsid => Answer::Return(call.process.into()),
+    // Nothing cuts the power.
+    SYS_fsync | SYS_fdatasync | SYS_sched_setaffinity => Answer::Return(0),
+    // Our copy of such a descriptor would show our own signals.
+    SYS_signalfd | SYS_signalfd4 => Answer::Unknown("signalfd"),
     // Through these the kernel would act on its own. Programs do without them, as on older kernels.
     SYS_io_uring_setup | SYS_rseq | SYS_futex_waitv => error(libc::ENOSYS),
 }
@@ -177,8 +189,11 @@ impl Call<'_> {
         let (process, is_private) = (self.process, operation & libc::FUTEX_PRIVATE_FLAG != 0);
         let mut wake = |most: usize, wanted: u32| {
             let woken = self.node.wake(most, |thread, awaited, _, bits| {
-                awaited == address && bits & wanted != 0 && (thread.process == process || !is_private)
+                awaited == address && bits & wanted != 0 && thread.process == process
             });
+            if !is_private {
+                self.node.wake_changed(|other| other != process);
+            }
             Ok(Answer::Return(woken as i64))
         };
         let (clock, bits) = match operation & libc::FUTEX_CMD_MASK {

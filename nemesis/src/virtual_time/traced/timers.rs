@@ -65,8 +65,7 @@ impl Call<'_> {
     pub(super) fn set_interval_timer(&mut self, which: i32, new: u64, old: u64) -> nix::Result<Answer> {
         // The others count processor time, of which none passes.
         if which != libc::ITIMER_REAL {
-            self.tracee.write_words(old, &[0; 4])?;
-            return Ok(Answer::Return(0));
+            return self.get_timer(None, old, MICROSECOND);
         }
         self.alarm_timer();
         self.set(TimerId::Alarm, 0, (new, old), MICROSECOND)
@@ -137,6 +136,17 @@ impl Call<'_> {
         self.set(id, flags, (new, old), 1)
     }
 
+    /// Writes the interval of a timer and the time that is left to an address, with fractions of this unit.
+    pub(super) fn get_timer(&self, id: Option<TimerId>, address: u64, unit: Time) -> nix::Result<Answer> {
+        let timer = id.and_then(|id| self.node.timers.get(&(self.process, id)));
+        let left = |timer: &Timer| timer.due.map_or(0, |due| (due - self.now).max(unit));
+        let [[a, b], [c, d]] = timer
+            .map_or([0; 2], |timer| [timer.interval, left(timer)])
+            .map(timespec);
+        self.tracee.write_words(address, &[a, b / unit, c, d / unit])?;
+        Ok(Answer::Return(0))
+    }
+
     /// Each address has an interval and a time, with fractions of this unit. Without a new one, the timer stops.
     fn set(&mut self, id: TimerId, flags: i32, (new, old): (u64, u64), unit: Time) -> nix::Result<Answer> {
         let [a, b, c, d] = if new == 0 {
@@ -144,6 +154,7 @@ impl Call<'_> {
         } else {
             self.tracee.read_words(new)?
         };
+        self.get_timer(Some(id), old, unit)?;
         let (Ok(interval), Ok(time), Some(timer)) = (
             nanoseconds([a, b], unit),
             nanoseconds([c, d], unit),
@@ -151,8 +162,6 @@ impl Call<'_> {
         ) else {
             return Ok(error(libc::EINVAL));
         };
-        let [[a, b], [c, d]] = [timer.interval, timer.due.map_or(0, |due| due - self.now)].map(timespec);
-        self.tracee.write_words(old, &[a, b / unit, c, d / unit])?;
         let start = match flags & libc::TIMER_ABSTIME {
             0 => 0,
             _ => self.clocks.read(kind(timer.clock), self.now),

@@ -7,8 +7,9 @@ use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
-use rustix::process::{WaitOptions, waitpgid, waitpid};
+use rustix::process::{WaitOptions, wait, waitpid};
 
+use crate::procfs;
 use crate::thread_stall::resume_freely;
 
 pub(super) type Registers = user_regs_struct;
@@ -47,11 +48,11 @@ impl Event {
     }
 }
 
-/// Waits for any thread of a process group. `None` if there is none left.
-pub(super) fn next_event(group: i32) -> Option<(Tracee, Event)> {
-    let group = rustix::process::Pid::from_raw(group)?;
-    let waited = rustix::io::retry_on_intr(|| waitpgid(group, WaitOptions::empty()));
-    let (thread, status) = waited.ok()??;
+/// Waits for any thread that this one traces. `None` if there is none left.
+pub(super) fn next_event() -> Option<(Tracee, Event)> {
+    // With these flags, our ordinary children are left to those who started them (wait(2)).
+    let options = WaitOptions::from_bits_retain((libc::__WCLONE | libc::__WNOTHREAD).cast_unsigned());
+    let (thread, status) = rustix::io::retry_on_intr(|| wait(options)).ok()??;
     Some((Tracee(thread.as_raw_pid()), Event::of(status.as_raw())))
 }
 
@@ -67,12 +68,12 @@ impl Tracee {
         Some(Event::of(waited.ok()??.1.as_raw()))
     }
 
-    /// Lets it run, with a signal unless that is 0. If it was killed meanwhile, the next wait says so.
-    pub(super) fn resume(self, signal: i32) {
-        resume_freely(self.0, signal);
+    /// Lets it run, with a signal unless that is 0. False if it was killed from outside, and no wait will say so any more.
+    pub(super) fn resume(self, signal: i32) -> bool {
+        resume_freely(self.0, signal) || procfs::exists(self.0)
     }
 
-    /// The id of the thread that it has just started; after the start of a program, its own id before that.
+    /// The thread that it has just started.
     pub(super) fn other(self) -> nix::Result<Tracee> {
         Ok(Tracee(ptrace::getevent(self.pid())? as i32))
     }

@@ -64,8 +64,8 @@ pub(super) struct Files {
     pub(super) on_timeout: Vec<(u64, Vec<u8>)>,
     /// For `select`: where it keeps the time that is left, and the unit of its fraction.
     pub(super) time_left: Option<(u64, Time)>,
-    /// Whether the kernel restarts the call after a signal, as for a read.
-    pub(super) restarts: bool,
+    /// Whether the call is a read, which fails at a timeout, and which the kernel restarts after a signal.
+    pub(super) is_read: bool,
 }
 
 impl Files {
@@ -87,7 +87,7 @@ fn is_ready(files: &mut [PollFd<'_>]) -> bool {
     }
 }
 
-/// A write to a pipe, which we carry out in pieces that can't block.
+/// A write to a pipe or a stream socket, which we carry out in pieces that can't block.
 #[derive(Debug)]
 pub(super) struct PipeWrite {
     pub(super) pipe: OwnedFd,
@@ -180,13 +180,14 @@ impl Wait {
                     let _ = thread.write_words(address, &[left[0], left[1] / unit]);
                 }
                 match why {
+                    Wakeup::Timeout if files.is_read => failure(libc::EAGAIN),
                     Wakeup::Timeout => {
                         for (address, bytes) in &files.on_timeout {
                             let _ = thread.write(*address, bytes);
                         }
                         Some(0)
                     }
-                    Wakeup::Signal if !files.restarts && self.mask.is_none() => failure(libc::EINTR),
+                    Wakeup::Signal if !files.is_read && self.mask.is_none() => failure(libc::EINTR),
                     _ => None,
                 }
             }
