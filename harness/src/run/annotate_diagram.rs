@@ -63,7 +63,7 @@ pub(super) fn annotate(
             lane: diagram.lanes.iter().position(|lane| *lane == line.node),
             time_us: line.at_us - zero,
             kind: MarkKind::Disk,
-            text: line.text,
+            text: without_time(&line.text).to_owned(),
         });
     }
     for fault in history
@@ -91,9 +91,35 @@ pub(super) fn annotate(
     Ok(())
 }
 
+/// A line without the date and time that it begins with. They would fill its label, and the diagram has the time.
+fn without_time(line: &str) -> &str {
+    let is_time = |word: &str| {
+        word.matches(char::is_numeric).count() >= 6
+            && word
+                .chars()
+                .all(|it| it.is_numeric() || "[]TZ+-/:.,".contains(it))
+    };
+    match line.split_once(' ') {
+        Some((word, rest)) if is_time(word) => without_time(rest.trim_start()),
+        _ => line,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_label_begins_after_the_time_but_keeps_other_numbers() {
+        for line in [
+            "2026/01/01 12:00:01 3 votes",
+            "[2026-01-01T12:00:01.5Z]  3 votes",
+            "1767299530.349 3 votes",
+            "3 votes",
+        ] {
+            assert_eq!(without_time(line), "3 votes");
+        }
+    }
 
     #[test]
     fn a_heartbeat_is_drawn_when_it_says_something_new_or_is_the_first_to_be_lost() {

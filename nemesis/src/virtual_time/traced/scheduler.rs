@@ -16,10 +16,13 @@ use crate::procfs;
 use crate::virtual_time::choices::Choices;
 use crate::virtual_time::node_clocks::NodeClocks;
 use crate::virtual_time::watchdog::Watchdog;
-use crate::virtual_time::{Stuck, Time};
+use crate::virtual_time::{MICROSECOND, Stuck, Time};
 
 /// How often a node may stop while time stands still. A start of the JVM takes a few thousand.
 const STOPS_MAX: u32 = 250_000;
+/// So many stops in one moment move the node's own time on by so much. Threads can keep each other busy until the clock has moved,
+/// as V8's do when a task is due in less than a millisecond.
+const STOPS_TAKE: (u32, Time) = (200, 100 * MICROSECOND);
 /// How often a process may read the clock in one moment before that counts as polling, and how often once it does.
 const READINGS: i64 = 5_000;
 const READINGS_WHILE_POLLING: i64 = 50;
@@ -147,6 +150,10 @@ impl Traced {
             self.stops.1 += 1;
             if self.stops.1 > STOPS_MAX {
                 return Err(Stuck::Restless(STOPS_MAX));
+            }
+            if self.stops.1.is_multiple_of(STOPS_TAKE.0) {
+                self.now += STOPS_TAKE.1;
+                self.fire_timers(self.now);
             }
             self.set_clock_page(at, clocks);
             let call = self.threads[at].registers.orig_rax as libc::c_long;

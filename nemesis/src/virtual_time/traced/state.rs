@@ -225,9 +225,12 @@ impl Call<'_> {
     pub(super) fn after(&mut self, length: Time) -> Time {
         match length {
             ..=0 => self.idles(1),
-            1..MILLISECOND => self.idles(IDLE_FREE / 2).max(self.now + length + TIMER_SLACK),
-            // The usual pause of a loop that polls.
-            MILLISECOND => self.now + length + TIMER_SLACK,
+            1..MILLISECOND => self.idles(IDLE_FREE).max(self.now + length + TIMER_SLACK),
+            // The usual pause of a loop that polls. It keeps its length, since programs also count ticks by it.
+            MILLISECOND => {
+                self.idles(IDLE_FREE / 2);
+                self.now + length + TIMER_SLACK
+            }
             _ => {
                 self.is_at_work();
                 self.now.saturating_add(length).saturating_add(TIMER_SLACK)
