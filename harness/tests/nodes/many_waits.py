@@ -85,6 +85,15 @@ def other_process():
     child.join()
 
 
+def busy_until_told():
+    """Its polls all succeed, and the other thread must get a turn all the same."""
+    counter, told = os.eventfd(0), threading.Event()
+    threading.Timer(0.03, told.set).start()
+    while not told.is_set():
+        os.eventfd_write(counter, 1)
+        os.eventfd_read(counter)
+
+
 def check_waits():
     """Each way to wait for 30 ms takes that long."""
     signal.signal(signal.SIGALRM, lambda *_: alarms.append(1))
@@ -102,6 +111,7 @@ def check_waits():
         timer_file,
         alarm,
         spin,
+        busy_until_told,
     ]
     times = [took(wait) for wait in waits]
     # The kernel rounds the timeout of a socket up to its ticks.

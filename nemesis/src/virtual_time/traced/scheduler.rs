@@ -18,11 +18,12 @@ use crate::virtual_time::node_clocks::NodeClocks;
 use crate::virtual_time::watchdog::Watchdog;
 use crate::virtual_time::{MICROSECOND, Stuck, Time};
 
-/// How often a node may stop while time stands still. A start of the JVM takes a few thousand.
+/// How often a node may stop without a rest. A start of the JVM takes a few thousand.
 const STOPS_MAX: u32 = 250_000;
-/// So many stops in one moment move the node's own time on by so much. Threads can keep each other busy until the clock has moved,
-/// as V8's do when a task is due in less than a millisecond.
-const STOPS_TAKE: (u32, Time) = (200, 100 * MICROSECOND);
+/// After so many stops without a rest, a thread loses the processor for so long. It may be polling for another in a way that we
+/// don't recognise, as that of V8 does for its garbage collectors.
+const SLICE_STOPS: u32 = 200;
+const SLICE_PAUSE: Time = 100 * MICROSECOND;
 /// How often a process may read the clock in one moment before that counts as polling, and how often once it does.
 const READINGS: i64 = 5_000;
 const READINGS_WHILE_POLLING: i64 = 50;
@@ -62,7 +63,7 @@ impl Traced {
         clocks: &NodeClocks,
         watchdog: &Watchdog,
     ) -> Result<bool, Stuck> {
-        if self.stops.0 != now {
+        if now > self.stops.0 {
             self.stops = (now, 0);
         }
         self.now = self.now.max(now);
@@ -74,10 +75,14 @@ impl Traced {
                 break;
             };
             let thread = &mut self.threads[at];
-            if let Some(wait) = thread.wait.take() {
-                wait.end(thread.tracee, thread.registers, why, self.now);
-            }
             let tracee = thread.tracee;
+            match thread.wait.take() {
+                Some(Wait {
+                    on: Awaited::Slice, ..
+                })
+                | None => self.answer(at, clocks)?,
+                Some(wait) => wait.end(tracee, thread.registers, why, self.now),
+            }
             self.turn(tracee, clocks, watchdog)?;
             has_run = true;
         }
@@ -151,10 +156,6 @@ impl Traced {
             if self.stops.1 > STOPS_MAX {
                 return Err(Stuck::Restless(STOPS_MAX));
             }
-            if self.stops.1.is_multiple_of(STOPS_TAKE.0) {
-                self.now += STOPS_TAKE.1;
-                self.fire_timers(self.now);
-            }
             self.set_clock_page(at, clocks);
             let call = self.threads[at].registers.orig_rax as libc::c_long;
             let (event, early) = match tracee.resume(std::mem::take(&mut signal)) {
@@ -165,6 +166,10 @@ impl Traced {
             // These fail only if the thread was killed from outside, which the next wait says.
             match event {
                 Event::Ended(status) => self.has_ended(tracee, status, call == libc::SYS_exit),
+                Event::Call if self.stops.1.is_multiple_of(SLICE_STOPS) => {
+                    self.stops.0 = self.now + SLICE_PAUSE;
+                    self.threads[at].wait = Some(Wait::on(Awaited::Slice, Some(self.stops.0)));
+                }
                 Event::Call => self.answer(at, clocks)?,
                 Event::Cloned | Event::Vforked => drop(self.has_cloned(at, event, early)),
                 Event::Executed => drop(self.prepare_program(tracee)),

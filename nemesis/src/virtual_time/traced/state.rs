@@ -46,7 +46,7 @@ pub(in crate::virtual_time) struct Traced {
     pub(super) is_signalled: bool,
     /// The status of the first process, once that has ended.
     pub(super) exit: Option<i32>,
-    /// A moment, and how often its threads have stopped in it.
+    /// Until when it has been busy without a rest, and how often its threads have stopped meanwhile.
     pub(super) stops: (Time, u32),
 }
 

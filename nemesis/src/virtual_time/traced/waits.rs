@@ -38,6 +38,8 @@ pub(super) struct Wait {
 pub(super) enum Awaited {
     /// Only its turn, from `until` on. Its call returns this, or goes on in the kernel.
     Turn(Option<i64>),
+    /// Its next slice of time. Only then is its call looked at: what is ready now may not be then.
+    Slice,
     /// The end of a sleep. If a signal comes first, the time that is left goes to this address.
     Sleep(u64),
     Futex {
@@ -149,7 +151,7 @@ impl Wait {
     /// Whether the thread has a signal that would end this wait in the kernel.
     pub(super) fn is_interrupted(&self, thread: Tracee) -> bool {
         let awaited = match self.on {
-            Awaited::Turn(_) | Awaited::Room(_) | Awaited::Vfork(_) => return false,
+            Awaited::Turn(_) | Awaited::Slice | Awaited::Room(_) | Awaited::Vfork(_) => return false,
             Awaited::Signal(set) => set,
             _ => 0,
         };
@@ -191,7 +193,7 @@ impl Wait {
                     _ => None,
                 }
             }
-            (Awaited::Child(_) | Awaited::Vfork(_) | Awaited::Signal(_), _) => None,
+            (Awaited::Slice | Awaited::Child(_) | Awaited::Vfork(_) | Awaited::Signal(_), _) => None,
         };
         if let Some(result) = result {
             thread.answer(registers, result);
