@@ -126,7 +126,9 @@ def generate(request):
     for thread in threads:
         thread.start()
     if "prints" in habits:
-        print(time.time(), "waits for", threads, file=sys.stderr, flush=True)
+        import logging
+
+        logging.warning("%s waits for %s", time.time(), threads)
     for thread in threads:
         thread.join()
     seen = [order, time.time_ns(), os.getpid(), os.getcwd(), os.urandom(4).hex(), hash("text")]

@@ -7,7 +7,7 @@ use std::process::{ChildStdin, ChildStdout};
 use nix::libc;
 
 use super::launch::{Launch, launch};
-use super::state::{Call, Process, Thread, Traced};
+use super::state::{Busy, Call, Process, Thread, Traced};
 use super::tracee::{self, Event, Tracee};
 use super::waits::{Answer, Awaited, Wait, Wakeup};
 use super::{clock_page, system_calls};
@@ -20,9 +20,9 @@ use crate::virtual_time::{MICROSECOND, Stuck, Time};
 
 /// How often a node may stop without a rest. A start of the JVM takes a few thousand.
 const STOPS_MAX: u32 = 250_000;
-/// After so many stops without a rest, a thread loses the processor for so long. It may be polling for another in a way that we
+/// After so many calls without a rest, a thread loses the processor for so long. It may be polling for another in a way that we
 /// don't recognise, as that of V8 does for its garbage collectors.
-const SLICE_STOPS: u32 = 200;
+const SLICE_CALLS: u32 = 200;
 const SLICE_PAUSE: Time = 100 * MICROSECOND;
 /// How often a process may read the clock in one moment before that counts as polling, and how often once it does.
 const READINGS: i64 = 5_000;
@@ -48,7 +48,7 @@ impl Traced {
             random_requests: BTreeMap::new(),
             is_signalled: false,
             exit: None,
-            stops: (now, 0),
+            busy: Busy::default(),
         };
         node.add_thread(first, first.0, now + choices.start_delay())?;
         node.processes.insert(first.0, Process::new(first.0, 0, 0)?);
@@ -63,8 +63,11 @@ impl Traced {
         clocks: &NodeClocks,
         watchdog: &Watchdog,
     ) -> Result<bool, Stuck> {
-        if now > self.stops.0 {
-            self.stops = (now, 0);
+        if now > self.busy.until {
+            self.busy = Busy {
+                until: now,
+                ..Busy::default()
+            };
         }
         self.now = self.now.max(now);
         self.fire_timers(self.now);
@@ -152,8 +155,8 @@ impl Traced {
             .position(tracee)
             .filter(|&at| self.threads[at].wait.is_none())
         {
-            self.stops.1 += 1;
-            if self.stops.1 > STOPS_MAX {
+            self.busy.stops += 1;
+            if self.busy.stops > STOPS_MAX {
                 return Err(Stuck::Restless(STOPS_MAX));
             }
             self.set_clock_page(at, clocks);
@@ -166,10 +169,6 @@ impl Traced {
             // These fail only if the thread was killed from outside, which the next wait says.
             match event {
                 Event::Ended(status) => self.has_ended(tracee, status, call == libc::SYS_exit),
-                Event::Call if self.stops.1.is_multiple_of(SLICE_STOPS) => {
-                    self.stops.0 = self.now + SLICE_PAUSE;
-                    self.threads[at].wait = Some(Wait::on(Awaited::Slice, Some(self.stops.0)));
-                }
                 Event::Call => self.answer(at, clocks)?,
                 Event::Cloned | Event::Vforked => drop(self.has_cloned(at, event, early)),
                 Event::Executed => drop(self.prepare_program(tracee)),
@@ -229,6 +228,14 @@ impl Traced {
             return Ok(());
         };
         thread.registers = registers;
+        let number = registers.orig_rax as libc::c_long;
+        // Reads don't count, since a print may have to load a module first.
+        self.busy.calls += u32::from(number != libc::SYS_read);
+        if self.busy.calls > SLICE_CALLS {
+            (self.busy.calls, self.busy.until) = (0, now + SLICE_PAUSE);
+            thread.wait = Some(Wait::on(Awaited::Slice, Some(self.busy.until)));
+            return Ok(());
+        }
         let mut call = Call {
             node: self,
             at,
@@ -237,7 +244,6 @@ impl Traced {
             now,
             clocks,
         };
-        let number = registers.orig_rax as libc::c_long;
         match system_calls::handle(&mut call, number, tracee::arguments(&registers)) {
             Ok(Answer::Pass) | Err(_) => {}
             Ok(Answer::Return(result)) => tracee.answer(registers, result),

@@ -46,8 +46,17 @@ pub(in crate::virtual_time) struct Traced {
     pub(super) is_signalled: bool,
     /// The status of the first process, once that has ended.
     pub(super) exit: Option<i32>,
-    /// Until when it has been busy without a rest, and how often its threads have stopped meanwhile.
-    pub(super) stops: (Time, u32),
+    pub(super) busy: Busy,
+}
+
+/// What a node has done since all its threads last waited.
+#[derive(Debug, Default)]
+pub(super) struct Busy {
+    /// If it runs again by then, it has not rested.
+    pub(super) until: Time,
+    pub(super) stops: u32,
+    /// Those of the current slice of time.
+    pub(super) calls: u32,
 }
 
 #[derive(Debug)]
