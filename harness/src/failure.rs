@@ -152,7 +152,7 @@ mod tests {
             Failure::of_words(&error).message()
         };
         assert_eq!(
-            message(&["simulate", "raft", "--seedz", "3"]),
+            message(&["run", "raft", "--seedz", "3"]),
             "unexpected argument '--seedz' found; tip: a similar argument exists: '--seed'"
         );
         assert_eq!(

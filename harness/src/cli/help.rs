@@ -27,7 +27,10 @@ const COMMON: [(&str, &str); 8] = [
     ),
     ("verify", "model consistency initial"),
     ("shrink", "time-budget out seed defect json"),
-    ("simulate", "seeds seed defect guided until-found report json"),
+    (
+        "simulate",
+        "binary seeds seed defect guided until-found report json",
+    ),
     ("matrix", "time-budget jobs on dry-run resume json"),
     (
         "maelstrom test",
@@ -129,7 +132,7 @@ const OPTIONS: [(&str, &str); 14] = [
     ),
     (
         "Maelstrom's nodes",
-        "node-names node-arg latency latency-dist topology max-msgs-per-op",
+        "node-names node-arg latency latency-dist virtual-time topology max-msgs-per-op",
     ),
     (
         "Repeating",

@@ -210,10 +210,8 @@ mod tests {
 
     /// The faults of ten seconds in which n1 leads, and answers a client every 50 ms from 400 ms on.
     fn drawn(seed: u64, allowed: &[&str]) -> (Plan, Vec<PlannedFault>) {
-        let plan = asked(&format!(
-            "maelstrom --virtual-time --nodes 3 --time-limit 10s --seed {seed}"
-        ))
-        .unwrap();
+        let mut plan = asked("maelstrom --virtual-time --nodes 3 --time-limit 10s").unwrap();
+        plan.seed = seed;
         let mut faults = GuidedFaults::new(&plan, &allowed.iter().map(|&name| name.to_owned()).collect());
         let sent = |kind: &str, is_to_client| {
             let mut sent = Sent::default();

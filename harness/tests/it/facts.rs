@@ -168,6 +168,7 @@ fn a_wrapper_with_the_older_methods_has_the_faults_facts() {
         (expected.since, expected.jepsen_shapes) = (0, &[]);
         (expected.reorders_threads, expected.stops_gracefully) = (false, false);
         (expected.damages_files, expected.breaks_promises) = (false, false);
+        expected.in_virtual_time = false;
         assert_eq!(format!("{:?}", Wrapper(fault).facts()), format!("{expected:?}"));
     }
     assert!(by_commands.isolates() && by_commands.category() == Category::Clock);

@@ -56,6 +56,7 @@ const OPTIONS: &[(&str, &[&str])] = &[
     ("tcp", &["default"]),
     ("defect", &["stale-reads", "unanswered-leases"]),
     ("snapshot-entries", &["500", "1000"]),
+    ("virtual-time", &[]),
     ("lease-reads", &[]),
     ("invariants", &[]),
     ("binary", &["node", "./node", "-node"]),
