@@ -1,5 +1,6 @@
 //! Starts the first process of a node: traced, with a filter that stops it at the system calls that we handle.
 
+use std::collections::BTreeMap;
 use std::ffi::{CString, OsStr, OsString};
 use std::fs::File;
 use std::io;
@@ -124,12 +125,13 @@ fn follow_to_exec(child: Tracee) -> io::Result<()> {
 
 /// Our own variables, in order.
 fn environment() -> io::Result<Vec<CString>> {
-    let mut variables = Vec::from_iter(std::env::vars_os());
-    variables.retain(|(name, _)| CHANGING_VARIABLES.iter().all(|changing| name != changing));
-    // Python's memory is laid out differently when it finds a cache that the run before has written.
-    variables.push(("PYTHONDONTWRITEBYTECODE".into(), "1".into()));
-    variables.sort();
-    variables.dedup();
+    let mut variables = BTreeMap::from_iter(std::env::vars_os());
+    variables.retain(|name, _| CHANGING_VARIABLES.iter().all(|changing| name != changing));
+    // Otherwise each of these runtimes leaves files that change its next start: a cache, and the JVM's counters in /tmp.
+    variables.insert("PYTHONDONTWRITEBYTECODE".into(), "1".into());
+    variables
+        .entry("JAVA_TOOL_OPTIONS".into())
+        .or_insert("-XX:-UsePerfData".into());
     let joined =
         |(name, value): (OsString, OsString)| CString::new([name, value].join(OsStr::new("=")).into_vec());
     Ok(variables.into_iter().map(joined).collect::<Result<_, _>>()?)
