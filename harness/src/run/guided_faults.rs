@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::{bail, ensure};
 use partita_generator::faults::PlannedFault;
 use partita_generator::settings::{Settings, Value};
 use partita_generator::{Random, random};
@@ -29,6 +30,27 @@ const DELAY_PERCENT: [i64; 4] = [0, 4, 10, 20];
 const KILLS_ONE_IN: u32 = 3;
 /// Whole numbers in a plan keep to 52 bits.
 const SEEDS: u64 = 1 << 52;
+
+/// The faults that are drawn only if they are asked for, and those that come with `partition` too.
+const ON_REQUEST: [&str; 5] = ["partition", "pause", "kill", "clock-skew", "clock-jump"];
+const WITH_PARTITION: [&str; 4] = ["delay", "loss", "reorder", "hold"];
+
+/// Refuses a plan that names a fault which would never be drawn: a pass would seem to cover it.
+pub(crate) fn check_possible(plan: &Plan) -> anyhow::Result<()> {
+    ensure!(
+        plan.schedule.is_empty(),
+        "--guided draws its own schedule: leave out one of the two"
+    );
+    let drawn = [&ON_REQUEST[..], &WITH_PARTITION].concat();
+    match plan.asked_by_name().find(|fault| !drawn.contains(&fault.name())) {
+        Some(fault) => bail!(
+            "--guided never draws `{}`, only {}: leave out one of the two",
+            fault.name(),
+            drawn.join(", ")
+        ),
+        None => Ok(()),
+    }
+}
 
 pub(super) struct GuidedFaults {
     seed: u64,
@@ -183,8 +205,7 @@ impl GuidedFaults {
         (at_ms, for_ms): (u64, u64),
         settings: Vec<(&str, Value)>,
     ) -> Option<PlannedFault> {
-        let like_partition =
-            ["delay", "loss", "reorder", "hold"].contains(&fault) && self.allowed.contains("partition");
+        let like_partition = WITH_PARTITION.contains(&fault) && self.allowed.contains("partition");
         if !(like_partition || self.allowed.contains(fault)) || at_ms >= self.end_ms {
             return None;
         }
@@ -240,7 +261,8 @@ mod tests {
             request.name_faults();
             Plan::of(request).unwrap();
         }
-        assert_eq!(names.len(), 9, "{names:?}");
+        let all = ON_REQUEST.into_iter().chain(WITH_PARTITION);
+        assert_eq!(names, all.map(str::to_owned).collect());
     }
 
     #[test]

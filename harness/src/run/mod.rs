@@ -30,7 +30,7 @@ pub(crate) mod explanation;
 mod failed_final_reads;
 mod free_preallocated_space;
 pub(crate) mod gossip_stats;
-mod guided_faults;
+pub(crate) mod guided_faults;
 mod heal_and_final_reads;
 mod host_versions;
 mod load_phase;

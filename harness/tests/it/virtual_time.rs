@@ -289,6 +289,11 @@ fn what_virtual_time_lacks_is_refused() {
         USAGE,
         &["after `--`"],
     );
+    home.says(
+        "simulate maelstrom --binary ./node --guided -- --nemesis duplicate",
+        USAGE,
+        &["never draws `duplicate`"],
+    );
     home.says("replay --until 3", USAGE, &["such as 3.25s"]);
 }
 

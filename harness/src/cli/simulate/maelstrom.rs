@@ -17,6 +17,7 @@ use crate::node_search::{NodeSearch, Totals};
 use crate::own_executable::{command, quoted};
 use crate::plan::{OnViolation, Plan, RunRequest, node_names, option_values};
 use crate::progress::{OnInterrupt, Progress};
+use crate::run::guided_faults;
 use crate::run::program_fingerprints::Programs;
 use crate::units::counted;
 
@@ -28,7 +29,11 @@ const CLIENTS_PER_NODE: usize = 3;
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let (common, sweep) = (request(arguments).map_err(Failure::Usage)?, arguments.sweep());
-    Programs::locate(&plan(arguments, &common, sweep.seeds.start).map_err(Failure::Usage)?)?;
+    let first = plan(arguments, &common, sweep.seeds.start).map_err(Failure::Usage)?;
+    Programs::locate(&first)?;
+    if arguments.guided {
+        guided_faults::check_possible(&first).map_err(Failure::Usage)?;
+    }
     let (runs, name) = place_of_report(arguments).map_err(Failure::Usage)?;
     let ending = OnInterrupt {
         early: "no further seed is begun",
