@@ -376,16 +376,18 @@ impl ByKey<'_> {
                 if let Some(severity) = &mut severity {
                     severity.levels.extend(together.clone());
                 }
-                Anomaly {
-                    severity,
-                    ..anomaly_builder::anomaly(
-                        &objects[i],
-                        violation,
-                        &core,
-                        self.registration.explain,
-                        budget,
-                    )
+                let (mut anomaly, _) = anomaly_builder::anomaly(
+                    &objects[i],
+                    violation,
+                    &core,
+                    self.registration.explain,
+                    budget,
+                );
+                if self.options.before == InitialState::Any {
+                    anomaly.story +=
+                        " (This is told for the initial state that fits longest; no other fits to the end.)";
                 }
+                Anomaly { severity, ..anomaly }
             })
             .collect();
         anomalies.sort_by_key(|anomaly| anomaly.operations.len());

@@ -1,10 +1,10 @@
 //! Says whether anything was lost for good: in a history that is not linearizable, and in one that ended too soon.
 
-use partita_history::History;
+use partita_history::{History, Outcome};
 
 use super::checkers::{EventualChecker, named, weakening};
 use super::evidence::Evidence;
-use super::models::{QUEUE, REGISTER};
+use super::models::{COUNTER, QUEUE, REGISTER};
 use crate::history_checker::CheckContext;
 use crate::specification::Options;
 use crate::verdict::{Analysis, Anomaly, Verdict};
@@ -13,6 +13,7 @@ use crate::verdict::{Analysis, Anomaly, Verdict};
 const LOST: &str = "Something was lost for good";
 const SEEMS_LOST: &str = "Something was lost, unless the final reads came too soon";
 const NOT_LOST: &str = "Nothing was lost for good";
+const NONE_SHOWN: &str = "The final reads show no loss";
 const NO_MORE: &str = "The final reads show no further loss";
 const NOT_KNOWN: &str = "No final read shows whether anything was lost for good";
 
@@ -75,7 +76,17 @@ impl<'h> Losses<'h> {
                 false => format!("{NOT_KNOWN}."),
             },
             _ if is_loss_reported => format!("{NO_MORE}."),
-            (_, Some(others)) => format!("{NOT_LOST}, but it is not eventually consistent either: {others}."),
+            (_, Some(others)) => {
+                format!("{NONE_SHOWN}, but the history is not eventually consistent either: {others}.")
+            }
+            _ if checker.eventual.model.name == REGISTER.model.name => {
+                format!("{NONE_SHOWN}, but they can't show that of a write which was overwritten later.")
+            }
+            _ if checker.eventual.model.name == COUNTER.model.name
+                && history.rows().any(|it| it.outcome() == Outcome::Info) =>
+            {
+                format!("{NONE_SHOWN}, but a change of unknown outcome may have made up for one.")
+            }
             _ if checker.eventual.model.name == QUEUE.model.name => {
                 format!("{NOT_LOST}, as far as the drained queue shows.")
             }
@@ -107,7 +118,8 @@ pub fn doubt_loss(analysis: &mut Analysis, history: &History, options: &Options,
 /// The sentence that [`add_loss`] added, for a result that has no findings, such as that of an old run. Otherwise it is
 /// [`Findings::permanent_loss`](crate::findings::Findings::permanent_loss).
 pub fn loss_sentence(analysis: &Analysis) -> Option<&str> {
-    let begins = [LOST, SEEMS_LOST, NOT_LOST, NO_MORE, NOT_KNOWN].map(|words| analysis.reason.rfind(words));
+    let begins = [LOST, SEEMS_LOST, NOT_LOST, NONE_SHOWN, NO_MORE, NOT_KNOWN]
+        .map(|words| analysis.reason.rfind(words));
     begins
         .into_iter()
         .flatten()

@@ -3,7 +3,8 @@
 
 use partita_history::{OpId, Value};
 
-use super::{Template, register_cycle};
+use super::claim::Story;
+use super::{Template, register_cycle, words};
 use crate::brute_force::BruteForce;
 use crate::engine::Object;
 use crate::engine::one_key::Violation;
@@ -27,14 +28,14 @@ const PARTIAL_CONFIGURATIONS_MAX: u64 = 1_000_000;
 /// The most edges shown of a counterexample that is too large for finding out which of them matter.
 const EDGES_MAX: usize = 40;
 
-/// Explains a violation by its minimal entries.
+/// Explains a violation by its minimal entries. The story holds the claims that the anomaly has in words.
 pub(crate) fn anomaly(
     object: &Object<'_>,
     violation: &Violation,
     core: &Core,
     template: Template,
     budget: Budget<'_>,
-) -> Anomaly {
+) -> (Anomaly, Story) {
     let Core {
         entries: core,
         blind,
@@ -78,25 +79,57 @@ pub(crate) fn anomaly(
             key: None,
         })
         .collect();
-    let (name, mut story) = super::explain(object, violation, core, &partials, template);
-    story += &caveats(blind.len(), *is_minimal);
-    Anomaly {
-        name: name.to_owned(),
-
+    let story = super::story(object, violation, core, &partials, template);
+    let anomaly = Anomaly {
+        name: story.name.to_owned(),
         key: object.key.cloned(),
         initial: object.specification.initial(),
-        story,
+        story: words::paragraph(object, &story) + &caveats(blind.len(), *is_minimal),
         operations: core.iter().map(|entry| entry.id).collect(),
         culprit: violation.culprit,
         prefix_events: violation.position + 1,
         edges,
-        cycle: register_cycle::cycle(object, core, violation.culprit),
+        cycle: cycle(object, core, violation.culprit, &story),
         partials,
         confirmed,
         blind: blind.clone(),
         minimal: *is_minimal,
         ..Anomaly::default()
-    }
+    };
+    (anomaly, story)
+}
+
+/// A cycle that agrees with the story. Its edge from the culprit is how reports learn which change was missed.
+fn cycle(object: &Object<'_>, core: &[Entry], culprit: OpId, story: &Story) -> Vec<Edge> {
+    let of_register = register_cycle::cycle(object, core, culprit);
+    let missed = story
+        .missed_by(culprit)
+        .filter(|&change| core.iter().any(|it| it.id == change));
+    let Some(change) = missed.filter(|&change| {
+        !of_register
+            .iter()
+            .any(|it| (it.before, it.after) == (culprit, change))
+    }) else {
+        return of_register;
+    };
+    let history = object.history;
+    let in_real_time = Clock::new(history).before(history.operation(change), history.operation(culprit));
+    let edge = |before, after, kind, why| Edge {
+        before,
+        after,
+        why,
+        kind,
+        key: None,
+    };
+    vec![
+        edge(change, culprit, EdgeKind::RealTime, in_real_time),
+        edge(
+            culprit,
+            change,
+            EdgeKind::VersionOrder,
+            "its answer lacks the effect of the other".to_owned(),
+        ),
+    ]
 }
 
 /// What else must be said of a counterexample.

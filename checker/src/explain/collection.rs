@@ -4,16 +4,19 @@
 //! to do with other values is left out (docs/algorithms.md, Queues). Removals of unknown outcome may have taken
 //! anything.
 
-use partita_history::{Outcome, Value};
+use partita_history::Value;
 use rustc_hash::FxHashMap;
 
-use super::{Explainer, Explanation, precedes};
+use super::claim::{Claim, Datum, Said, Story};
+use super::explainer::{Explainer, precedes};
+use super::lost_or_stale::{self, Fate, Trace};
+use super::source;
 use crate::models::queue_and_stack_common::{Effect, Next, effect};
-use crate::prose::{client, client_via, list, sentence};
+use crate::specification::OpClass;
 use crate::subhistory::Entry;
 use crate::verdict::loss;
 
-/// The most items that are named of those that were there while nothing was found.
+/// The most items that a story names, and the most times that one came out.
 const CHAIN_MAX: usize = 6;
 
 /// All that was done to one item, and how often it was there at first.
@@ -47,33 +50,31 @@ struct Collection<'t, 'a> {
     explainer: &'t Explainer<'a>,
     items: FxHashMap<&'a Value, Item<'t>>,
     removals: Vec<&'t Entry>,
-    noun: &'static str,
 }
 
-pub(crate) fn queue(explainer: &Explainer<'_>) -> Option<Explanation> {
+pub(crate) fn queue(explainer: &Explainer<'_>) -> Option<Story> {
     explain(explainer, "queue", Some(Next::First))
 }
 
-pub(crate) fn stack(explainer: &Explainer<'_>) -> Option<Explanation> {
+pub(crate) fn stack(explainer: &Explainer<'_>) -> Option<Story> {
     explain(explainer, "stack", Some(Next::Last))
 }
 
-pub(crate) fn priority_queue(explainer: &Explainer<'_>) -> Option<Explanation> {
+pub(crate) fn priority_queue(explainer: &Explainer<'_>) -> Option<Story> {
     explain(explainer, "priority queue", Some(Next::Largest))
 }
 
-pub(crate) fn bag(explainer: &Explainer<'_>) -> Option<Explanation> {
+pub(crate) fn bag(explainer: &Explainer<'_>) -> Option<Story> {
     explain(explainer, "bag", None)
 }
 
 /// `next` is the item that must come out next, if there is an order.
-fn explain(explainer: &Explainer<'_>, noun: &'static str, next: Option<Next>) -> Option<Explanation> {
+fn explain(explainer: &Explainer<'_>, noun: &'static str, next: Option<Next>) -> Option<Story> {
     let initial = initial(explainer.object.specification.initial());
     let mut this = Collection {
         explainer,
         items: FxHashMap::default(),
         removals: Vec::new(),
-        noun,
     };
     for entry in &explainer.prefix {
         match does(explainer, entry) {
@@ -90,15 +91,16 @@ fn explain(explainer: &Explainer<'_>, noun: &'static str, next: Option<Next>) ->
     // An initial item that no operation touched is not in the prefix, and can't be named.
     let suspects = explainer.suspects();
     let first =
-        |template: &dyn Fn(&Entry) -> Option<Explanation>| suspects.iter().find_map(|entry| template(entry));
-    first(&|entry| this.phantom(entry))
+        |template: &dyn Fn(&Entry) -> Option<Story>| suspects.iter().find_map(|entry| template(entry));
+    let story = first(&|entry| this.phantom(entry))
         .or_else(|| first(&|entry| this.twice(entry)))
         .or_else(|| first(&|entry| this.found_empty(entry)))
         .or_else(|| match next? {
             Next::First => first(&|entry| this.fifo_inversion(entry, &suspects)),
             Next::Last => first(&|entry| this.lifo_inversion(entry, &suspects)),
             Next::Largest => first(&|entry| this.priority_inversion(entry)),
-        })
+        });
+    Some(story?.of(noun))
 }
 
 /// The items that were there at first: a bag keeps them in layers, `[[items, removals], ...]`.
@@ -129,131 +131,64 @@ impl<'t, 'a> Collection<'t, 'a> {
         }
     }
 
-    /// `at 12.402 s n3 gave 7 to client 4`
-    fn came_out(&self, entry: &Entry) -> String {
-        let operation = self.explainer.operation(entry);
-        let when = self.explainer.when(entry);
-        let Some(item) = self.out(entry) else {
-            return when;
+    fn answer(&self, entry: &Entry) -> Claim {
+        let said = match does(self.explainer, entry) {
+            Effect::Take(item) => Said::Took(item.clone()),
+            Effect::Peek(item) => Said::Peeked(item.clone()),
+            Effect::Empty => Said::Empty,
+            Effect::Put(_) | Effect::Remove => Said::Result,
         };
-        match (does(self.explainer, entry), operation.node) {
-            (Effect::Peek(_), Some(node)) => {
-                format!("{when} {node} showed {item} to {} as the next", client(operation))
-            }
-            (Effect::Peek(_), None) => format!("{when} {} saw {item} as the next", client(operation)),
-            (_, Some(node)) => format!("{when} {node} gave {item} to {}", client(operation)),
-            (_, None) => format!("{when} {} took {item}", client(operation)),
-        }
+        Claim::answer(entry.id, said)
     }
 
-    /// `its enqueue by client 1 (via n1) was acknowledged at 1.000 s`
-    fn went_in(&self, put: Option<&Entry>) -> String {
-        put.map_or_else(
-            || "it was there from the beginning".to_owned(),
-            |put| {
-                let operation = self.explainer.operation(put);
-                format!(
-                    "its {} by {} was acknowledged {}",
-                    operation.f,
-                    client_via(operation),
-                    self.explainer.when(put)
-                )
-            },
-        )
+    fn phantom(&self, out: &Entry) -> Option<Story> {
+        let item = self.out(out).filter(|item| self.items[item].initially == 0)?;
+        let no_source = source::no_source(self.explainer, Datum::Item(item.clone()), out, |it| {
+            puts(it, item)
+        })?;
+        Some(Story::new("phantom item", [self.answer(out), no_source]))
     }
 
-    /// All that was done to these items, the removals that may have taken them, and these operations.
-    fn proof(&self, items: &[&Value], also: &[&Entry]) -> Vec<Entry> {
-        let is_part = |entry: &&Entry| match does(self.explainer, entry) {
-            Effect::Put(item) | Effect::Take(item) | Effect::Peek(item) => items.contains(&item),
-            Effect::Empty => also.iter().any(|other| other.id == entry.id),
-            Effect::Remove => true,
-        };
-        let proof: Vec<Entry> = self.explainer.prefix.iter().filter(is_part).copied().collect();
-        // What was there at first stays in the way of a proof if it is not touched.
-        let initial = initial(self.explainer.object.specification.initial());
-        if initial.iter().all(|item| items.contains(&item)) {
-            proof
-        } else {
-            Vec::new()
-        }
-    }
-
-    fn phantom(&self, out: &Entry) -> Option<Explanation> {
+    fn twice(&self, out: &Entry) -> Option<Story> {
         let item = self.out(out)?;
         let of = &self.items[item];
-        let deadline = out.deadline?;
-        if of.initially > 0 || of.puts.iter().any(|put| put.invoked < deadline) {
-            return None;
-        }
-        let object = self.explainer.object;
-        let puts_it = |f: &str| ["enqueue", "push", "insert"].contains(&f);
-        let mut puts = object
-            .history
-            .operations()
-            .filter(|op| op.key == object.key && puts_it(op.f) && op.input == item);
-        let failed = puts.clone().find(|op| op.outcome == Outcome::Fail);
-        let why = match (failed, puts.find(|op| op.outcome != Outcome::Fail)) {
-            (Some(failed), _) => format!(
-                "the only {} of it, by {}, had been reported as failed {}: a failed operation must have no effect",
-                failed.f,
-                client_via(failed),
-                self.explainer.clock.ended(failed)
-            ),
-            (None, Some(later)) => format!(
-                "the first {} of it, by {}, began only {}",
-                later.f,
-                client_via(later),
-                self.explainer.clock.at(later.invoked)
-            ),
-            (None, None) => "nobody ever put it in".to_owned(),
-        };
-        let text = format!("{}, but {why}: a phantom item.", sentence(&self.came_out(out)));
-        Some(Explanation::new("phantom item", text).proved_by(self.proof(&[item], &[])))
-    }
-
-    fn twice(&self, out: &Entry) -> Option<Explanation> {
-        let item = self.out(out)?;
-        let of = &self.items[item];
+        let is_peek = matches!(does(self.explainer, out), Effect::Peek(_));
         let mut taken: Vec<&Entry> = of
             .takes
             .iter()
             .filter(|take| take.deadline.is_some())
             .copied()
             .collect();
-        let is_peek = matches!(does(self.explainer, out), Effect::Peek(_));
         if is_peek {
             // Seen when all of them were out.
             taken.retain(|take| precedes(take, out));
             taken.push(out);
         }
-        let puts = of.initially + of.puts.len();
-        if taken.len() <= puts || puts == 0 {
+        taken.sort_by_key(|take| take.deadline);
+        let last = *taken.last()?;
+        let times = of.initially + of.puts.iter().filter(|put| !precedes(last, put)).count();
+        if taken.len() <= times || times == 0 || taken.len() > CHAIN_MAX {
             return None;
         }
-        let times: Vec<String> = taken.iter().map(|take| self.came_out(take)).collect();
-        let origin = match (of.initially, &of.puts[..]) {
-            (0, [put]) => {
-                let operation = self.explainer.operation(put);
-                let when = self.explainer.clock.moment(operation.invoked);
-                format!(
-                    "it had gone in only once (by {}, from {when} on)",
-                    client_via(operation)
-                )
-            }
-            (1, []) => "it was there only once, from the beginning".to_owned(),
-            _ => format!("it had gone in only {puts} times"),
-        };
-        let (name, often) = match (is_peek, taken.len()) {
-            (true, _) => (
-                "item seen after it was taken",
-                "was there again after it had come out".to_owned(),
-            ),
-            (false, 2) => ("double take", "came out twice".to_owned()),
-            (false, n) => ("double take", format!("came out {n} times")),
-        };
-        let text = format!("Item {item} {often}: {}, though {origin}.", list(&times));
-        Some(Explanation::new(name, text).proved_by(self.proof(&[item], &[])))
+        let mut claims: Vec<Claim> = taken.iter().map(|take| self.answer(take)).collect();
+        if let (true, [.., take, _], Some(Claim::Answer { after, .. })) =
+            (is_peek, &taken[..], claims.last_mut())
+        {
+            *after = Some(take.id);
+        }
+        claims.push(Claim::PutAtMost {
+            datum: Datum::Item(item.clone()),
+            times,
+            by: last.id,
+        });
+        Some(Story::new(
+            if is_peek {
+                "item seen after it was taken"
+            } else {
+                "double take"
+            },
+            claims,
+        ))
     }
 
     /// From when to when an item was certainly there: positions, and what put it in.
@@ -269,7 +204,7 @@ impl<'t, 'a> Collection<'t, 'a> {
         (from < until).then_some((from, until, put))
     }
 
-    fn found_empty(&self, empty: &Entry) -> Option<Explanation> {
+    fn found_empty(&self, empty: &Entry) -> Option<Story> {
         let deadline = empty.deadline?;
         if !matches!(does(self.explainer, empty), Effect::Empty) {
             return None;
@@ -298,58 +233,85 @@ impl<'t, 'a> Collection<'t, 'a> {
                 return None;
             }
         }
-        let items: Vec<&Value> = chain.iter().map(|(item, _)| *item).collect();
-        let explainer = self.explainer;
-        let name = explainer.name(self.noun);
-        let claim = format!("{} that {name} was empty", sentence(&explainer.answer(empty)));
-        let explanation = match chain[..] {
-            [(item, put)] => {
-                let lead = put.map_or_else(String::new, |put| {
-                    let this = explainer.operation(empty).f;
-                    format!(", {} this {this} began", explainer.lead(put, empty))
-                });
-                let never = !self.ever_out(item);
-                let (name, ending) = if never {
-                    (loss::ITEM, "it never came out: the item was lost".to_owned())
-                } else {
-                    let last = self.items[item].last_evidence().map(|last| self.came_out(last));
-                    let later = last.map_or_else(String::new, |last| format!(", and {last}"));
-                    (
-                        "found empty while it was not",
-                        format!("it was there all the time{later}"),
-                    )
-                };
-                let text = format!(
-                    "{claim}, but item {item} was in it: {}{lead}; {ending}.",
-                    self.went_in(put)
-                );
-                Explanation::new(name, text)
-            }
-            _ => {
-                let names: Vec<String> = items.iter().map(|item| item.to_string()).collect();
-                let text = format!(
-                    "{claim}, but at every moment of that operation (from {} on) it held at least one of the items {}.",
-                    explainer.clock.moment(explainer.operation(empty).invoked),
-                    list(&names),
-                );
-                Explanation::new("found empty while it was not", text)
-            }
+        let [(item, put)] = chain[..] else {
+            let items = chain.iter().map(|(item, _)| (*item).clone()).collect();
+            let claims = [
+                self.answer(empty),
+                Claim::NeverEmpty {
+                    during: empty.id,
+                    items,
+                },
+            ];
+            return Some(Story::new("found empty while it was not", claims));
         };
-        Some(explanation.proved_by(self.proof(&items, &[empty])))
+        let fate = self.still_in(item, put, empty)?;
+        let name = if fate.is_lost {
+            loss::ITEM
+        } else {
+            "found empty while it was not"
+        };
+        Some(Story::new(
+            name,
+            [self.answer(empty), went_in(item, put, empty)]
+                .into_iter()
+                .chain(fate.claims),
+        ))
     }
 
-    /// Whether anybody took or saw an item, in the whole history.
-    fn ever_out(&self, item: &Value) -> bool {
-        let explainer = self.explainer;
-        explainer
-            .object
-            .entries
-            .iter()
-            .any(|entry| match does(explainer, entry) {
-                Effect::Take(other) | Effect::Peek(other) => other == item,
-                Effect::Remove => true,
-                Effect::Put(_) | Effect::Empty => false,
-            })
+    /// What shows that an item which went in once was still there when `passer` ended, and what became of it.
+    fn still_in(&self, item: &Value, put: Option<&Entry>, passer: &Entry) -> Option<Fate> {
+        let datum = Datum::Item(item.clone());
+        if let Some(seen) = self.items[item].last_evidence() {
+            let claims = vec![Claim::SeenAfter {
+                datum,
+                read: passer.id,
+                by: seen.id,
+                is_only_late: false,
+            }];
+            return precedes(passer, seen).then_some(Fate {
+                is_lost: false,
+                claims,
+            });
+        }
+        let is_out =
+            |class: &OpClass| matches!(effect(class), Effect::Take(it) | Effect::Peek(it) if it == item);
+        let trace = Trace {
+            item,
+            puts: &|it| puts(it, item),
+            may_remove: &|it| matches!(effect(it), Effect::Remove) || is_out(it),
+            shows: &|it| (is_out(it) || matches!(effect(it), Effect::Empty)).then(|| is_out(it)),
+        };
+        let mut fate = lost_or_stale::of_item(self.explainer, &trace, put, passer);
+        fate.claims.insert(
+            0,
+            Claim::NotRemoved {
+                datum,
+                since: put.map(|it| it.id),
+                until: passer.id,
+            },
+        );
+        Some(fate)
+    }
+
+    /// The story of an item that came out instead of `item`. `order` says why that one was due.
+    fn inversion(
+        &self,
+        (name, law): (&'static str, &'static str),
+        out: &Entry,
+        (item, put): (&Value, Option<&Entry>),
+        order: impl IntoIterator<Item = Claim>,
+    ) -> Option<Story> {
+        let mut still_in = self.still_in(item, put, out)?.claims;
+        // Those that found it empty have a story of their own.
+        still_in.retain(|claim| !matches!(claim, Claim::AlsoMissed { .. }));
+        Some(Story::new(
+            name,
+            [self.answer(out)]
+                .into_iter()
+                .chain(order)
+                .chain(still_in)
+                .chain([Claim::Law(law)]),
+        ))
     }
 
     /// The items of the counterexample.
@@ -364,98 +326,63 @@ impl<'t, 'a> Collection<'t, 'a> {
             })
     }
 
-    /// `it was still in: ...`, or that nobody took it.
-    fn later(&self, item: &Value) -> String {
-        if let Some(last) = self.items[item].last_evidence() {
-            return format!("it was still in: {}", self.came_out(last));
-        }
-        let entries = &self.explainer.object.entries;
-        match entries.iter().find(|entry| self.out(entry) == Some(item)) {
-            Some(out) => format!("it was still in: {}", self.came_out(out)),
-            None => "nobody ever took it".to_owned(),
-        }
-    }
-
     /// The item that came out went in after one that was still in.
-    fn fifo_inversion(&self, out: &Entry, suspects: &[&Entry]) -> Option<Explanation> {
+    fn fifo_inversion(&self, out: &Entry, suspects: &[&Entry]) -> Option<Story> {
         let (second, deadline) = (self.out(out)?, out.deadline?);
-        let puts = &self.items[second].puts;
-        if self.items[second].initially > 0 {
-            return None;
-        }
+        let second_put = *self.items[second]
+            .puts
+            .first()
+            .filter(|_| self.items[second].initially == 0)?;
         self.others(suspects, second).find_map(|first| {
-            let (from, until, first_put) = self.presence(first)?;
-            let ordered = puts.iter().all(|put| put.invoked >= from);
-            if !(ordered && until > deadline) {
-                return None;
-            }
-            let second_put = puts.first()?;
-            let gap = first_put.map_or_else(String::new, |first_put| {
-                format!(
-                    ", {} that of {second} (by {}) began",
-                    self.explainer.lead(first_put, second_put),
-                    self.explainer.who(second_put)
-                )
-            });
-            let text = format!(
-                "{}, but {first} had gone in before it ({}{gap}), and {}. This breaks first in, first out.",
-                sentence(&self.came_out(out)),
-                self.went_in(first_put),
-                self.later(first),
-            );
-            Some(Explanation::new("FIFO inversion", text).proved_by(self.proof(&[first, second], &[])))
+            let (from, until, put) = self.presence(first)?;
+            (second_put.invoked >= from && until > deadline).then_some(())?;
+            let law = ("FIFO inversion", "what goes in first must come out first");
+            self.inversion(law, out, (first, put), [went_in(first, put, second_put)])
         })
     }
 
     /// Another item lay on top of the one that came out.
-    fn lifo_inversion(&self, out: &Entry, suspects: &[&Entry]) -> Option<Explanation> {
+    fn lifo_inversion(&self, out: &Entry, suspects: &[&Entry]) -> Option<Story> {
         let (below, deadline) = (self.out(out)?, out.deadline?);
         let (_, put_below) = self.items[below].there_from()?;
         self.others(suspects, below).find_map(|above| {
-            let (from, until, put_above) = self.presence(above)?;
-            let put_above = put_above?;
+            let (from, until, put) = self.presence(above)?;
+            let put_above = put?;
             let ordered = put_below.is_none_or(|put| precedes(put, put_above));
-            if !(ordered && from <= out.invoked && until > deadline) {
-                return None;
-            }
-            let text = format!(
-                "{}, but {above} lay on top of it: {}, after {below} had gone in and {} this {} began, and {}. This \
-                 breaks last in, first out.",
-                sentence(&self.came_out(out)),
-                self.went_in(Some(put_above)),
-                self.explainer.lead(put_above, out),
-                self.explainer.operation(out).f,
-                self.later(above),
-            );
-            Some(Explanation::new("LIFO inversion", text).proved_by(self.proof(&[above, below], &[])))
+            (ordered && from <= out.invoked && until > deadline).then_some(())?;
+            let law = ("LIFO inversion", "what goes in last must come out first");
+            self.inversion(
+                law,
+                out,
+                (above, put),
+                [went_in(above, put, out), went_in(below, put_below, put_above)],
+            )
         })
     }
 
     /// A larger item was there all the time.
-    fn priority_inversion(&self, out: &Entry) -> Option<Explanation> {
+    fn priority_inversion(&self, out: &Entry) -> Option<Story> {
         let (smaller, deadline) = (self.out(out)?, out.deadline?);
         let larger = self.items.keys().copied().filter(|item| *item > smaller);
-        let mut there: Vec<(&Value, Option<&Entry>)> = larger
-            .filter_map(|item| {
-                let (from, until, put) = self.presence(item)?;
-                (from <= out.invoked && until > deadline).then_some((item, put))
-            })
-            .collect();
-        there.sort_unstable_by_key(|(item, _)| *item);
-        let &(item, put) = there.last()?;
-        let lead = put.map_or_else(String::new, |put| {
-            format!(
-                ", {} this {} began",
-                self.explainer.lead(put, out),
-                self.explainer.operation(out).f
-            )
+        let there = larger.filter_map(|item| {
+            let (from, until, put) = self.presence(item)?;
+            (from <= out.invoked && until > deadline).then_some((item, put))
         });
-        let text = format!(
-            "{}, but {item}, which is larger, was there: {}{lead}, and {}. The largest must come first.",
-            sentence(&self.came_out(out)),
-            self.went_in(put),
-            self.later(item),
-        );
-        Some(Explanation::new("priority inversion", text).proved_by(self.proof(&[item, smaller], &[])))
+        let (item, put) = there.max_by_key(|(item, _)| *item)?;
+        let law = ("priority inversion", "the largest item must come out first");
+        self.inversion(law, out, (item, put), [went_in(item, put, out)])
+    }
+}
+
+fn puts(class: &OpClass, item: &Value) -> bool {
+    matches!(effect(class), Effect::Put(it) if it == item)
+}
+
+/// The claim that an item was in when `before` began.
+fn went_in(item: &Value, put: Option<&Entry>, before: &Entry) -> Claim {
+    let datum = Datum::Item(item.clone());
+    match put {
+        Some(put) => Claim::acknowledged(put.id, &datum, before.id),
+        None => Claim::Initial(datum),
     }
 }

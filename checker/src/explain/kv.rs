@@ -1,104 +1,101 @@
 //! Explains violations of strings with write and append.
 
-use super::{Explainer, Explanation, precedes};
+use partita_history::Value;
+
+use super::claim::{Claim, Datum, Said, Story};
+use super::explainer::{Explainer, may_come_between};
+use super::lost_or_stale::{self, Fate, Trace};
 use crate::contradiction::kv::{self, WrongRead};
-use crate::prose::{client_via, sentence};
+use crate::models::kv::{APPEND, READ, WRITE, text};
+use crate::specification::OpClass;
+use crate::subhistory::Entry;
 use crate::verdict::loss;
 
-pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
-    let object = explainer.object;
+pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     let (found, fault) = kv::fault(explainer.subhistory())?;
-    let read = &explainer.prefix[found.culprit];
-    if read.id != explainer.violation.culprit {
-        return None;
-    }
-    let claim = sentence(&format!(
-        "{} {}",
-        explainer.when(read),
-        explainer.claim(read, &explainer.class(read).result)
-    ));
-
-    let (name, text) = match fault {
-        WrongRead::Nowhere => (
+    let read = Some(&explainer.prefix[found.culprit]).filter(|it| it.id == explainer.culprit)?;
+    let answer = Claim::answer(read.id, Said::State(explainer.class(read).result.clone()));
+    match fault {
+        WrongRead::Nowhere => Some(Story::new(
             "read from nowhere",
-            format!("{claim}, but nothing that anybody had written or appended by then can have given that."),
-        ),
-        WrongRead::TooOften(part) => {
-            let is_it = |at: &&usize| {
-                let operation = explainer.operation(&explainer.prefix[**at]);
-                operation.f == "append" && *operation.input == part.as_str().into()
+            [answer, Claim::NeverPossible { of: read.id }],
+        )),
+        WrongRead::TooOften(piece) => {
+            let piece = Value::from(piece.as_str());
+            let begun = explainer.begun_by(read).iter();
+            let times = begun.filter(|it| appends(explainer.class(it), &piece)).count();
+            let at_most = Claim::PutAtMost {
+                datum: Datum::Item(piece),
+                times,
+                by: read.id,
             };
-            let times = match found.operations.iter().filter(is_it).count() {
-                1 => "once".to_owned(),
-                n => format!("{n} times"),
-            };
-            (
-                "duplicate append",
-                format!("{claim}, which contains {part:?} more often than it had been appended ({times})."),
-            )
+            Some(match times {
+                0 => Story::new(
+                    "read from nowhere",
+                    [answer, Claim::NeverPossible { of: read.id }],
+                ),
+                _ => Story::new("duplicate append", [answer, at_most]),
+            })
         }
-        WrongRead::Missing(appends) => {
-            let append = &explainer.prefix[*appends.first()?];
-            let writes = explainer.operation(append);
-            let before = format!(
-                "{} had been acknowledged to {} {}, {}",
-                explainer.describe(append),
-                client_via(writes),
-                explainer.when(append),
-                explainer.gap_before(writes, explainer.operation(read)),
-            );
-            let part = writes.input.to_string();
-            let shows = |entry: &&crate::subhistory::Entry| {
-                let operation = explainer.operation(entry);
-                operation.f == "read"
-                    && entry.deadline.is_some()
-                    && operation.output.to_string().contains(&part)
-            };
-            let since = || object.entries.iter().filter(|other| !precedes(other, read));
-            // Once the text is written anew, no read can tell.
-            let until_written =
-                since().take_while(|other| ["read", "append"].contains(&explainer.operation(other).f));
-            let reads = until_written
-                .filter(|other| explainer.operation(other).f == "read" && other.deadline.is_some());
-            let seen_since = since().find(shows);
-            let is_gone = seen_since.is_none() && reads.count() > 1;
-            match seen_since.or_else(|| object.entries.iter().find(shows)) {
-                _ if appends.len() > 1 => (
-                    loss::WRITE,
-                    format!(
-                        "{claim}, which contains {part:?} less often than it had been appended and acknowledged ({} \
-                         times); the first time, {before}.",
-                        appends.len()
-                    ),
-                ),
-                Some(other) if is_gone => (
-                    loss::WRITE,
-                    format!(
-                        "{claim}, but {before}, and nothing was written over it; {} saw it {}, but no later read did: the \
-                         acknowledged append was lost.",
-                        explainer.who(other),
-                        explainer.when(other)
-                    ),
-                ),
-                Some(other) => (
-                    "stale read",
-                    format!(
-                        "{claim}, but {before}, and nothing was written over it; {} saw it {}, so it was not lost, but this \
-                         read is old.",
-                        explainer.who(other),
-                        explainer.when(other)
-                    ),
-                ),
-                None => (
-                    loss::WRITE,
-                    format!(
-                        "{claim}, but {before}, and nothing was written over it; no read ever showed it: the acknowledged \
-                         append was lost."
-                    ),
-                ),
+        WrongRead::Missing(missing) => {
+            let append = &explainer.prefix[*missing.first()?];
+            let piece = &explainer.class(append).argument;
+            let overwrites =
+                |it: &Entry| explainer.class(it).action == WRITE && may_come_between(it, append, read);
+            if text(&explainer.class(read).result).contains(text(piece))
+                || explainer.prefix.iter().any(overwrites)
+            {
+                return None;
             }
+            let (datum, fate) = (Datum::Item(piece.clone()), fate(explainer, append, read));
+            let acknowledged = Claim::acknowledged(append.id, &datum, read.id);
+            let kept = Claim::NotRemoved {
+                datum,
+                since: Some(append.id),
+                until: read.id,
+            };
+            Some(Story::new(
+                fate.name(loss::WRITE),
+                [answer, acknowledged, kept].into_iter().chain(fate.claims),
+            ))
         }
+    }
+}
+
+fn appends(class: &OpClass, piece: &Value) -> bool {
+    class.action == APPEND && class.argument == *piece
+}
+
+fn fate(explainer: &Explainer<'_>, append: &Entry, read: &Entry) -> Fate {
+    let item = &explainer.class(append).argument;
+    let piece = text(item);
+    let shows = |class: &OpClass| (class.action == READ).then(|| text(&class.result).contains(piece));
+    // A read of "12" has not seen the append of "1", nor one of "a" and "b" that of "ab".
+    let may_spell_it = |other: &str| {
+        other.contains(piece)
+            || piece
+                .char_indices()
+                .skip(1)
+                .any(|(at, _)| other.ends_with(&piece[..at]))
     };
-    let proof = found.operations.iter().map(|&at| explainer.prefix[at]).collect();
-    Some(Explanation::new(name, text).proved_by(proof))
+    let (classes, initial) = (
+        &explainer.object.classes,
+        explainer.object.specification.initial(),
+    );
+    let mut others = classes
+        .iter()
+        .filter(|it| it.action != READ && !appends(it, item))
+        .map(|it| text(&it.argument));
+    if classes.iter().any(|it| shows(it) == Some(true))
+        && (may_spell_it(text(&initial)) || others.any(may_spell_it))
+    {
+        return Fate::default();
+    }
+    let trace = Trace {
+        item,
+        puts: &|it| appends(it, item),
+        may_remove: &|it| it.action == WRITE,
+        shows: &shows,
+    };
+    lost_or_stale::of_item(explainer, &trace, Some(append), read)
 }

@@ -5,9 +5,11 @@
 use partita_history::Value;
 use rustc_hash::FxHashMap;
 
-use super::{Explainer, Explanation, may_come_between, precedes};
-use crate::prose::sentence;
-use crate::specification::items_of;
+use super::claim::{Claim, Datum, Said, Story};
+use super::explainer::{Explainer, may_come_between, precedes};
+use super::lost_or_stale::{self, Trace};
+use super::source;
+use crate::specification::{OpClass, items_of};
 use crate::subhistory::Entry;
 use crate::verdict::loss;
 
@@ -22,7 +24,7 @@ enum Because<'e> {
 /// The changes of each element, in the order of their invocations.
 type Changes<'t> = FxHashMap<&'t Value, Vec<&'t Entry>>;
 
-pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
+pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     let mut changes = Changes::default();
     for entry in &explainer.prefix {
         let class = explainer.class(entry);
@@ -31,11 +33,12 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
         }
     }
     let suspects = explainer.suspects();
-    suspects.iter().find_map(|entry| {
+    let story = suspects.iter().find_map(|entry| {
         let duplicate = seen_twice(explainer, entry);
         let mut elements = elements(explainer, entry, &changes).into_iter();
         duplicate.or_else(|| elements.find_map(|element| judge(explainer, &changes, entry, element)))
-    })
+    });
+    Some(story?.of("set"))
 }
 
 /// The elements that an operation may say something about: those in its result, and those that were changed.
@@ -53,10 +56,8 @@ fn elements<'t>(explainer: &Explainer<'t>, entry: &Entry, changes: &Changes<'t>)
     elements
 }
 
-/// Whether an operation says that the element was there, just before it took effect.
-fn observed(explainer: &Explainer<'_>, entry: &Entry, element: &Value) -> Option<bool> {
-    entry.deadline?;
-    let class = explainer.class(entry);
+/// Whether a result says that the element was there, just before the operation took effect.
+fn observed(class: &OpClass, element: &Value) -> Option<bool> {
     match class.action {
         "read" => Some(items_of(&class.result).binary_search(element).is_ok()),
         "found" | "removed" if class.argument == *element => Some(true),
@@ -66,8 +67,7 @@ fn observed(explainer: &Explainer<'_>, entry: &Entry, element: &Value) -> Option
 }
 
 /// Whether an operation, if it happened, left the element there.
-fn leaves(explainer: &Explainer<'_>, entry: &Entry, element: &Value) -> Option<bool> {
-    let class = explainer.class(entry);
+fn leaves(class: &OpClass, element: &Value) -> Option<bool> {
     match class.action {
         "add" | "added" if class.argument == *element => Some(true),
         "remove" | "removed" if class.argument == *element => Some(false),
@@ -85,10 +85,10 @@ fn certain<'t>(
 ) -> Option<Because<'t>> {
     let changes = changes.get(element).map_or(&[][..], |changes| &changes[..]);
     let others = || changes.iter().copied().filter(|other| other.id != entry.id);
-    let undoes = |other: &&Entry| leaves(explainer, other, element) == Some(!there);
+    let undoes = |other: &&Entry| leaves(explainer.class(other), element) == Some(!there);
     let ends = entry.deadline?;
     let made = others()
-        .filter(|other| leaves(explainer, other, element) == Some(there) && precedes(other, entry))
+        .filter(|other| leaves(explainer.class(other), element) == Some(there) && precedes(other, entry))
         .max_by_key(|other| other.invoked);
     if let Some(made) = made
         && !others()
@@ -102,104 +102,77 @@ fn certain<'t>(
     (initially == there && untouched).then_some(Because::Beginning)
 }
 
-fn judge(
-    explainer: &Explainer<'_>,
-    changes: &Changes<'_>,
-    entry: &Entry,
-    element: &Value,
-) -> Option<Explanation> {
-    let said = observed(explainer, entry, element)?;
-    let because = certain(explainer, changes, entry, element, !said)?;
-    let claim = sentence(&claim(explainer, entry, element, said));
-    let acknowledged = |change: &Entry, what: &str| {
-        format!(
-            "its {what} had been acknowledged to {}, {} this {} began",
-            explainer.who_when(change),
-            explainer.lead(change, entry),
-            explainer.operation(entry).f
-        )
+fn judge(explainer: &Explainer<'_>, changes: &Changes<'_>, entry: &Entry, element: &Value) -> Option<Story> {
+    let is_there = entry.deadline.and(observed(explainer.class(entry), element))?;
+    let because = certain(explainer, changes, entry, element, !is_there)?;
+    let datum = Datum::Item(element.clone());
+    let said = if is_there { Said::Has } else { Said::Lacks };
+    let mut claims = vec![Claim::answer(entry.id, said(element.clone()))];
+    let adds = |class: &OpClass| leaves(class, element) == Some(true);
+    let change = match because {
+        Because::Change(change) => Some(change),
+        Because::Beginning => None,
     };
-    let explanation = match (said, because) {
-        (true, Because::Beginning) => Explanation::new(
-            "phantom element",
-            format!(
-                "{claim}, but nobody had begun to add it by then, and it was not there from the beginning."
-            ),
-        ),
-        (true, Because::Change(removal)) => Explanation::new(
-            "removed element seen",
-            format!(
-                "{claim}, but {}, and nobody can have added it again: it was seen after its removal.",
-                acknowledged(removal, "removal")
-            ),
-        ),
-        (false, because) => {
-            let why = match because {
-                Because::Change(addition) => acknowledged(addition, "addition"),
-                Because::Beginning => "it was there from the beginning".to_owned(),
-            };
-            let saw =
-                |other: &&Entry| other.id != entry.id && observed(explainer, other, element) == Some(true);
-            let earlier = explainer
-                .prefix
-                .iter()
-                .filter(saw)
-                .find(|other| precedes(other, entry));
-            let (name, ending) = if explainer.class(entry).action == "added" {
-                (
-                    "element added twice",
-                    "so this addition can't have been the one that put it there".to_owned(),
-                )
-            } else if let Some(earlier) = earlier {
-                let seen = format!(
-                    "{} had seen it {}",
-                    explainer.who(earlier),
-                    explainer.when(earlier)
-                );
-                (
-                    loss::VANISHED,
-                    format!("{seen}, and nobody can have removed it: it vanished"),
-                )
-            } else if explainer.object.entries.iter().any(|other| saw(&other)) {
-                (
-                    "stale read",
-                    "others did see it, and nobody can have removed it: a stale read".to_owned(),
-                )
-            } else {
-                (
-                    loss::ELEMENT,
-                    "nobody can have removed it, and no operation ever saw it: it was lost".to_owned(),
-                )
-            };
-            Explanation::new(name, format!("{claim}, but {why}; {ending}."))
+    claims.extend(change.map(|change| Claim::acknowledged(change.id, &datum, entry.id)));
+    match (is_there, change) {
+        (true, None) => {
+            claims.push(source::no_source(explainer, datum, entry, adds)?);
+            return Some(Story::new("phantom element", claims));
         }
+        (true, Some(removal)) => {
+            claims.push(Claim::NotPutBetween {
+                datum,
+                first: removal.id,
+                second: entry.id,
+            });
+            return Some(Story::new("removed element seen", claims));
+        }
+        (false, None) => claims.push(Claim::Initial(datum.clone())),
+        (false, Some(_)) => {}
+    }
+    claims.push(Claim::NotRemoved {
+        datum,
+        since: change.map(|it| it.id),
+        until: entry.id,
+    });
+    if explainer.class(entry).action == "added" {
+        return Some(Story::new("element added twice", claims));
+    }
+    let trace = Trace {
+        item: element,
+        puts: &adds,
+        may_remove: &|it| leaves(it, element) == Some(false),
+        shows: &|it| observed(it, element),
     };
-    Some(explanation)
-}
-
-/// `at 2.000 s n3 answered client 7 that 5 was in the set`
-fn claim(explainer: &Explainer<'_>, entry: &Entry, element: &Value, there: bool) -> String {
-    let is = if there { "was" } else { "was not" };
-    format!(
-        "{} that {element} {is} in {}",
-        explainer.answer(entry),
-        explainer.name("set")
-    )
+    let fate = lost_or_stale::of_item(explainer, &trace, change, entry);
+    let was_seen = matches!(
+        fate.claims[..],
+        [
+            Claim::NotSeenAgain {
+                last_seen: Some(_),
+                ..
+            },
+            ..
+        ]
+    );
+    let name = fate.name(if was_seen { loss::VANISHED } else { loss::ELEMENT });
+    Some(Story::new(name, claims.into_iter().chain(fate.claims)))
 }
 
 /// A read that has an element twice.
-fn seen_twice(explainer: &Explainer<'_>, entry: &Entry) -> Option<Explanation> {
+fn seen_twice(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story> {
     entry.deadline?;
-    let class = explainer.class(entry);
     // They are sorted.
-    let twice = items_of(&class.result)
-        .windows(2)
-        .find(|pair| pair[0] == pair[1])?;
-    let text = format!(
-        "{} {} a set that contains {} twice, which is impossible.",
-        sentence(&explainer.when(entry)),
-        explainer.gave(entry),
-        twice[0]
-    );
-    Some(Explanation::new("element read twice", text).proved_by(vec![*entry]))
+    let copies = items_of(&explainer.class(entry).result)
+        .chunk_by(|a, b| a == b)
+        .find(|copies| copies.len() > 1)?;
+    let said = Said::Copies {
+        item: copies[0].clone(),
+        times: copies.len(),
+    };
+    let law = Claim::Law("a set has each element only once");
+    Some(Story::new(
+        "element read twice",
+        [Claim::answer(entry.id, said), law],
+    ))
 }

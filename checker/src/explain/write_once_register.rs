@@ -2,115 +2,92 @@
 
 use partita_history::Value;
 
-use super::{Explainer, Explanation, precedes};
+use super::claim::{Claim, Datum, Said, Story};
+use super::explainer::{Explainer, by_end, precedes};
+use super::source;
 use crate::models::write_once_register::{PROPOSE, READ};
-use crate::prose::sentence;
+use crate::specification::OpClass;
 use crate::subhistory::Entry;
 
-/// What a completed operation says: this value is decided.
-struct Claim<'t> {
-    entry: &'t Entry,
-    value: &'t Value,
-}
-
-pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
+pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     let suspects = explainer.suspects();
-    let claims: Vec<Claim<'_>> = suspects
-        .iter()
-        .filter_map(|entry| claim(explainer, entry))
-        .collect();
-    let pairs = || claims.iter().flat_map(|a| claims.iter().map(move |b| (a, b)));
-    pairs()
-        .find_map(|(a, b)| two_decisions(explainer, a, b))
-        .or_else(|| claims.iter().find_map(|claim| unproposed(explainer, claim)))
-        .or_else(|| suspects.iter().find_map(|entry| missed(explainer, entry)))
+    let first =
+        |template: &dyn Fn(&Entry) -> Option<Story>| suspects.iter().find_map(|entry| template(entry));
+    first(&|a| first(&|b| two_decisions(explainer, a, b)))
+        .or_else(|| first(&|entry| unproposed(explainer, entry)))
+        .or_else(|| first(&|entry| missed(explainer, entry)))
 }
 
-fn claim<'t>(explainer: &'t Explainer<'_>, entry: &'t Entry) -> Option<Claim<'t>> {
-    entry.deadline?;
-    let value = &explainer.class(entry).result;
-    (!value.is_null()).then_some(Claim { entry, value })
+/// The value that a completed operation says is decided.
+fn decided<'a>(explainer: &Explainer<'a>, entry: &Entry) -> Option<&'a Value> {
+    entry
+        .deadline
+        .and(Some(&explainer.class(entry).result))
+        .filter(|value| !value.is_null())
 }
 
-/// `at 2.000 s n3 answered client 7 that 5 is decided for x`
-fn describe(explainer: &Explainer<'_>, claim: &Claim<'_>) -> String {
-    format!(
-        "{} that {}",
-        explainer.answer(claim.entry),
-        explainer.holds(claim.value)
-    )
+fn said(explainer: &Explainer<'_>, entry: &Entry) -> Said {
+    Said::State(explainer.class(entry).result.clone())
 }
 
-fn two_decisions(explainer: &Explainer<'_>, a: &Claim<'_>, b: &Claim<'_>) -> Option<Explanation> {
-    (a.value != b.value && a.entry.deadline < b.entry.deadline).then(|| {
-        let text = format!(
-            "{}, and {}: only one value can ever be decided.",
-            sentence(&describe(explainer, a)),
-            describe(explainer, b)
-        );
-        Explanation::new("two decisions", text).proved_by(explainer.with_mutators(&[a.entry, b.entry]))
+fn two_decisions(explainer: &Explainer<'_>, a: &Entry, b: &Entry) -> Option<Story> {
+    (decided(explainer, a)? != decided(explainer, b)?).then(|| {
+        let answers = by_end(a, b).map(|it| Claim::answer(it.id, said(explainer, it)));
+        Story::new(
+            "two decisions",
+            answers
+                .into_iter()
+                .chain([Claim::Law("only one value can ever be decided")]),
+        )
     })
 }
 
 /// No client had proposed the value, or its proposer got another decision.
-fn unproposed(explainer: &Explainer<'_>, claim: &Claim<'_>) -> Option<Explanation> {
-    let in_time = |other: &Entry| Some(other.invoked) < claim.entry.deadline;
-    let may_be = |other: &Entry| {
-        let class = explainer.class(other);
-        class.action == PROPOSE && class.argument == *claim.value && in_time(other)
-    };
-    if explainer.object.specification.initial() == *claim.value || explainer.prefix.iter().any(may_be) {
-        return None;
-    }
-    let claimed = sentence(&describe(explainer, claim));
-    let lost = explainer.object.entries.iter().find(|other| {
+fn unproposed(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story> {
+    let value =
+        decided(explainer, entry).filter(|value| explainer.object.specification.initial() != **value)?;
+    let proposes = |class: &OpClass| class.action == PROPOSE && class.argument == *value;
+    let no_source = source::no_source(explainer, Datum::Decision(value.clone()), entry, proposes)?;
+    let outvoted = explainer.object.entries.iter().find(|other| {
         let operation = explainer.operation(other);
-        let proposed = operation.f == PROPOSE && operation.input == claim.value;
-        proposed && explainer.class(other).action == READ && in_time(other)
+        operation.f == PROPOSE && operation.input == value && !precedes(entry, other)
     });
-    let (name, text) = match lost {
-        Some(entry) => {
-            let value = &explainer.class(entry).result;
-            let own = describe(explainer, &Claim { entry, value });
-            let text = format!(
-                "{claimed}, though its proposer got another answer: {own}. Only one value can ever be decided."
-            );
-            ("two decisions", text)
-        }
-        None => (
+    match outvoted {
+        Some(proposer) => two_decisions(explainer, entry, proposer),
+        None => Some(Story::new(
             "phantom decision",
-            format!("{claimed}, but nobody had proposed it by then."),
-        ),
-    };
-    Some(Explanation::new(name, text).proved_by(explainer.with_mutators(&[claim.entry])))
+            [Claim::answer(entry.id, said(explainer, entry)), no_source],
+        )),
+    }
 }
 
 /// Somebody had made or learned a decision before.
-fn missed(explainer: &Explainer<'_>, entry: &Entry) -> Option<Explanation> {
+fn missed(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story> {
     let class = explainer.class(entry);
     if class.action != READ || !class.result.is_null() || entry.deadline.is_none() {
         return None;
     }
-    let decides = |other: &&Entry| {
-        let class = explainer.class(other);
-        precedes(other, entry) && (class.action == PROPOSE || !class.result.is_null())
+    let proposes = |other: &Entry| explainer.class(other).action == PROPOSE;
+    let decides =
+        |other: &&Entry| precedes(other, entry) && (proposes(other) || decided(explainer, other).is_some());
+    let earlier = explainer
+        .suspects()
+        .into_iter()
+        .chain(&explainer.prefix)
+        .find(decides)?;
+    let claims = match proposes(earlier) {
+        true => {
+            let proposed = Datum::Decision(explainer.class(earlier).argument.clone());
+            vec![
+                Claim::answer(entry.id, said(explainer, entry)),
+                Claim::acknowledged(earlier.id, &proposed, entry.id),
+            ]
+        }
+        false => vec![
+            Claim::answer(earlier.id, said(explainer, earlier)),
+            Claim::answer_after(earlier.id, entry.id, said(explainer, entry)),
+            Claim::Law("a decision is never undone"),
+        ],
     };
-    let earlier = explainer.prefix.iter().find(decides)?;
-    let known = claim(explainer, earlier).map_or_else(
-        || {
-            format!(
-                "{} had proposed and been answered {}",
-                explainer.who(earlier),
-                explainer.when(earlier)
-            )
-        },
-        |claim| describe(explainer, &claim),
-    );
-    let text = format!(
-        "{} that {}; but {known}, {} this read began: a stale read.",
-        sentence(&explainer.answer(entry)),
-        explainer.holds(&Value::Null),
-        explainer.lead(earlier, entry)
-    );
-    Some(Explanation::new("stale read", text).proved_by(explainer.with_mutators(&[entry, earlier])))
+    Some(Story::new("stale read", claims))
 }

@@ -124,9 +124,13 @@ impl<'a> Element<'a> {
         }
         let missing: Vec<_> = self.against(false, starts_empty).collect();
         if let (Some((first, Because::Change(add))), Some((last, _))) = (missing.first(), missing.last()) {
-            let again = seen.is_some_and(|seen| end(&seen) > end(last));
-            let fate = if again { Fate::Late } else { Fate::Lost };
-            return Some(row(fate, Some(*add), Some(*first), missing.len(), None));
+            return Some(row(
+                self.fate(add, last),
+                Some(*add),
+                Some(*first),
+                missing.len(),
+                None,
+            ));
         }
         let present: Vec<_> = self.against(true, starts_empty).collect();
         let (first, because) = present.first()?;
@@ -141,6 +145,31 @@ impl<'a> Element<'a> {
                 row(Fate::Unexpected, added, Some(*first), present.len(), None)
             }
         })
+    }
+
+    /// What became of an addition that was missed, for the last time by `last`.
+    fn fate(&self, add: &Operation<'a>, last: &Operation<'a>) -> Fate {
+        let is_since = |it: &&Operation<'a>| it.invoked != add.invoked && !it.precedes(add);
+        let sightings = self
+            .looks
+            .iter()
+            .filter(|(look, there)| *there && !look.precedes(last));
+        let mut sightings = sightings.map(|(look, _)| look).peekable();
+        let is_changed = self.adds.iter().chain(&self.removes).any(|it| is_since(&it));
+        if sightings.peek().is_none() && !is_changed {
+            return Fate::Lost;
+        }
+        // Once it is added again, to see it says nothing about the first time.
+        let is_of_add = |seen: &Operation<'a>| {
+            self.adds
+                .iter()
+                .filter(is_since)
+                .all(|again| seen.precedes(again))
+        };
+        match sightings.any(|seen| last.precedes(seen) && is_of_add(seen)) {
+            true => Fate::Late,
+            false => Fate::LateOrLost,
+        }
     }
 
     /// The observations that found it present (or absent, by `said`) when it certainly was not.

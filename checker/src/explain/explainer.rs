@@ -1,0 +1,78 @@
+//! What a template is given: the counterexample, and the history around it.
+
+use partita_history::{OpId, Operation};
+
+use crate::engine::Object;
+use crate::specification::{Access, OpClass};
+use crate::subhistory::{Entry, Subhistory};
+
+/// The most operations that a contradiction is sought among.
+const SUSPECTS_MAX: usize = 24;
+
+pub(crate) struct Explainer<'a> {
+    pub(super) object: &'a Object<'a>,
+    /// The entries as they looked when the culprit ended. Only the object has those that came later.
+    pub(super) prefix: Vec<Entry>,
+    /// The entries of the counterexample.
+    pub(super) core: &'a [Entry],
+    pub(super) culprit: OpId,
+}
+
+impl<'a> Explainer<'a> {
+    pub(super) fn operation(&self, entry: &Entry) -> Operation<'a> {
+        self.object.history.operation(entry.id)
+    }
+
+    pub(super) fn subhistory(&self) -> Subhistory<'_> {
+        self.object.subhistory(&self.prefix)
+    }
+
+    pub(super) fn class(&self, entry: &Entry) -> &'a OpClass {
+        self.object.classes.get(entry.class)
+    }
+
+    pub(super) fn access(&self, entry: &Entry) -> Option<Access<'a>> {
+        self.object.specification.access(self.class(entry))
+    }
+
+    pub(super) fn is_observer(&self, entry: &Entry) -> bool {
+        self.object.classes.is_observer(entry.class)
+    }
+
+    /// The entries of the counterexample as they look in the prefix: the culprit first, then what others saw, for these
+    /// contradict each other; and no more than a few, for a counterexample that could not be made small has no
+    /// simple name.
+    pub(super) fn suspects(&self) -> Vec<&Entry> {
+        let in_prefix = |entry: &Entry| {
+            let at = self
+                .prefix
+                .binary_search_by_key(&entry.id, |other| other.id)
+                .ok()?;
+            Some(&self.prefix[at])
+        };
+        let mut suspects: Vec<&Entry> = self.core.iter().filter_map(in_prefix).collect();
+        suspects.sort_by_key(|entry| (entry.id != self.culprit, !self.is_observer(entry)));
+        suspects.truncate(SUSPECTS_MAX);
+        suspects
+    }
+
+    /// The entries of the prefix that had begun when this one ended.
+    pub(super) fn begun_by(&self, entry: &Entry) -> &[Entry] {
+        &self.prefix[..self.prefix.partition_point(|other| !precedes(entry, other))]
+    }
+}
+
+/// Whether one operation had ended when the other began.
+pub(super) fn precedes(first: &Entry, second: &Entry) -> bool {
+    first.deadline.is_some_and(|deadline| deadline < second.invoked)
+}
+
+/// Whether an operation may have taken effect after the first of two and before the end of the second.
+pub(super) fn may_come_between(entry: &Entry, first: &Entry, second: &Entry) -> bool {
+    !precedes(entry, first) && !precedes(second, entry)
+}
+
+/// Two completed operations in the order of their ends, which is the order in which they are told.
+pub(super) fn by_end<'e>(a: &'e Entry, b: &'e Entry) -> [&'e Entry; 2] {
+    if a.deadline <= b.deadline { [a, b] } else { [b, a] }
+}

@@ -1,0 +1,299 @@
+//! Stories are checked as verdicts are: on random histories of every model, each claim is verified against the history by
+//! code that shares nothing with the explainer, and no two things that a result says may contradict each other.
+
+mod evidence;
+mod faulty_store;
+pub(crate) mod mentions;
+mod verify;
+
+use std::collections::HashSet;
+use std::mem::discriminant;
+
+use partita_history::{History, Outcome, Value};
+
+use self::evidence::Evidence;
+use super::differential::UNLIMITED;
+use super::{algorithms, histories, registration, without_levels};
+use crate::engine::Object;
+use crate::engine::one_key::{self, KeyOutcome};
+use crate::explain::anomaly_builder;
+use crate::explain::claim::{Claim, Datum, Story};
+use crate::findings::{Fate, Findings};
+use crate::specification::{FailMeaning, Model, Options, Specification};
+use crate::verdict::{Analysis, Anomaly};
+use crate::{Check, minimise};
+
+/// How many variants [`Claim`] has.
+const KINDS: usize = 26;
+
+fn told(history: &History, specification: &dyn Specification) -> Option<(Anomaly, Story)> {
+    let all: Vec<usize> = (0..history.len()).collect();
+    let mut object = Object::new(
+        history,
+        None,
+        &all,
+        specification,
+        algorithms(specification),
+        &|| false,
+    )
+    .unwrap();
+    let KeyOutcome::Violated(violation) = one_key::judge(&object, UNLIMITED).outcome else {
+        return None;
+    };
+    object.classes.add_blind(specification);
+    object.monitor = object.algorithms.monitor(&object.classes, specification);
+    let core = minimise::minimise(&object, &violation, UNLIMITED);
+    Some(anomaly_builder::anomaly(
+        &object,
+        &violation,
+        &core,
+        registration(specification).explain,
+        UNLIMITED,
+    ))
+}
+
+/// All that `partita check` says.
+fn whole_result(history: &History, model: &Model, options: &Options) -> (Analysis, Findings) {
+    let check = Check {
+        wants_permanent_loss: true,
+        ..Check::new(history, model, options)
+    };
+    let (analysis, _, findings) = check.judge(&|| false).unwrap().explain(&|| false);
+    (analysis, findings)
+}
+
+fn options(model: &str, seed: u64) -> Options {
+    let initial = match model {
+        "set" | "list" | "fifo-queue" | "stack" | "priority-queue" | "bag" if seed.is_multiple_of(5) => {
+            Value::List(vec![2.into()])
+        }
+        "register" | "cas-register" | "counter" | "semaphore" if seed.is_multiple_of(5) => 2.into(),
+        _ => Value::Null,
+    };
+    let fail = if seed.is_multiple_of(7) {
+        FailMeaning::Observed
+    } else {
+        FailMeaning::Dropped
+    };
+    Options {
+        initial,
+        fail,
+        ..Options::default()
+    }
+}
+
+/// The story against the sentence on the final reads, the other anomalies and the table of items.
+fn agrees(
+    story: &Story,
+    history: &History,
+    (analysis, findings): &(Analysis, Findings),
+) -> Result<(), &'static str> {
+    let has_row = |item: &Value, fate| {
+        findings
+            .items
+            .iter()
+            .any(|row| row.value == *item && row.fate == fate)
+    };
+    let denies_loss = ["Nothing was lost", "show no loss"]
+        .iter()
+        .any(|it| analysis.reason.contains(it));
+    if denies_loss && analysis.anomalies.iter().any(Anomaly::is_loss) {
+        return Err("the verdict denies a loss that an anomaly names");
+    }
+    for claim in &story.claims {
+        match claim {
+            Claim::SeenAfter {
+                datum: Datum::Item(item),
+                is_only_late: true,
+                ..
+            } => {
+                let is_about_it = |it: &&Anomaly| {
+                    it.operations
+                        .iter()
+                        .any(|&id| history.operation(id).input == item)
+                };
+                if has_row(item, Fate::Lost)
+                    || analysis
+                        .anomalies
+                        .iter()
+                        .filter(is_about_it)
+                        .any(Anomaly::is_loss)
+                {
+                    return Err("what was only late is also called lost");
+                }
+            }
+            Claim::NotSeenAgain {
+                datum: Datum::Item(item),
+                again: None,
+                ..
+            } if has_row(item, Fate::Late) => {
+                return Err("what was never seen again is also called late");
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// The stories of the checks of final reads, by what their words say.
+fn verify_final_reads(history: &History, anomaly: &Anomaly) -> Result<(), String> {
+    let (first, read) = (
+        history.operation(anomaly.operations[0]),
+        history.operation(anomaly.culprit),
+    );
+    let has_it = |it: &partita_history::Operation<'_>| {
+        it.outcome == Outcome::Ok && it.output.items().contains(first.input)
+    };
+    let reads = || history.operations().filter(|it| it.f == "read");
+    let is_added = anomaly.operations.len() > 1 && ["add", "append"].contains(&first.f);
+    let says = [
+        (
+            "acknowledged it",
+            anomaly
+                .operations
+                .iter()
+                .any(|&id| id != anomaly.culprit && history.operation(id).outcome == Outcome::Ok),
+        ),
+        ("no read ever had it", !is_added || !reads().any(|it| has_it(&it))),
+        (
+            "it was last read from",
+            !is_added || reads().any(|it| has_it(&it)),
+        ),
+        ("lacks it", !is_added || !has_it(&read)),
+        (
+            "It never came out",
+            !history
+                .operations()
+                .any(|it| it.f == "dequeue" && it.outcome == Outcome::Ok && it.output == first.input)
+                || first.f != "enqueue",
+        ),
+        (
+            "had failed.",
+            history.operations().any(|it| it.outcome == Outcome::Fail) || anomaly.name == "read from nowhere",
+        ),
+    ];
+    match says
+        .iter()
+        .find(|(words, is_true)| anomaly.story.contains(words) && !is_true)
+    {
+        Some((words, _)) => Err(format!("`{words}` is false")),
+        None => Ok(()),
+    }
+}
+
+fn verify_all(
+    history: &History,
+    model: &Model,
+    options: &Options,
+    story: Option<&Story>,
+) -> Result<(), String> {
+    let specification = (model.specification)(options);
+    let result = whole_result(history, model, options);
+    for anomaly in &result.0.anomalies {
+        let verified =
+            mentions::verify(history, &anomaly.story).and_then(|()| verify_final_reads(history, anomaly));
+        verified.map_err(|why| format!("{why} in: {}", anomaly.story))?;
+    }
+    let Some(story) = story else { return Ok(()) };
+    let evidence = Evidence::new(history, model.name, &*specification);
+    if let Some(claim) = story.claims.iter().find(|claim| !evidence.holds(claim)) {
+        return Err(format!("false: {claim:?}"));
+    }
+    if !evidence.is_proof(story) {
+        return Err("what the story names is no violation".to_owned());
+    }
+    if verify::stances(story)?.len() > 1 {
+        return Err("it is both lost and seen again".to_owned());
+    }
+    Ok(agrees(story, history, &result)?)
+}
+
+fn listing(history: &History) -> String {
+    let line = |(id, it): (usize, partita_history::Operation<'_>)| {
+        let (begun, ended) = (it.invoked.position, it.completed.map(|it| it.position));
+        format!(
+            "  {id}: {begun}..{ended:?} client {} {:?} {} {} {:?} {}\n",
+            it.process, it.node, it.f, it.input, it.outcome, it.output
+        )
+    };
+    history.operations().enumerate().map(line).collect()
+}
+
+#[test]
+fn every_claim_is_true_and_none_contradicts_another() {
+    let (mut kinds, mut wrong) = (HashSet::new(), Vec::new());
+    for model in without_levels() {
+        let first_wrong = (0..histories(2_000)).find_map(|seed| {
+            let options = options(model.name, seed);
+            let specification = (model.specification)(&options);
+            let history = faulty_store::history(seed, model.name, &*specification);
+            let (anomaly, story) = told(&history, &*specification)?;
+            kinds.extend(story.claims.iter().map(discriminant));
+            let why = verify_all(&history, model, &options, Some(&story)).err()?;
+            Some(format!(
+                "{}, seed {seed}: {why}\n{}: {}\n{}",
+                model.name,
+                anomaly.name,
+                anomaly.story,
+                listing(&history)
+            ))
+        });
+        wrong.extend(first_wrong);
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert_eq!(kinds.len(), KINDS, "each kind of claim is made");
+}
+
+#[test]
+fn what_the_final_reads_are_said_to_show_is_true() {
+    for (strong, weak) in [
+        ("set", "eventual-set"),
+        ("list", "eventual-list"),
+        ("counter", "eventual-counter"),
+        ("fifo-queue", "eventual-queue"),
+        ("cas-register", "eventual-register"),
+    ] {
+        let [strong, weak] = [strong, weak].map(|name| Model::by_name(name).unwrap());
+        for seed in 0..histories(2_000) {
+            let options = options(strong.name, seed);
+            let history = faulty_store::history(seed, strong.name, &*(strong.specification)(&options));
+            if let Err(why) = verify_all(&history, weak, &options, None) {
+                panic!("{}, seed {seed}: {why}\n{}", weak.name, listing(&history));
+            }
+        }
+    }
+}
+
+/// The verifier can fail: it rejects the sentence that a sighting *before* the read once led to.
+#[test]
+fn a_sighting_before_the_read_does_not_show_that_nothing_was_lost() {
+    use partita_history::Call;
+    const MS: u64 = 1_000_000;
+    let history = History::from_calls([
+        Call::new(0, 100 * MS..110 * MS, "append", 2),
+        Call::new(1, 150 * MS..160 * MS, "read", ()).returned(Value::List(vec![2.into()])),
+        Call::new(2, 7_000 * MS..7_010 * MS, "read", ()).returned(Value::List(Vec::new())),
+    ])
+    .unwrap();
+    let (model, options) = (Model::by_name("list").unwrap(), Options::default());
+    let specification = (model.specification)(&options);
+    let (anomaly, mut story) = told(&history, &*specification).unwrap();
+    assert_eq!(anomaly.name, "lost write");
+    assert_eq!(
+        anomaly.story,
+        "At 7.010 s client 2 was told that 2 was not in the list. But the append of 2 had been acknowledged to client 0 at \
+         0.110 s, 6.89 s before this read began. Client 1 saw 2 at 0.160 s, but no operation that began after this read did."
+    );
+    assert_eq!(verify_all(&history, model, &options, Some(&story)), Ok(()));
+    story.claims.push(Claim::SeenAfter {
+        datum: Datum::Item(2.into()),
+        read: 2,
+        by: 1,
+        is_only_late: true,
+    });
+    assert!(
+        verify_all(&history, model, &options, Some(&story))
+            .is_err_and(|why| why.starts_with("false: SeenAfter"))
+    );
+    assert!(mentions::verify(&history, "Client 1 saw 2 at 0.110 s.").is_err());
+}
