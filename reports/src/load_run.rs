@@ -124,7 +124,7 @@ pub fn load(directory: &Path) -> Result<Run, LoadError> {
     if history.faults.is_empty()
         && let Some(faults) = read_history(&at("faults.jsonl"), &mut notes)?
     {
-        history.faults = faults.faults;
+        history.take_faults_of(faults);
     }
     let (summary, judged) = match read_text(&at("verdict.json"))? {
         Some(text) => {

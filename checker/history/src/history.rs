@@ -157,6 +157,8 @@ pub struct History {
     /// The function of each event of another tool's nemesis, after its position as it was read.
     #[doc(hidden)]
     pub nemesis: Vec<(u32, String)>,
+    /// By the number and the phase of a fault.
+    pub(crate) losses: BTreeMap<(u64, crate::FaultPhase), Vec<crate::disk_loss::DiskLoss>>,
     pub(crate) dialect: Dialect,
     events: u32,
     /// The time of the last event of a client, and whether one was ever less than that before it.

@@ -15,6 +15,8 @@
 //! Outcomes are Jepsen's: `ok` means that the operation happened, `fail` that it certainly did not, and `info` that it
 //! is unknown: the operation may take effect at any later time, or never.
 
+#[doc(hidden)]
+pub mod disk_loss;
 pub mod event;
 pub mod format;
 #[cfg(any(test, fuzzing))]

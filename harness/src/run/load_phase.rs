@@ -111,12 +111,14 @@ fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
     let (progress, recorder) = (run.progress.clone(), Arc::clone(&live.recorder));
     let clock = Arc::clone(&live.recorder);
     let service = Arc::clone(&live.clients.operations.service);
+    let cluster = Arc::clone(&live.faults.cluster);
     schedule::Nemesis {
         context: live.faults.clone(),
         sink: Arc::new(move |fault, value| {
             progress.fault(recorder.now(), fault, &value);
             lock(&service).note_fault(&value, recorder.now());
-            recorder.fault(fault, value);
+            let losses = cluster.take_disk_losses(value.id);
+            recorder.fault(fault, value, &losses);
         }),
         clock: Arc::new(move || clock.now()),
     }

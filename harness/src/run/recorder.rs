@@ -7,6 +7,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use partita_checker::run::OutageTracker;
+use partita_history::disk_loss::DiskLoss;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 use tokio::time::Instant;
 
@@ -67,7 +68,7 @@ impl Recorder {
         (event.index, event.time) = (inner.index, self.now());
         inner.outages.note(&event);
         let event = Event::Op(event);
-        inner.write(&event)?;
+        inner.write(&event, &[])?;
         match event {
             Event::Op(event) => Ok(event),
             _ => unreachable!("it is an operation's"),
@@ -76,7 +77,7 @@ impl Recorder {
 
     /// Records a phase of a fault. The nemesis has to heal the fault even if this fails, so the error is kept for
     /// [`Recorder::broken`].
-    pub(crate) fn fault(&self, f: &str, value: FaultValue) {
+    pub(crate) fn fault(&self, f: &str, value: FaultValue, losses: &[DiskLoss]) {
         let mut inner = lock(&self.inner);
         let inner = &mut *inner;
         let event = FaultEvent {
@@ -86,7 +87,7 @@ impl Recorder {
             value,
         };
         let written = inner
-            .write(&Event::Fault(event))
+            .write(&Event::Fault(event), losses)
             .and_then(|()| inner.faults.write_all(&inner.line));
         if let Err(error) = written {
             inner.broken.get_or_insert(error.to_string());
@@ -111,12 +112,15 @@ impl Recorder {
 
 impl Inner {
     /// No line may follow one that is incomplete.
-    fn write(&mut self, event: &Event) -> io::Result<()> {
+    fn write(&mut self, event: &Event, losses: &[DiskLoss]) -> io::Result<()> {
         if let Some(broken) = &self.broken {
             return Err(io::Error::other(broken.clone()));
         }
         self.line.clear();
-        jsonl::write(&mut self.line, event)?;
+        match event {
+            Event::Fault(fault) => jsonl::write_fault(&mut self.line, fault, losses)?,
+            _ => jsonl::write(&mut self.line, event)?,
+        }
         self.index += 1;
         self.counts.count(event);
         self.history

@@ -1,9 +1,11 @@
 //! One way in which a cluster did not recover, and its story: where, since when, after which fault, and with which error.
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, clock, printable};
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, clock, printable};
 
 /// How many characters of a panic are quoted.
 const PANIC_MAX: usize = 300;
+/// Of how many disks the losses are told.
+const LOSSES_MAX: usize = 3;
 
 /// Something that no longer works. Times are on the run's clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,9 +42,9 @@ impl RecoveryFailure {
     }
 
     /// The story, as a clause.
-    pub(super) fn describe(&self, faults: &[FaultEvent]) -> String {
+    pub(super) fn describe(&self, history: &History) -> String {
         let mut text = self.what.clone();
-        let suspect = self.suspect(faults);
+        let suspect = self.suspect(&history.faults);
         // The last sign of life is often a little older than the fault.
         let since = self.since.max(self.since.and(suspect).map(|it| it.value.started));
         match (since, self.noticed) {
@@ -60,7 +62,8 @@ impl RecoveryFailure {
         if let Some(error) = &self.error {
             text += &format!(" ({})", printable(error));
         }
-        text
+        // Later crashes of a node that already failed explain nothing.
+        text + &last_losses(history, &self.nodes, self.noticed.unwrap_or(u64::MAX))
     }
 
     /// The last fault that began before the failure was noticed. One that was not healed when things last worked comes first,
@@ -83,6 +86,30 @@ impl RecoveryFailure {
     }
 }
 
+/// What these nodes (all, if there are none) lost under the last fault that cut their power and began by this time: clauses that
+/// each begin with a semicolon. Empty if that was nothing.
+pub(super) fn last_losses(history: &History, nodes: &[String], by: u64) -> String {
+    let of_nodes = |fault: &FaultEvent| {
+        let losses = history.disk_losses(fault).iter();
+        losses.filter(|loss| nodes.is_empty() || nodes.contains(&loss.node))
+    };
+    let is_cut = |fault: &&FaultEvent| fault.value.started <= by && of_nodes(fault).next().is_some();
+    let Some(last) = history.faults.iter().rfind(is_cut) else {
+        return String::new();
+    };
+    let phases = history.faults.iter().filter(|it| it.value.id == last.value.id);
+    let clauses = phases.filter(is_cut).flat_map(|fault| {
+        let at = clock(fault.value.started, 1);
+        let when = match fault.value.phase {
+            FaultPhase::Healed => format!("in a crash of the restart that began at {at}"),
+            _ => format!("in the `{}` at {at}", fault.f),
+        };
+        let losses = of_nodes(fault).filter(|loss| !loss.is_empty());
+        losses.map(move |loss| format!("; on {}, {when}, {loss}", loss.node))
+    });
+    clauses.take(LOSSES_MAX).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -95,8 +122,38 @@ mod tests {
         failure.add_panic("all is well");
         failure.add_panic("started\nthread 'wal' panicked at wal.rs:3:1:\nno room\nlater\n");
         assert_eq!(
-            failure.describe(&[]),
+            failure.describe(&History::default()),
             "n1 has not caught up (its log has: thread 'wal' panicked at wal.rs:3:1: no room)"
+        );
+    }
+
+    #[test]
+    fn the_story_names_what_the_node_lost_before_it_failed() {
+        let cut = |second: u64, node: &str, path: &str| {
+            let lost = serde_json::json!({"kind": "data", "path": path, "bytes": 136, "size_before": 136, "size_after": 0});
+            let value = serde_json::json!({"id": second, "phase": "injected", "started": second * SECOND, "nodes": [node],
+                "disk_losses": [{"node": node, "changes": [lost]}]});
+            format!(
+                "{}\n",
+                serde_json::json!({"process": "nemesis", "type": "fault", "f": "power-cut", "value": value})
+            )
+        };
+        let lines = [
+            cut(1, "n1", "survived"),
+            cut(2, "n1", "MANIFEST"),
+            cut(3, "n2", "other"),
+            cut(5, "n1", "LOG"),
+        ];
+        let history = partita_history::jsonl::read(lines.concat().as_bytes(), false).unwrap();
+        let failure = RecoveryFailure {
+            nodes: vec!["n1".into()],
+            noticed: Some(4 * SECOND),
+            ..RecoveryFailure::new("n1 is silent".into())
+        };
+        assert_eq!(
+            failure.describe(&history),
+            "n1 is silent since 4.0 s or earlier, after `power-cut` of n1 at 2.0 s; on n1, in the `power-cut` at 2.0 s, \
+             `MANIFEST` lost its 136 bytes"
         );
     }
 
@@ -128,7 +185,7 @@ mod tests {
             error: Some("a\nb".into()),
         };
         assert_eq!(
-            failure.describe(&Vec::from_iter(faults)),
+            failure.describe(&History::from_events(faults.map(partita_history::Event::Fault)).unwrap()),
             r"n2 is silent since 4.0 s, after `kill` of n2 at 4.0 s (a\nb)"
         );
     }

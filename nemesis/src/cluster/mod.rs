@@ -19,6 +19,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use partita_history::disk_loss::DiskLoss;
 use tokio::time::Instant;
 
 use self::command_faults::InForce;
@@ -104,6 +105,8 @@ pub struct Cluster {
     last_hit: Mutex<Option<Vec<usize>>>,
     /// When each fault last began to interfere with links, or struck at its failpoint.
     pub(crate) imposed: Mutex<BTreeMap<u64, Instant>>,
+    /// What the disks lost under each fault, until that is recorded.
+    pub(crate) disk_losses: Mutex<BTreeMap<u64, Vec<DiskLoss>>>,
     /// How many faults were healed.
     pub(crate) healings: AtomicU64,
     crash_points: Mutex<crate::crash_points::Search>,
@@ -189,6 +192,7 @@ impl Cluster {
             corrupted: CorruptedNodes::default(),
             last_hit: Mutex::default(),
             imposed: Mutex::default(),
+            disk_losses: Mutex::default(),
             healings: AtomicU64::new(0),
             crash_points: Mutex::default(),
             relay: stdio_cluster::RelaySlot::default(),
@@ -447,6 +451,12 @@ impl Cluster {
     /// When a fault last began to interfere with links or struck, if it ever did. It takes a moment from then.
     pub(crate) fn imposed_at(&self, fault: u64) -> Option<Instant> {
         self.imposed.lock().get(&fault).copied()
+    }
+
+    /// What the disks lost under a fault since this was last asked.
+    #[doc(hidden)]
+    pub fn take_disk_losses(&self, fault: u64) -> Vec<DiskLoss> {
+        self.disk_losses.lock().remove(&fault).unwrap_or_default()
     }
 
     /// The links that are cut now.

@@ -69,10 +69,10 @@ impl Inode {
         self.fd_cache.path(self.key)
     }
 
-    /// Its current name, for messages.
+    /// Its current path, for messages.
     pub(super) fn name(&self) -> String {
         match self.path() {
-            Some(path) => path.file_name().unwrap_or_default().to_string_lossy().into(),
+            Some(path) => path.to_string_lossy().into(),
             None => "a deleted file".into(),
         }
     }

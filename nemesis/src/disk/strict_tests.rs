@@ -58,6 +58,38 @@ fn a_name_is_durable_only_after_its_own_directory_was_synced() {
 }
 
 #[test]
+fn losses_have_the_names_that_the_node_will_find() {
+    let setup = strict();
+    make_directory(&setup, "db");
+    for path in ["db/data", "db/old"] {
+        make(&setup, path, b"old");
+    }
+    let files = ["db/MANIFEST", "db/data.tmp"].map(|path| make(&setup, path, b""));
+    let same = make(&setup, "same", b"same");
+    setup.volume.settle();
+    setup.volume.write(&files[0], 0, &[1; 136], false).unwrap();
+    setup.volume.write(&files[1], 0, b"new", false).unwrap();
+    setup.volume.write(&same, 0, b"same", false).unwrap();
+    rename(&setup, "db/data.tmp", "db/data");
+    make(&setup, "db/new", b"gone with its name");
+    make(&setup, "db/temporary", b"never missed");
+    for place in ["db/temporary", "db/old"].map(|path| setup.place(path)) {
+        setup.volume.remove(&place.directory, &place.name, false).unwrap();
+    }
+    let told = BTreeSet::from_iter(setup.cut().changes.iter().map(ToString::to_string));
+    assert_eq!(
+        Vec::from_iter(told),
+        [
+            "`db/MANIFEST` lost its 136 bytes",
+            "`db/data.tmp` lost its 3 bytes",
+            "the creation of `db/new` was undone",
+            "the removal of `db/old` was undone",
+            "the rename of `db/data.tmp` to `db/data` was undone",
+        ]
+    );
+}
+
+#[test]
 fn a_file_is_replaced_safely_only_with_both_syncs() {
     let outcomes = |syncs_file: bool, syncs_directory: bool| -> Vec<String> {
         let outcome = |seed| {

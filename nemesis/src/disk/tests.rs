@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use partita_generator::{Random, random};
+use partita_history::disk_loss::LostChange;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
@@ -447,8 +448,17 @@ fn a_torn_write_keeps_whole_sectors_and_what_came_before() {
         setup.volume.write(&file, 700, &[2; 3000], false).unwrap();
         setup.volume.cut();
         let loss = roll_back(&setup.volume, Extent::Tail(seed));
-        let (name, kept, length) = loss.torn.unwrap();
-        assert_eq!((name.as_str(), length), ("log", 3000));
+        let [
+            LostChange::Torn {
+                ref path,
+                bytes,
+                kept,
+            },
+        ] = loss.changes[..]
+        else {
+            panic!("{loss:?}");
+        };
+        assert_eq!((path.as_str(), bytes), ("log", 3000));
         assert!(
             kept > 0 && kept < 3000 && (700 + kept) % 512 == 0,
             "seed {seed}: {kept}"
@@ -485,7 +495,7 @@ fn an_armed_power_cut_tears_the_next_long_write() {
         );
     });
     let loss = roll_back(volume, Extent::Tail(0));
-    assert_eq!(loss.torn.unwrap().2, 1000);
+    assert!(matches!(loss.changes[..], [LostChange::Torn { bytes: 1000, .. }]));
 }
 
 #[test]

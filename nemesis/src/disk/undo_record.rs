@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use nix::errno::Errno;
 use nix::unistd::{UnlinkatFlags, Whence, lseek};
+use partita_history::disk_loss::LostChange;
 use rustix::fs::RenameFlags;
 
 use super::dir_entry::DirEntry;
@@ -200,6 +201,27 @@ impl OldName {
             keys,
             keys[0] != keys[1] || gone.is_some_and(|gone| gone.is_directory),
         )
+    }
+
+    /// The change, with the paths that its directories have now.
+    pub(super) fn named(&self) -> Option<LostChange> {
+        let path = |place: &DirEntry| -> Option<String> {
+            Some(place.directory.path()?.join(&place.name).to_string_lossy().into())
+        };
+        Some(match self {
+            OldName::Free(place) | OldName::FreeOfDirectory(place) => {
+                LostChange::Creation { path: path(place)? }
+            }
+            OldName::Removed(place, _) => LostChange::Removal { path: path(place)? },
+            OldName::Renamed(from, to, _) => LostChange::Rename {
+                path: path(from)?,
+                to: path(to)?,
+            },
+            OldName::Exchanged(one, other) => LostChange::Exchange {
+                path: path(one)?,
+                to: path(other)?,
+            },
+        })
     }
 
     pub(super) fn undo(self) -> io::Result<()> {

@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use partita_generator::random;
+use partita_history::disk_loss::LostChange;
 use serde::{Deserialize, Serialize};
 
 use super::file_operations::{Volume, forget};
@@ -24,10 +25,8 @@ pub(crate) struct Loss {
     pub(crate) kept_bytes: u64,
     /// Changes of names that are gone.
     pub(crate) names: usize,
-    /// How each file was before and is now, in words.
-    pub(crate) files: Vec<String>,
-    /// The file, the length of what is left of its last write, and the length of that write.
-    pub(crate) torn: Option<(String, u64, u64)>,
+    /// What the node can notice of all that, by name.
+    pub(crate) changes: Vec<LostChange>,
     /// How many changes were durable only because their undo records took too much memory, since the disk was mounted.
     pub(crate) spilled: u64,
     /// What could not be undone, in words.
@@ -107,30 +106,55 @@ fn undo(
     for touched in touched.values_mut() {
         touched.before = touched.look();
     }
+    let mut names = Vec::new();
     for change in unsynced.into_iter().rev() {
         let undone = match change {
-            Change::Data(_, old) => undo_data(&old)
+            Change::Data(key, old) => undo_data(&old)
                 .map(|bytes| {
                     loss.writes += usize::from(bytes.is_some());
                     loss.bytes += bytes.unwrap_or(0);
+                    touched.entry(key).and_modify(|it| it.bytes += bytes.unwrap_or(0));
                 })
                 .map_err(|error| (old.file.name(), error)),
             Change::Name(old) => {
-                let text = format!("{old:?}");
-                old.undo().map_err(|error| (text, error))
+                let (text, named) = (format!("{old:?}"), old.named());
+                let undone = old.undo().map(|()| names.extend(named));
+                undone.map_err(|error| (text, error))
             }
         };
         if let Err((what, error)) = undone {
             loss.failed.push(format!("{what}: {error}"));
         }
     }
-    loss.files = touched.values().map(Touched::describe).collect();
+    loss.changes = touched.values().filter_map(Touched::named).collect();
+    loss.changes.extend(noticeable(names.into_iter().rev()));
     loss
 }
 
+/// Leaves out the names that were made and removed again, as those of temporary files are. The changes must be in order.
+fn noticeable(changes: impl Iterator<Item = LostChange>) -> impl Iterator<Item = LostChange> {
+    let (mut kept, mut created) = (Vec::new(), BTreeMap::new());
+    for change in changes {
+        match &change {
+            LostChange::Creation { path } => _ = created.insert(path.clone(), kept.len()),
+            LostChange::Removal { path } => {
+                if let Some(at) = created.remove(path) {
+                    kept[at] = None;
+                    continue;
+                }
+            }
+            LostChange::Rename { path, to } | LostChange::Exchange { path, to } => {
+                created.remove(path);
+                created.remove(to);
+            }
+            _ => {}
+        }
+        kept.push(Some(change));
+    }
+    kept.into_iter().flatten()
+}
+
 fn tear(write: &OldData, choice: u64) -> Loss {
-    let mut touched = Touched::new(write);
-    touched.before = touched.look();
     let tears = write.tears();
     let cut = match u64::try_from(tears.len()) {
         // It lies within one sector, which is either old or new.
@@ -140,21 +164,24 @@ fn tear(write: &OldData, choice: u64) -> Loss {
     let mut loss = Loss {
         writes: 1,
         bytes: write.end - cut,
-        torn: Some((write.file.name(), cut - write.start, write.end - write.start)),
+        changes: vec![LostChange::Torn {
+            path: write.file.name(),
+            bytes: write.end - write.start,
+            kept: cut - write.start,
+        }],
         ..Loss::default()
     };
     if let Err(error) = write.undo_from(cut) {
         loss.failed.push(format!("{}: {error}", write.file.name()));
     }
-    loss.files.push(touched.describe());
     loss
 }
 
 /// A file that is changed, and the part of it that is.
 struct Touched {
     file: Arc<Inode>,
-    /// Its name before anything was undone.
-    name: String,
+    /// How many written bytes were taken back.
+    bytes: u64,
     start: u64,
     end: u64,
     before: io::Result<Checksum>,
@@ -171,7 +198,7 @@ impl Touched {
     fn new(old: &OldData) -> Touched {
         Touched {
             file: Arc::clone(&old.file),
-            name: old.file.name(),
+            bytes: 0,
             start: old.start,
             end: old.end,
             before: Err(io::ErrorKind::NotFound.into()),
@@ -199,19 +226,15 @@ impl Touched {
         })
     }
 
-    /// Describes it before and after.
-    fn describe(&self) -> String {
-        let name = &self.name;
-        match (&self.before, self.look()) {
-            (Ok(before), Ok(after)) if (before.length, before.hash) == (after.length, after.hash) => {
-                format!("{name}: {} bytes, and the same hash as before", after.length)
-            }
-            (Ok(before), Ok(after)) => format!(
-                "{name}: {} bytes, hash {:08x}, now {} bytes, hash {:08x}",
-                before.length, before.hash, after.length, after.hash
-            ),
-            (Err(error), _) => format!("{name}: {error}"),
-            (_, Err(error)) => format!("{name}: {error}"),
-        }
+    /// What it lost, once all is undone. `None` if it is as before, or has no name any more.
+    fn named(&self) -> Option<LostChange> {
+        let (before, after) = (*self.before.as_ref().ok()?, self.look().ok()?);
+        let path = self.file.path().filter(|_| before != after)?;
+        Some(LostChange::Data {
+            path: path.to_string_lossy().into(),
+            bytes: self.bytes,
+            size_before: before.length,
+            size_after: after.length,
+        })
     }
 }

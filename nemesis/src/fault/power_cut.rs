@@ -1,6 +1,7 @@
 //! Machines lose their power: processes end, and with them whatever they had written and not synced.
 
 use partita_history::counted;
+use partita_history::disk_loss::{DiskLoss, LostChange};
 
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
@@ -57,49 +58,33 @@ pub(super) async fn cut_power(
         .await;
     for (name, loss) in nodes.iter().map(|&node| cluster.name(node)).zip(&losses) {
         match loss {
-            Some(loss) => evidence.check(loss.failed.is_empty(), describe(name, loss)),
+            Some(loss) => {
+                let named = DiskLoss::new(name, loss.changes.clone());
+                evidence.check(loss.failed.is_empty(), describe(&named, loss));
+                cluster.disk_losses.lock().entry(hit.id).or_default().push(named);
+            }
             None => evidence.doubt(format!(
                 "{name} was restarted before its losses could be examined"
             )),
         }
     }
     if nodes.iter().any(|&node| matches!(extent(node), Extent::Tail(_))) {
-        evidence.require(losses.iter().flatten().any(|loss| loss.torn.is_some()));
+        let mut changes = losses.iter().flatten().flat_map(|loss| &loss.changes);
+        evidence.require(changes.any(|change| matches!(change, LostChange::Torn { .. })));
     }
     hit.injected(nodes, evidence, |context, _| kill::restart(context, ours))
 }
 
-/// How many files are named.
-const FILES_NAMED: usize = 3;
-
-fn describe(name: &str, loss: &Loss) -> String {
-    if loss.writes + loss.names == 0 && loss.kept_bytes == 0 && loss.failed.is_empty() {
+fn describe(named: &DiskLoss, loss: &Loss) -> String {
+    let name = &named.node;
+    if named.is_empty() && loss.writes + loss.names == 0 && loss.kept_bytes == 0 && loss.failed.is_empty() {
         return format!("{name} had synced all that it had written");
     }
-    let mut text = match &loss.torn {
-        Some((file, kept, length)) => {
-            format!("{name} keeps {kept} of the last {length} bytes written to {file}")
-        }
-        None => format!(
-            "{name} lost {} of data ({}) and {} of names",
-            counted(loss.writes as u64, "change"),
-            counted(loss.bytes, "byte"),
-            loss.names
-        ),
-    };
+    let mut text = format!("on {name}, {named}");
     if loss.kept_bytes > 0 {
         text.push_str(&format!(
-            ", and kept {} that it had not synced",
+            "; {name} kept {} that it had not synced",
             counted(loss.kept_bytes, "byte")
-        ));
-    }
-    for file in loss.files.iter().take(FILES_NAMED) {
-        text.push_str(&format!("; {file}"));
-    }
-    if loss.files.len() > FILES_NAMED {
-        text.push_str(&format!(
-            "; and {}",
-            counted((loss.files.len() - FILES_NAMED) as u64, "more file")
         ));
     }
     if loss.spilled > 0 {

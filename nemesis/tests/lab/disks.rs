@@ -96,12 +96,13 @@ async fn power_cuts(fixture: &Fixture) {
         (FaultOutcome::Took, NODES)
     );
     assert!(
-        injected
-            .evidence
-            .contains("2 changes of data (60 bytes) and 1 of names"),
+        injected.evidence.contains(
+            "on n1, `kept` lost the last 50 of its 650 bytes, and the creation of `lost` was undone"
+        ),
         "{}",
         injected.evidence
     );
+    assert_eq!(fixture.cluster().take_disk_losses(1).len(), NODES);
     for node in 0..NODES {
         assert_eq!(
             beneath(fixture, node),

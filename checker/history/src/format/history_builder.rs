@@ -230,8 +230,14 @@ impl Builder {
     ///
     /// # Errors
     /// As [`Builder::add_op`].
-    pub(super) fn add_fault(&mut self, index: Option<u64>, fault: FaultEvent) -> Result<(), String> {
+    pub(super) fn add_fault(
+        &mut self,
+        index: Option<u64>,
+        fault: FaultEvent,
+        losses: Vec<crate::disk_loss::DiskLoss>,
+    ) -> Result<(), String> {
         self.last_index = self.next_index(index)?;
+        self.history.set_disk_losses(&fault, losses);
         self.add(Event::Fault(fault))
     }
 

@@ -15,6 +15,7 @@ use value_buffer::Slot;
 use super::byte_reader::RelativeError;
 use super::history_builder::{Builder, TRANSACTION, is_transaction};
 use super::kafka_fields;
+use crate::disk_loss::DiskLoss;
 use crate::history::Record;
 use crate::{EventType, FaultEvent, FaultValue, Value};
 
@@ -29,13 +30,11 @@ pub(super) enum Parsed<'a> {
         others: &'a [(String, Value)],
     },
     /// An event of unknown type from a named process.
-    Remark {
-        name: &'a str,
-        kind: &'a str,
-    },
+    Remark { name: &'a str, kind: &'a str },
     Fault {
         index: Option<u64>,
         fault: FaultEvent,
+        losses: Vec<DiskLoss>,
     },
     /// An event of a process that is not a client, with its function.
     Other(Option<&'a str>),
@@ -73,7 +72,7 @@ impl Parsed<'_> {
                 builder.add_op(index, record)
             }
             Parsed::Remark { name, kind } => builder.add_remark(name, kind),
-            Parsed::Fault { index, fault } => builder.add_fault(index, fault),
+            Parsed::Fault { index, fault, losses } => builder.add_fault(index, fault, losses),
             Parsed::Other(f) => {
                 f.into_iter().for_each(|f| builder.note_nemesis(f));
                 builder.add_other()
@@ -182,7 +181,8 @@ impl Reader {
                 Ok(Parsed::Other(seen.f.then_some(self.fields.f.as_str())))
             }
             (Process::Named | Process::Nemesis, Kind::Fault) => {
-                let line: FaultLine = serde_json::from_slice(text).map_err(mistake)?;
+                let line: FaultLine<FaultValue> = serde_json::from_slice(text).map_err(mistake)?;
+                let more: FaultLine<Losses> = serde_json::from_slice(text).map_err(mistake)?;
                 Ok(Parsed::Fault {
                     index,
                     fault: FaultEvent {
@@ -191,6 +191,7 @@ impl Reader {
                         f: line.f,
                         value: line.value,
                     },
+                    losses: more.value.disk_losses,
                 })
             }
         }
@@ -246,9 +247,16 @@ impl Fields {
 
 /// The details of a fault, which are read in a second pass: faults are rare.
 #[derive(Deserialize)]
-struct FaultLine {
+struct FaultLine<V> {
     f: String,
-    value: FaultValue,
+    value: V,
+}
+
+/// The member of a fault's value that [`FaultValue`] lacks.
+#[derive(Deserialize)]
+struct Losses {
+    #[serde(default)]
+    disk_losses: Vec<DiskLoss>,
 }
 
 fn somewhere(message: String) -> RelativeError {

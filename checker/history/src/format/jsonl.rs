@@ -20,7 +20,8 @@ use super::json::Reader;
 use super::json_splitter::{is_comment, without_comments};
 use super::parallel_read_ahead::Blocks;
 use super::{Format, Options, jepsen_json, records};
-use crate::{Event, FaultValue, History};
+use crate::disk_loss::DiskLoss;
+use crate::{Event, FaultEvent, FaultValue, History};
 
 pub use super::{LINE_BYTES_MAX, ReadError};
 
@@ -113,19 +114,30 @@ fn read_with(mut input: &mut dyn BufRead, options: &Options) -> Result<History, 
 pub fn write(mut output: impl Write, event: &Event) -> io::Result<()> {
     match event {
         Event::Op(event) => serde_json::to_writer(&mut output, event)?,
-        Event::Fault(event) => serde_json::to_writer(
-            &mut output,
-            &FaultLine {
-                index: event.index,
-                time: event.time,
-                process: "nemesis",
-                kind: "fault",
-                f: &event.f,
-                value: &event.value,
-            },
-        )?,
+        Event::Fault(event) => return write_fault(output, event, &[]),
         Event::Other => return Ok(()),
     }
+    output.write_all(b"\n")
+}
+
+/// Writes a phase of a fault as one line, with what the disks lost in it.
+///
+/// # Errors
+/// Those of `output`.
+#[doc(hidden)]
+pub fn write_fault(mut output: impl Write, event: &FaultEvent, disk_losses: &[DiskLoss]) -> io::Result<()> {
+    let line = FaultLine {
+        index: event.index,
+        time: event.time,
+        process: "nemesis",
+        kind: "fault",
+        f: &event.f,
+        value: WithLosses {
+            value: &event.value,
+            disk_losses,
+        },
+    };
+    serde_json::to_writer(&mut output, &line)?;
     output.write_all(b"\n")
 }
 
@@ -137,7 +149,15 @@ struct FaultLine<'a> {
     #[serde(rename = "type")]
     kind: &'a str,
     f: &'a str,
+    value: WithLosses<'a>,
+}
+
+#[derive(Serialize)]
+struct WithLosses<'a> {
+    #[serde(flatten)]
     value: &'a FaultValue,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    disk_losses: &'a [DiskLoss],
 }
 
 #[cfg(test)]

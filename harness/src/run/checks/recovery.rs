@@ -24,12 +24,7 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
         ));
     }
     let describe = |failures: &[RecoveryFailure]| {
-        let mut told = Vec::from_iter(
-            failures
-                .iter()
-                .take(TOLD_MAX)
-                .map(|it| it.describe(&run.history.faults)),
-        );
+        let mut told = Vec::from_iter(failures.iter().take(TOLD_MAX).map(|it| it.describe(run.history)));
         let others = Vec::from_iter(failures.iter().skip(TOLD_MAX).flat_map(|it| it.nodes.clone()));
         told.extend((!others.is_empty()).then(|| format!("likewise {}", others.join(", "))));
         told.extend(observed.given_up.clone());

@@ -3,6 +3,7 @@
 use partita_history::{FaultOutcome, FaultPhase, clock, printable};
 
 use super::Evidence;
+use crate::run::recovery_failure::last_losses;
 use crate::verdict::CheckOutcome;
 
 pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
@@ -38,8 +39,9 @@ fn last_fault(run: &Evidence<'_>) -> Option<String> {
     let then = healed.map_or(String::new(), |it| {
         format!(", and then: {}", printable(&it.value.evidence))
     });
+    let lost = last_losses(run.history, std::slice::from_ref(node), *ended);
     Some(format!(
-        "; before that, {node} was {were} at {}{then}",
+        "; before that, {node} was {were} at {}{lost}{then}",
         clock(fault.time, 3)
     ))
 }
