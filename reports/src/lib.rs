@@ -24,6 +24,8 @@ mod availability_figures;
 pub mod bug_report;
 mod columns;
 pub mod compression;
+#[doc(hidden)]
+pub mod crash_between;
 mod deprecated;
 mod display;
 mod headline;

@@ -36,7 +36,7 @@ pub const FIGURES: [&str; 3] = ["availability", "messages", "stable after"];
 /// The fact that says where the nodes' diagnostics are.
 #[doc(hidden)]
 pub const DIAGNOSTICS: &str = "diagnostics";
-/// The fact that says where the nodes' data is as their last crash left it.
+/// The fact that says where the nodes' data is as a crash left it, and which crash that was.
 #[doc(hidden)]
 pub const DISK_AT_CRASH: &str = "disk at crash";
 

@@ -1,5 +1,6 @@
-//! Saves what explains a run that is no plain pass: the nodes' diagnostics, and where their data at the last crash is.
+//! Saves what explains a run that is no plain pass: the nodes' diagnostics, and where their data at a crash is.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
 use std::sync::Arc;
@@ -14,13 +15,14 @@ use partita_nemesis::{Cluster, CommandSpec};
 use partita_reports::run::{DIAGNOSTICS, DISK_AT_CRASH, Summary};
 use partita_targets::{ClusterTarget, Node};
 
+use super::crash_choice::Choice;
 use super::directory::{DIAGNOSTICS_FOLDER, node_directory};
 use super::setup::RunContext;
 use super::startup;
 use crate::files;
 
 /// Each step has a limit of its own. This one is for a kernel or a host that does not answer.
-const LIMIT: Duration = Duration::from_secs(20);
+pub(super) const LIMIT: Duration = Duration::from_secs(20);
 
 /// The target of a cluster that has started, with its nodes. It knows the values that the life cycle has saved.
 pub(super) type Started = (ClusterTarget, Arc<Vec<Node>>);
@@ -71,11 +73,17 @@ fn commands(run: &RunContext<'_>, cluster: &Cluster, started: Option<Started>) -
 ///
 /// # Errors
 /// When one can't be written.
-pub(super) fn save(cluster: &Cluster, all: &[Diagnostics], summary: &mut Summary) -> anyhow::Result<()> {
+pub(super) fn save(
+    cluster: &Cluster,
+    all: &[Diagnostics],
+    crashes: &[Choice],
+    summary: &mut Summary,
+) -> anyhow::Result<()> {
     cluster
         .restore_logs(all)
         .context("can't take the diagnostics out of a node's log")?;
-    let (mut nodes, mut names, mut kept, mut not_kept) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let (mut nodes, mut names, mut not_kept) = (Vec::new(), Vec::new(), Vec::new());
+    let mut kept: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (node, seen) in all.iter().enumerate() {
         let (name, folder) = (cluster.name(node), cluster.folder(node).join(DIAGNOSTICS_FOLDER));
         let texts = texts(seen);
@@ -87,15 +95,21 @@ pub(super) fn save(cluster: &Cluster, all: &[Diagnostics], summary: &mut Summary
             files::save(&folder.join(file), text)?;
             names.extend((!names.contains(&file)).then_some(file));
         }
+        let chosen = crashes.get(node).and_then(|choice| choice.crash.as_deref());
+        let crash = chosen.unwrap_or("a crash");
+        let that = format!("that of {name}, after {crash},");
         match &seen.kept_data {
-            KeptData::NoCrash => {}
-            KeptData::Kept => kept.push(name),
-            KeptData::TooLarge => not_kept.push(format!("that of {name} was too large to keep")),
-            KeptData::Failed(why) => not_kept.push(format!("that of {name} could not be kept: {why}")),
+            KeptData::NoCrash => not_kept.extend(chosen.map(|_| format!("{that} was not kept"))),
+            KeptData::Kept => kept.entry(crash).or_default().push(name),
+            KeptData::TooLarge => not_kept.push(format!("{that} was too large to keep")),
+            KeptData::Failed(why) => not_kept.push(format!("{that} could not be kept: {why}")),
         }
     }
     let diagnostics = folders(&nodes, DIAGNOSTICS_FOLDER).map(|it| format!("{it} ({})", names.join(", ")));
-    let disks = folders(&kept, DATA_AT_CRASH).into_iter().chain(not_kept);
+    let kept = kept
+        .iter()
+        .filter_map(|(crash, nodes)| Some(format!("{}, after {crash}", folders(nodes, DATA_AT_CRASH)?)));
+    let disks = kept.chain(not_kept);
     let disks = disks.reduce(|all, next| format!("{all}; {next}"));
     for (name, text) in [(DIAGNOSTICS, diagnostics), (DISK_AT_CRASH, disks)] {
         summary.facts.extend(text.map(|text| (name.to_owned(), text)));

@@ -25,6 +25,23 @@ pub(crate) struct PendingExplanation {
 }
 
 impl PendingExplanation {
+    /// The first check that has an anomaly. If that is the model's, this waits for its explanation.
+    pub(super) async fn check_with_anomaly(&mut self, summary: &Summary) -> Option<Analysis> {
+        let mut first = None;
+        if summary.checks.first()?.verdict == Verdict::Invalid {
+            let explained = (&mut self.explained).await;
+            // It is needed again, for the summary.
+            let (send, receive) = oneshot::channel();
+            self.explained = receive;
+            if let Ok(explained) = explained {
+                first = Some(explained.0.clone());
+                let _ = send.send(explained);
+            }
+        }
+        let mut checks = first.iter().chain(&summary.checks);
+        checks.find(|check| !check.anomalies.is_empty()).cloned()
+    }
+
     /// Waits for the explanation, puts it into the summary, and returns the history and the findings of its checks.
     ///
     /// # Errors

@@ -22,6 +22,7 @@ mod checks;
 mod clients;
 mod cluster_operator;
 mod controller_observations;
+mod crash_choice;
 pub(crate) mod deployment;
 pub(crate) mod directory;
 mod eventual_final_reads;

@@ -23,8 +23,8 @@ use super::online_checker::{self, OnlineChecker, Tap};
 use super::setup::RunContext;
 use super::startup::{self, LiveCluster};
 use super::{
-    actual_message_latency, after_verdict, broken_clients, evidence, heal_and_final_reads, load_phase,
-    node_diagnostics, replica_catch_up, teardown,
+    actual_message_latency, after_verdict, broken_clients, crash_choice, evidence, heal_and_final_reads,
+    load_phase, node_diagnostics, replica_catch_up, teardown,
 };
 use crate::verdict::{self, CheckResults, EndReason};
 
@@ -74,7 +74,7 @@ pub(crate) async fn execute(
     let has_agents = || cluster.lost_agent().map_or(Ok(()), |lost| Err(anyhow!(lost)));
 
     // 6. The checkers judge the history, and all results join to the worst.
-    let judged = async {
+    let mut judged = async {
         has_agents()?;
         let tested = tested?;
         exits?;
@@ -98,12 +98,17 @@ pub(crate) async fn execute(
 
     // Whatever came of that, the nodes are stopped. They were idle until now, because only the verdict tells whether anyone
     // will want to look into them.
-    let diagnostics = match judged.is_ok() && after_verdict::is_plain_pass(summary) {
-        true => Vec::new(),
-        false => evidence::collect(run, &cluster, started).await,
-    };
+    let (mut crashes, mut diagnostics) = (Vec::new(), Vec::new());
+    if judged.is_err() || !after_verdict::is_plain_pass(summary) {
+        let pending = judged.as_mut().ok().and_then(Option::as_mut);
+        let kept = crash_choice::keep(&cluster, observed.began, summary, pending);
+        crashes = tokio::time::timeout(evidence::LIMIT, kept)
+            .await
+            .unwrap_or_default();
+        diagnostics = evidence::collect(run, &cluster, started).await;
+    }
     let stopped = teardown::stop_nodes(run, &cluster).await;
-    if let Err(error) = evidence::save(&cluster, &diagnostics, summary) {
+    if let Err(error) = evidence::save(&cluster, &diagnostics, &crashes, summary) {
         run.progress.line(&format!("warning: {error:#}"));
     }
     has_agents()?;

@@ -1,4 +1,4 @@
-//! What a run that does not pass leaves for a maintainer: diagnostics, the disk of the last crash, and a bug report.
+//! What a run that does not pass leaves for a maintainer: diagnostics, the disk of a crash, and a bug report.
 
 use std::fs;
 use std::path::Path;
@@ -79,8 +79,14 @@ fn a_violation_is_repeated_from_its_archive_alone() {
             .ok_or_else(|| printed(&output))
     });
     let run = runs.join("latest");
-    assert_eq!(told["facts"]["disk at crash"], "nodes/n1/data-at-crash");
+    let disk = told["facts"]["disk at crash"].as_str().unwrap();
+    assert!(
+        disk.starts_with("nodes/n1/data-at-crash, after the `kill` at "),
+        "{disk}"
+    );
+    assert!(disk.contains("the crash between the append at "), "{disk}");
     let node = run.join("nodes/n1");
+    assert!(!node.join("data-at-earlier-crashes").exists());
     assert!(!read(&node.join("data-at-crash/log")).is_empty());
     assert_eq!(read(&node.join("diagnostics/command.txt")), "about n1\n");
     assert!(read(&node.join("diagnostics/threads.txt")).contains("forgets.py"));

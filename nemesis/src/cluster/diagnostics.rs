@@ -2,11 +2,11 @@
 
 use std::fs::OpenOptions;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::Cluster;
 use crate::network::Network;
-pub use crate::node::{CommandEnd, DATA_AT_CRASH, KeptData, ProcessThreads};
+pub use crate::node::{CommandEnd, DATA_AT_CRASH, EARLIER_CRASHES, KeptData, ProcessThreads};
 use crate::node::{CommandSpec, Node, run_bounded, unpack_kept_data};
 pub use crate::procfs::ThreadState;
 
@@ -29,11 +29,30 @@ pub struct Diagnostics {
     pub logged: String,
     /// The length of its log before that.
     log_length: Option<u64>,
-    /// What became of its data at its last crash.
+    /// What became of its data at the crash that was chosen, or else at its last one.
     pub kept_data: KeptData,
 }
 
 impl Cluster {
+    /// For each node, when it crashed. A crash after which it was not started again is left out.
+    #[doc(hidden)]
+    pub async fn crash_times(&self) -> Vec<Vec<Instant>> {
+        let times = |_, node: &dyn Node| {
+            // Ages, because a node on another machine has another clock.
+            let (ages, now) = (node.crash_ages(), Instant::now());
+            Vec::from_iter(ages.into_iter().map(|age| now.checked_sub(age).unwrap_or(now)))
+        };
+        self.on_each(&Vec::from_iter(0..self.len()), times).await
+    }
+
+    /// Has each node keep the data of one of those crashes, by its position, or of none.
+    #[doc(hidden)]
+    pub async fn keep_crashes(&self, numbers: Vec<Option<usize>>) {
+        let nodes = Vec::from_iter(0..numbers.len());
+        let keep = move |index: usize, node: &dyn Node| node.keep_crash(numbers[index]);
+        self.on_each(&nodes, keep).await;
+    }
+
     /// Looks into every node, and runs its command if there are any. This may end nodes, so stop all afterwards, and then
     /// [restore their logs](Cluster::restore_logs).
     #[doc(hidden)]

@@ -1,13 +1,14 @@
 //! The operations of the file system: each is passed on to the directory beneath, and leaves an undo record.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
 use nix::errno::Errno;
@@ -19,14 +20,23 @@ use rustix::fs::RenameFlags;
 
 use super::Options;
 use super::dir_entry::DirEntry;
+use super::failed_pages::FailedPages;
 use super::inode::Inode;
 use super::io_faults::{Call, IoFaults, Path as PathOf};
 use super::power_switch::{Power, PowerSwitch};
-use super::undo_log::{Change, Moment, UndoLog};
-use super::undo_record::{OldData, OldName, read_up_to};
+use super::undo_log::{Change, FileKey, Moment, UndoLog};
+use super::undo_record::{ALL, OldData, OldName, PAGE, pages_of, read_up_to};
 use super::unlinked_files::{Unlinked, UnlinkedFiles};
 
 pub(super) type Log = UndoLog<OldData, OldName>;
+
+/// An open file, as far as a write depends on it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Descriptor {
+    /// From [`Volume::open`].
+    pub(super) handle: u64,
+    pub(super) flags: OFlag,
+}
 
 /// A directory, with the undo log of its changes.
 #[derive(Debug)]
@@ -34,6 +44,11 @@ pub(super) struct Volume {
     pub(super) root: Arc<Inode>,
     pub(super) unlinked: UnlinkedFiles,
     pub(super) log: Mutex<Log>,
+    /// Locked after the log.
+    pub(super) failed: Mutex<FailedPages>,
+    /// By file: how many bytes of mapped pages the kernel brought when there was no power any more.
+    pub(super) late_pages: Mutex<BTreeMap<FileKey, (Arc<Inode>, u64)>>,
+    next_handle: AtomicU64,
     pub(super) gate: PowerSwitch,
     pub(super) io_faults: IoFaults,
     refused: Mutex<BTreeSet<&'static str>>,
@@ -51,6 +66,9 @@ impl Volume {
             unlinked: UnlinkedFiles::new(unlinked),
             refused: Mutex::default(),
             log: Mutex::new(UndoLog::new(options)),
+            failed: Mutex::default(),
+            late_pages: Mutex::default(),
+            next_handle: AtomicU64::new(0),
             gate: PowerSwitch::new(),
             io_faults: IoFaults::default(),
             begun: Instant::now(),
@@ -99,7 +117,7 @@ impl Volume {
 
     fn note(&self, bytes: usize, change: Change<OldData, OldName>) {
         let settled = self.log.lock().push(self.now_ms(), bytes, change);
-        forget(settled);
+        self.forget(settled);
     }
 
     /// Makes the file's current data durable with the next journal commit.
@@ -118,7 +136,7 @@ impl Volume {
             .for_each(|key| log.place_next(key, is_barrier));
         let settled = log.push(self.now_ms(), NAME_BYTES, Change::Name(old));
         drop(log);
-        forget(settled);
+        self.forget(settled);
     }
 
     pub(super) fn read(&self, inode: &Inode, offset: u64, size: u32) -> io::Result<Vec<u8>> {
@@ -129,18 +147,24 @@ impl Volume {
         Ok(bytes)
     }
 
-    /// `durable` for descriptors that sync each write (`O_DSYNC`).
+    /// The handle of a new descriptor. Later ones are higher.
+    pub(super) fn open(&self) -> u64 {
+        self.next_handle.fetch_add(1, Relaxed)
+    }
+
     pub(super) fn write(
         &self,
         inode: &Arc<Inode>,
         offset: u64,
         bytes: &[u8],
-        durable: bool,
+        by: Descriptor,
     ) -> io::Result<()> {
         self.admit_call(Call::Write, &|| inode.path())?;
+        let written = offset..offset + bytes.len() as u64;
         let is_torn = {
             let _change = inode.begin_change();
-            let old = OldData::read(inode, offset, offset + bytes.len() as u64, true)?;
+            let mut old = OldData::read(inode, written.start, written.end, true)?;
+            old.is_direct = by.flags.contains(OFlag::O_DIRECT);
             let can_tear = self.is_armed.load(Relaxed) && is_worth_tearing(&old, bytes);
             self.note(old.bytes(), Change::Data(inode.key, old));
             inode.data()?.write_all_at(bytes, offset)?;
@@ -150,8 +174,8 @@ impl Volume {
             self.cut();
             self.admit()?;
         }
-        if durable {
-            self.sync_file(inode, true)
+        if by.flags.contains(OFlag::O_DSYNC) {
+            self.sync_part(inode, by.handle, written, true)
         } else {
             Ok(())
         }
@@ -207,22 +231,74 @@ impl Volume {
         self.io_faults.is_slow()
     }
 
+    /// An fsync by a descriptor that was opened for it.
+    #[cfg(test)]
     pub(super) fn sync_file(&self, inode: &Inode, data_only: bool) -> io::Result<()> {
-        self.sync(
-            inode,
-            || {
-                let data = inode.data()?;
-                if data_only {
-                    data.sync_data()
-                } else {
-                    data.sync_all()
-                }
-            },
-            |log, begun| log.synced_file(inode.key, begun),
-        )
+        self.sync_part(inode, self.open(), ALL, data_only)
+    }
+
+    /// Makes the pages with these bytes durable, and the metadata by which they are found.
+    pub(super) fn sync_part(
+        &self,
+        inode: &Inode,
+        handle: u64,
+        bytes: Range<u64>,
+        data_only: bool,
+    ) -> io::Result<()> {
+        self.admit()?;
+        let (key, pages) = (inode.key, pages_of(&bytes));
+        let refusal = self.io_faults.refusal(Call::Sync, &|| inode.path());
+        if refusal.is_some() {
+            self.fail_pages(inode, &pages)?;
+        }
+        let has_failed_since = self.failed.lock().tell(key, handle);
+        if let Some(error) = refusal.or(has_failed_since.then_some(Errno::EIO)) {
+            return Err(error.into());
+        }
+        let data = inode.data()?;
+        let size = data.metadata()?.len().min(pages.end.saturating_mul(PAGE));
+        let sync = || {
+            if data_only {
+                data.sync_data()
+            } else {
+                data.sync_all()
+            }
+        };
+        self.sync(inode, sync, |log, begun| {
+            if bytes == ALL {
+                return log.synced_file(key, begun);
+            }
+            // The size that a truncation or a preallocation has set is among that metadata.
+            let mut settled = log.synced_up_to(key, |old| !old.is_write);
+            let mut failed = self.failed.lock();
+            settled.extend(log.synced_part(key, begun, |write| {
+                failed.written(write, &pages);
+                write.settle_pages(&pages, size)
+            }));
+            settled
+        })
+    }
+
+    /// A sync of these pages has failed.
+    fn fail_pages(&self, inode: &Inode, pages: &Range<u64>) -> io::Result<()> {
+        let _change = inode.begin_change();
+        // Taking a truncation as durable is always possible, and leaves the disk one old content for each page.
+        let settled = self.log.lock().synced_up_to(inode.key, OldData::has_cleared);
+        self.forget(settled);
+        let log = self.log.lock();
+        let changes = Vec::from_iter(log.changes_of(inode.key).map(|(old, _)| old));
+        self.failed
+            .lock()
+            .fail(&changes, pages, self.next_handle.load(Relaxed))
+    }
+
+    /// Whether a sync of a part of this file would leave something that a sync of all of it does not.
+    pub(super) fn may_sync_a_part(&self, inode: &Inode) -> bool {
+        inode.is_synced_in_parts.load(Relaxed) && self.log.lock().changes_of(inode.key).next().is_some()
     }
 
     pub(super) fn sync_directory(&self, inode: &Inode) -> io::Result<()> {
+        self.admit_call(Call::Sync, &|| inode.path())?;
         let settle = |log: &mut Log, begun| log.synced_directory(inode.key, begun);
         self.sync(inode, || inode.directory()?.sync_all(), settle)
     }
@@ -232,7 +308,9 @@ impl Volume {
         let mut log = self.log.lock();
         let settled = (self.gate.power() == Power::On).then(|| log.take());
         drop(log);
-        settled.map(forget).map_or_else(|| self.admit(), Ok)
+        settled
+            .map(|settled| self.forget(settled))
+            .map_or_else(|| self.admit(), Ok)
     }
 
     fn sync(
@@ -241,7 +319,6 @@ impl Volume {
         sync: impl FnOnce() -> io::Result<()>,
         settle: impl FnOnce(&mut Log, Moment) -> Vec<Change<OldData, OldName>>,
     ) -> io::Result<()> {
-        self.admit_call(Call::Sync, &|| inode.path())?;
         let begun = self.log.lock().now();
         if self.io_faults.delay_sync(&self.gate, &|| inode.path()) {
             self.admit()?;
@@ -254,7 +331,7 @@ impl Volume {
         };
         match settled {
             Some(settled) => {
-                forget(settled);
+                self.forget(settled);
                 Ok(())
             }
             None => self.admit(),
@@ -379,14 +456,25 @@ impl Volume {
             let mut log = self.log.lock();
             (log.write_back(self.now_ms()), log.take())
         };
-        forget(settled);
+        self.forget(settled);
         lost
     }
 
     /// All that was done until now is durable.
     pub(super) fn settle(&self) {
         let settled = self.log.lock().take();
-        forget(settled);
+        *self.failed.lock() = FailedPages::default();
+        self.forget(settled);
+    }
+
+    /// What is durable needs no undo record.
+    pub(super) fn forget(&self, settled: Vec<Change<OldData, OldName>>) {
+        for change in settled {
+            match change {
+                Change::Data(_, old) => self.failed.lock().written(&old, &ALL),
+                Change::Name(old) => old.forget(),
+            }
+        }
     }
 
     /// How many changes became durable only for lack of memory.
@@ -398,13 +486,4 @@ impl Volume {
 /// Whether it shows when the write is torn. Zeros are mostly written over zeros.
 fn is_worth_tearing(old: &OldData, bytes: &[u8]) -> bool {
     !old.tears().is_empty() && bytes.iter().any(|&byte| byte != 0)
-}
-
-/// What is durable needs no undo record.
-pub(super) fn forget(settled: Vec<Change<OldData, OldName>>) {
-    for change in settled {
-        if let Change::Name(old) = change {
-            old.forget();
-        }
-    }
 }

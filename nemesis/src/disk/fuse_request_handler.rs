@@ -18,13 +18,15 @@ use rustix::fs::RenameFlags;
 
 use super::crash_point::{DiskCall, FileCall};
 use super::dir_entry::DirEntry;
-use super::file_operations::Volume;
+use super::file_operations::{Descriptor, Volume};
 use super::fuse::{
     self, Attributes, DirectoryEntry, FileSystem, FuseRequest, Operation, Reply, SetAttributes,
 };
 use super::inode::Inode;
 use super::inode_table::InodeTable;
 use super::power_switch::Power;
+use super::synced_range;
+use super::undo_record::ALL;
 
 /// A volume, and what the kernel knows of it.
 pub(super) struct Passthrough {
@@ -125,7 +127,7 @@ impl Passthrough {
                 // The kernel has checked whether it may be opened so; one descriptor serves all.
                 volume.admit()?;
                 self.table.get(inode)?.data()?;
-                Ok(fuse::handle(0))
+                Ok(fuse::handle(volume.open()))
             }
             Operation::Create { name, flags, mode } => self.create(request, name, flags, mode),
             Operation::Read { offset, size } => volume.read(&*self.table.get(inode)?, offset, size),
@@ -230,7 +232,7 @@ impl Passthrough {
         if let Some(made) = made {
             inode.opened_as(made);
         }
-        Ok(self.attributes(number, &inode)?.created())
+        Ok(self.attributes(number, &inode)?.created(self.volume.open()))
     }
 
     fn set_attributes(&self, number: u64, changes: &SetAttributes) -> io::Result<Vec<u8>> {
@@ -273,11 +275,12 @@ impl Passthrough {
         &self,
         inode: u64,
         syncs_directory: bool,
+        may_wait: bool,
         reply: Reply,
         sync: impl FnOnce(&Volume, &Inode) -> io::Result<()> + Send + 'static,
     ) {
         let (inode, volume) = (self.table.get(inode), Arc::clone(&self.volume));
-        aside(self.volume.is_slow(), move || {
+        aside(may_wait || self.volume.is_slow(), move || {
             let sync = |inode: Arc<Inode>| {
                 let call = DiskCall {
                     syncs_directory,
@@ -289,20 +292,41 @@ impl Passthrough {
         });
     }
 
-    fn write(&self, inode: u64, offset: u64, data: &[u8], durable: bool, of_pages: bool, reply: Reply) {
+    fn sync_file(&self, request: &FuseRequest<'_>, handle: u64, data_only: bool, reply: Reply) {
+        let (thread, inode) = (request.thread, self.table.get(request.inode));
+        let may_be_part = inode.is_ok_and(|inode| self.volume.may_sync_a_part(&inode));
+        // Looking at the caller waits for locks of its process, whose holders may wait for this disk.
+        self.sync(request.inode, false, may_be_part, reply, move |volume, inode| {
+            let bytes = match may_be_part {
+                true => synced_range::of_thread(thread, inode.key.1),
+                false => ALL,
+            };
+            volume.sync_part(inode, handle, bytes, data_only)
+        });
+    }
+
+    fn write(&self, inode: u64, offset: u64, data: &[u8], by: Descriptor, of_pages: bool, reply: Reply) {
         let (inode, volume) = (self.table.get(inode), Arc::clone(&self.volume));
+        let durable = by.flags.contains(OFlag::O_DSYNC);
         let write = move |data: &[u8]| {
-            let written = inode.and_then(|inode| {
-                let write = || volume.write(&inode, offset, data, durable);
-                // Mapped pages are written by the kernel, whatever becomes of the process.
-                match of_pages {
-                    true => write(),
-                    false => at_failpoints(&volume, &DiskCall::new(FileCall::Write, inode.path()), write),
-                }
-            });
+            let written = inode
+                .as_ref()
+                .map_err(|_| Errno::ESTALE.into())
+                .and_then(|inode| {
+                    inode.is_synced_in_parts.fetch_or(durable || of_pages, Relaxed);
+                    let write = || volume.write(inode, offset, data, by);
+                    // Mapped pages are written by the kernel, whatever becomes of the process.
+                    match of_pages {
+                        true => write(),
+                        false => at_failpoints(&volume, &DiskCall::new(FileCall::Write, inode.path()), write),
+                    }
+                });
             // The kernel writes a dying process's mapped pages back. They are lost with the power, but an error would outlive
             // the process and be returned by the next fsync.
             let is_lost = of_pages && volume.gate.power() != Power::On;
+            if let (true, Err(_), Ok(inode)) = (is_lost, &written, inode) {
+                volume.late_pages.lock().entry(inode.key).or_insert((inode, 0)).1 += data.len() as u64;
+            }
             let written = if is_lost { Ok(()) } else { written };
             reply.send(written.map(|()| fuse::written(data.len())));
         };
@@ -323,18 +347,24 @@ impl FileSystem for Passthrough {
     fn answer(&self, request: &FuseRequest<'_>, reply: Reply) {
         match request.operation {
             Operation::Write {
+                handle,
                 offset,
                 flags,
                 of_pages,
                 data,
             } => {
-                let durable = OFlag::from_bits_truncate(flags).contains(OFlag::O_DSYNC);
-                self.write(request.inode, offset, data, durable, of_pages, reply);
+                let flags = OFlag::from_bits_truncate(flags);
+                self.write(
+                    request.inode,
+                    offset,
+                    data,
+                    Descriptor { handle, flags },
+                    of_pages,
+                    reply,
+                );
             }
-            Operation::Fsync { data_only } => self.sync(request.inode, false, reply, move |volume, inode| {
-                volume.sync_file(inode, data_only)
-            }),
-            Operation::FsyncDir => self.sync(request.inode, true, reply, Volume::sync_directory),
+            Operation::Fsync { handle, data_only } => self.sync_file(request, handle, data_only, reply),
+            Operation::FsyncDir => self.sync(request.inode, true, false, reply, Volume::sync_directory),
             _ => reply.send(match self.change_of(request) {
                 Some(call) => at_failpoints(&self.volume, &call, || self.respond(request)),
                 None => self.respond(request),

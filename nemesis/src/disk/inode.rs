@@ -22,6 +22,8 @@ pub(super) struct Inode {
     change: Mutex<()>,
     /// Whether it was truncated to zero since it was last closed.
     pub(super) is_emptied: AtomicBool,
+    /// Whether it was written through a mapping or with `O_DSYNC`.
+    pub(super) is_synced_in_parts: AtomicBool,
 }
 
 impl Inode {
@@ -46,6 +48,7 @@ impl Inode {
             key,
             change: Mutex::new(()),
             is_emptied: AtomicBool::new(false),
+            is_synced_in_parts: AtomicBool::new(false),
         }
     }
 

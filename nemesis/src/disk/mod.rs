@@ -13,6 +13,8 @@
 //!   [`Options::commit_age`].
 //! - Data is written by fsync of its file, and else after [`Options::write_back_age`]: so a file may well have its name and
 //!   be empty.
+//! - A write with `O_DSYNC`, and msync, write only their own pages. The pages of a sync that fails are never written, unless
+//!   they are changed again.
 //! - Data goes with the next commit where ext4 ensures that no file is replaced by an empty one: when the file takes
 //!   the name of another, and when it is closed after it was cut down to nothing. We have it do so whenever the size of
 //!   the file is set, which forgives a little more than ext4 does.
@@ -30,6 +32,7 @@ mod corruption;
 mod crash_point;
 mod damage_in_turn;
 mod dir_entry;
+mod failed_pages;
 mod failpoints;
 mod fd_cache;
 mod file_kind;
@@ -46,6 +49,7 @@ mod power_switch;
 mod scattered_loss;
 mod seccomp;
 mod seccomp_disk;
+mod synced_range;
 mod undo_log;
 mod undo_record;
 mod undo_unsynced_writes;
@@ -53,6 +57,8 @@ mod unlinked_files;
 
 #[cfg(test)]
 mod strict_tests;
+#[cfg(test)]
+mod sync_tests;
 #[cfg(test)]
 mod tests;
 

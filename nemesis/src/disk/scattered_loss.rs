@@ -10,10 +10,10 @@ use partita_generator::{Random, random};
 use rand::RngExt as _;
 
 use super::undo_log::FileKey;
-use super::undo_record::{OldData, SECTOR};
+use super::undo_record::{OldData, PAGE, SECTOR};
 
 /// The units in which a disk keeps or loses data: a sector, or a page.
-const UNITS: [u64; 2] = [SECTOR, 4096];
+const UNITS: [u64; 2] = [SECTOR, PAGE];
 /// The chances that a file's units were written back. The kernel writes back file by file, so some lose all and some
 /// nothing.
 const CHANCES: [f64; 4] = [0.0, 0.5, 0.9, 1.0];
@@ -64,6 +64,9 @@ impl ScatteredLoss {
         let (mut lost, mut size) = (0, old.old_size);
         for number in old.start / unit..old.end.div_ceil(unit) {
             let part = old.start.max(number * unit)..old.end.min((number + 1) * unit);
+            if old.is_durable_at(part.start) {
+                continue;
+            }
             if kept.units.contains(&number) || rng.random_bool(kept.chance) {
                 kept.units.insert(number);
                 size = size.max(part.end);

@@ -7,7 +7,7 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rustix::fs::RenameFlags;
 
-use super::tests::{FOR_EVER, Setup, contents, make};
+use super::tests::{FOR_EVER, PLAIN, Setup, contents, make};
 use super::undo_unsynced_writes::Extent;
 
 fn strict() -> Setup {
@@ -67,9 +67,9 @@ fn losses_have_the_names_that_the_node_will_find() {
     let files = ["db/MANIFEST", "db/data.tmp"].map(|path| make(&setup, path, b""));
     let same = make(&setup, "same", b"same");
     setup.volume.settle();
-    setup.volume.write(&files[0], 0, &[1; 136], false).unwrap();
-    setup.volume.write(&files[1], 0, b"new", false).unwrap();
-    setup.volume.write(&same, 0, b"same", false).unwrap();
+    setup.volume.write(&files[0], 0, &[1; 136], PLAIN).unwrap();
+    setup.volume.write(&files[1], 0, b"new", PLAIN).unwrap();
+    setup.volume.write(&same, 0, b"same", PLAIN).unwrap();
     rename(&setup, "db/data.tmp", "db/data");
     make(&setup, "db/new", b"gone with its name");
     make(&setup, "db/temporary", b"never missed");
@@ -176,9 +176,10 @@ fn each_sector_and_the_size_have_a_state_from_after_the_fsync() {
             let bytes = vec![step; rng.random_range(1..5000)];
             match kind {
                 0 => volume.set_size(&file, at).unwrap(),
-                _ => volume.write(&file, at, &bytes, kind == 1).unwrap(),
+                _ => volume.write(&file, at, &bytes, PLAIN).unwrap(),
             }
             if kind == 1 {
+                volume.sync_file(&file, true).unwrap();
                 versions.clear();
             }
             versions.push(std::fs::read(&path).unwrap());

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use nix::fcntl::OFlag;
 use partita_generator::{Random, random};
 use partita_history::disk_loss::LostChange;
 use rand::RngExt as _;
@@ -15,7 +16,7 @@ use rand::seq::IndexedRandom as _;
 use super::Options;
 use super::dir_entry::DirEntry;
 use super::fd_cache::OPEN_MAX;
-use super::file_operations::Volume;
+use super::file_operations::{Descriptor, Volume};
 use super::inode::Inode;
 use super::undo_unsynced_writes::{Extent, roll_back};
 
@@ -24,6 +25,16 @@ pub(super) const FOR_EVER: Options = Options {
     commit_age: Duration::from_secs(1 << 30),
     write_back_age: Duration::from_secs(1 << 30),
     memory: 1 << 30,
+};
+
+/// A descriptor that is newer than any failure.
+pub(super) const PLAIN: Descriptor = Descriptor {
+    handle: u64::MAX,
+    flags: OFlag::empty(),
+};
+pub(super) const DSYNC: Descriptor = Descriptor {
+    flags: OFlag::O_DSYNC,
+    ..PLAIN
 };
 
 pub(super) struct Setup {
@@ -193,7 +204,7 @@ fn step(setup: &Setup, model: &mut Model, rng: &mut Random) -> String {
             let offset = rng.random_range(0..3000);
             let bytes = vec![rng.random_range(0..=255); rng.random_range(0..2000)];
             volume
-                .write(&setup.inode(&path), offset as u64, &bytes, false)
+                .write(&setup.inode(&path), offset as u64, &bytes, PLAIN)
                 .unwrap();
             let file = model.names[&path].unwrap();
             let content = model.files.get_mut(&file).unwrap();
@@ -389,7 +400,7 @@ pub(super) fn make(setup: &Setup, name: &str, content: &[u8]) -> Arc<Inode> {
     let place = setup.place(name);
     drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
     let file = setup.inode(name);
-    setup.volume.write(&file, 0, content, false).unwrap();
+    setup.volume.write(&file, 0, content, PLAIN).unwrap();
     file
 }
 
@@ -412,9 +423,9 @@ fn a_cut_undoes_data_that_is_older_than_the_last_commit() {
     setup.volume.rename(&from, &to, none).unwrap();
     let emptied = make(&setup, "emptied", b"before");
     setup.volume.set_size(&emptied, 0).unwrap();
-    setup.volume.write(&emptied, 0, b"after", false).unwrap();
+    setup.volume.write(&emptied, 0, b"after", PLAIN).unwrap();
     setup.volume.closed(&emptied);
-    setup.volume.write(&emptied, 5, b" that", false).unwrap();
+    setup.volume.write(&emptied, 5, b" that", PLAIN).unwrap();
     std::thread::sleep(10 * commit_age);
     let loss = setup.cut();
     assert_eq!((loss.writes, loss.names), (3, 0), "one of them was replaced");
@@ -432,7 +443,7 @@ fn preexisting_files_survive_a_power_cut() {
     let setup = Setup::new(FOR_EVER);
     let file = make(&setup, "log", b"before");
     setup.volume.settle();
-    setup.volume.write(&file, 6, b" and after", false).unwrap();
+    setup.volume.write(&file, 6, b" and after", PLAIN).unwrap();
     setup.cut();
     assert_eq!(std::fs::read(setup.data().join("log")).unwrap(), b"before");
 }
@@ -444,8 +455,8 @@ fn a_torn_write_keeps_whole_sectors_and_what_came_before() {
         let place = setup.place("log");
         drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
         let file = setup.inode("log");
-        setup.volume.write(&file, 0, &[1; 700], false).unwrap();
-        setup.volume.write(&file, 700, &[2; 3000], false).unwrap();
+        setup.volume.write(&file, 0, &[1; 700], PLAIN).unwrap();
+        setup.volume.write(&file, 700, &[2; 3000], PLAIN).unwrap();
         setup.volume.cut();
         let loss = roll_back(&setup.volume, Extent::Tail(seed));
         let [
@@ -479,11 +490,11 @@ fn an_armed_power_cut_tears_the_next_long_write() {
         .is_armed
         .store(true, std::sync::atomic::Ordering::Relaxed);
     let is_cut = || setup.volume.gate.power() == super::power_switch::Power::Cut;
-    setup.volume.write(&file, 0, &[1; 100], false).unwrap();
+    setup.volume.write(&file, 0, &[1; 100], PLAIN).unwrap();
     assert!(!is_cut(), "100 bytes lie within a sector");
     let volume = &setup.volume;
     std::thread::scope(|scope| {
-        let writer = scope.spawn(|| volume.write(&file, 100, &[2; 1000], false));
+        let writer = scope.spawn(|| volume.write(&file, 100, &[2; 1000], PLAIN));
         while !is_cut() {
             assert!(!writer.is_finished());
             std::thread::yield_now();
@@ -506,7 +517,7 @@ fn an_fsync_interrupted_by_a_power_cut_has_no_effect() {
     drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
     let (file, volume) = (setup.inode("log"), &setup.volume);
     volume.sync_directory(&volume.root).unwrap();
-    volume.write(&file, 0, b"promised", false).unwrap();
+    volume.write(&file, 0, b"promised", PLAIN).unwrap();
     volume.io_faults.begin(1, IoFault::Slow(None), None);
     std::thread::scope(|scope| {
         let syncing = scope.spawn(|| volume.sync_file(&file, true));
@@ -546,7 +557,7 @@ fn a_long_file_that_shrank_gets_its_length_and_its_content_back() {
     drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
     let file = setup.inode("log");
     setup.volume.allocate(&file, 0, 64 << 20, 0).unwrap();
-    setup.volume.write(&file, 5_000_000, b"far away", false).unwrap();
+    setup.volume.write(&file, 5_000_000, b"far away", PLAIN).unwrap();
     setup.volume.sync_file(&file, true).unwrap();
     setup.volume.set_size(&file, 100).unwrap();
     setup.volume.allocate(&file, 200, 1000, 0).unwrap();
@@ -566,7 +577,7 @@ fn changes_beyond_the_memory_limit_become_durable() {
     drop(setup.volume.create(&place.directory, &place.name, 0o644).unwrap());
     let file = setup.inode("log");
     for number in 0..100 {
-        setup.volume.write(&file, 0, &[number; 1000], false).unwrap();
+        setup.volume.write(&file, 0, &[number; 1000], PLAIN).unwrap();
     }
     assert!(setup.volume.spilled() > 0);
     setup.cut();

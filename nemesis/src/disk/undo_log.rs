@@ -229,10 +229,7 @@ impl<D, N> UndoLog<D, N> {
 
     /// An fsync of this file, begun at that moment, is done: its data is durable, and unless the disk is strict, all names.
     pub(super) fn synced_file(&mut self, key: FileKey, begun: Moment) -> Vec<Change<D, N>> {
-        let mut settled = match self.is_strict {
-            true => Vec::new(),
-            false => self.synced_names(begun),
-        };
+        let mut settled = self.commit_unless_strict(begun);
         if let Some(file) = self.files.get_mut(&key) {
             let count = file.changes.partition_point(|number| *number < begun.0);
             let numbers: Vec<u64> = file.changes.drain(..count).collect();
@@ -242,6 +239,53 @@ impl<D, N> UndoLog<D, N> {
             settled.extend(self.settle(numbers));
         }
         settled
+    }
+
+    /// The changes of this file's data that are not durable, in order, each with the moment after it.
+    pub(super) fn changes_of(&self, key: FileKey) -> impl DoubleEndedIterator<Item = (&D, Moment)> {
+        let numbers = self.files.get(&key).into_iter().flat_map(|file| &file.changes);
+        numbers.filter_map(|number| match &self.entries.get(number)?.change {
+            Change::Data(_, data) => Some((data, Moment(number + 1))),
+            Change::Name(_) => None,
+        })
+    }
+
+    /// Makes this file durable up to the last change that meets the condition.
+    pub(super) fn synced_up_to(&mut self, key: FileKey, is_it: impl Fn(&D) -> bool) -> Vec<Change<D, N>> {
+        let last = self.changes_of(key).rfind(|(data, _)| is_it(data));
+        let after = last.map(|(_, after)| after);
+        after.map_or_else(Vec::new, |after| self.synced_file(key, after))
+    }
+
+    /// A sync of a part of this file, begun at that moment, is done. `is_left` takes that part out of each earlier change, and
+    /// says whether anything is left of it. Unless the disk is strict, all names are durable.
+    pub(super) fn synced_part(
+        &mut self,
+        key: FileKey,
+        begun: Moment,
+        mut is_left: impl FnMut(&mut D) -> bool,
+    ) -> Vec<Change<D, N>> {
+        let mut settled = self.commit_unless_strict(begun);
+        let mut durable: Vec<u64> = Vec::new();
+        if let Some(file) = self.files.get_mut(&key) {
+            file.changes.retain(|&number| {
+                let stays = match self.entries.get_mut(&number).map(|entry| &mut entry.change) {
+                    Some(Change::Data(_, data)) => number >= begun.0 || is_left(data),
+                    _ => false,
+                };
+                durable.extend((!stays).then_some(number));
+                stays
+            });
+        }
+        settled.extend(self.settle(durable));
+        settled
+    }
+
+    fn commit_unless_strict(&mut self, begun: Moment) -> Vec<Change<D, N>> {
+        match self.is_strict {
+            true => Vec::new(),
+            false => self.synced_names(begun),
+        }
     }
 
     /// An fsync of this directory, begun at that moment, is done: its names are durable, and unless the disk is strict, all others.

@@ -1,10 +1,12 @@
 //! Undo records: how one change of data or of names is reversed.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use nix::errno::Errno;
 use nix::unistd::{UnlinkatFlags, Whence, lseek};
@@ -18,6 +20,18 @@ use super::unlinked_files::Unlinked;
 
 /// The unit in which disks write: a write that the power cut short keeps whole sectors.
 pub(super) const SECTOR: u64 = 512;
+/// The unit in which the kernel knows what is still to be written.
+pub(super) const PAGE: u64 = 4096;
+/// All bytes of a file, or all its pages.
+pub(super) const ALL: Range<u64> = 0..u64::MAX;
+
+/// The pages that hold these bytes.
+pub(super) fn pages_of(bytes: &Range<u64>) -> Range<u64> {
+    match bytes.is_empty() {
+        true => 0..0,
+        false => bytes.start / PAGE..bytes.end.div_ceil(PAGE),
+    }
+}
 
 /// The data and size of a file before a change.
 #[derive(Debug)]
@@ -32,11 +46,18 @@ pub(super) struct OldData {
     pub(super) old: Vec<(u64, Vec<u8>)>,
     /// Whether bytes were written, which a disk may have kept in part.
     pub(super) is_write: bool,
+    /// Whether they went past the page cache (`O_DIRECT`).
+    pub(super) is_direct: bool,
+    /// Later changes of a file have higher ones.
+    pub(super) serial: u64,
+    /// The pages of a write that the sync of a part of the file has made durable.
+    durable: BTreeSet<u64>,
 }
 
 impl OldData {
     /// To be called before the change of `start..end`.
     pub(super) fn read(file: &Arc<Inode>, start: u64, end: u64, is_write: bool) -> io::Result<OldData> {
+        static SERIAL: AtomicU64 = AtomicU64::new(0);
         let data = file.data()?;
         let old_size = file.metadata()?.len();
         Ok(OldData {
@@ -46,6 +67,9 @@ impl OldData {
             old_size,
             old: pieces(&data, start, end.min(old_size))?,
             is_write,
+            is_direct: false,
+            serial: SERIAL.fetch_add(1, Relaxed),
+            durable: BTreeSet::new(),
         })
     }
 
@@ -54,9 +78,57 @@ impl OldData {
         128 + self.old.iter().map(|(_, bytes)| bytes.len()).sum::<usize>()
     }
 
-    /// How many bytes were written.
+    /// How many bytes were written, and are not durable.
     pub(super) fn written(&self) -> u64 {
-        if self.is_write { self.end - self.start } else { 0 }
+        let parts = self.durable.iter().map(|&page| self.part_in(page));
+        let durable: u64 = parts.map(|part| part.end - part.start).sum();
+        if self.is_write {
+            self.end - self.start - durable
+        } else {
+            0
+        }
+    }
+
+    /// Whether it has cut data off, or made a hole of it.
+    pub(super) fn has_cleared(&self) -> bool {
+        !self.is_write && self.start < self.end.min(self.old_size)
+    }
+
+    /// Those of these pages that it has changed.
+    pub(super) fn pages(&self, among: &Range<u64>) -> Range<u64> {
+        let own = pages_of(&(self.start..self.end));
+        let start = own.start.max(among.start);
+        start..own.end.min(among.end).max(start)
+    }
+
+    /// Those of these pages in which a write is not durable.
+    pub(super) fn pending_pages(&self, among: &Range<u64>) -> impl Iterator<Item = u64> {
+        self.pages(among).filter(|page| !self.durable.contains(page))
+    }
+
+    pub(super) fn is_durable_at(&self, offset: u64) -> bool {
+        self.durable.contains(&(offset / PAGE))
+    }
+
+    /// These pages of the file are durable, and so is this much of its size. Returns whether a part of the write is not.
+    pub(super) fn settle_pages(&mut self, pages: &Range<u64>, size: u64) -> bool {
+        self.durable.extend(self.pages(pages));
+        self.old_size = self.old_size.max(size);
+        self.pending_pages(&ALL).next().is_some()
+    }
+
+    fn part_in(&self, page: u64) -> Range<u64> {
+        self.start.max(page * PAGE)..self.end.min((page + 1) * PAGE)
+    }
+
+    /// Undoes a write in a copy of one of its pages.
+    pub(super) fn undo_in(&self, bytes: &mut [u8], page: u64) {
+        let part = self.part_in(page);
+        let at = page * PAGE;
+        bytes[(part.start - at) as usize..(part.end - at) as usize].fill(0);
+        for (start, old) in &self.old {
+            copy_overlap(bytes, at, old, *start);
+        }
     }
 
     pub(super) fn undo(&self) -> io::Result<()> {
@@ -71,6 +143,13 @@ impl OldData {
         } else {
             self.old_size
         };
+        if !self.durable.is_empty() {
+            for page in self.pending_pages(&pages_of(&(from..self.end))) {
+                let part = self.part_in(page);
+                self.undo_part(part.start.max(from)..part.end)?;
+            }
+            return data.set_len(size);
+        }
         // What lies beyond the present end is zeros once the file has grown.
         let present = data.metadata()?.len();
         let end = self.end.min(self.old_size);

@@ -8,11 +8,11 @@ use partita_generator::random;
 use partita_history::disk_loss::LostChange;
 use serde::{Deserialize, Serialize};
 
-use super::file_operations::{Volume, forget};
+use super::file_operations::Volume;
 use super::inode::Inode;
 use super::scattered_loss::ScatteredLoss;
 use super::undo_log::{Change, FileKey};
-use super::undo_record::{OldData, OldName, read_up_to};
+use super::undo_record::{ALL, OldData, OldName, PAGE, pages_of, read_up_to};
 
 /// The data that a power cut lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,10 +49,11 @@ pub(super) fn roll_back(volume: &Volume, extent: Extent) -> Loss {
     if let Extent::Scattered(seed) = extent {
         let rng = &mut random(seed, "directories");
         let written = volume.log.lock().write_back_some_directories(rng);
-        forget(written);
+        volume.forget(written);
     }
     let mut unsynced = volume.take_unsynced();
-    let loss = match extent {
+    volume.failed.lock().look();
+    let mut loss = match extent {
         Extent::All => undo(unsynced, |old| old.undo().map(|()| Some(old.written()))),
         Extent::Scattered(seed) => {
             let written = |change: &Change<OldData, OldName>| match change {
@@ -61,7 +62,13 @@ pub(super) fn roll_back(volume: &Volume, extent: Extent) -> Loss {
             };
             let written: u64 = unsynced.iter().map(written).sum();
             let mut scattered = ScatteredLoss::new(seed);
-            let loss = undo(unsynced, |old| scattered.undo(old));
+            let loss = undo(unsynced, |old| {
+                let lost = scattered.undo(old)?;
+                if lost.is_none() {
+                    volume.failed.lock().written(old, &ALL);
+                }
+                Ok(lost)
+            });
             Loss {
                 kept_bytes: written - loss.bytes,
                 ..loss
@@ -72,13 +79,22 @@ pub(super) fn roll_back(volume: &Volume, extent: Extent) -> Loss {
                 |change: &Change<OldData, OldName>| matches!(change, Change::Data(_, old) if old.is_write);
             let last = unsynced.iter().rposition(is_write);
             let last = last.map(|at| unsynced.remove(at));
-            forget(unsynced);
+            volume.forget(unsynced);
             match last {
-                Some(Change::Data(_, write)) => tear(&write, choice),
+                Some(Change::Data(_, write)) => tear(volume, &write, choice),
                 _ => Loss::default(),
             }
         }
     };
+    let (lost, errors) = std::mem::take(&mut *volume.failed.lock()).lose();
+    loss.changes.extend(lost);
+    loss.failed.extend(errors);
+    for (file, bytes) in std::mem::take(&mut *volume.late_pages.lock()).into_values() {
+        loss.changes.extend(file.path().map(|path| LostChange::Mapped {
+            path: path.to_string_lossy().into(),
+            pages: bytes.div_ceil(PAGE),
+        }));
+    }
     Loss {
         spilled: volume.spilled(),
         ..loss
@@ -154,13 +170,17 @@ fn noticeable(changes: impl Iterator<Item = LostChange>) -> impl Iterator<Item =
     kept.into_iter().flatten()
 }
 
-fn tear(write: &OldData, choice: u64) -> Loss {
+fn tear(volume: &Volume, write: &OldData, choice: u64) -> Loss {
     let tears = write.tears();
     let cut = match u64::try_from(tears.len()) {
         // It lies within one sector, which is either old or new.
         Ok(0) | Err(_) => write.start,
         Ok(count) => tears[(choice % count) as usize],
     };
+    volume
+        .failed
+        .lock()
+        .written(write, &pages_of(&(write.start..cut)));
     let mut loss = Loss {
         writes: 1,
         bytes: write.end - cut,

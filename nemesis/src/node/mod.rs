@@ -21,7 +21,7 @@ use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
 
-pub use local::{CommandEnd, DATA_AT_CRASH, KeptData, ProcessThreads};
+pub use local::{CommandEnd, DATA_AT_CRASH, EARLIER_CRASHES, KeptData, ProcessThreads};
 pub(crate) use local::{LocalNode, Pipes, Resource, Root, poll, read_from, tail, tied_to_thread};
 pub(crate) use local::{run_bounded, unpack_kept_data};
 pub use process_spec::{CommandSpec, Exit, ProcessState, UnexpectedExit};

@@ -113,7 +113,11 @@ requests! {
     fn dump_stacks(timeout: Duration) -> bool;
     /// The first few megabytes of its log from this offset on.
     fn log_since(offset: u64) -> String;
-    /// What became of its data at its last crash.
+    /// How long ago each crash was after which it was started again.
+    fn crash_ages() -> Vec<Duration>;
+    /// Keeps the data of the crash at this position among those, and of no other.
+    fn keep_crash(number: Option<usize>) -> ();
+    /// What became of its data at that crash, or else at its last one.
     fn kept_data() -> KeptData;
     /// That data, as an archive in Base64.
     fn pack_kept_data() -> Result<String, OsError> => failed;

@@ -34,6 +34,7 @@ pub(crate) async fn run_scenario(sandbox: &Sandbox, run_dir: &Path) {
         a_kill_loses_nothing(&fixture).await;
         bit_rot(&fixture).await;
         same_as_a_plain_folder(&fixture, run_dir).await;
+        crate::partial_syncs::run_scenario(&fixture).await;
         strict_power_cuts(&fixture).await;
     }
     verify_healed(fixture.cluster()).await.unwrap();

@@ -8,6 +8,7 @@ mod differential_disk;
 mod disks;
 mod fixture;
 mod links;
+mod partial_syncs;
 mod processes;
 mod schedules;
 mod settings;

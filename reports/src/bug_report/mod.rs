@@ -307,7 +307,7 @@ fn diagnostics(out: &mut String, run: &Report<'_>, attached: &Attachments, most:
     }
     out.push_str("## Diagnostics\n\n");
     if let Some(disk) = disk {
-        let text = format!("The data as a node found it after its last crash, in the folder run: {disk}.");
+        let text = format!("The data as a node found it after a crash, in the folder run: {disk}.");
         paragraph(out, &display::clip(&text, 600));
     }
     if !attached.diagnostics.is_empty() {

@@ -118,9 +118,9 @@ impl Attributes {
     }
 
     /// The answer to CREATE.
-    pub(crate) fn created(&self) -> Vec<u8> {
+    pub(crate) fn created(&self, opened: u64) -> Vec<u8> {
         let mut answer = self.entry();
-        answer.extend(handle(0));
+        answer.extend(handle(opened));
         answer
     }
 

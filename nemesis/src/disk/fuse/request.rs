@@ -22,6 +22,8 @@ pub(crate) struct FuseRequest<'a> {
     /// The caller's user and group.
     pub(crate) user: u32,
     pub(crate) group: u32,
+    /// The caller's thread; 0 if it is not in our PID namespace.
+    pub(crate) thread: u32,
     pub(crate) operation: Operation<'a>,
 }
 
@@ -70,6 +72,7 @@ pub(crate) enum Operation<'a> {
         size: u32,
     },
     Write {
+        handle: u64,
         offset: u64,
         flags: i32,
         /// Whether the kernel writes mapped pages back, and not a process.
@@ -79,6 +82,7 @@ pub(crate) enum Operation<'a> {
     StatFs,
     Release,
     Fsync {
+        handle: u64,
         data_only: bool,
     },
     Init(Kernel),
@@ -140,12 +144,13 @@ impl<'a> FuseRequest<'a> {
         let (_length, opcode) = (fields.u32()?, fields.u32()?);
         let (unique, inode) = (fields.u64()?, fields.u64()?);
         let (user, group) = (fields.u32()?, fields.u32()?);
-        let _process = fields.u64()?;
+        let [thread, _] = fields.u32s()?;
         Some(FuseRequest {
             unique,
             inode,
             user,
             group,
+            thread,
             operation: Operation::parse(opcode, inode, fields)?,
         })
     }
@@ -202,9 +207,10 @@ impl<'a> Operation<'a> {
                 Operation::Read { offset, size }
             }
             16 => {
-                let (_, offset, size) = fields.range()?;
+                let (handle, offset, size) = fields.range()?;
                 let [how, _, _, flags, _] = fields.u32s()?;
                 Operation::Write {
+                    handle,
                     offset,
                     flags: flags.cast_signed(),
                     // FUSE_WRITE_CACHE
@@ -214,12 +220,10 @@ impl<'a> Operation<'a> {
             }
             17 => Operation::StatFs,
             18 => Operation::Release,
-            20 => {
-                let _handle = fields.u64()?;
-                Operation::Fsync {
-                    data_only: fields.u32()? & 1 != 0,
-                }
-            }
+            20 => Operation::Fsync {
+                handle: fields.u64()?,
+                data_only: fields.u32()? & 1 != 0,
+            },
             // Not those that read them: the kernel does so by itself, and so does `ls`.
             21 => Operation::Unsupported(SETXATTR),
             24 => Operation::Unsupported(REMOVEXATTR),

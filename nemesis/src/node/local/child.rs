@@ -77,6 +77,8 @@ impl Ending {
 struct Inner {
     /// Set if we caused the next exit.
     ending: Option<Ending>,
+    /// When it last ended.
+    ended: Option<Instant>,
     /// Whether it runs the node's other program.
     is_other: bool,
     expected: ExpectedExits,
@@ -107,6 +109,10 @@ impl Process {
     pub(super) fn settled_state(&self) -> ProcessState {
         let _inner = self.inner.lock();
         self.state()
+    }
+
+    pub(super) fn ended(&self) -> Option<Instant> {
+        self.inner.lock().ended
     }
 
     pub(super) fn exits(&self) -> Exits {
@@ -165,6 +171,7 @@ impl Process {
         let mut inner = self.inner.lock();
         let Ok(status) = child.wait() else { return };
         reap_group(pid);
+        inner.ended = Some(Instant::now());
         let exit = Exit(status.into_raw());
         if inner.ending.is_some_and(|ending| ending.explains(exit)) {
             self.set_state(ProcessState::Killed(exit));

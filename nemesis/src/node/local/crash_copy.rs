@@ -1,4 +1,4 @@
-//! Keeps a copy of a node's data as its last crash left it. The restart would repair or overwrite that.
+//! Keeps a copy of a node's data as a crash left it. The restart would repair or overwrite that.
 //!
 //! A hunt crashes a node twice a second, so only files that have changed are copied, and holes and zeros stay holes.
 
@@ -7,7 +7,7 @@ use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -16,6 +16,7 @@ use rustix::fs::{SeekFrom, seek};
 use serde::{Deserialize, Serialize};
 
 use super::LocalNode;
+use super::earlier_crashes::EarlierCrashes;
 use crate::node::{OsError, ProcessState};
 
 /// The copy, in the node's folder.
@@ -41,7 +42,7 @@ struct Limits {
     entries: usize,
 }
 
-/// What became of the data at the last crash.
+/// What became of the data at a crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KeptData {
     /// The node never restarted after a crash.
@@ -67,11 +68,76 @@ struct Copied {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct CrashCopy {
+struct CrashCopy {
     state: KeptData,
     copied: BTreeMap<PathBuf, Copied>,
     /// How much was written in data that proved too large. No more time goes into data that has not shrunk since.
     too_large_at: Option<u64>,
+    /// How many bytes the last update has left as they were.
+    unchanged: u64,
+}
+
+/// The crashes of a node. The copy is that of the last, until one is chosen.
+#[derive(Debug)]
+pub(super) struct Crashes {
+    /// When each was, and what became of its data.
+    all: Vec<(Instant, KeptData)>,
+    copy: CrashCopy,
+    earlier: EarlierCrashes,
+}
+
+impl Crashes {
+    pub(super) fn new(node_folder: &Path) -> Crashes {
+        Crashes {
+            all: Vec::new(),
+            copy: CrashCopy::default(),
+            earlier: EarlierCrashes::new(node_folder),
+        }
+    }
+
+    fn add(&mut self, at: Instant, data: &Path, copy: &Path) {
+        let mut bytes = None;
+        if let Some(number) = self
+            .all
+            .len()
+            .checked_sub(1)
+            .filter(|_| self.copy.state == KeptData::Kept)
+        {
+            let entries = self
+                .copy
+                .copied
+                .iter()
+                .map(|(path, it)| (path.as_path(), it.is_directory));
+            match self.earlier.add(number, copy, entries) {
+                Ok(()) => bytes = Some(self.copy.bytes()),
+                Err(error) => self.all[number].1 = KeptData::Failed(error.to_string()),
+            }
+        }
+        self.copy.update(data, copy, LIMITS);
+        if let Some(bytes) = bytes {
+            self.earlier.charge(bytes - self.copy.unchanged);
+        }
+        self.all.push((at, self.copy.state.clone()));
+    }
+
+    fn keep(&mut self, number: Option<usize>, copy: &Path) {
+        if number != self.all.len().checked_sub(1) {
+            let _ = fs::remove_dir_all(copy);
+            let state = match number.and_then(|number| Some((number, &self.all.get(number)?.1))) {
+                Some((number, KeptData::Kept)) => match self.earlier.take(number, copy) {
+                    Ok(()) => KeptData::Kept,
+                    Err(error) => KeptData::Failed(error.to_string()),
+                },
+                Some((_, state)) => state.clone(),
+                None => KeptData::NoCrash,
+            };
+            self.copy = CrashCopy {
+                state,
+                ..CrashCopy::default()
+            };
+        }
+        self.earlier.clear();
+    }
 }
 
 impl LocalNode {
@@ -79,14 +145,28 @@ impl LocalNode {
     /// own, the copy stays: a node that can't recover ends again and again, and the crash before that is what matters.
     pub(super) fn keep_data_after_crash(&self) {
         if matches!(self.state(), ProcessState::Killed(exit) if exit.signal() == Some(Signal::SIGKILL as i32))
+            && let Some(ended) = self.process.ended()
         {
             let copy = self.folder.join(DATA_AT_CRASH);
-            self.crash_copy.lock().update(&self.data(), &copy, LIMITS);
+            self.crashes.lock().add(ended, &self.data(), &copy);
         }
     }
 
+    pub(in crate::node) fn crash_ages(&self) -> Vec<Duration> {
+        self.crashes
+            .lock()
+            .all
+            .iter()
+            .map(|(at, _)| at.elapsed())
+            .collect()
+    }
+
+    pub(in crate::node) fn keep_crash(&self, number: Option<usize>) {
+        self.crashes.lock().keep(number, &self.folder.join(DATA_AT_CRASH));
+    }
+
     pub(in crate::node) fn kept_data(&self) -> KeptData {
-        self.crash_copy.lock().state.clone()
+        self.crashes.lock().copy.state.clone()
     }
 
     pub(in crate::node) fn pack_kept_data(&self) -> Result<String, OsError> {
@@ -104,6 +184,10 @@ pub(crate) fn unpack_kept_data(packed: &str, folder: &Path) -> io::Result<()> {
 }
 
 impl CrashCopy {
+    fn bytes(&self) -> u64 {
+        self.copied.values().map(|copied| copied.bytes).sum()
+    }
+
     fn update(&mut self, data: &Path, copy: &Path, limits: Limits) {
         self.state = match self.mirror(data, copy, limits) {
             Ok(()) => KeptData::Kept,
@@ -113,6 +197,7 @@ impl CrashCopy {
         if self.state != KeptData::Kept {
             // A part of this crash, or an earlier one, would mislead.
             self.copied.clear();
+            self.unchanged = 0;
             let _ = fs::remove_dir_all(copy);
         }
     }
@@ -146,7 +231,8 @@ impl CrashCopy {
         if written > limits.read_bytes || self.too_large_at.is_some_and(|at| written >= at) {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
-        let mut room = limits.bytes - self.copied.values().map(|copied| copied.bytes).sum::<u64>();
+        self.unchanged = self.bytes();
+        let mut room = limits.bytes - self.unchanged;
         found.retain(|path, _| !self.copied.contains_key(path));
         for (path, metadata) in found {
             let (from, to) = (data.join(&path), copy.join(&path));
@@ -279,6 +365,23 @@ mod tests {
             ["table", "current", "wal"].map(|name| fs::read_to_string(copy.join(name)).unwrap()),
             ["not copied again", "new", "a file now"]
         );
+    }
+
+    #[test]
+    fn any_crash_can_be_chosen_in_the_end() {
+        for chosen in [None, Some(0), Some(1), Some(2)] {
+            let (home, data, copy) = folders();
+            let mut crashes = Crashes::new(home.path());
+            for number in 0..3 {
+                fs::write(data.join("wal/log"), number.to_string()).unwrap();
+                crashes.add(Instant::now(), &data, &copy);
+            }
+            crashes.keep(chosen, &copy);
+            let kept = fs::read_to_string(copy.join("wal/log")).ok();
+            assert_eq!(kept, chosen.map(|number| number.to_string()));
+            assert_eq!(crashes.copy.state == KeptData::Kept, chosen.is_some());
+            assert!(!home.path().join(crate::node::EARLIER_CRASHES).exists());
+        }
     }
 
     #[test]

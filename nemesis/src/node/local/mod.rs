@@ -8,6 +8,7 @@ mod crash_copy;
 mod data_directory_requests;
 mod diagnostics_requests;
 mod disk_requests;
+mod earlier_crashes;
 mod expected_exit;
 mod final_heal;
 mod log_tail;
@@ -34,6 +35,7 @@ pub(crate) use self::crash_copy::unpack_kept_data;
 pub use self::crash_copy::{DATA_AT_CRASH, KeptData};
 pub(crate) use self::diagnostics_requests::run_bounded;
 pub use self::diagnostics_requests::{CommandEnd, ProcessThreads};
+pub use self::earlier_crashes::EARLIER_CRASHES;
 use self::expected_exit::ExpectedExit;
 pub(super) use self::log_tail::last_words;
 pub(crate) use self::log_tail::{read_from, tail};
@@ -62,7 +64,7 @@ pub(crate) struct LocalNode {
     tracer_turn: Arc<TracerTurn>,
     disk: OnceLock<Arc<Disk>>,
     damage_turns: Mutex<DamageTurns>,
-    crash_copy: Mutex<crash_copy::CrashCopy>,
+    crashes: Mutex<crash_copy::Crashes>,
     root: OnceLock<Root>,
     spec: Mutex<Option<CommandSpec>>,
     /// Whether it is started with its other program.
@@ -105,7 +107,7 @@ impl LocalNode {
             tracer_turn: Arc::default(),
             disk: OnceLock::new(),
             damage_turns: Mutex::default(),
-            crash_copy: Mutex::default(),
+            crashes: Mutex::new(crash_copy::Crashes::new(folder)),
             root: OnceLock::new(),
             spec: Mutex::default(),
             on_other: AtomicBool::new(false),

@@ -1,9 +1,10 @@
 //! Preallocation: a background thread writes zeros ahead of the end of a segment.
 
-use std::fs::File;
+use std::fs::{File, OpenOptions};
 use std::io;
 use std::ops::RangeInclusive;
 use std::os::unix::fs::FileExt as _;
+use std::path::Path;
 use std::sync::mpsc::{Receiver, sync_channel};
 
 /// How many zeros are written at a time: as many bytes as the segment has, within these limits. Where snapshots come often,
@@ -15,6 +16,9 @@ const LEFT_ONE_IN: u64 = 4;
 /// How far the zeros reach.
 #[derive(Debug)]
 pub(super) struct Preallocator {
+    /// Opened anew, not duplicated. An fsync from here may be the one that fails to write a frame, and Linux reports that once to
+    /// each open file. If the two shared one, the log's own fsync would then succeed.
+    file: File,
     zeroed: u64,
     reserved: u64,
     /// Up to where zeros are being written.
@@ -24,12 +28,13 @@ pub(super) struct Preallocator {
 impl Preallocator {
     /// A segment that is zero, where there is nothing else, up to `zeroed`, and has its blocks up to
     /// `reserved`.
-    pub(super) fn new(zeroed: u64, reserved: u64) -> Preallocator {
-        Preallocator {
+    pub(super) fn new(path: &Path, zeroed: u64, reserved: u64) -> io::Result<Preallocator> {
+        Ok(Preallocator {
+            file: OpenOptions::new().write(true).open(path)?,
             zeroed,
             reserved,
             under_way: None,
-        }
+        })
     }
 
     /// Waits, if zeros are still being written before this offset: they must not come after what is written
@@ -47,7 +52,7 @@ impl Preallocator {
     }
 
     /// Begins to write more zeros if few are left.
-    pub(super) fn go_on(&mut self, file: &File, end: u64) -> io::Result<()> {
+    pub(super) fn go_on(&mut self, end: u64) -> io::Result<()> {
         let stride = end.clamp(*STRIDE_BYTES.start(), *STRIDE_BYTES.end());
         let are_enough = end + stride / LEFT_ONE_IN < self.zeroed;
         if self.under_way.is_some() || self.zeroed >= self.reserved || are_enough {
@@ -55,13 +60,12 @@ impl Preallocator {
         }
         let from = self.zeroed.max(end);
         let to = self.reserved.min(from + stride);
-        let file = file.try_clone()?;
+        let file = self.file.try_clone()?;
         let (report, written) = sync_channel(1);
         std::thread::Builder::new()
             .name("wal-ahead".into())
             .spawn(move || {
                 let zeros = vec![0; (to - from) as usize];
-                // An fsync error here counts as the log's: only one of the two sees it.
                 let result = file.write_all_at(&zeros, from).and_then(|()| file.sync_data());
                 let _ = report.send(result);
             })?;

@@ -84,7 +84,7 @@ impl Segment {
             header,
             end,
             next_sequence,
-            ahead: Preallocator::new(zeroed, reserved),
+            ahead: Preallocator::new(&path, zeroed, reserved)?,
         })
     }
 
@@ -106,7 +106,7 @@ impl Segment {
             end: scan.good_bytes,
             next_sequence: scan.next_sequence,
             // How much of the rest is zeros that were written, and how much was never written, is not known.
-            ahead: Preallocator::new(torn_end, scan.length),
+            ahead: Preallocator::new(path, torn_end, scan.length)?,
         })
     }
 
@@ -132,7 +132,7 @@ impl Segment {
         self.file.sync_data()?;
         self.end = end;
         self.next_sequence += 1;
-        self.ahead.go_on(&self.file, end)
+        self.ahead.go_on(end)
     }
 
     /// Releases the reserved space that was not used.
