@@ -22,6 +22,8 @@ pub(super) struct Inode {
     change: Mutex<()>,
     /// Whether it was truncated to zero since it was last closed.
     pub(super) is_emptied: AtomicBool,
+    /// Whether it was written through a mapping or with `O_DSYNC`.
+    pub(super) is_synced_in_parts: AtomicBool,
 }
 
 impl Inode {
@@ -46,6 +48,7 @@ impl Inode {
             key,
             change: Mutex::new(()),
             is_emptied: AtomicBool::new(false),
+            is_synced_in_parts: AtomicBool::new(false),
         }
     }
 
@@ -69,10 +72,10 @@ impl Inode {
         self.fd_cache.path(self.key)
     }
 
-    /// Its current name, for messages.
+    /// Its current path, for messages.
     pub(super) fn name(&self) -> String {
         match self.path() {
-            Some(path) => path.file_name().unwrap_or_default().to_string_lossy().into(),
+            Some(path) => path.to_string_lossy().into(),
             None => "a deleted file".into(),
         }
     }

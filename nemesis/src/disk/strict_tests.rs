@@ -7,7 +7,7 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rustix::fs::RenameFlags;
 
-use super::tests::{FOR_EVER, Setup, contents, make};
+use super::tests::{FOR_EVER, PLAIN, Setup, contents, make};
 use super::undo_unsynced_writes::Extent;
 
 fn strict() -> Setup {
@@ -55,6 +55,38 @@ fn a_name_is_durable_only_after_its_own_directory_was_synced() {
     assert_eq!(setup.cut().names, 3);
     let names = Vec::from_iter(contents(&setup.data()).into_keys());
     assert_eq!(names, ["deleted", "synced", "synced/file"]);
+}
+
+#[test]
+fn losses_have_the_names_that_the_node_will_find() {
+    let setup = strict();
+    make_directory(&setup, "db");
+    for path in ["db/data", "db/old"] {
+        make(&setup, path, b"old");
+    }
+    let files = ["db/MANIFEST", "db/data.tmp"].map(|path| make(&setup, path, b""));
+    let same = make(&setup, "same", b"same");
+    setup.volume.settle();
+    setup.volume.write(&files[0], 0, &[1; 136], PLAIN).unwrap();
+    setup.volume.write(&files[1], 0, b"new", PLAIN).unwrap();
+    setup.volume.write(&same, 0, b"same", PLAIN).unwrap();
+    rename(&setup, "db/data.tmp", "db/data");
+    make(&setup, "db/new", b"gone with its name");
+    make(&setup, "db/temporary", b"never missed");
+    for place in ["db/temporary", "db/old"].map(|path| setup.place(path)) {
+        setup.volume.remove(&place.directory, &place.name, false).unwrap();
+    }
+    let told = BTreeSet::from_iter(setup.cut().changes.iter().map(ToString::to_string));
+    assert_eq!(
+        Vec::from_iter(told),
+        [
+            "`db/MANIFEST` lost its 136 bytes",
+            "`db/data.tmp` lost its 3 bytes",
+            "the creation of `db/new` was undone",
+            "the removal of `db/old` was undone",
+            "the rename of `db/data.tmp` to `db/data` was undone",
+        ]
+    );
 }
 
 #[test]
@@ -144,9 +176,10 @@ fn each_sector_and_the_size_have_a_state_from_after_the_fsync() {
             let bytes = vec![step; rng.random_range(1..5000)];
             match kind {
                 0 => volume.set_size(&file, at).unwrap(),
-                _ => volume.write(&file, at, &bytes, kind == 1).unwrap(),
+                _ => volume.write(&file, at, &bytes, PLAIN).unwrap(),
             }
             if kind == 1 {
+                volume.sync_file(&file, true).unwrap();
                 versions.clear();
             }
             versions.push(std::fs::read(&path).unwrap());

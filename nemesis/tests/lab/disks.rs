@@ -34,6 +34,7 @@ pub(crate) async fn run_scenario(sandbox: &Sandbox, run_dir: &Path) {
         a_kill_loses_nothing(&fixture).await;
         bit_rot(&fixture).await;
         same_as_a_plain_folder(&fixture, run_dir).await;
+        crate::partial_syncs::run_scenario(&fixture).await;
         strict_power_cuts(&fixture).await;
     }
     verify_healed(fixture.cluster()).await.unwrap();
@@ -96,12 +97,13 @@ async fn power_cuts(fixture: &Fixture) {
         (FaultOutcome::Took, NODES)
     );
     assert!(
-        injected
-            .evidence
-            .contains("2 changes of data (60 bytes) and 1 of names"),
+        injected.evidence.contains(
+            "on n1, `kept` lost the last 50 of its 650 bytes, and the creation of `lost` was undone"
+        ),
         "{}",
         injected.evidence
     );
+    assert_eq!(fixture.cluster().take_disk_losses(1).len(), NODES);
     for node in 0..NODES {
         assert_eq!(
             beneath(fixture, node),
