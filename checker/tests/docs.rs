@@ -52,9 +52,9 @@ fn a_failed_assertion_tells_the_story_in_a_few_lines() {
         told,
         "with 3 nodes\n\
          invalid: The history is not linearizable (stale read).\n\
-         At 0.050 s n3 answered client 2 that register = 1, but register = 2 had been acknowledged to client 1 (via n1) at \
-         0.030 s, 10 ms before this read began; 1 was the older value (written by client 1 at 0.010 s), and nothing wrote \
-         it again: a stale read.\n  \
+         At 0.050 s n3 answered client 2 that register = 1. But register = 2 had been acknowledged to client 1 (via n1) at \
+         0.030 s, 10 ms before this read began. 1 was the older value, written by client 1 at 0.010 s, and nothing had \
+         written it again.\n  \
          client 1: write 1 -> ok, 0.000 s to 0.010 s\n  \
          client 1 (via n1): write 2 -> ok, 0.020 s to 0.030 s\n  \
          client 2 (via n3): read -> 1, 0.040 s to 0.050 s"

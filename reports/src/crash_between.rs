@@ -4,8 +4,9 @@ use partita_checker::{Analysis, Model, Options};
 use partita_history::{FaultEvent, History, Operation, Outcome};
 
 use crate::history_queries::{began, ended, injected};
+use crate::missed_operation;
 
-/// The faults that end a node without warning.
+/// The faults that end a node without warning. The first five leave it down.
 const CRASHES: [&str; 10] = [
     "kill",
     "power-cut",
@@ -18,6 +19,11 @@ const CRASHES: [&str; 10] = [
     "bit-rot",
     "file-damage",
 ];
+
+/// Whether the nodes that a fault hit answer nothing from then until it is healed.
+pub(crate) fn ends_node(fault: &FaultEvent) -> bool {
+    CRASHES[..5].contains(&fault.f.as_str())
+}
 
 /// The crash that most likely took a write, and how many crashes (of this node, if one is given) lie between the write's start and
 /// the end of the first read that lacks it. That is the first at which a disk lost something, or else the first.
@@ -46,7 +52,7 @@ pub fn crash_between<'a>(
 }
 
 /// The write and the read of a check's first anomaly that have a crash between them. The read is its culprit. The write is the
-/// last such operation of the anomaly that was acknowledged before, and that its model does not know to change nothing.
+/// one that it missed. If the anomaly does not say, it is the last such operation that is not known to change nothing.
 pub fn write_and_read<'a>(history: &'a History, check: &Analysis) -> Option<[Operation<'a>; 2]> {
     let anomaly = check.anomalies.first()?;
     let read = history.get(anomaly.culprit)?;
@@ -55,12 +61,14 @@ pub fn write_and_read<'a>(history: &'a History, check: &Analysis) -> Option<[Ope
         let model = model.as_ref();
         model.is_some_and(|it| matches!(it.classify(operation), Ok(Some(class)) if it.is_observer(&class)))
     };
-    let others = anomaly.operations.iter().filter(|&&id| id != anomaly.culprit);
-    let write = others
-        .filter_map(|&id| history.get(id))
-        .filter(|it| it.outcome == Outcome::Ok && ended(it) <= ended(&read) && !only_reads(it))
-        .filter(|it| crash_between(history, None, it.invoked.time, ended(&read)).is_some())
-        .max_by_key(|it| it.invoked.time)?;
+    let missed = missed_operation::missed(history, anomaly);
+    let (_, write) = missed_operation::earlier(history, anomaly)
+        .into_iter()
+        .find(|(id, it)| {
+            missed.map_or(it.outcome == Outcome::Ok && !only_reads(it), |missed| {
+                *id == missed
+            }) && crash_between(history, None, it.invoked.time, ended(&read)).is_some()
+        })?;
     Some([write, read])
 }
 

@@ -36,3 +36,11 @@ pub(crate) fn phase_of<'a>(
         .iter()
         .find(|it| (&it.f, it.value.id, it.value.phase) == wanted)
 }
+
+/// What happened to the nodes that a fault hit, to follow "n1 was": `killed`.
+pub(crate) fn were(fault: &FaultEvent) -> String {
+    match &fault.value.effect {
+        Some(effect) if !effect.nodes_were.is_empty() => effect.nodes_were.clone(),
+        _ => format!("hit by {}", fault.f),
+    }
+}

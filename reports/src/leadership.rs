@@ -18,7 +18,7 @@ use partita_checker::run::Writes;
 use partita_history::{FaultEvent, FaultPhase, Operation, Outcome};
 
 use crate::anomaly_context::{self, NoMajority};
-use crate::history_queries::{began, injected};
+use crate::history_queries::{began, injected, were};
 use crate::load_run::Run;
 use crate::roles::{RoleSamples, is_pause, leads};
 use crate::run::Metric;
@@ -216,7 +216,7 @@ fn reigns_of(
         Some((at, fault))
     };
     let ended = |heard: u64, known: u64, otherwise: End| match hit(heard, known) {
-        Some((at, fault)) => (at, End::Hit(anomaly_context::were(fault))),
+        Some((at, fault)) => (at, End::Hit(were(fault))),
         None => (known, otherwise),
     };
     for metric in said {
@@ -238,7 +238,7 @@ fn reigns_of(
                         resumed: same_term,
                         ..reign.clone()
                     };
-                    (reign.to, reign.end) = (at, End::Hit(anomaly_context::were(fault)));
+                    (reign.to, reign.end) = (at, End::Hit(were(fault)));
                     reigns.push(reign);
                     open = Some(next);
                 } else {

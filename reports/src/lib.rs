@@ -39,6 +39,7 @@ mod load_run;
 mod log_timestamps;
 mod markdown;
 pub mod markup;
+mod missed_operation;
 mod missing_failover;
 mod old_run_formats;
 mod report;

@@ -247,13 +247,20 @@ fn judge<'h>(
     let values = missing.iter().map(|(value, _)| (*value).clone());
     match (drain, missing.first()) {
         (Some(drain), Some(&(value, put))) if missing.len() > unknown => {
+            let came_out = match object
+                .ops()
+                .any(|op| op.f == "dequeue" && op.is_ok() && op.output == value)
+            {
+                true => "came out less often than it went in",
+                false => "was never dequeued",
+            };
             let (put, value) = (put.map(|id| object.op(id)), shown(value));
             let went_in = put.map_or_else(
                 || format!("{value} was there from the beginning"),
                 |put| words.write(&put, "enqueued", &value),
             );
             let mut story = format!(
-                "{went_in}. It never came out, and {} that nothing was left.{}",
+                "{went_in}. It {came_out}, and {} that nothing was left.{}",
                 words.answer(&drain),
                 the_same(missing[1..].iter().map(|it| it.0).collect())
             );

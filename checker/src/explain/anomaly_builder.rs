@@ -42,30 +42,33 @@ pub(crate) fn anomaly(
         is_minimal,
     } = core;
     let completed = core.iter().filter(|entry| entry.deadline.is_some()).count();
+    let has_time = *is_minimal && !(budget.stop)();
+    let steps = if has_time { STEPS_MAX } else { STEPS_MAX_HURRIED };
     let oracle = (completed <= CONFIRMED_MAX && core.len() <= BruteForce::OPERATIONS_MAX)
-        .then(|| BruteForce::new(object.specification, object.classes.resolve(core)))
-        .map(|oracle| {
-            let has_time = *is_minimal && !(budget.stop)();
-            oracle.limited_to(if has_time { STEPS_MAX } else { STEPS_MAX_HURRIED })
-        });
+        .then(|| BruteForce::new(object.specification, object.classes.resolve(core)).limited_to(steps));
     let confirmed = oracle.as_ref().and_then(BruteForce::is_linearizable) == Some(false);
     let exact = oracle.filter(|_| confirmed);
-    let (edges, mut partials) = match &exact {
-        Some(oracle) => {
-            // The orders first: they take the same steps once, the edges once for each pair.
-            let partials = maximal(object, oracle, core);
-            (essential_edges(oracle, core, budget), partials)
-        }
-        None => (
-            nearest_edges(core),
-            without_culprit(object, core, violation.culprit, budget)
-                .into_iter()
-                .collect(),
-        ),
+    // The minimiser leaves open the ends that do not matter. An order that is shown must respect them all the same.
+    let with_end = |entry: &Entry| Entry {
+        deadline: object
+            .history
+            .operation(entry.id)
+            .deadline()
+            .filter(|&end| end <= violation.position),
+        ..*entry
     };
-    if partials.is_empty() && exact.is_some() {
-        partials.extend(without_culprit(object, core, violation.culprit, budget));
+    let recorded: Vec<Entry> = core.iter().map(with_end).collect();
+    let mut partials = exact.as_ref().map_or(Vec::new(), |_| {
+        let oracle = BruteForce::new(object.specification, object.classes.resolve(&recorded));
+        maximal(object, &oracle.limited_to(steps), &recorded)
+    });
+    if partials.is_empty() {
+        partials.extend(without_culprit(object, &recorded, violation.culprit, budget));
     }
+    let edges = match &exact {
+        Some(oracle) => essential_edges(oracle, core, budget),
+        None => nearest_edges(core),
+    };
     let clock = Clock::new(object.history);
     let history = object.history;
     let edges: Vec<Edge> = edges

@@ -355,7 +355,7 @@ impl<'t, 'a> Collection<'t, 'a> {
                 law,
                 out,
                 (above, put),
-                [went_in(above, put, out), went_in(below, put_below, put_above)],
+                [went_in(below, put_below, put_above), went_in(above, put, out)],
             )
         })
     }

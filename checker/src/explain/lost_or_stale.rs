@@ -64,7 +64,7 @@ fn is_beyond_lag(
         .iter()
         .filter(|entry| entry.deadline.is_some());
     !later.is_empty()
-        && (change.is_some_and(|change| of(change).0.is_some() && missing.contains(&of(change)))
+        && (change.is_some_and(|it| precedes(it, read) && of(it).0.is_some() && missing.contains(&of(it)))
             || is_the_end && missing.len() > 1
             || answered.all(|entry| missing.contains(&of(entry))))
 }

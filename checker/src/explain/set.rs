@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 
 use super::claim::{Claim, Datum, Said, Story};
 use super::explainer::{Explainer, may_come_between, precedes};
-use super::lost_or_stale::{self, Trace};
+use super::lost_or_stale::{self, Fate, Trace};
 use super::source;
 use crate::specification::{OpClass, items_of};
 use crate::subhistory::Entry;
@@ -38,7 +38,16 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
         let mut elements = elements(explainer, entry, &changes).into_iter();
         duplicate.or_else(|| elements.find_map(|element| judge(explainer, &changes, entry, element)))
     });
-    Some(story?.of("set"))
+    let vanished = || {
+        let (read, others) = suspects.split_first()?;
+        let mut elements = elements(explainer, read, &changes).into_iter();
+        elements.find_map(|element| {
+            others
+                .iter()
+                .find_map(|seen| vanished(explainer, &changes, [seen, read], element))
+        })
+    };
+    Some(story.or_else(vanished)?.of("set"))
 }
 
 /// The elements that an operation may say something about: those in its result, and those that were changed.
@@ -138,13 +147,7 @@ fn judge(explainer: &Explainer<'_>, changes: &Changes<'_>, entry: &Entry, elemen
     if explainer.class(entry).action == "added" {
         return Some(Story::new("element added twice", claims));
     }
-    let trace = Trace {
-        item: element,
-        puts: &adds,
-        may_remove: &|it| leaves(it, element) == Some(false),
-        shows: &|it| observed(it, element),
-    };
-    let fate = lost_or_stale::of_item(explainer, &trace, change, entry);
+    let fate = fate(explainer, element, change, entry);
     let was_seen = matches!(
         fate.claims[..],
         [
@@ -157,6 +160,47 @@ fn judge(explainer: &Explainer<'_>, changes: &Changes<'_>, entry: &Entry, elemen
     );
     let name = fate.name(if was_seen { loss::VANISHED } else { loss::ELEMENT });
     Some(Story::new(name, claims.into_iter().chain(fate.claims)))
+}
+
+fn fate(explainer: &Explainer<'_>, element: &Value, change: Option<&Entry>, read: &Entry) -> Fate {
+    let trace = Trace {
+        item: element,
+        puts: &|it| leaves(it, element) == Some(true),
+        may_remove: &|it| leaves(it, element) == Some(false),
+        shows: &|it| observed(it, element),
+    };
+    lost_or_stale::of_item(explainer, &trace, change, read)
+}
+
+/// An element whose addition was not acknowledged, but seen; and then it was missing.
+fn vanished(
+    explainer: &Explainer<'_>,
+    changes: &Changes<'_>,
+    [seen, read]: [&Entry; 2],
+    element: &Value,
+) -> Option<Story> {
+    let says =
+        |entry: &Entry| observed(explainer.class(entry), element).filter(|_| explainer.is_observer(entry));
+    let [add] = changes.get(element)?[..] else {
+        return None;
+    };
+    if !(precedes(seen, read) && says(seen)? && !says(read)? && leaves(explainer.class(add), element)?) {
+        return None;
+    }
+    let claims = [
+        Claim::answer(seen.id, Said::Has(element.clone())),
+        Claim::answer_after(seen.id, read.id, Said::Lacks(element.clone())),
+        Claim::NotRemoved {
+            datum: Datum::Item(element.clone()),
+            since: Some(seen.id),
+            until: read.id,
+        },
+    ];
+    let fate = fate(explainer, element, Some(add), read);
+    Some(Story::new(
+        fate.name(loss::VANISHED),
+        claims.into_iter().chain(fate.claims),
+    ))
 }
 
 /// A read that has an element twice.

@@ -124,8 +124,12 @@ impl Words<'_> {
                     self.datum(datum)
                 )
             }
-            Claim::NotRemoved { datum, .. } => {
-                format!("nothing can have removed {} by then", self.datum(datum))
+            Claim::NotRemoved { datum, until, .. } => {
+                format!(
+                    "nothing can have removed {} before {} ended",
+                    self.datum(datum),
+                    self.this(*until)
+                )
             }
             Claim::NotDecreased { .. } => "nothing can have been subtracted in between".to_owned(),
             Claim::NotReleased { acquire, .. } => format!(
@@ -227,17 +231,23 @@ impl Words<'_> {
             ),
             Claim::NotSeenAgain {
                 datum,
+                change,
                 read,
                 last_seen,
                 again,
-                ..
             } => {
                 let until = again.map_or(String::new(), |again| {
-                    let begun = self.clock.at(self.operation(again).invoked);
-                    format!(", until a client began to {} it again {begun}", verb(datum).0)
+                    let again = self.operation(again);
+                    format!(
+                        ", until {} began to {} it again {}",
+                        client(again),
+                        verb(datum).0,
+                        self.clock.at(again.invoked)
+                    )
                 });
+                let since = change.map_or(String::new(), |_| format!(" after it was {}", verb(datum).1));
                 match last_seen {
-                    None => format!("no operation saw {}{until}", self.datum(datum)),
+                    None => format!("no operation saw {}{since}{until}", self.datum(datum)),
                     Some(seen) => format!(
                         "{} saw {} {}, but no operation that began after {} did{until}",
                         client_via(self.operation(*seen)),
@@ -287,7 +297,7 @@ impl Words<'_> {
         let token = |token: &Option<i64>| token.map_or(String::new(), |token| format!(" with token {token}"));
         let that = match (said, operation.node) {
             (Said::Result, Some(node)) => return format!("{node} answered {who}: {}", self.describe(of)),
-            (Said::Result, None) => return format!("{who} was answered: {}", self.describe(of)),
+            (Said::Result, None) => return format!("{who} got this answer: {}", self.describe(of)),
             (Said::State(state), None) if operation.f == "read" => {
                 return format!("{who} read {}", self.holds(state));
             }

@@ -69,15 +69,6 @@ pub(crate) fn measure(object: &Object<'_>, budget: Budget<'_>) -> Severity {
     }
 }
 
-/// Whether answers, however old, can't explain a register's history, although all that was read had been written.
-pub(crate) fn writes_contradict(object: &Object<'_>) -> bool {
-    RegisterHistory::new(object, &object.entries).is_some_and(|register| {
-        let origins = read_origin::origins(&register);
-        let reads = count_stale_reads::stale_reads(&register, &origins);
-        reads.from_nowhere == 0 && matches!(times(&register, &origins, &reads).0, Extent::Boundless(_))
-    })
-}
-
 /// The operations, sorted, which show that a register with unique values is not sequentially consistent.
 pub(crate) fn against_sequential(object: &Object<'_>) -> Option<Vec<partita_history::OpId>> {
     let register = RegisterHistory::new(object, &object.entries).filter(|it| it.ambiguity.is_none())?;

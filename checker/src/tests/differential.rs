@@ -180,7 +180,7 @@ pub(super) fn counterexample(object: &Object<'_>, violation: &one_key::Violation
             ));
         }
     }
-    let anomaly = anomaly_builder::anomaly(
+    let (anomaly, _) = anomaly_builder::anomaly(
         object,
         violation,
         &minimised,

@@ -1,6 +1,6 @@
 //! The names of violations of objects other than registers, and what is told of them.
 //!
-//! That no name is wrong is checked wherever a story is told in tests: its proof is put to the oracle (`explain::explain`).
+//! That no name or sentence is wrong is checked in `claims`.
 
 mod lists;
 
@@ -72,9 +72,9 @@ fn fifo_inversion() {
     let told = story("fifo-queue", "FIFO inversion", &[PUT_TWO, out].concat());
     assert_eq!(
         told,
-        "At 0.510 s n3 gave 9 to client 3, but 7 had gone in before it (its enqueue by client 1 (via n1) was acknowledged \
-         at 0.020 s, 380 ms before that of 9 (by client 2 (via n2)) began), and it was still in: at 0.610 s n4 gave 7 to \
-         client 4. This breaks first in, first out."
+        "At 0.510 s n3 gave 9 to client 3. But the enqueue of 7 had been acknowledged to client 1 (via n1) at 0.020 \
+         s, 380 ms before the enqueue of 9 by client 2 (via n2) began. Nothing can have removed 7 before this dequeue \
+         ended. Client 4 (via n4) took 7 afterwards, at 0.610 s. What goes in first must come out first."
     );
     let never = story(
         "fifo-queue",
@@ -82,7 +82,7 @@ fn fifo_inversion() {
         &[PUT_TWO, "500 3 invoke dequeue; 510 3 ok dequeue 9"].concat(),
     );
     assert!(
-        never.ends_with("and nobody ever took it. This breaks first in, first out."),
+        never.ends_with("No operation saw 7 after it was added. What goes in first must come out first."),
         "{never}"
     );
     // The next in line was seen while another was before it.
@@ -100,13 +100,13 @@ fn items_from_nowhere_and_items_twice() {
         let told = story(model, "phantom item", out);
         assert_eq!(
             told,
-            "At 0.510 s n3 gave 7 to client 3, but nobody ever put it in: a phantom item."
+            "At 0.510 s n3 gave 7 to client 3. But nobody ever tried to add 7, and it was not there from the beginning."
         );
     }
     let failed = format!("10 1 invoke enqueue 7; 20 1 fail enqueue 7; {out}");
     let told = story("fifo-queue", "phantom item", &failed);
     assert!(
-        told.contains("by client 1 (via n1), had been reported as failed at 0.020 s"),
+        told.contains("the enqueue of client 1 (via n1) was reported as failed at 0.020 s"),
         "{told}"
     );
     let later = format!("{out}; 600 1 invoke enqueue 7; 610 1 ok enqueue 7");
@@ -119,8 +119,8 @@ fn items_from_nowhere_and_items_twice() {
         let told = story(model, "double take", &twice);
         assert_eq!(
             told,
-            "Item 7 came out twice: at 0.510 s n3 gave 7 to client 3 and at 0.610 s n4 gave 7 to client 4, though it had \
-             gone in only once (by client 1 (via n1), from 0.010 s on)."
+            "At 0.510 s n3 gave 7 to client 3. At 0.610 s n4 gave 7 to client 4. But 7 can have gone in only once by \
+             then."
         );
     }
     let again =
@@ -138,14 +138,17 @@ fn found_empty() {
         assert_eq!(
             told,
             format!(
-                "At 0.510 s n3 answered client 3 that the {noun} was empty, but item 7 was in it: its enqueue by client 1 (via \
-                 n1) was acknowledged at 0.020 s, 480 ms before this dequeue began; it never came out: the item was \
-                 lost."
+                "At 0.510 s n3 answered client 3 that the {noun} was empty. But the enqueue of 7 had been acknowledged to \
+                 client 1 (via n1) at 0.020 s, 480 ms before this dequeue began. Nothing can have removed 7 before this \
+                 dequeue ended. No operation saw 7 after it was added."
             )
         );
         let later = [put, empty, "; 600 4 invoke dequeue; 610 4 ok dequeue 7"].concat();
         let told = story(model, "found empty while it was not", &later);
-        assert!(told.contains("it was there all the time."), "{told}");
+        assert!(
+            told.contains("Client 4 (via n4) took 7 afterwards, at 0.610 s."),
+            "{told}"
+        );
     }
     // One comes while the other goes.
     let relay = "10 1 invoke enqueue 7; 20 1 ok enqueue 7; 500 3 invoke dequeue; 510 1 invoke enqueue 8; 520 1 ok enqueue 8; \
@@ -181,9 +184,10 @@ fn lifo_and_priority_inversions() {
     );
     assert_eq!(
         told,
-        "At 0.510 s n3 gave 7 to client 3, but 9 lay on top of it: its push by client 2 (via n2) was acknowledged at 0.040 \
-         s, after 7 had gone in and 460 ms before this pop began, and it was still in: at 0.610 s n4 gave 9 to client 4. \
-         This breaks last in, first out."
+        "At 0.510 s n3 gave 7 to client 3. But the push of 7 had been acknowledged to client 1 (via n1) at 0.020 s, \
+         10 ms before the push of 9 by client 2 (via n2) began. The push of 9 had been acknowledged to client 2 (via \
+         n2) at 0.040 s, 460 ms before this pop began. Nothing can have removed 9 before this pop ended. Client 4 \
+         (via n4) took 9 afterwards, at 0.610 s. What goes in last must come out first."
     );
     let insert = "10 1 invoke insert 7; 20 1 ok insert 7; 30 2 invoke insert 9; 40 2 ok insert 9; ";
     let told = story(
@@ -193,8 +197,9 @@ fn lifo_and_priority_inversions() {
     );
     assert_eq!(
         told,
-        "At 0.510 s n3 gave 7 to client 3, but 9, which is larger, was there: its insert by client 2 (via n2) was \
-         acknowledged at 0.040 s, 460 ms before this poll began, and nobody ever took it. The largest must come first."
+        "At 0.510 s n3 gave 7 to client 3. But the insert of 9 had been acknowledged to client 2 (via n2) at 0.040 s, \
+         460 ms before this poll began. Nothing can have removed 9 before this poll ended. No operation saw 9 after \
+         it was added. The largest item must come out first."
     );
 }
 
@@ -209,22 +214,40 @@ fn counters() {
     );
     assert_eq!(
         told,
-        "At 0.510 s n3 answered client 3 that counter = 5, but with everything added before that answer, \
-         acknowledged or not, the count was at most 2: more was read than was added."
+        "At 0.510 s n3 answered client 3 that counter = 5. But whichever of the changes that had begun by then took \
+         effect, the count was at most 2."
     );
     let one = "500 3 invoke read; 510 3 ok read 1";
     let told = story("counter", "lost increment", &[ADD_TWO, one].concat());
     assert_eq!(
         told,
-        "At 0.510 s n3 answered client 3 that counter = 1, but 2 changes had been acknowledged before this read began, the \
-         last to client 2 (via n2) at 0.040 s, 460 ms before: they add 2, so the count was at least 2; 1 of it was \
-         lost."
+        "At 0.510 s n3 answered client 3 that counter = 1. But 2 changes had been acknowledged before this read \
+         began, the last to client 2 (via n2) at 0.040 s, so the count was at least 2. No later operation returned a \
+         count."
     );
     let seen = [ADD_TWO, "100 4 invoke read; 110 4 ok read 2; ", one].concat();
-    story("counter", "stale read", &seen);
+    // Only what comes after the read can show that it was late.
+    story("counter", "lost increment", &seen);
+    story(
+        "counter",
+        "stale read",
+        &[ADD_TWO, one, "; 600 4 invoke read; 610 4 ok read 2"].concat(),
+    );
+    // Later increments must not pass for the missing one.
+    let made_up = [
+        ADD_TWO,
+        one,
+        "; 520 1 invoke increment; 530 1 ok increment; 600 4 invoke read; 610 4 ok read 2",
+    ];
+    assert!(
+        story("counter", "lost increment", &made_up.concat()).ends_with("was still too low by at least 1.")
+    );
     let open = "10 1 invoke increment; 100 4 invoke read; 110 4 ok read 1; 490 3 invoke read; 510 3 ok read 0; 600 1 ok increment";
     let told = story("counter", "counter went backwards", open);
-    assert!(told.contains("380 ms later another operation began"), "{told}");
+    assert!(
+        told.contains("380 ms after that another operation began"),
+        "{told}"
+    );
     let same = "10 1 invoke increment; 11 2 invoke increment; 20 1 ok increment 1; 30 2 ok increment 1";
     story("counter", "two increments to one count", same);
     let down = "10 1 invoke add 5; 20 1 ok add 5; 30 2 invoke add -1; 500 3 invoke read; 510 3 ok read 3; 520 2 ok add -1";
@@ -239,19 +262,28 @@ fn sets() {
     let told = story("set", "removed element seen", &[add, remove, see].concat());
     assert_eq!(
         told,
-        "At 0.510 s n3 answered client 3 that 7 was in the set, but its removal had been acknowledged to client 2 (via n2) \
-         at 0.040 s, 460 ms before this contains began, and nobody can have added it again: it was seen after its removal."
+        "At 0.510 s n3 answered client 3 that 7 was in the set. But the removal of 7 had been acknowledged to client \
+         2 (via n2) at 0.040 s, 460 ms before this lookup began. Nothing can have added 7 in between."
     );
     story("set", "phantom element", see);
     let miss = "500 3 invoke read; 510 3 ok read []";
     for model in ["set", "grow-only-set"] {
         let told = story(model, "lost element", &[add, miss].concat());
         assert!(
-            told.contains("7 was not in the set, but its addition had been acknowledged to client 1 (via n1) at 0.020 s, 480 ms"),
+            told.contains(
+                "7 was not in the set. But the addition of 7 had been acknowledged to client 1 (via n1)"
+            ),
             "{told}"
         );
         let seen = "100 4 invoke read; 110 4 ok read [7]; ";
         story(model, "element vanished", &[add, seen, miss].concat());
+        story(
+            model,
+            "element vanished",
+            &["10 1 invoke add 7; 20 1 info add 7; ", seen, miss].concat(),
+        );
+        let back = [add, seen, miss, "; 600 3 invoke read; 610 3 ok read [7]"].concat();
+        assert!(story(model, "stale read", &back).ends_with("so it was only late."));
         story(
             model,
             "stale read",
@@ -276,7 +308,7 @@ fn logs_and_versions() {
         "phantom item",
         "500 3 invoke read 0; 510 3 ok read 9",
     );
-    assert!(told.contains("nobody had begun to append it"), "{told}");
+    assert!(told.contains("nobody ever tried to add 9"), "{told}");
     let open = [
         "9 2 invoke append 9; ",
         append,
@@ -286,8 +318,8 @@ fn logs_and_versions() {
     let told = story("append-log", "two items at one offset", &open);
     assert_eq!(
         told,
-        "At 0.020 s n1 answered client 1 that 7 was appended at offset 0, and at 0.510 s n3 answered client 3 that 9 was at \
-         offset 0: there can be only one item at an offset."
+        "At 0.020 s n1 answered client 1 that 7 was appended at offset 0. At 0.510 s n3 answered client 3 that 9 was \
+         at offset 0. But there can be only one item at an offset."
     );
     story(
         "append-log",
@@ -335,7 +367,10 @@ fn logs_and_versions() {
         "version went backwards",
         &[write, "400 3 invoke read; 410 3 ok read [0,null]"].concat(),
     );
-    assert!(told.contains("380 ms before another operation began"), "{told}");
+    assert!(
+        told.contains("380 ms after that another operation began"),
+        "{told}"
+    );
     story(
         "versioned-register",
         "stale read",
@@ -363,14 +398,14 @@ fn locks() {
     let told = story("mutex", "lock held twice", twice);
     assert_eq!(
         told,
-        "At 0.410 s client 2 (via n2) acquired the lock, but by then it had been acquired 2 times, and nobody had begun to \
-         release anything: it was held twice at once. It had been acquired by client 1 (via n1) at 0.020 s, too."
+        "At 0.020 s client 1 (via n1) acquired the lock. At 0.410 s client 2 (via n2) acquired the lock. But by then \
+         it had been acquired twice and never released, so it was held twice at once."
     );
     let told = story("owned-mutex", "lock held twice", twice);
     assert_eq!(
         told,
-        "At 0.410 s client 2 (via n2) acquired the lock, but client 1 (via n1) had acquired it at 0.020 s, and nobody had \
-         begun to release it for them: it was held twice at once."
+        "At 0.020 s client 1 (via n1) acquired the lock. At 0.410 s client 2 (via n2) acquired the lock. But what \
+         client 1 acquired can't have been released by then, so it was held twice at once."
     );
     for model in ["mutex", "owned-mutex", "semaphore"] {
         story(
@@ -381,21 +416,21 @@ fn locks() {
     }
     let told = story("semaphore", "semaphore over-subscribed", twice);
     assert!(
-        told.contains(
-            "2 permits had been acquired and at most 0 of them released: more than the 1 that exist"
-        ),
+        told.contains("2 permits had been acquired and at most 0 released, and it has only 1"),
         "{told}"
     );
     let wrong = "10 1 invoke acquire; 20 1 ok acquire 5; 30 1 invoke release 6; 40 1 ok release 6";
     let told = story("fenced-lock", "release without holder", wrong);
     assert!(
-        told.contains("released the lock with token 6, but nobody had begun to acquire it so"),
+        told.contains(
+            "with token 6. But by then, for that holder, it had been released once and never acquired"
+        ),
         "{told}"
     );
     let again = "10 1 invoke acquire; 20 1 ok acquire; 30 1 invoke release; 40 1 ok release; 50 1 invoke release; 60 1 ok release";
     let told = story("owned-mutex", "release without holder", again);
     assert!(
-        told.contains("by then it had been released so 2 times, and acquired at most 1 times"),
+        told.contains("it had been released twice and acquired at most once"),
         "{told}"
     );
     story(
@@ -410,7 +445,7 @@ fn locks() {
     };
     let told = story("fenced-lock", "fencing token went backwards", &tokens(4));
     assert!(
-        told.contains("with token 4, but client 1 (via n1) had acquired it with token 5 at 0.020 s"),
+        told.contains("with token 5. 30 ms after that another operation began, and at 0.060 s client 2"),
         "{told}"
     );
     story("fenced-lock", "fencing token given twice", &tokens(5));
@@ -425,12 +460,15 @@ fn decisions() {
     let two = "10 1 invoke propose 6; 20 1 ok propose 6; 30 2 invoke read; 40 2 ok read 6; 50 2 invoke read; 60 2 ok read 7";
     let own = "5 3 invoke propose 7; ".to_owned() + two;
     assert!(told("two decisions", &own).contains("only one value can ever be decided"));
-    assert!(told("phantom decision", "10 1 invoke read; 20 1 ok read 6").contains("nobody had proposed it"));
+    assert!(
+        told("phantom decision", "10 1 invoke read; 20 1 ok read 6")
+            .contains("nobody ever tried to propose 6")
+    );
     // What was proposed, and is told, and lost: its proposer says so, though after the read.
     let lost = "10 1 invoke propose 6; 15 2 invoke propose 7; 20 3 invoke read; 30 3 ok read 6; \
                 40 1 ok propose 7; 50 2 ok propose 7";
     let text = told("two decisions", lost);
-    assert!(text.contains("its proposer got another answer"), "{text}");
+    assert!(text.contains("answered client 2 that 7 is decided"), "{text}");
     assert!(!text.contains("nobody"), "{text}");
 }
 
@@ -460,7 +498,7 @@ fn the_initial_value_read_late_is_stale() {
     let events = "10 1 invoke write 7; 20 1 ok write 7; 500 3 invoke read; 510 3 ok read null";
     let told = story("register", "stale read", events);
     assert!(
-        told.contains("null was the initial value and nothing wrote it again"),
+        told.contains("null was the initial value, and nothing had written it again"),
         "{told}"
     );
 }

@@ -76,9 +76,9 @@ fn stale_read() {
     assert_eq!((name.as_str(), &operations[..]), ("stale read", &[0, 1, 3][..]));
     assert_eq!(
         story,
-        "At 12.783 s n3 answered client 7 that x = 7, but x = 9 had been acknowledged to client 4 (via n1) at 12.402 s, \
-         379 ms before this read began; 7 was the older value (written by client 1 (via n1) at 0.104 s), and nothing \
-         wrote it again: a stale read."
+        "At 12.783 s n3 answered client 7 that x = 7. But x = 9 had been acknowledged to client 4 (via n1) at 12.402 \
+         s, 379 ms before this read began. 7 was the older value, written by client 1 (via n1) at 0.104 s, and \
+         nothing had written it again."
     );
     let analysis = analyse("register", Some("x"), &lines);
     let anomaly = &analysis.anomalies[0];
@@ -127,9 +127,10 @@ fn lost_write_by_two_readers_or_by_building_on_the_older_value() {
     assert_eq!(name, "lost write");
     assert_eq!(
         story,
-        "At 12.402 s x = 9 was acknowledged to client 4 (via n1), but no operation ever saw it: at 12.783 s n3 answered \
-         client 7 that x = 7, though the acknowledgement had come 379 ms before this read began; 7 was the older value \
-         (written by client 1 (via n1) at 0.104 s), and nothing wrote it again. The acknowledged write was lost."
+        "At 12.783 s n3 answered client 7 that x = 7. But x = 9 had been acknowledged to client 4 (via n1) at 12.402 \
+         s, 379 ms before this read began. 7 was the older value, written by client 1 (via n1) at 0.104 s, and \
+         nothing had written it again. No operation saw x = 9 after it was written. 1 later operation on n2 missed it \
+         too: it was lost."
     );
 
     let mut lines = two_writes(false);
@@ -157,20 +158,18 @@ fn data_that_was_seen_and_is_gone_is_a_lost_write() {
     let (name, _, story) = told("cas-register", &then(true, &[read("n3", 7), cas(7, 8)]));
     assert_eq!(name, "lost write");
     assert!(
-        story.contains("client 11 (via n3) succeeded from 7 at 13.015 s, as if 9"),
+        story.contains("client 11 (via n3) succeeded from 7 at 13.015 s, as if that change"),
         "{story}"
     );
     for more in [
-        vec![read("n3", 7), read("n2", 7), write("n1", 1)],
-        // A new leader.
-        vec![read("n3", 7), read("n3", 7), write("n3", 1)],
-        // One answer proves little, but this key loses writes.
-        vec![read("n3", 7), write("n3", 1), cas(1, 2), cas(1, 3)],
+        // The node that had acknowledged it is among those that lack it.
+        vec![read("n3", 7), read("n1", 7), write("n1", 1)],
+        vec![read("n3", 7), read("n2", 7)],
     ] {
         let (name, _, story) = told("cas-register", &then(true, &more));
         assert_eq!(name, "lost write", "{more:?}");
         assert!(
-            story.contains("had seen 9 before, and none ever did again"),
+            story.contains("saw x = 9 at 12.415 s, but no operation that began after this read did"),
             "{story}"
         );
     }
@@ -192,6 +191,9 @@ fn an_old_answer_of_followers_is_a_stale_read() {
         vec![read("n2", 7), write(1), read("n1", 1), read("n3", 7)],
         vec![read("n2", 7), read("n3", 7), read("n4", 7), read("n1", 9)],
         vec![read("n2", 7), read("n2", 7)],
+        // Followers that lag and pass writes on look just like a new leader that has lost it.
+        vec![read("n3", 7), read("n2", 7), write(1)],
+        vec![read("n3", 7), read("n3", 7), ("n3", "write", int(1))],
     ] {
         assert_eq!(told("register", &then(false, &more)).0, "stale read", "{more:?}");
     }
@@ -244,7 +246,8 @@ fn values_that_nobody_can_have_seen() {
     assert_eq!((name.as_str(), operations), ("read from nowhere", vec![0]));
     assert_eq!(
         story,
-        "At 0.052 s n3 answered client 7 that x = 7, but nobody ever wrote that value, and the initial value is null."
+        "At 0.052 s n3 answered client 7 that x = 7. But nobody ever tried to write x = 7, and it was not there from \
+         the beginning."
     );
 
     let mut lines = read(50, 7).to_vec();
@@ -253,7 +256,7 @@ fn values_that_nobody_can_have_seen() {
     let (name, _, story) = told("register", &lines);
     assert_eq!(name, "read from the future");
     assert!(
-        story.contains("by client 1 (via n1), began at 0.060 s, 8.0 ms after that answer"),
+        story.contains("by client 1 (via n1), began only at 0.060 s, 8.0 ms after that answer"),
         "{story}"
     );
 
@@ -265,7 +268,7 @@ fn values_that_nobody_can_have_seen() {
     let (name, operations, story) = told("register", &lines);
     assert_eq!((name.as_str(), operations), ("read of a failed write", vec![1]));
     assert!(
-        story.contains("had been reported as failed at 0.020 s (not leader)"),
+        story.contains("was reported as failed at 0.020 s (not leader)"),
         "{story}"
     );
 }
@@ -288,8 +291,8 @@ fn new_old_inversion() {
     assert_eq!(
         story,
         "At 12.205 s n2 answered client 5 that x = 9. 10 ms after that another operation began, and at 12.220 s n3 \
-         answered client 6 that x = 7: the older value came back after the newer one had been seen, and nothing can \
-         have written it again."
+         answered client 6 that x = 7. But 7 was the older value, written by client 1 (via n1) at 0.104 s, and \
+         nothing had written it again."
     );
 }
 
@@ -330,10 +333,7 @@ fn two_compare_and_sets_from_one_value() {
         (name.as_str(), operations),
         ("two compare-and-sets from one value", vec![0, 1, 2])
     );
-    assert!(
-        story.contains("which only client 1 (via n1) ever wrote"),
-        "{story}"
-    );
+    assert!(story.contains("x = 7 can have been there only once"), "{story}");
 }
 
 #[test]
@@ -349,9 +349,8 @@ fn without_times_nodes_and_keys_a_story_speaks_of_events() {
     let analysis = analyse("register", None, &lines);
     assert_eq!(
         analysis.anomalies[0].story,
-        "At event 7 client 7 read register = 7, but register = 9 had been acknowledged to client 4 at event 3, before \
-         this read began; 7 was the older value (written by client 1 at event 1), and nothing wrote it again: a stale \
-         read."
+        "At event 7 client 7 read register = 7. But register = 9 had been acknowledged to client 4 at event 3, before \
+         this read began. 7 was the older value, written by client 1 at event 1, and nothing had written it again."
     );
     assert_eq!(
         analysis.anomalies[0].edges[1].why,
@@ -374,7 +373,7 @@ fn an_append_that_does_not_show() {
     let (name, _, story) = told("kv", &lines);
     assert_eq!(name, "lost write");
     assert!(
-        story.contains("append \"a\" to x had been acknowledged to client 1 (via n1) at 0.002 s"),
+        story.contains("the append of \"a\" had been acknowledged to client 1 (via n1) at 0.002 s"),
         "{story}"
     );
 }

@@ -5,7 +5,6 @@ use std::ops::RangeInclusive;
 
 use partita_history::{DirectedLink, FaultEvent, FaultOutcome, FaultPhase};
 
-use super::moment;
 use crate::history_queries::{began, phase_of};
 
 /// Links that a fault cut, and for how long. All times are in nanoseconds.
@@ -63,63 +62,60 @@ pub(super) fn link_cut(
     Some((cut.from.0, cut.to.map(|(healed, _)| healed)))
 }
 
-/// A description of how partitions cut a node off.
-pub(super) struct CutOff {
-    /// `was cut off`, `could not hear n1`.
-    pub(super) short: String,
-    /// `had been cut off from the majority since 12.000 s`.
-    pub(super) long: String,
-    /// Whether it could not reach a majority.
-    pub(super) from_majority: bool,
+/// How partitions cut a node off.
+#[derive(Clone, Debug)]
+pub(super) struct CutOff<'a> {
+    pub(super) parts: Vec<Unreachable<'a>>,
+}
+
+impl CutOff<'_> {
+    /// When it was confirmed that the node could not reach a majority; none if it could.
+    pub(super) fn without_majority_since(&self) -> Option<u64> {
+        self.parts.iter().find(|it| it.is_majority).map(|it| it.since.1)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum How {
+    BothWays,
+    /// Nothing that the node sent arrived.
+    Mute,
+    /// Nothing that was sent to it arrived.
+    Deaf,
+    /// Both ways, but the links were flapping.
+    Repeatedly,
+}
+
+/// The peers that were unreachable in one way.
+#[derive(Clone, Debug)]
+pub(super) struct Unreachable<'a> {
+    pub(super) how: How,
+    pub(super) peers: Vec<&'a str>,
+    /// Whether the others and the node were no majority.
+    pub(super) is_majority: bool,
+    /// When the cut began that made it so, and when that was confirmed.
+    pub(super) since: (u64, u64),
 }
 
 /// Which nodes the partitions in force at `now` cut this node off from.
-pub(super) fn cut_off(faults: &[FaultEvent], nodes: &[String], node: &str, now: u64) -> Option<CutOff> {
+pub(super) fn cut_off<'a>(
+    faults: &'a [FaultEvent],
+    nodes: &'a [String],
+    node: &str,
+    now: u64,
+) -> Option<CutOff<'a>> {
     let mut cuts = cuts(faults);
     cuts.retain(|cut| cut.in_force(now));
     let (intermittent, steady): (Vec<_>, Vec<_>) = cuts.into_iter().partition(|cut| cut.intermittent);
-    let steady = reached(&steady, nodes, node);
-    let intermittent = reached(&intermittent, nodes, node);
-    let lost = |reach: &Reach<'_>| reach.mute && reach.deaf;
-    let mute = |reach: &Reach<'_>| reach.mute && !reach.deaf;
-    let deaf = |reach: &Reach<'_>| reach.deaf && !reach.mute;
-    let text = [
-        gone(nodes, &steady, now, lost)
-            .map(|gone| gone.describe("was cut off from", "had been cut off from")),
-        gone(nodes, &steady, now, mute).map(|gone| gone.describe("could not send to", "could not send to")),
-        gone(nodes, &steady, now, deaf).map(|gone| gone.describe("could not hear", "could not hear")),
-        gone(nodes, &intermittent, now, lost)
-            .map(|gone| gone.describe("was repeatedly cut off from", "was repeatedly cut off from")),
-    ];
-    let both = |first: CutOff, second: CutOff| CutOff {
-        long: format!("{}, {}", first.long, second.long),
-        from_majority: first.from_majority || second.from_majority,
-        ..first
-    };
-    text.into_iter().flatten().reduce(both)
-}
-
-/// The unreachable peers, and since when.
-struct Unreachable {
-    peers: String,
-    since: String,
-    is_majority: bool,
-}
-
-impl Unreachable {
-    fn describe(self, was: &str, had_been: &str) -> CutOff {
-        let Unreachable {
-            peers,
-            since,
-            is_majority,
-        } = self;
-        let short = format!("{was} {peers}");
-        CutOff {
-            short: short.trim_end_matches(" from the majority").to_owned(),
-            long: format!("{had_been} {peers} since {since}"),
-            from_majority: is_majority,
-        }
-    }
+    let (steady, intermittent) = (reached(&steady, nodes, node), reached(&intermittent, nodes, node));
+    let parts = [How::BothWays, How::Mute, How::Deaf].map(|how| gone(nodes, &steady, how));
+    let parts = Vec::from_iter(
+        parts
+            .into_iter()
+            .chain([gone(nodes, &intermittent, How::Repeatedly)])
+            .flatten(),
+    );
+    (!parts.is_empty()).then_some(CutOff { parts })
 }
 
 /// The links between a node and one peer.
@@ -162,42 +158,32 @@ fn reached<'a>(cuts: &[Cut<'a>], nodes: &'a [String], node: &str) -> Vec<Stage<'
 }
 
 /// The peers that were unreachable in the end, and since when a majority, or else all of them, had been.
-fn gone(
-    nodes: &[String],
-    stages: &[Stage<'_>],
-    now: u64,
-    is_gone: impl Fn(&Reach<'_>) -> bool,
-) -> Option<Unreachable> {
-    let at_last: Vec<&str> = gone_in(stages.last()?, &is_gone);
-    let is_majority = |gone: usize| nodes.len() - gone <= nodes.len() / 2;
+fn gone<'a>(nodes: &[String], stages: &[Stage<'a>], how: How) -> Option<Unreachable<'a>> {
+    let peers = gone_in(stages.last()?, how);
     stages.iter().find_map(|stage| {
         // A peer that was first cut one way and then both ways counts only as cut both ways.
-        let gone = gone_in(stage, &is_gone);
-        let count = gone.iter().filter(|peer| at_last.contains(peer)).count();
-        let is_majority = is_majority(count);
-        if count == 0 || !(is_majority || count == at_last.len()) {
-            return None;
-        }
-        // It takes a moment to cut links, and its end is when a probe saw it.
-        let since = match stage.from {
-            (_, complete) if complete <= now => moment(complete),
-            (began, _) => format!("about {}", moment(began)),
-        };
-        Some(Unreachable {
-            peers: if is_majority {
-                "the majority".to_owned()
-            } else {
-                at_last.join(", ")
-            },
-            since,
+        let count = gone_in(stage, how)
+            .iter()
+            .filter(|peer| peers.contains(peer))
+            .count();
+        let is_majority = nodes.len() - count <= nodes.len() / 2;
+        (count > 0 && (is_majority || count == peers.len())).then(|| Unreachable {
+            how,
+            peers: peers.clone(),
             is_majority,
+            since: stage.from,
         })
     })
 }
 
-fn gone_in<'a>(stage: &Stage<'a>, gone: impl Fn(&Reach<'_>) -> bool) -> Vec<&'a str> {
-    let gone = stage.reach.iter().filter(|reach| gone(reach));
-    gone.map(|reach| reach.peer).collect()
+fn gone_in<'a>(stage: &Stage<'a>, how: How) -> Vec<&'a str> {
+    let wanted = (how != How::Deaf, how != How::Mute);
+    stage
+        .reach
+        .iter()
+        .filter(|reach| (reach.mute, reach.deaf) == wanted)
+        .map(|reach| reach.peer)
+        .collect()
 }
 
 /// A time in which a node had no majority.

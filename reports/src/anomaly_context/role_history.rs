@@ -20,8 +20,9 @@ struct Sample {
 }
 
 /// The last report of a node before some moment.
-pub(super) struct Known<'a> {
-    pub(super) said: &'a Role,
+#[derive(Debug)]
+pub(super) struct Known {
+    pub(super) said: Role,
     /// When it was reported.
     pub(super) last: u64,
     /// Whether it still held at that moment: the node logs every change, or its next report is the same.
@@ -29,40 +30,15 @@ pub(super) struct Known<'a> {
 }
 
 /// Another node that led a later term.
-pub(super) struct Newer<'a> {
-    pub(super) node: &'a str,
+#[derive(Clone, Debug)]
+pub(super) struct Newer {
+    pub(super) node: String,
     pub(super) term: Option<u64>,
     /// When it was first seen as the leader.
     pub(super) since: u64,
 }
 
-impl Known<'_> {
-    /// `considered itself the leader of term 3`, or when it last said so.
-    pub(super) fn words(&self) -> String {
-        if self.sure {
-            format!("considered itself {}", self.said.words())
-        } else {
-            self.last_report()
-        }
-    }
-
-    /// `last reported at 1.250 s that it was the leader of term 3`.
-    pub(super) fn last_report(&self) -> String {
-        let last = super::moment(self.last);
-        format!("last reported at {last} that it was {}", self.said.words())
-    }
-}
-
 impl Role {
-    /// `the leader of term 3`, `a follower in term 3`.
-    pub(super) fn words(&self) -> String {
-        let (article, of) = if self.leads() { ("the", "of") } else { ("a", "in") };
-        match self.term {
-            Some(term) => format!("{article} {} {of} term {term}", self.role),
-            None => format!("{article} {}", self.role),
-        }
-    }
-
     /// Whether it considered itself the leader.
     pub(super) fn leads(&self) -> bool {
         roles::leads(&self.role)
@@ -101,7 +77,7 @@ impl<'a> Roles<'a> {
     }
 
     /// What the node last reported before `now`; none if it has been down since.
-    pub(super) fn at(&self, node: &str, now: u64) -> Option<Known<'_>> {
+    pub(super) fn at(&self, node: &str, now: u64) -> Option<Known> {
         let heard = self.nodes.get(node)?;
         let after = heard.partition_point(|heard| heard.time <= now);
         let last = heard.get(after.checked_sub(1)?)?;
@@ -110,14 +86,14 @@ impl<'a> Roles<'a> {
             .get(after)
             .is_some_and(|next| next.said.as_ref() == Some(said));
         Some(Known {
-            said,
+            said: said.clone(),
             last: last.time,
             sure: agrees || self.logged.contains(node),
         })
     }
 
     /// The first leader of the latest term up to `seen_by`, if that term is later than the one this node led.
-    pub(super) fn newer_leader(&self, node: &str, than: &Role, seen_by: u64) -> Option<Newer<'a>> {
+    pub(super) fn newer_leader(&self, node: &str, than: &Role, seen_by: u64) -> Option<Newer> {
         if !than.leads() {
             return None;
         }
@@ -130,7 +106,7 @@ impl<'a> Roles<'a> {
             .filter(|(_, _, said)| said.leads() && said.term > than.term)
             .max_by_key(|&(_, since, said)| (said.term, Reverse(since)))?;
         Some(Newer {
-            node,
+            node: node.to_owned(),
             term: said.term,
             since,
         })

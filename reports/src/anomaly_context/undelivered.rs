@@ -3,8 +3,9 @@
 use partita_checker::Anomaly;
 use partita_history::{History, Operation, Outcome};
 
-use super::{Evidence, ended, moment, partitions};
-use crate::display;
+use super::claim::{Claim, LinkCut};
+use super::partitions;
+use crate::history_queries::ended;
 use crate::load_run::Run;
 use crate::sequence::MarkKind;
 
@@ -28,42 +29,33 @@ pub fn undelivered_write<'h>(history: &'h History, anomaly: &Anomaly) -> Option<
 }
 
 /// The partition between the two nodes, and the message that was lost, as far as they are known.
-pub(super) fn evidence(run: &Run, anomaly: &Anomaly, culprit: &Operation) -> Option<Evidence> {
-    let write = undelivered_write(&run.history, anomaly)?;
-    let (from, to, element) = (write.node?, culprit.node?, display::value(write.input));
-    let mut evidence = Evidence::default();
+pub(super) fn claims<'r>(run: &'r Run, anomaly: &Anomaly) -> Vec<Claim<'r>> {
+    let history = &run.history;
+    let Some(write) = undelivered_write(history, anomaly) else {
+        return Vec::new();
+    };
     let lost = lost_message(run, anomaly);
-    let direct = (from, to, write.invoked.time..=ended(&write) + ON_ITS_WAY_NS);
+    let ends = write.node.zip(history.operation(anomaly.culprit).node);
+    let direct = ends.map(|(from, to)| (from, to, ended(&write)..=ended(&write) + ON_ITS_WAY_NS));
     // Gossip may take several hops, of which any can be cut.
     let hop = lost.map(|(_, from, to, sent)| (from, to, sent..=sent + ON_ITS_WAY_NS));
-    let cut = [direct].into_iter().chain(hop).find_map(|(from, to, times)| {
-        Some((
+    let cut = direct.into_iter().chain(hop).find_map(|(from, to, times)| {
+        let (began, healed) = partitions::link_cut(&history.faults, from, to, &times)?;
+        let add = *anomaly
+            .operations
+            .iter()
+            .find(|&&id| history.get(id).is_some_and(|it| it.invoked == write.invoked))?;
+        Some(Claim::LinkCut(LinkCut {
+            add,
             from,
             to,
-            partitions::link_cut(&run.history.faults, from, to, &times)?,
-        ))
+            began,
+            healed,
+        }))
     });
-    if let Some((from, to, (began, healed))) = cut {
-        let when = if began <= ended(&write) {
-            "when"
-        } else {
-            "just after"
-        };
-        let gist = format!("{to} was cut off from {from} {when} {element} was added");
-        let until = healed.map_or("the end".to_owned(), moment);
-        evidence.sentences.push(format!(
-            "{gist}, by a partition from {} to {until}.",
-            moment(began)
-        ));
-        evidence.gist = Some(gist);
-    }
-    evidence.sentences.extend(lost.map(|(word, from, to, sent)| {
-        format!(
-            "The message `{word}` that {from} sent to {to} at {} was dropped.",
-            moment(sent)
-        )
-    }));
-    Some(evidence)
+    cut.into_iter()
+        .chain(lost.map(|(word, from, to, sent)| Claim::Dropped { word, from, to, sent }))
+        .collect()
 }
 
 /// The type, sender, receiver and time of the lost message that the run's diagram marks. That is about the first anomaly.

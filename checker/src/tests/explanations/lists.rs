@@ -26,12 +26,15 @@ fn lists() {
     );
     assert_eq!(
         told,
-        "At 0.510 s n3 answered client 3 that list = [7, 9], and at 0.511 s n4 answered client 4 that list = [9, 7]: from \
-         item 1 on they differ (7 and 9), so neither list can have grown into the other."
+        "At 0.510 s n3 answered client 3 that item 1 of the list was 7. At 0.511 s n4 answered client 4 that item 1 \
+         of the list was 9. But an item never changes its place, so neither list can have grown into the other."
     );
     let open = "10 1 invoke append 7; 100 3 invoke read; 110 3 ok read [7]; 490 4 invoke read; 500 4 ok read []; 600 1 ok append 7";
     let told = story("list", "list became shorter", open);
-    assert!(told.contains("380 ms before another read began"), "{told}");
+    assert!(
+        told.contains("380 ms after that another operation began"),
+        "{told}"
+    );
     story("list", "phantom item", "500 3 invoke read; 510 3 ok read [7]");
     story(
         "list",
@@ -50,7 +53,7 @@ fn lists() {
         &[ordered, "500 3 invoke read; 510 3 ok read [7]"].concat(),
     );
     assert!(
-        told.contains("without 9; but append 9") && told.contains("no read ever showed it"),
+        told.contains("9 was not in the list") && told.contains("No operation saw 9 after it was added"),
         "{told}"
     );
     let told = story(
@@ -62,7 +65,7 @@ fn lists() {
         ]
         .concat(),
     );
-    assert!(told.contains("client 4 (via n4) saw it at 0.520 s"), "{told}");
+    assert!(told.contains("Client 4 (via n4) saw 9 at 0.520 s"), "{told}");
 }
 
 /// What most runs that find something show, and what a proof by trying every order can not reach.
@@ -80,7 +83,7 @@ fn a_long_list_that_misses_an_item_has_a_name() {
     let shown: Vec<String> = (0..60).filter(|i| *i != 59).map(|i| i.to_string()).collect();
     let read = format!("900 3 invoke read; 910 3 ok read [{}]", shown.join(","));
     let told = story_of_many("list", "lost write", &(appends + &read));
-    assert!(told.contains("without 59"), "{told}");
+    assert!(told.contains("59 was not in the list"), "{told}");
 }
 
 #[test]
@@ -101,5 +104,5 @@ fn two_long_lists_in_different_orders_have_a_name() {
         swapped.join(",")
     );
     let told = story_of_many("list", "incompatible order", &(begun + &ended + &reads));
-    assert!(told.contains("from item 31 on they differ"), "{told}");
+    assert!(told.contains("item 31 of the list was 31"), "{told}");
 }

@@ -1,7 +1,11 @@
-use partita_history::{DirectedLink, Event, EventType, FaultEffect, FaultValue, History, OpEvent, Value};
+mod verify;
 
-use partita_history::FaultOutcome;
+use partita_history::{
+    Call, ClockChange, DirectedLink, Event, EventType, FaultEffect, FaultEvent, FaultOutcome, FaultPhase,
+    FaultValue, History, OpEvent, Value,
+};
 
+use self::verify::{Drawn, run_of};
 use super::*;
 use crate::run::Metric;
 
@@ -196,19 +200,25 @@ fn what_was_done_to_a_node_in_between_is_reported() {
     run.metrics.clear();
     let fault = &mut run.history.faults[0];
     fault.f = "power-cut".into();
-    fault.time = 12_500 * MS;
+    (fault.value.started, fault.time) = (12_490 * MS, 12_500 * MS);
     fault.value.nodes = vec!["n1".into()];
     fault.value.links.clear();
     fault.value.effect = None;
     let told = evidence(&run, &anomaly);
     // As an older build recorded it.
-    assert_eq!(told.sentences, ["n1 was hit by power-cut at 12.500 s."]);
+    assert_eq!(
+        told.sentences,
+        ["Between client 4's write and client 7's read, n1 was hit by power-cut at 12.500 s."]
+    );
     run.history.faults[0].value.effect = Some(FaultEffect {
         nodes_were: "hit by a power failure".into(),
         ..FaultEffect::default()
     });
     let told = evidence(&run, &anomaly);
-    assert_eq!(told.sentences, ["n1 was hit by a power failure at 12.500 s."]);
+    assert_eq!(
+        told.sentences,
+        ["Between client 4's write and client 7's read, n1 was hit by a power failure at 12.500 s."]
+    );
     assert_eq!(
         told.gist.unwrap(),
         "n1 answered a write and was then hit by a power failure"
@@ -278,7 +288,7 @@ fn cut(faults: &[(&str, &str, FaultOutcome, &[&str], u64)]) -> Option<String> {
     }
     crate::old_run_formats::fill_in_effects(&mut events);
     let nodes = [1, 2, 3, 4, 5].map(|n| format!("n{n}"));
-    partitions::cut_off(&events, &nodes, "n1", 20_000 * MS).map(|cut| cut.long)
+    partitions::cut_off(&events, &nodes, "n1", 20_000 * MS).map(|cut| words::cut_off(&cut, 20_000 * MS))
 }
 
 #[test]
@@ -323,8 +333,6 @@ fn of_two_cuts_the_one_that_took_the_majority_away_says_since_when() {
     );
 }
 
-/// A value that all clients read until a node was killed, and none of them afterwards, is lost; if one of them still reads it, the
-/// others were told something old.
 #[test]
 fn no_partition_is_blamed_for_an_unreadable_answer() {
     let (mut run, mut anomaly) = stale();
@@ -339,50 +347,96 @@ fn no_partition_is_blamed_for_an_unreadable_answer() {
     );
 }
 
+/// A fault that takes effect within a millisecond, and is healed as quickly.
+fn drawn(f: &'static str, node: &'static str, from: u64, to: u64) -> Drawn {
+    Drawn {
+        f,
+        node,
+        injected: (from * MS - 1, from * MS),
+        healed: (to * MS - 1, to * MS),
+    }
+}
+
+/// What is told of 1 written via `first` at 1 s, 2 written via n1 at 3 s, and 1 read via `first` at 6 s.
+fn told_of_two_writes(first: &str, faults: &[Drawn]) -> Evidence {
+    let at = |second: u64| second * 1_000 * MS..(second * 1_000 + 60) * MS;
+    let calls = vec![
+        Call::new(1, at(1), "write", 1).via(first),
+        Call::new(2, at(3), "write", 2).via("n1"),
+        Call::new(3, at(6), "read", ()).returned(1).via(first),
+    ];
+    let run = run_of("register", calls, faults);
+    evidence(&run, &run.summary.checks[0].anomalies[0])
+}
+
 #[test]
-fn data_that_a_fault_destroyed_is_distinguished_from_a_stale_answer() {
-    let told_of = |name: &str, reads: [Value; 5]| {
-        let (mut run, mut anomaly) = stale();
-        anomaly.name = name.into();
-        let mut history = History::default();
-        operation(&mut history, 1, "n1", [100, 110], "write", 9);
-        for (at, value) in [200, 300, 500, 600, 700].into_iter().zip(reads) {
-            operation(&mut history, 2, "n2", [at, at + 10], "read", value);
-        }
-        history.faults = run.history.faults.split_off(0);
-        let fault = &mut history.faults[0];
-        (fault.time, fault.f) = (400 * MS, "kill".into());
-        (fault.value.links, fault.value.nodes) = (Vec::new(), vec!["n1".into()]);
-        fault.value.effect = Some(FaultEffect {
-            nodes_were: "killed".into(),
-            ..FaultEffect::default()
-        });
-        (run.history, run.metrics) = (history, Vec::new());
-        (anomaly.operations, anomaly.culprit) = (vec![0, 3], 3);
-        let check = partita_checker::Analysis {
-            model: "register".into(),
-            anomalies: vec![anomaly],
-            ..Default::default()
-        };
-        run.summary.checks = vec![check];
-        evidence(&run, &run.summary.checks[0].anomalies[0])
-    };
-    let told = |name, last_read| told_of(name, [9, 9, 7, 7, last_read].map(Value::Int));
-    let lists = |lengths: [usize; 5]| lengths.map(|length| Value::List(vec![Value::Int(9); length]));
-    let lost = told("lost write", 7);
-    assert_eq!(told_of("lost write", lists([1, 1, 0, 0, 0])).gist, lost.gist);
-    assert_ne!(told_of("duplicate item", lists([1, 1, 2, 2, 2])).gist, lost.gist);
+fn the_headline_names_the_node_that_accepted_the_missed_write() {
+    let faults = [
+        drawn("pause", "n2", 2_000, 5_000),
+        drawn("partition", "n1", 2_500, 4_000),
+    ];
+    let told = told_of_two_writes("n2", &faults);
+    assert_eq!(told.gist.unwrap(), "n1 was cut off and still accepted a write");
     assert_eq!(
-        lost.gist.as_deref(),
-        Some("n1 was killed, and data that clients had read before was gone")
+        told.sentences,
+        [
+            "n1, which accepted client 2's write, had been cut off from the majority since 2.500 s.",
+            "Before client 2's write, n2 was paused at 2.000 s.",
+        ]
+    );
+}
+
+#[test]
+fn a_fault_before_the_missed_write_is_told_as_before_it_with_what_the_disk_lost() {
+    let faults = [
+        drawn("power-cut", "n1", 2_600, 2_800),
+        drawn("kill", "n1", 3_300, 3_500),
+        drawn("kill", "n1", 4_000, 4_100),
+        drawn("kill", "n1", 7_000, 7_100),
+    ];
+    let told = told_of_two_writes("n1", &faults);
+    assert_eq!(
+        told.gist.unwrap(),
+        "n1 was hit by a power failure, later accepted a write, and was then killed"
     );
     assert_eq!(
-        lost.sentences[0],
-        "Clients last read 9 at 0.310 s. Then n1 was killed at 0.400 s, and no later read returned it."
+        told.sentences,
+        [
+            "Before client 2's write, n1 was hit by a power failure at 2.600 s.",
+            "On the disk of n1, the rename of `data.db.tmp` to `data.db` was undone.",
+            "Between client 2's write and client 3's read, n1 was killed at 3.300 s and at 4.000 s.",
+        ]
     );
-    assert_ne!(told("lost write", 9).gist, lost.gist);
+}
+
+#[test]
+fn the_result_of_a_change_is_not_taken_for_a_read_under_a_scripts_model() {
+    let empty = || Value::map([]);
+    let at = |second: u64| second * 1_000 * MS..(second * 1_000 + 10) * MS;
+    let calls = [1, 2].map(|second| {
+        Call::new(1, at(second), "add", second as i64)
+            .returned(empty())
+            .via("n1")
+    });
+    let reads = [4, 5].map(|second| {
+        Call::new(2, at(second), "read", ())
+            .returned(Value::List(Vec::new()))
+            .via("n1")
+    });
+    let mut run = run_of(
+        "grow-only-set",
+        [calls, reads].concat(),
+        &[drawn("kill", "n1", 3_000, 3_500)],
+    );
+    run.summary.checks[0].model = "model.py".into();
+    run.summary.checks[0].anomalies = vec![Anomaly::new(&run.history, "not linearizable", vec![0, 1, 2], "")];
+    let told = evidence(&run, &run.summary.checks[0].anomalies[0]);
     assert_eq!(
-        told("stale read", 7).gist.as_deref(),
-        Some("n1 was killed, and an older value came back")
+        told.gist.unwrap(),
+        "n1 was killed between operations that contradict each other"
+    );
+    assert_eq!(
+        told.sentences,
+        ["Between client 1's add and client 2's read, n1 was killed at 3.000 s."]
     );
 }

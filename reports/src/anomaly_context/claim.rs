@@ -1,0 +1,100 @@
+//! What a report may say of the nodes around an anomaly. Each claim becomes one sentence, and names the operations and
+//! faults that prove it. `tests/verify.rs` checks every kind against the run.
+
+use partita_history::disk_loss::DiskLoss;
+use partita_history::{ClockChange, FaultEvent, OpId};
+
+use super::partitions::{CutOff, NoMajority};
+use super::role_history::{Known, Newer};
+
+/// When a fault struck, compared with an earlier operation and the culprit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Order {
+    /// It was confirmed before this operation began.
+    Before(OpId),
+    /// It was being injected while this operation ran, so which came first is not known.
+    Around(OpId),
+    /// After this operation, and before the culprit ended.
+    After(OpId),
+}
+
+/// One sentence. Times are in nanoseconds.
+#[derive(Debug)]
+pub(super) enum Claim<'r> {
+    /// The state of the node that answered an operation, when it ended.
+    Answering {
+        of: OpId,
+        cut: Option<CutOff<'r>>,
+        role: Option<Known>,
+        newer: Option<Newer>,
+    },
+    /// Faults of one kind hit the same nodes. Without an order, they came before the culprit ended.
+    Hit {
+        faults: Vec<&'r FaultEvent>,
+        order: Option<Order>,
+    },
+    /// What a node's disk lost at the fault that the claim before this one names.
+    DiskLost(&'r DiskLoss),
+    /// A clock was changed, and not set right before the operations began.
+    Clock {
+        fault: &'r FaultEvent,
+        change: &'r ClockChange,
+    },
+    /// A node lost the majority after this operation, and before the culprit ended.
+    Isolated {
+        node: &'r str,
+        during: NoMajority,
+        after: OpId,
+    },
+    /// A link that an element had to take was cut.
+    LinkCut(LinkCut<'r>),
+    /// The message that carried it did not arrive.
+    Dropped {
+        word: &'r str,
+        from: &'r str,
+        to: &'r str,
+        sent: u64,
+    },
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LinkCut<'r> {
+    pub(super) add: OpId,
+    pub(super) from: &'r str,
+    pub(super) to: &'r str,
+    pub(super) began: u64,
+    pub(super) healed: Option<u64>,
+}
+
+/// The few words of a headline: what most likely led to the anomaly. It says in which order things happened, and
+/// never that one caused the other.
+#[derive(Debug)]
+pub(super) enum Gist<'r> {
+    /// The node had no majority from before this operation began until it ended.
+    AnsweredCutOff {
+        of: OpId,
+        cut: CutOff<'r>,
+        as_leader: bool,
+    },
+    /// The node lost the majority at about the time of this operation, or after it.
+    ThenCutOff {
+        of: OpId,
+        is_after: bool,
+    },
+    /// The culprit's node took itself for the leader when this one had been elected.
+    Deposed(Newer),
+    /// These faults hit the node of the missed operation after it, and `before` had made its disk lose something.
+    ThenHit {
+        of: OpId,
+        before: Option<&'r FaultEvent>,
+        faults: Vec<&'r FaultEvent>,
+    },
+    /// This fault hit the culprit's node, after an operation of the anomaly. That is the missed one, if it is known.
+    HitBetween {
+        fault: &'r FaultEvent,
+        missed: Option<OpId>,
+    },
+    /// The clock of the culprit's node was wrong all the time that it ran.
+    WrongClock,
+    LinkCut(LinkCut<'r>),
+}

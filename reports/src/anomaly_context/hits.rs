@@ -1,0 +1,199 @@
+//! Finds the faults that hit nodes before and between the operations of an anomaly, and in which order.
+
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, OpId};
+
+use super::claim::{Claim, Gist, Order};
+use super::context::Context;
+use crate::crash_between::{crash_between, ends_node};
+use crate::history_queries::{began, ended, injected, phase_of, were};
+
+/// The most faults that are told of those between the operations.
+const BETWEEN_MAX: usize = 3;
+/// The most disks whose losses are told for one fault.
+const DISKS_MAX: usize = 2;
+
+impl<'r> Context<'r> {
+    /// The faults on processes and disks that were confirmed when the culprit ended.
+    fn hits(&self) -> impl DoubleEndedIterator<Item = &'r FaultEvent> + use<'r> {
+        let end = ended(&self.operation(self.culprit));
+        self.run.history.faults.iter().filter(move |fault| {
+            let is_on_nodes = fault.value.links.is_empty() && !fault.value.nodes.is_empty();
+            injected(fault) && is_on_nodes && clocks(fault).is_empty() && fault.time <= end
+        })
+    }
+
+    fn is_on(&self, fault: &FaultEvent, id: OpId) -> bool {
+        self.operation(id)
+            .node
+            .is_some_and(|node| fault.value.nodes.iter().any(|hit| hit == node))
+    }
+
+    fn order(&self, fault: &FaultEvent, id: OpId) -> Order {
+        let operation = self.operation(id);
+        if fault.time <= operation.invoked.time {
+            Order::Before(id)
+        } else if began(fault) >= ended(&operation) || ends_node(fault) && self.is_on(fault, id) {
+            // A node that is gone answers nothing, so its answer came first.
+            Order::After(id)
+        } else {
+            Order::Around(id)
+        }
+    }
+
+    fn has_lost(&self, fault: &FaultEvent) -> bool {
+        self.run
+            .history
+            .disk_losses(fault)
+            .iter()
+            .any(|loss| !loss.is_empty())
+    }
+
+    /// The faults that were confirmed between an operation and the culprit's end, on the node of `on`.
+    pub(super) fn between_on(&self, id: OpId, on: OpId) -> Vec<&'r FaultEvent> {
+        let is_between =
+            |fault: &&FaultEvent| self.is_on(fault, on) && self.order(fault, id) == Order::After(id);
+        self.hits()
+            .filter(is_between)
+            .filter(|fault| is_confirmed(fault))
+            .collect()
+    }
+
+    /// The crash whose disk is kept.
+    fn crash(&self, id: OpId) -> Option<&'r FaultEvent> {
+        let (operation, end) = (self.operation(id), ended(&self.operation(self.culprit)));
+        crash_between(&self.run.history, operation.node, operation.invoked.time, end).map(|(fault, _)| fault)
+    }
+
+    /// What hit the nodes last before `first`, and what hit any node from then until the culprit ended.
+    pub(super) fn hit_claims(&self, first: OpId) -> Vec<Claim<'r>> {
+        let is_involved = |fault: &FaultEvent| self.is_on(fault, first) || self.is_on(fault, self.culprit);
+        let is_before = |fault: &FaultEvent| self.order(fault, first) == Order::Before(first);
+        let before = || {
+            self.hits()
+                .rev()
+                .filter(|fault| is_before(fault) && is_involved(fault))
+        };
+        let mut told: Vec<&FaultEvent> = self.hits().filter(|fault| !is_before(fault)).collect();
+        let crash = self.crash(first);
+        told.sort_by_key(|fault| (Some(*fault) != crash, !is_involved(fault), !self.has_lost(fault)));
+        told.truncate(BETWEEN_MAX);
+        told.extend(
+            before()
+                .next()
+                .into_iter()
+                .chain(before().find(|fault| self.has_lost(fault))),
+        );
+        told.sort_by_key(|fault| (fault.time, fault.value.id));
+        told.dedup();
+        let mut claims = Vec::new();
+        for fault in told {
+            let order = Some(self.order(fault, first));
+            let is_like = |other: &FaultEvent| {
+                (were(other), &other.value.nodes, other.value.outcome)
+                    == (were(fault), &fault.value.nodes, fault.value.outcome)
+            };
+            match claims.last_mut() {
+                Some(Claim::Hit { faults, order: same })
+                    if *same == order && is_like(faults[0]) && !self.has_lost(fault) =>
+                {
+                    faults.push(fault);
+                }
+                _ => claims.extend(self.hit(fault, order, first)),
+            }
+        }
+        claims
+    }
+
+    /// A fault, and what it made disks lose: first the disk of the node that answered `first`.
+    fn hit(&self, fault: &'r FaultEvent, order: Option<Order>, first: OpId) -> Vec<Claim<'r>> {
+        let mut losses = Vec::from_iter(
+            self.run
+                .history
+                .disk_losses(fault)
+                .iter()
+                .filter(|loss| !loss.is_empty()),
+        );
+        losses.sort_by_key(|loss| Some(loss.node.as_str()) != self.operation(first).node);
+        let losses = losses.into_iter().take(DISKS_MAX).map(Claim::DiskLost);
+        [Claim::Hit {
+            faults: vec![fault],
+            order,
+        }]
+        .into_iter()
+        .chain(losses)
+        .collect()
+    }
+
+    /// Roles and partitions can't explain corrupted bytes. The last fault on the node that returned them may, however old.
+    pub(super) fn last_hit(&self) -> Vec<Claim<'r>> {
+        let last = self.hits().rfind(|fault| self.is_on(fault, self.culprit));
+        last.map_or(Vec::new(), |fault| self.hit(fault, None, self.culprit))
+    }
+
+    /// The node of the missed operation was hit afterwards.
+    pub(super) fn then_hit(&self, of: OpId) -> Option<Gist<'r>> {
+        let between = self.between_on(of, of);
+        let first = *between.first()?;
+        // The first fault may only have prepared the loss, as a failed fsync does for a power cut.
+        let crash = between.iter().find(|fault| Some(**fault) == self.crash(of));
+        let later = crash
+            .into_iter()
+            .chain(between.last())
+            .find(|fault| fault.f != first.f);
+        let previous = self
+            .hits()
+            .rfind(|fault| self.is_on(fault, of) && self.order(fault, of) == Order::Before(of));
+        Some(Gist::ThenHit {
+            of,
+            before: previous
+                .filter(|fault| self.has_lost(fault) && !between.iter().any(|it| self.has_lost(it))),
+            faults: [first].into_iter().chain(later.copied()).collect(),
+        })
+    }
+
+    /// The confirmed faults on clocks that began before `until`, and that nobody had begun to heal at `since`.
+    fn clock_faults(&self, until: u64, since: u64) -> impl Iterator<Item = &'r FaultEvent> + use<'r> {
+        let faults = &self.run.history.faults;
+        faults.iter().filter(move |fault| {
+            let is_healed =
+                || phase_of(faults, fault, FaultPhase::Healed).is_some_and(|it| began(it) < since);
+            injected(fault)
+                && is_confirmed(fault)
+                && !clocks(fault).is_empty()
+                && fault.time <= until
+                && !is_healed()
+        })
+    }
+
+    pub(super) fn clock_claims(&self, first: OpId) -> Vec<Claim<'r>> {
+        let nodes = [first, self.culprit].map(|id| self.operation(id).node);
+        let faults = self.clock_faults(
+            ended(&self.operation(self.culprit)),
+            self.operation(first).invoked.time,
+        );
+        let changes = faults.flat_map(|fault| clocks(fault).iter().map(move |change| (fault, change)));
+        let changes = changes.filter(|(_, change)| nodes.contains(&Some(&change.node)));
+        changes
+            .take(BETWEEN_MAX)
+            .map(|(fault, change)| Claim::Clock { fault, change })
+            .collect()
+    }
+
+    pub(super) fn wrong_clock(&self) -> Option<Gist<'r>> {
+        let culprit = self.operation(self.culprit);
+        let mut changes = self
+            .clock_faults(culprit.invoked.time, ended(&culprit))
+            .flat_map(clocks);
+        changes
+            .any(|change| Some(change.node.as_str()) == culprit.node)
+            .then_some(Gist::WrongClock)
+    }
+}
+
+fn is_confirmed(fault: &FaultEvent) -> bool {
+    fault.value.outcome != Some(FaultOutcome::Uncertain)
+}
+
+fn clocks(fault: &FaultEvent) -> &[partita_history::ClockChange] {
+    fault.value.effect.as_ref().map_or(&[], |effect| &effect.clocks)
+}
