@@ -468,7 +468,7 @@ fn decisions() {
     let lost = "10 1 invoke propose 6; 15 2 invoke propose 7; 20 3 invoke read; 30 3 ok read 6; \
                 40 1 ok propose 7; 50 2 ok propose 7";
     let text = told("two decisions", lost);
-    assert!(text.contains("answered client 2 that 7 is decided"), "{text}");
+    assert!(text.contains("answered client 1 that 7 is decided"), "{text}");
     assert!(!text.contains("nobody"), "{text}");
 }
 

@@ -1,6 +1,6 @@
 //! The engine against the exhaustive oracle, on random histories and on recorded ones.
 
-mod claims;
+pub(crate) mod claims;
 mod collections;
 mod corpora;
 mod custom_generator;

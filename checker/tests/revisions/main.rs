@@ -1,6 +1,8 @@
 //! The checks `revisions` and `watch`, against a store that was written from etcd's guarantees and shares no code with them.
 
 mod clients;
+#[path = "../../src/tests/claims/mentions.rs"]
+mod mentions;
 mod store;
 mod stream;
 
@@ -11,13 +13,17 @@ use store::Bug;
 
 fn check(model: &str, events: &[Event]) -> Analysis {
     let history = History::from_events(events.iter().cloned()).unwrap();
-    partita_checker::check(
+    let analysis = partita_checker::check(
         &history,
         Model::by_name(model).unwrap(),
         &Options::default(),
         &|| false,
     )
-    .unwrap()
+    .unwrap();
+    for story in analysis.anomalies.iter().map(|it| &it.story) {
+        assert_eq!(mentions::verify(&history, story), Ok(()), "{story}");
+    }
+    analysis
 }
 
 fn stories(analysis: &Analysis) -> String {

@@ -6,7 +6,9 @@ use partita_history::{Event, EventType, History, OpEvent, Outcome, Value};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use crate::Anomaly;
 use crate::kafka_log::analyse;
+use crate::tests::claims::mentions;
 use crate::verdict::Verdict;
 
 const KEYS: i64 = 2;
@@ -279,6 +281,9 @@ fn the_check_agrees_with_its_definitions() {
         let ops = simulate(&mut ChaCha8Rng::seed_from_u64(seed), mistakes);
         let history = history(&ops);
         let analysis = analyse(&history).unwrap();
+        for Anomaly { story, .. } in analysis.errors.iter().flat_map(|it| &it.examples) {
+            assert_eq!(mentions::verify(&history, story), Ok(()), "seed {seed}: {story}");
+        }
         let found = analysis.errors.iter().filter_map(|it| match it.name.get(..3) {
             Some("G0-") | None => None,
             Some("G1c") => (!it.is_allowed).then_some(("G1c", 1)),

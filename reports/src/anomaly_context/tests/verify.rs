@@ -329,7 +329,7 @@ fn every_claim_about_nodes_is_true_and_no_fault_is_told_twice() {
                     "seed {seed}: {claims:?}"
                 );
             }
-            claim_kinds.insert(discriminant(claim));
+            claim_kinds.insert(format!("{:?}", discriminant(claim)));
         }
         if let Some(gist) = &gist {
             assert!(
@@ -337,7 +337,7 @@ fn every_claim_about_nodes_is_true_and_no_fault_is_told_twice() {
                 "seed {seed}: {} {gist:?} {faults:?}",
                 context.gist_in_words(gist)
             );
-            gist_kinds.insert(discriminant(gist));
+            gist_kinds.insert(format!("{:?}", discriminant(gist)));
         }
     }
     assert_eq!(
