@@ -28,6 +28,7 @@ fn main() {
         Some("doctor") => doctor(),
         Some("node") => test_node::main(&args[1..]),
         Some(subprocess::WITHOUT_TRACING) => subprocess::without_tracing(&args[1..]),
+        Some(partial_syncs::COMMAND) => partial_syncs::write(Path::new(&args[1])),
         Some("scenario") => scenario(&args[1], &args[2], Path::new(&args[3])),
         _ => suite::run(&args),
     }

@@ -1,4 +1,4 @@
-//! Syncs of a part of a file, through the kernel: it asks FUSE for the same fsync as for a whole file.
+//! Syncs that leave a part of a file unwritten, through the kernel: it asks FUSE for the same fsync as for a whole file.
 
 use std::fs::File;
 use std::os::fd::AsRawFd as _;
@@ -6,31 +6,32 @@ use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
 use nix::libc;
+use partita_generator::settings::Value;
 
+use crate::disks::{ask, beneath};
 use crate::fixture::Fixture;
 
+/// The argument on which this program calls [`write`].
+pub(crate) const COMMAND: &str = "partial-syncs";
 const PAGE: usize = 4096;
 
 pub(crate) async fn run_scenario(fixture: &Fixture) {
     println!("  syncs of a part");
     let folder = fixture.cluster().folder(0).join("data");
-    let work = move || {
-        for name in ["dsync", "dsync-then-fsync"] {
-            let file = with_unsynced_ends(&folder.join(name));
-            let mut options = File::options();
-            let synced = options
-                .write(true)
-                .custom_flags(libc::O_DSYNC)
-                .open(folder.join(name));
-            synced.unwrap().write_all_at(&[3; PAGE], PAGE as u64).unwrap();
-            if name != "dsync" {
-                file.sync_data().unwrap();
-            }
-        }
-        msync_the_middle(&with_unsynced_ends(&folder.join("msync")));
-    };
-    // Not on a thread of the runtime: the mount may take its time.
-    tokio::task::spawn_blocking(work).await.unwrap();
+    // In a process of its own: one that maps a file of a disk that it serves may wait for itself.
+    let mut writer = std::process::Command::new(std::env::current_exe().unwrap());
+    writer.arg(COMMAND).arg(folder);
+    let status = tokio::task::spawn_blocking(move || writer.status());
+    assert!(status.await.unwrap().unwrap().success());
+
+    let on = [("on", Value::Text("fsync".into()))];
+    let errors = fixture.inject_with("io-errors", "n1", 799, 1, &on).await;
+    assert_eq!(ask(fixture, 0, "write retried 10 r").await, "done");
+    assert!(ask(fixture, 0, "sync retried").await.contains("os error 5"));
+    fixture.heal(errors).await;
+    assert_eq!(ask(fixture, 0, "sync retried").await, "done");
+    assert_eq!(ask(fixture, 0, "read retried").await, "r".repeat(10));
+
     let cut = fixture.inject("power-cut", "n1", 800, 1).await;
     for (name, pages) in [
         ("dsync", [1, 3, 1]),
@@ -44,7 +45,24 @@ pub(crate) async fn run_scenario(fixture: &Fixture) {
             cut.evidence
         );
     }
+    assert_eq!(beneath(fixture, 0)["retried"], [0; 10]);
     fixture.heal(cut).await;
+}
+
+pub(crate) fn write(folder: &Path) {
+    for name in ["dsync", "dsync-then-fsync"] {
+        let file = with_unsynced_ends(&folder.join(name));
+        let mut options = File::options();
+        let synced = options
+            .write(true)
+            .custom_flags(libc::O_DSYNC)
+            .open(folder.join(name));
+        synced.unwrap().write_all_at(&[3; PAGE], PAGE as u64).unwrap();
+        if name != "dsync" {
+            file.sync_data().unwrap();
+        }
+    }
+    msync_the_middle(&with_unsynced_ends(&folder.join("msync")));
 }
 
 /// Three durable pages of ones, of which the first and the last were overwritten with twos.
