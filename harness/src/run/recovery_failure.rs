@@ -63,7 +63,7 @@ impl RecoveryFailure {
             text += &format!(" ({})", printable(error));
         }
         // Later crashes of a node that already failed explain nothing.
-        text + &last_losses(history, &self.nodes, self.noticed.unwrap_or(u64::MAX))
+        text + &last_losses(history, &self.nodes, self.noticed.unwrap_or(u64::MAX), suspect)
     }
 
     /// The last fault that began before the failure was noticed. One that was not healed when things last worked comes first,
@@ -87,8 +87,13 @@ impl RecoveryFailure {
 }
 
 /// What these nodes (all, if there are none) lost under the last fault that cut their power and began by this time: clauses that
-/// each begin with a semicolon. Empty if that was nothing.
-pub(super) fn last_losses(history: &History, nodes: &[String], by: u64) -> String {
+/// each begin with a semicolon. Empty if that was nothing. `named` is a fault that the reader was just told of.
+pub(super) fn last_losses(
+    history: &History,
+    nodes: &[String],
+    by: u64,
+    named: Option<&FaultEvent>,
+) -> String {
     let of_nodes = |fault: &FaultEvent| {
         let losses = history.disk_losses(fault).iter();
         losses.filter(|loss| nodes.is_empty() || nodes.contains(&loss.node))
@@ -101,11 +106,12 @@ pub(super) fn last_losses(history: &History, nodes: &[String], by: u64) -> Strin
     let clauses = phases.filter(is_cut).flat_map(|fault| {
         let at = clock(fault.value.started, 1);
         let when = match fault.value.phase {
-            FaultPhase::Healed => format!("in a crash of the restart that began at {at}"),
-            _ => format!("in the `{}` at {at}", fault.f),
+            FaultPhase::Healed => format!("in a crash of the restart that began at {at}, "),
+            _ if named == Some(fault) => String::new(),
+            _ => format!("in the `{}` at {at}, ", fault.f),
         };
         let losses = of_nodes(fault).filter(|loss| !loss.is_empty());
-        losses.map(move |loss| format!("; on {}, {when}, {loss}", loss.node))
+        losses.map(move |loss| format!("; on {}, {when}{loss}", loss.node))
     });
     clauses.take(LOSSES_MAX).collect()
 }
@@ -152,8 +158,11 @@ mod tests {
         };
         assert_eq!(
             failure.describe(&history),
-            "n1 is silent since 4.0 s or earlier, after `power-cut` of n1 at 2.0 s; on n1, in the `power-cut` at 2.0 s, \
-             `MANIFEST` lost its 136 bytes"
+            "n1 is silent since 4.0 s or earlier, after `power-cut` of n1 at 2.0 s; on n1, `MANIFEST` lost its 136 bytes"
+        );
+        assert_eq!(
+            last_losses(&history, &[], 4 * SECOND, None),
+            "; on n2, in the `power-cut` at 3.0 s, `other` lost its 136 bytes"
         );
     }
 

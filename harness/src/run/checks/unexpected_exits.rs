@@ -39,7 +39,7 @@ fn last_fault(run: &Evidence<'_>) -> Option<String> {
     let then = healed.map_or(String::new(), |it| {
         format!(", and then: {}", printable(&it.value.evidence))
     });
-    let lost = last_losses(run.history, std::slice::from_ref(node), *ended);
+    let lost = last_losses(run.history, std::slice::from_ref(node), *ended, Some(fault));
     Some(format!(
         "; before that, {node} was {were} at {}{lost}{then}",
         clock(fault.time, 3)
