@@ -341,7 +341,7 @@ fn a_closed_file_is_found_after_renames_and_unlinks() {
     volume.sync_directory(root).unwrap();
     for file in &files {
         evict_descriptors(&setup);
-        volume.write(file, 0, b"not synced, and longer", false).unwrap();
+        volume.write(file, 0, b"not synced, and longer", PLAIN).unwrap();
     }
     evict_descriptors(&setup);
     setup.cut();
