@@ -1,6 +1,7 @@
 //! Events paired into operations.
 
-pub(crate) mod final_marks;
+pub(crate) mod disk_losses;
+mod final_marks;
 mod from_calls;
 mod independent_keys;
 mod interner;
