@@ -1,9 +1,10 @@
 //! The definitions that are in the binary, from an empty folder.
 
 use std::path::Path;
+use std::process::Command;
 
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{has_netns, json, partita, printed, skip_optional, turn};
+use crate::support::{has_netns, json, partita, printed, root, skip_optional, turn};
 
 /// What the command prints where nothing is installed.
 fn without_programs(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) {
@@ -122,6 +123,23 @@ fn mongodb_has_snapshot_isolation_and_stale_secondaries() {
         1,
         "mongodb:secondary-reads --nemesis partition:isolate-one --time-limit 15s",
     );
+}
+
+#[test]
+fn the_s3_client_records_odd_answers_truly_and_takes_no_role_unasked() {
+    let installed = std::env::var_os("PARTITA_INSTALLATIONS");
+    let installed = installed.map(|folder| Path::new(&folder).join("seaweedfs/bin/python3"));
+    let python = installed.filter(|it| it.exists()).unwrap_or("python3".into());
+    let import = Command::new(&python).args(["-c", "import boto3"]).output();
+    if skip_optional("boto3", import.is_ok_and(|it| it.status.success())) {
+        return;
+    }
+    let output = Command::new(python)
+        .arg(root().join("harness/tests/nodes/odd_s3.py"))
+        .arg(root().join("target-adapters/definitions/s3/client.py"))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", printed(&output));
 }
 
 #[test]

@@ -4,6 +4,8 @@ import json
 import os
 import sys
 import threading
+import zlib
+from base64 import b64encode
 from functools import cache
 from typing import Any
 
@@ -18,8 +20,11 @@ if not ATTACHED:
     for name in [name for name in os.environ if name.startswith("AWS_")]:
         del os.environ[name]
     os.environ.update(AWS_ACCESS_KEY_ID="partita", AWS_SECRET_ACCESS_KEY="partita", AWS_CONFIG_FILE=os.devnull)
-# Without credentials, boto3 would ask the metadata address of a cloud machine for some.
-os.environ.setdefault("AWS_EC2_METADATA_DISABLED", "true")
+# Without credentials, boto3 would take the role of the cloud machine, container or pod that it runs in.
+if os.environ.get("AWS_EC2_METADATA_DISABLED", "").lower() != "false":
+    os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
+    for name in ("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_WEB_IDENTITY_TOKEN_FILE"):
+        os.environ.pop(name, None)
 BUCKET = os.environ.get("PARTITA_S3_BUCKET", "") if ATTACHED else "partita"
 
 lock = threading.Lock()
@@ -35,6 +40,8 @@ def client(address: str) -> Any:
         connect_timeout=2,
         read_timeout=30,
         max_pool_connections=100,
+        # A body that does not fit its checksum is for the model to judge, and must not become a failed read.
+        response_checksum_validation="when_required",
         s3={"addressing_style": "path"},
         proxies=None if ATTACHED else {},
     )
@@ -43,22 +50,47 @@ def client(address: str) -> Any:
     return session.client("s3", endpoint_url=endpoint, region_name=session.region_name or "us-east-1", config=config)
 
 
+def etag(answer: dict[str, Any]) -> str:
+    """botocore accepts an answer that ends in the middle of its headers."""
+    text: str = answer["ETag"]
+    if not text or text.count('"') == 1:
+        raise ConnectionError("the answer ends within its ETag")
+    return text.strip('"')
+
+
+def listed(s3: Any, key: str) -> dict[str, str] | None:
+    for page in s3.get_paginator("list_objects_v2").paginate(Bucket=BUCKET, Prefix=key[: key.rindex("/") + 1]):
+        for entry in page.get("Contents", []):
+            if entry["Key"] == key:
+                return {"etag": entry["ETag"].strip('"')}
+        # botocore takes an answer without a body for an empty page.
+        if not page.keys() & {"Name", "IsTruncated", "KeyCount", "Contents"}:
+            raise ConnectionError("the answer has no listing")
+        if page.get("IsTruncated") and not page.get("NextContinuationToken"):
+            raise ConnectionError("the listing is truncated, and does not say where it goes on")
+    return None
+
+
 def perform(s3: Any, f: str, key: str, value: Any) -> Any:
     this = {"Bucket": BUCKET, "Key": key}
     if f == "get":
         answer = s3.get_object(**this)
         text = answer["Body"].read().decode(errors="replace")
-        return {"value": int(text) if text.isdecimal() else text, "etag": answer["ETag"].strip('"')}
+        if not text and not answer["ResponseMetadata"]["HTTPHeaders"].keys() & {"content-length", "transfer-encoding"}:
+            raise ConnectionError("the answer ends within its headers")
+        return {"value": int(text) if text.isdecimal() else text, "etag": etag(answer)}
     if f == "list":
         # S3 promises no snapshot across keys, so a listing counts as a read of this one.
-        pages = s3.get_paginator("list_objects_v2").paginate(Bucket=BUCKET, Prefix=key[: key.rindex("/") + 1])
-        entries = (it for page in pages for it in page.get("Contents", []) if it["Key"] == key)
-        return next(({"etag": it["ETag"].strip('"')} for it in entries), None)
+        return listed(s3, key)
     if f == "delete":
         s3.delete_object(**this)
         return None
     condition = {"IfMatch": f'"{value["etag"]}"'} if f == "put-if-match" else {"IfNoneMatch": "*"} if f == "put-if-absent" else {}
-    return s3.put_object(**this, Body=str(value["value"]).encode(), **condition)["ETag"].strip('"')
+    body = str(value["value"]).encode()
+    if s3.meta.config.request_checksum_calculation == "when_supported":
+        # Over TLS, boto3 would send its own behind the body, as `aws-chunked`, which some stores refuse.
+        this["ChecksumCRC32"] = b64encode(zlib.crc32(body).to_bytes(4, "big")).decode()
+    return etag(s3.put_object(**this, Body=body, **condition))
 
 
 def outcome(request: dict[str, Any]) -> dict[str, Any]:
@@ -90,6 +122,9 @@ def outcome(request: dict[str, Any]) -> dict[str, Any]:
         return {"type": "fail" if is_certain or f in ("get", "list") else "info", "error": str(error)}
     except (exceptions.EndpointConnectionError, exceptions.ConnectTimeoutError) as error:
         return {"type": "fail", "error": str(error)}
+    except exceptions.NoCredentialsError:
+        advice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_EC2_METADATA_DISABLED=false for this machine's role"
+        return {"type": "fail", "error": f"there are no credentials: {advice}"}
 
 
 def answer(request: dict[str, Any]) -> None:
