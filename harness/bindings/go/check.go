@@ -46,7 +46,8 @@ func Assert(t testing.TB, model porcupine.Model, history []porcupine.Operation) 
 	}
 }
 
-// Check judges a history. After the time limit the verdict is "unknown"; 0 is no limit. An error is no verdict.
+// Check judges a history. After the time limit the verdict is "unknown"; 0 or less is no limit, as in Porcupine. An
+// error is no verdict.
 func Check(model porcupine.Model, history []porcupine.Operation, limit time.Duration) (Result, error) {
 	if model.Partition == nil {
 		return checkParts(model, [][]porcupine.Operation{history}, limit)
@@ -117,7 +118,7 @@ func checkParts(model porcupine.Model, parts [][]porcupine.Operation, limit time
 	defer listener.Close()
 	go server.serve(listener)
 
-	if limit == 0 {
+	if limit <= 0 {
 		limit = 365 * 24 * time.Hour
 	}
 	arguments := []string{"check", history, "--json", "--model", socket, fmt.Sprintf("--checker-time=%dms", limit.Milliseconds())}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/anishathalye/porcupine"
 
@@ -75,6 +76,13 @@ func TestAViolationHasAStoryAndAReport(t *testing.T) {
 	defer os.RemoveAll(filepath.Dir(result.Report))
 	if _, err := os.Stat(result.Report); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestANegativeLimitIsNone(t *testing.T) {
+	result, err := partita.Check(stackOfTwo, []porcupine.Operation{{Input: 7, Output: 1, Return: 1}}, -time.Second)
+	if err != nil || result.Verdict != "valid" {
+		t.Fatal(result, err)
 	}
 }
 
