@@ -23,6 +23,11 @@ jobs:
           persist-credentials: false
           # ci/semver compares with the last release.
           fetch-depth: 0
+      # Debian 12 has Go 1.19.
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+        with:
+          go-version: stable
+          cache: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: .ci/run
