@@ -227,3 +227,77 @@ pub(crate) fn impossible() -> Option<String> {
     };
     WHY.get_or_init(attempt).clone()
 }
+
+#[cfg(target_arch = "x86_64")]
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+
+    use partita_skip::{skip_optional, skip_without};
+
+    use super::*;
+
+    /// Waits without end, and briefly again and again. When told, it sends itself a signal: first ignored, then with a handler.
+    const WAITER: &str = r#"
+import ctypes, os, signal, sys, threading, time
+libc = ctypes.CDLL(None)
+def wait(milliseconds):
+    poller = libc.epoll_create1(0)
+    while libc.epoll_wait(poller, ctypes.create_string_buffer(64), 1, milliseconds) == 0:
+        pass
+    os.write(1, b"failed\n")
+threads = [threading.Thread(target=wait, args=[time], daemon=True) for time in (-1, 1, 1)]
+def disturb():
+    signal.pthread_kill(threads[0].ident, signal.SIGWINCH)
+    time.sleep(0.005)
+for thread in threads:
+    thread.start()
+os.write(1, b"ready\n")
+sys.stdin.readline()
+for _ in range(20):
+    disturb()
+os.write(1, b"handles\n")
+signal.signal(signal.SIGWINCH, lambda *_: None)
+while True:
+    disturb()
+"#;
+
+    #[test]
+    fn a_wait_fails_only_for_a_signal_with_a_handler() {
+        let python = Command::new("python3").arg("--version").output();
+        if skip_optional("ptrace", impossible().is_none()) || skip_without("python3", python.is_ok()) {
+            return;
+        }
+        let mut command = Command::new("python3");
+        let command = command.args(["-c", WAITER]).stdin(Stdio::piped());
+        let mut waiter = command.stdout(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(waiter.stdout.take().unwrap()).lines();
+        assert_eq!(lines.next().unwrap().unwrap(), "ready");
+        let pid = waiter.id().cast_signed();
+        let stalls = |seed| {
+            Stalls::new(StallOptions {
+                seed,
+                node: 0,
+                longest: 10 * TICK,
+                only_log_lines: false,
+            })
+        };
+        for stalls in (0..30).map(stalls) {
+            stalls.trace(pid, || stalls.record().count == 0 || stalls.now() < 10 * TICK);
+        }
+        let (stalls, is_over) = (stalls(0), AtomicBool::new(false));
+        let said = std::thread::scope(|scope| {
+            scope.spawn(|| stalls.trace(pid, || !is_over.load(SeqCst)));
+            while stalls.record().count == 0 {
+                std::thread::sleep(TICK);
+            }
+            writeln!(waiter.stdin.as_ref().unwrap()).unwrap();
+            let said = Vec::from_iter(lines.by_ref().take(2).flatten());
+            is_over.store(true, SeqCst);
+            said
+        });
+        waiter.kill().unwrap();
+        waiter.wait().unwrap();
+        assert_eq!(said, ["handles", "failed"]);
+    }
+}

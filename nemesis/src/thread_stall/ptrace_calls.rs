@@ -62,11 +62,61 @@ pub(super) fn seize(thread: i32) -> nix::Result<()> {
     request(INTERRUPT, thread, 0)
 }
 
+/// Makes a thread stop as for a signal, before it runs more of its program. False if it is not traced any more.
+pub(super) fn interrupt(thread: i32) -> bool {
+    request(INTERRUPT, thread, 0).is_ok()
+}
+
+/// The registers of a stopped thread, if its system call has just failed with `EINTR`, and can be made again.
+///
+/// Tracing wakes a thread that waits: at the start, and for each signal that it ignores. The kernel restarts most calls then, but
+/// not `epoll_wait`, or those on a socket with a timeout (ptrace(2), BUGS). A real stall fails none.
+#[cfg(target_arch = "x86_64")]
+fn interrupted_call(thread: i32) -> Option<libc::user_regs_struct> {
+    let registers = nix::sys::ptrace::getregs(nix::unistd::Pid::from_raw(thread)).ok()?;
+    let (call, result) = (registers.orig_rax.cast_signed(), registers.rax.cast_signed());
+    // After `close` the descriptor is gone, whatever it returned.
+    (call >= 0 && call != libc::SYS_close && result == -i64::from(libc::EINTR)).then_some(registers)
+}
+
+/// Has a thread at the exit of such a call stop once more, where [`restart_call`] works.
+pub(super) fn prepare_restart(thread: i32) {
+    #[cfg(target_arch = "x86_64")]
+    let _ = interrupted_call(thread).map(|_| interrupt(thread));
+    #[cfg(not(target_arch = "x86_64"))]
+    let _ = thread;
+}
+
+/// Lets the kernel make such a call again, unless a handler of a signal runs. Only at a [`Stop::Signal`] does it still look at that.
+fn restart_call(thread: i32) {
+    #[cfg(target_arch = "x86_64")]
+    if let Some(mut registers) = interrupted_call(thread) {
+        /// linux/errno.h
+        const ERESTARTNOHAND: i64 = 514;
+        registers.rax = (-ERESTARTNOHAND).cast_unsigned();
+        let _ = nix::sys::ptrace::setregs(nix::unistd::Pid::from_raw(thread), registers);
+    }
+    #[cfg(not(target_arch = "x86_64"))]
+    let _ = thread;
+}
+
 /// Lets a thread go on as it would without a tracer. If it was killed meanwhile, the next wait says so.
 pub(super) fn resume(thread: i32, stop: Stop) {
+    resume_by(SYSCALL, thread, stop);
+}
+
+/// The same, but it does not stop at further system calls.
+pub(super) fn release(thread: i32, stop: Stop) {
+    resume_by(CONTINUE, thread, stop);
+}
+
+fn resume_by(how: c_long, thread: i32, stop: Stop) {
     let _ = match stop {
-        Stop::SystemCall => request(SYSCALL, thread, 0),
-        Stop::Signal(signal) => request(SYSCALL, thread, signal),
+        Stop::SystemCall => request(how, thread, 0),
+        Stop::Signal(signal) => {
+            restart_call(thread);
+            request(how, thread, signal)
+        }
         Stop::Paused => request(LISTEN, thread, 0),
         Stop::Ended => Ok(()),
     };

@@ -18,6 +18,9 @@ const POLL_INTERVAL: Duration = Duration::from_micros(20);
 /// A thread whose naps outnumber its other calls by so many is left alone. Go's monitor thread would keep the tracer busy.
 const NAPS_MAX: u32 = 50;
 
+/// How long threads get to stop for the last time. One that waits for a stalled disk can't.
+const RELEASE_LIMIT: Duration = Duration::from_millis(250);
+
 /// A stall that was chosen.
 struct Stall {
     length: Duration,
@@ -30,6 +33,8 @@ pub(super) struct Tracer<'a> {
     leader: i32,
     known: BTreeSet<i32>,
     naps: BTreeMap<i32, u32>,
+    /// The threads that may stop at the entry of a call next.
+    between_calls: BTreeSet<i32>,
     /// The threads that are to be held when their call returns.
     after_call: BTreeMap<i32, Stall>,
     /// The threads that are held, by when they go on.
@@ -43,6 +48,7 @@ impl<'a> Tracer<'a> {
             leader,
             known: BTreeSet::new(),
             naps: BTreeMap::new(),
+            between_calls: BTreeSet::new(),
             after_call: BTreeMap::new(),
             held: BTreeSet::new(),
         }
@@ -64,14 +70,50 @@ impl<'a> Tracer<'a> {
                     ptrace_calls::reap(thread);
                     self.after_call.remove(&thread);
                     self.naps.remove(&thread);
+                    self.between_calls.remove(&thread);
                     self.held.retain(|&(_, it)| it != thread);
                 }
                 Ok(Some((thread, Stop::SystemCall))) => self.at_call(thread),
-                Ok(Some((thread, stop))) => ptrace_calls::resume(thread, stop),
+                Ok(Some((thread, stop))) => {
+                    self.between_calls.insert(thread);
+                    ptrace_calls::resume(thread, stop);
+                }
                 Ok(None) => std::thread::sleep(POLL_INTERVAL),
                 Err(Errno::EINTR) => {}
                 // No thread is traced yet.
                 Err(_) => std::thread::sleep(TICK),
+            }
+        }
+        self.release_all();
+    }
+
+    /// When a tracer ends, the kernel wakes each stopped thread as for a signal, which would fail the call that it is about to make.
+    /// So none may be stopped at a call then, nor on its way to one.
+    fn release_all(&mut self) {
+        self.between_calls
+            .retain(|&thread| ptrace_calls::interrupt(thread));
+        for &(_, thread) in &self.held {
+            ptrace_calls::release(thread, Stop::SystemCall);
+        }
+        let limit = self.stalls.now() + RELEASE_LIMIT;
+        while self.stalls.now() < limit {
+            match ptrace_calls::next_stop(false) {
+                Ok(Some((thread, Stop::Ended))) if thread == self.leader => return,
+                Ok(Some((thread, Stop::SystemCall))) => {
+                    // This stop has used up any interruption.
+                    ptrace_calls::interrupt(thread);
+                    self.between_calls.insert(thread);
+                    ptrace_calls::release(thread, Stop::SystemCall);
+                }
+                Ok(Some((thread, stop))) => {
+                    self.between_calls.remove(&thread);
+                    match stop {
+                        Stop::Ended => ptrace_calls::reap(thread),
+                        _ => ptrace_calls::release(thread, stop),
+                    }
+                }
+                Ok(None) if !self.between_calls.is_empty() => std::thread::sleep(POLL_INTERVAL),
+                Ok(None) | Err(_) => return,
             }
         }
     }
@@ -79,8 +121,9 @@ impl<'a> Tracer<'a> {
     fn seize(&mut self, threads: BTreeSet<i32>) {
         for &thread in threads.difference(&self.known) {
             // It fails also for one that has ended, or that a traced thread has started.
-            if let Err(error) = ptrace_calls::seize(thread) {
-                self.stalls.record.lock().refusal = Some(error.to_string());
+            match ptrace_calls::seize(thread) {
+                Ok(()) => _ = self.between_calls.insert(thread),
+                Err(error) => self.stalls.record.lock().refusal = Some(error.to_string()),
             }
         }
         self.known = threads;
@@ -89,6 +132,7 @@ impl<'a> Tracer<'a> {
     fn at_call(&mut self, thread: i32) {
         let stall = match ptrace_calls::entry(thread) {
             Ok(Some(entry)) => {
+                self.between_calls.remove(&thread);
                 let naps = self.naps.entry(thread).or_default();
                 *naps = naps.saturating_add_signed(if entry.is_nap() { 1 } else { -1 });
                 if *naps > NAPS_MAX {
@@ -109,7 +153,11 @@ impl<'a> Tracer<'a> {
                     Some(Stall { length, place })
                 })
             }
-            Ok(None) => self.after_call.remove(&thread),
+            Ok(None) => {
+                self.between_calls.insert(thread);
+                ptrace_calls::prepare_restart(thread);
+                self.after_call.remove(&thread)
+            }
             Err(error) => {
                 self.stalls.record.lock().refusal = Some(error.to_string());
                 None
