@@ -5,7 +5,7 @@
 //! it appears. Its process writes on through its descriptor, and the next one creates a new file.
 
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
+use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
 use super::line;
@@ -17,8 +17,11 @@ const FILE: &str = "assertions.jsonl";
 const FOLDER: &str = "assertions";
 /// After so many processes of one node, the others share a file.
 const FILES_MAX: usize = 10_000;
-/// How much of a line is read.
+/// How much of a line is read, and how much of the end of a longer one.
 const LINE_BYTES_MAX: u64 = 1 << 20;
+const END_BYTES: usize = 1 << 16;
+/// The first line of each process begins with this.
+const ANNOUNCEMENT: &[u8] = b"{\"antithesis_sdk\"";
 
 /// Where the processes of a node write.
 pub(super) fn path(run: &Path, node: &str) -> PathBuf {
@@ -32,6 +35,8 @@ pub(super) struct NodeFiles {
     pub(super) folder: PathBuf,
     /// How far each file that was moved aside has been read.
     offsets: Vec<u64>,
+    /// The same for the file that stays once there are too many.
+    shared_offset: u64,
 }
 
 impl NodeFiles {
@@ -40,6 +45,7 @@ impl NodeFiles {
             node: node.to_owned(),
             folder: node_directory(run, node),
             offsets: Vec::new(),
+            shared_offset: 0,
         }
     }
 
@@ -61,7 +67,10 @@ impl NodeFiles {
     /// Reads the lines that were completed since the last call.
     pub(super) fn read_new(&mut self, tally: &mut Tally) -> io::Result<()> {
         for index in 0..self.offsets.len() {
-            self.offsets[index] = self.read(&self.numbered(index), self.offsets[index], tally)?;
+            self.offsets[index] = self.read(&self.numbered(index), self.offsets[index], false, tally)?;
+        }
+        if self.offsets.len() == FILES_MAX {
+            self.shared_offset = self.read(&self.folder.join(FILE), self.shared_offset, false, tally)?;
         }
         Ok(())
     }
@@ -72,13 +81,13 @@ impl NodeFiles {
             .map(|index| self.numbered(index))
             .take_while(|path| is_file(path));
         for path in moved.chain([self.folder.join(FILE)]) {
-            self.read(&path, 0, tally)?;
+            self.read(&path, 0, true, tally)?;
         }
         Ok(())
     }
 
     /// Returns the offset behind the last complete line. What follows is read too, and next time again.
-    fn read(&self, path: &Path, offset: u64, tally: &mut Tally) -> io::Result<u64> {
+    fn read(&self, path: &Path, offset: u64, is_final: bool, tally: &mut Tally) -> io::Result<u64> {
         let size = match path.symlink_metadata() {
             Ok(about) if about.is_file() && about.len() != offset => about.len(),
             _ => return Ok(offset),
@@ -104,24 +113,67 @@ impl NodeFiles {
                 .by_ref()
                 .take(LINE_BYTES_MAX)
                 .read_until(b'\n', &mut bytes)? as u64;
-            let (text, is_whole) = (String::from_utf8_lossy(&bytes), bytes.ends_with(b"\n"));
-            let found = line::parse(&text);
-            let is_overlong = length == LINE_BYTES_MAX && !is_whole;
-            if is_overlong {
-                length += reader.skip_until(b'\n')? as u64;
-                if found.is_empty() && line::is_assertion(&text) {
-                    tally.overlong = Some(self.node.clone());
-                }
+            if length == LINE_BYTES_MAX && !bytes.ends_with(b"\n") {
+                length += add_end_of_line(&mut reader, &mut bytes)?;
             }
-            found
-                .into_iter()
-                .for_each(|assertion| tally.add(&self.node, assertion));
-            if !is_whole && !is_overlong {
+            let parsed = line::parse(&String::from_utf8_lossy(&bytes));
+            let is_whole = bytes.ends_with(b"\n");
+            // The rest of a line may still come.
+            if parsed.has_unreadable && (is_whole || is_final) {
+                tally.unreadable = Some(self.node.clone());
+            }
+            for assertion in parsed.assertions {
+                tally.add(&self.node, assertion);
+            }
+            if !is_whole {
                 return Ok(offset);
             }
             offset += length;
         }
     }
+
+    /// Java's SDK opens its file anew for each line, so each got a file. Joins them to the one in which their process announced
+    /// itself. Nothing is read or moved aside after this.
+    pub(super) fn join_scattered_lines(self) -> io::Result<()> {
+        let (mut kept, mut takes_lines) = (0, false);
+        for index in 0..self.offsets.len() {
+            let path = self.numbered(index);
+            let mut text = Vec::new();
+            File::open(&path)?.take(LINE_BYTES_MAX).read_to_end(&mut text)?;
+            let is_announced = text.starts_with(ANNOUNCEMENT);
+            let is_whole = text.ends_with(b"\n") && (text.len() as u64) < LINE_BYTES_MAX;
+            if takes_lines && is_whole && !is_announced {
+                let mut earlier = File::options().append(true).open(self.numbered(kept - 1))?;
+                earlier.write_all(&text)?;
+                fs::remove_file(path)?;
+            } else {
+                fs::rename(path, self.numbered(kept))?;
+                (kept, takes_lines) = (kept + 1, is_announced && is_whole);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reads on in a line that is too long, and adds only its end, behind a byte that no JSON has. Returns how much it has read.
+fn add_end_of_line(reader: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<u64> {
+    let (mut end, mut length) = (Vec::new(), 0);
+    while !end.ends_with(b"\n") {
+        let read = reader
+            .by_ref()
+            .take(END_BYTES as u64)
+            .read_until(b'\n', &mut end)?;
+        if read == 0 {
+            break;
+        }
+        length += read as u64;
+        end.drain(..end.len().saturating_sub(END_BYTES));
+    }
+    if length > END_BYTES as u64 {
+        line.push(0);
+    }
+    line.append(&mut end);
+    Ok(length)
 }
 
 fn is_file(path: &Path) -> bool {
@@ -130,9 +182,7 @@ fn is_file(path: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write as _;
-
-    use super::super::line::{Kind, tests::line};
+    use super::super::line::{Kind, tests::line, tests::sorted};
     use super::*;
     use crate::verdict::CheckOutcome;
 
@@ -199,5 +249,43 @@ mod tests {
             outcome(failed.replace("main", &huge)),
             CheckOutcome::Undecided(_)
         ));
+        let details = format!("{{\"hit\":false,\"display_type\":\"{huge}\"}}");
+        let in_the_middle = outcome(sorted(Some(false), &details));
+        assert!(matches!(in_the_middle, CheckOutcome::Invalid(why) if why.contains("`always: m`")));
+        assert!(matches!(
+            outcome(sorted(Some(true), &details)),
+            CheckOutcome::Valid(_)
+        ));
+    }
+
+    #[test]
+    fn a_torn_failure_is_a_doubt_only_once_the_rest_cannot_come() {
+        let (run, mut files) = node();
+        fs::write(path(run.path(), "n1"), &sorted(Some(false), "{\"term\":3}")[..80]).unwrap();
+        let mut tally = Tally::default();
+        files.move_aside().unwrap();
+        files.read_new(&mut tally).unwrap();
+        assert_eq!(tally.outcome(), None);
+        files.read_all(&mut tally).unwrap();
+        assert!(matches!(tally.outcome(), Some(CheckOutcome::Undecided(_))));
+    }
+
+    #[test]
+    fn a_process_that_opens_its_file_for_each_line_has_one_in_the_end() {
+        let (run, mut files) = node();
+        let start = "{\"antithesis_sdk\":{}}\n";
+        for line in [start, "a\n", "b\n", start, "c\n", "torn", start] {
+            fs::write(path(run.path(), "n1"), line).unwrap();
+            files.move_aside().unwrap();
+        }
+        let paths = Vec::from_iter((0..7).map(|index| files.numbered(index)));
+        files.join_scattered_lines().unwrap();
+        let texts = Vec::from_iter(
+            paths
+                .iter()
+                .map(|path| fs::read_to_string(path).unwrap_or_default()),
+        );
+        let (first, second) = (format!("{start}a\nb\n"), format!("{start}c\n"));
+        assert_eq!(texts, [first.as_str(), &second, "torn", start, "", "", ""]);
     }
 }

@@ -1,11 +1,18 @@
 //! One line that an SDK of Antithesis wrote. Lines that are no assertions, such as its version and events, are passed over.
 
+use std::collections::BTreeMap;
+
 use partita_history::printable;
 use serde::Deserialize;
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 /// What the line of an assertion begins with.
 const START: &str = "{\"antithesis_assert\"";
+/// What every line of an SDK begins with, except for the program's own events.
+const ANY_START: &str = "{\"antithesis_";
+/// What follows the details where members are sorted, as by Rust's SDK.
+const AFTER_DETAILS: &str = ",\"display_type\":";
 /// The Go SDK fails this by itself in every program that is built without cgo. It says nothing about the system.
 const OF_THE_SDK: &str = "Go application under test compiled with CGO enabled";
 /// How many characters of each text are kept.
@@ -51,23 +58,23 @@ pub(super) struct Assertion {
     pub(super) details: Option<String>,
 }
 
-#[derive(Deserialize)]
-struct Line<'a> {
-    #[serde(borrow)]
-    antithesis_assert: Option<Written<'a>>,
+/// What a line holds.
+#[derive(Debug, Default)]
+pub(super) struct Parsed {
+    pub(super) assertions: Vec<Assertion>,
+    /// Whether it also has one that can't be read, and that may have failed.
+    pub(super) has_unreadable: bool,
 }
 
 #[derive(Deserialize)]
-struct Written<'a> {
-    assert_type: String,
-    hit: bool,
-    must_hit: bool,
-    condition: bool,
-    message: String,
-    location: Option<Location>,
+struct Line<'a> {
     #[serde(borrow)]
-    details: Option<&'a RawValue>,
+    antithesis_assert: Option<&'a RawValue>,
 }
+
+/// The members of an assertion that could be read, each as JSON. SDKs differ in their order.
+#[derive(Default)]
+struct Members<'a>(BTreeMap<&'a str, &'a str>);
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -77,70 +84,145 @@ struct Location {
     begin_line: Option<i64>,
 }
 
-/// The assertions in a line. A line that a kill has torn can have the whole line of another process behind it.
-pub(super) fn parse(mut line: &str) -> Vec<Assertion> {
-    let mut found = Vec::new();
-    loop {
+/// Reads a line with its line break. A line that a kill has torn can have the whole line of another process behind it.
+pub(super) fn parse(mut line: &str) -> Parsed {
+    let mut parsed = Parsed::default();
+    while !line.trim().is_empty() {
         let mut values = serde_json::Deserializer::from_str(line).into_iter::<Line<'_>>();
-        let next = match values.next() {
-            None => return found,
-            Some(Ok(whole)) => {
-                found.extend(whole.antithesis_assert.and_then(Written::understood));
-                values.byte_offset()
-            }
-            Some(Err(_)) => {
-                let mut starts = line.match_indices(START).map(|(at, _)| at);
+        let (written, is_torn, next) = match values.next() {
+            Some(Ok(whole)) => (
+                whole.antithesis_assert.map(RawValue::get),
+                false,
+                values.byte_offset(),
+            ),
+            _ => {
+                let mut starts = line.match_indices(ANY_START).map(|(at, _)| at);
                 let next = starts.find(|at| *at > 0).unwrap_or(line.len());
-                found.extend(without_details(&line[..next]));
-                next
+                let damaged = &line[..next];
+                let written = damaged.trim_start().strip_prefix(START);
+                (written, !damaged.ends_with('\n'), next)
             }
         };
+        if let Some(members) = written.map(Members::of).filter(|it| !it.is_of_the_sdk()) {
+            match members.assertion() {
+                Some(assertion) => parsed.assertions.push(assertion),
+                None => parsed.has_unreadable |= members.may_have_failed(is_torn),
+            }
+        }
         line = &line[next..];
     }
+    parsed
 }
 
-/// Whether a line that gave nothing was meant as an assertion.
-pub(super) fn is_assertion(line: &str) -> bool {
-    line.starts_with(START)
+/// The JSON value that a text begins with, and what follows it.
+fn first_value(text: &str) -> Option<(&str, &str)> {
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
+    let value = values.next()?.ok()?.get();
+    Some((value, text[values.byte_offset()..].trim_start()))
 }
 
-/// An assertion whose details, which come last, are torn, too long or no JSON. All that decides stands before them.
-fn without_details(line: &str) -> Option<Assertion> {
-    let (head, details) = line.split_once("\"details\":")?;
-    let head = format!("{head}\"details\":null}}}}");
-    let written = serde_json::from_str::<Line<'_>>(&head).ok()?.antithesis_assert?;
-    Some(Assertion {
-        details: Some(short(details.trim())),
-        ..written.understood()?
-    })
-}
+impl<'a> Members<'a> {
+    /// Details may be torn, cut short or no JSON. Then the members before them count, and those behind them.
+    fn of(text: &'a str) -> Members<'a> {
+        let mut members = Members::default();
+        let first = text.split_once('{').map_or("", |(_, first)| first);
+        if members.read(first).is_none()
+            && let Some(at) = text.rfind(AFTER_DETAILS)
+        {
+            members.read(&text[at + 1..]);
+        }
+        members
+    }
 
-impl Written<'_> {
-    fn understood(self) -> Option<Assertion> {
-        let (kind, held) = match (self.assert_type.as_str(), self.must_hit) {
-            _ if self.message == OF_THE_SDK => return None,
-            ("always", true) => (Kind::Always, self.condition),
-            ("always", false) => (Kind::AlwaysOrUnreachable, self.condition),
-            ("sometimes", _) => (Kind::Sometimes, self.condition),
+    /// Adds those that it lacks, up to the end of their object. `None` if it does not get there.
+    fn read(&mut self, mut text: &'a str) -> Option<()> {
+        loop {
+            let (name, rest) = first_value(text)?;
+            let (name, rest) = (name.trim_matches('"'), rest.strip_prefix(':')?);
+            // A number at the very end may lack digits.
+            let Some((value, rest)) = first_value(rest).filter(|(_, rest)| !rest.is_empty()) else {
+                if name == "details" {
+                    self.0.entry(name).or_insert(rest.trim());
+                }
+                return None;
+            };
+            self.0.entry(name).or_insert(value);
+            if rest.starts_with('}') {
+                return Some(());
+            }
+            text = rest.strip_prefix(',')?;
+        }
+    }
+
+    /// Python's SDK judges a condition by Python's rules, but writes the value itself.
+    fn truth(&self, name: &str) -> Option<bool> {
+        Some(match serde_json::from_str(self.0.get(name)?) {
+            Ok(Value::Null) => false,
+            Ok(Value::Bool(value)) => value,
+            Ok(Value::Number(number)) => number.as_f64() != Some(0.0),
+            Ok(Value::String(text)) => !text.is_empty(),
+            Ok(Value::Array(items)) => !items.is_empty(),
+            Ok(Value::Object(members)) => !members.is_empty(),
+            // Too deep or too large for a `Value`, and so not empty.
+            Err(_) => true,
+        })
+    }
+
+    /// A string, or else the JSON of what stands in its place.
+    fn text(&self, name: &str) -> Option<String> {
+        let json = self.0.get(name)?;
+        Some(serde_json::from_str(json).unwrap_or_else(|_| (*json).to_owned()))
+    }
+
+    fn is_of_the_sdk(&self) -> bool {
+        self.text("message").as_deref() == Some(OF_THE_SDK)
+    }
+
+    /// Declarations have none.
+    fn details(&self) -> Option<&'a str> {
+        let details = self.0.get("details").copied();
+        details.filter(|details| !"null".starts_with(details))
+    }
+
+    fn assertion(&self) -> Option<Assertion> {
+        let condition = self.truth("condition");
+        let (kind, held) = match (self.text("assert_type")?.as_str(), self.truth("must_hit")?) {
+            ("always", true) => (Kind::Always, condition?),
+            ("always", false) => (Kind::AlwaysOrUnreachable, condition?),
+            ("sometimes", _) => (Kind::Sometimes, condition?),
             ("reachability", true) => (Kind::Reachable, true),
             ("reachability", false) => (Kind::Unreachable, false),
             _ => return None,
         };
-        let location = self.location.unwrap_or_default();
+        let location = self.0.get("location");
+        let location = location.and_then(|json| serde_json::from_str::<Location>(json).ok());
+        let location = location.unwrap_or_default();
         let place = location.file.filter(|file| !file.is_empty()).map(|file| {
             let line = location.begin_line.map(|line| format!(":{line}"));
             let function = location.function.filter(|name| !name.is_empty());
             let function = function.map(|name| format!(" ({name})"));
             short(&[file, line.unwrap_or_default(), function.unwrap_or_default()].concat())
         });
-        let details = self.details.map(RawValue::get).filter(|details| *details != "{}");
         Some(Assertion {
             kind,
-            message: short(&self.message),
-            held: self.hit.then_some(held),
+            message: short(&self.text("message")?),
+            held: self.truth("hit")?.then_some(held),
             place,
-            details: details.map(short),
+            details: self.details().filter(|details| *details != "{}").map(short),
         })
+    }
+
+    /// Whether members that make no assertion leave a doubt. Kills tear lines of correct systems too, so a torn one must show that
+    /// its condition was reached and false.
+    fn may_have_failed(&self, is_torn: bool) -> bool {
+        let (condition, hit) = (self.truth("condition"), self.truth("hit"));
+        if self.text("assert_type").as_deref() == Some("sometimes") || hit == Some(false) {
+            false
+        } else if is_torn {
+            condition == Some(false) && (hit.is_some() || self.details().is_some())
+        } else {
+            condition != Some(true)
+        }
     }
 }
 
@@ -171,7 +253,7 @@ pub(super) mod tests {
     }
 
     fn outcomes(line: &str) -> Vec<(Kind, Option<bool>)> {
-        parse(line).into_iter().map(|it| (it.kind, it.held)).collect()
+        Vec::from_iter(parse(line).assertions.iter().map(|it| (it.kind, it.held)))
     }
 
     #[test]
@@ -190,7 +272,7 @@ pub(super) mod tests {
             assert_eq!(outcomes(&line(kind, "m", Some(held))), [(kind, Some(held))]);
             assert_eq!(outcomes(&line(kind, "m", None)), [(kind, None)]);
         }
-        let read = &parse(&line(Always, r"a\u001b[2J", Some(false)))[0];
+        let read = &parse(&line(Always, r"a\u001b[2J", Some(false))).assertions[0];
         assert_eq!(read.message, r"a\u{1b}[2J");
         assert_eq!(read.place.as_deref(), Some("log.go:41 (put)"));
         assert_eq!(read.details.as_deref(), Some(r#"{"term":3}"#));
@@ -202,12 +284,62 @@ pub(super) mod tests {
         for other in [
             line(Kind::Always, OF_THE_SDK, Some(false)),
             format!(r#"{{"an event":{failed}}}"#),
-            failed.replace("\"always\"", "\"eventually\""),
-            failed.replace("\"condition\":false,", ""),
             r#"{"antithesis_sdk":{"sdk_version":"0.9.0"}}"#.to_owned(),
             "ä [1] no JSON".to_owned(),
         ] {
             assert_eq!(outcomes(&other), [], "{other}");
+            assert!(!parse(&format!("{other}\n")).has_unreadable, "{other}");
+        }
+    }
+
+    #[test]
+    fn a_condition_of_any_type_is_judged_as_python_does() {
+        let failed = line(Kind::Always, "m", Some(false));
+        let falsy = ["null", "0", "-0.0", "\"\"", "[]", "{ }"].map(|json| (json, false));
+        let truthy = ["1", "0.5", "\"false\"", "[0]", "{\"a\":null}", "1e999"].map(|json| (json, true));
+        for (json, held) in falsy.into_iter().chain(truthy) {
+            let written = failed.replace("\"condition\":false", &format!("\"condition\": {json}"));
+            assert_eq!(outcomes(&written), [(Kind::Always, Some(held))], "{json}");
+        }
+    }
+
+    #[test]
+    fn an_odd_member_hides_no_failure() {
+        let failed = line(Kind::Always, "m", Some(false)) + "\n";
+        for (old, new) in [(":41", ":\"41\""), ("\"m\"", "7"), ("\"m\"", r#""\ud800""#)] {
+            let odd = failed.replace(old, new);
+            assert_eq!(outcomes(&odd), [(Kind::Always, Some(false))], "{odd}");
+        }
+        for (old, new) in [
+            ("\"always\"", "\"eventually\""),
+            ("\"condition\":false,", ""),
+            (":41", ":4 1"),
+        ] {
+            assert!(parse(&failed.replace(old, new)).has_unreadable, "{new}");
+        }
+    }
+
+    /// As Rust's SDK writes it.
+    pub(in crate::run::assertions) fn sorted(held: Option<bool>, details: &str) -> String {
+        let (hit, condition) = (held.is_some(), held == Some(true));
+        format!(
+            r#"{START}:{{"assert_type":"always","condition":{condition},"details":{details},"display_type":"Always","hit":{hit},"id":"m","location":{{"file":"log.rs"}},"message":"m","must_hit":true}}}}"#
+        )
+    }
+
+    #[test]
+    fn of_torn_lines_with_sorted_members_only_a_failure_leaves_a_doubt() {
+        for (held, details) in [
+            (None, "null"),
+            (Some(true), "{\"a\":1}"),
+            (Some(false), "{\"a\":1}"),
+        ] {
+            let whole = sorted(held, details);
+            for end in whole.find(details).unwrap() + 1..=whole.len() {
+                let parsed = parse(&whole[..end]);
+                let has_failed = parsed.assertions.iter().any(|it| it.held == Some(false));
+                assert_eq!(has_failed || parsed.has_unreadable, held == Some(false), "{end}");
+            }
         }
     }
 
@@ -219,6 +351,7 @@ pub(super) mod tests {
         );
         for end in 0..=held.len() {
             assert!(!outcomes(&held[..end]).contains(&(Kind::Always, Some(false))));
+            assert!(!parse(&held[..end]).has_unreadable, "{end}");
             let joined = outcomes(&format!("{}{failed}", &held[..end]));
             assert_eq!(joined.last(), Some(&(Kind::Unreachable, Some(false))), "{end}");
         }

@@ -147,5 +147,9 @@ fn follow(
         }
     }
     nodes.iter().try_for_each(|node| node.read_all(&mut tally))?;
+    for node in nodes {
+        // It only tidies up, so its failure must not cost the verdict.
+        let _ = node.join_scattered_lines();
+    }
     Ok(tally)
 }

@@ -21,8 +21,8 @@ pub(crate) struct Tally {
     failed: BTreeMap<Name, Failure>,
     /// Whether some did not fit into `seen`.
     has_more: bool,
-    /// A node that wrote an assertion too long to be read.
-    pub(super) overlong: Option<String>,
+    /// A node that wrote an assertion that can't be read.
+    pub(super) unreadable: Option<String>,
 }
 
 #[derive(Debug)]
@@ -74,9 +74,9 @@ impl Tally {
         failed.sort_by_key(|failure| failure.order);
         let told = named(failed.iter().map(|failure| failure.describe()));
         let coverage = self.describe_coverage();
-        Some(match (failed.len(), &self.overlong) {
+        Some(match (failed.len(), &self.unreadable) {
             (0, Some(node)) => CheckOutcome::Undecided(format!(
-                "{node} wrote an assertion that is too long to be read, and it may have failed: give it fewer details"
+                "{node} wrote an assertion that may have failed, but is torn or can't be read: look at it in `nodes/{node}/assertions`"
             )),
             (0, None) if self.seen.is_empty() => return None,
             (0, None) => {
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     fn add(tally: &mut Tally, node: &str, kind: Kind, message: &str, held: Option<bool>) {
-        tally.add(node, parse(&line(kind, message, held)).remove(0));
+        tally.add(node, parse(&line(kind, message, held)).assertions.remove(0));
     }
 
     #[test]
