@@ -23,7 +23,8 @@ if not (found and found.origin):
     exec(compile(source, "<partita>", "exec"), module.__dict__)
 runpy.run_path(sys.argv[0], run_name="__main__")
 "#;
-const PYTHON_PACKAGE: &str = include_str!("../../bindings/python/partita/script.py");
+/// A link to the package's file, because maturin moves the package elsewhere in a source distribution.
+const PYTHON_PACKAGE: &str = include_str!("script.py");
 
 /// Ends its own process group once its standard input closes. `go run` has a child, which no signal of a dying parent reaches.
 const WATCHDOG: &str = "trap '' QUIT; read _; kill -9 0";
