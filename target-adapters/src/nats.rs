@@ -32,7 +32,7 @@ mod status_observer;
 use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use administrator::NatsAdministrator;
@@ -48,7 +48,7 @@ use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;
 use crate::{
     Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, ClusterOptions, Node, Observer,
-    Options, Program, RunDefaults, Start, Target, executable, http,
+    Options, Program, Remark, RunDefaults, Start, Target, executable, http,
 };
 
 /// NATS JetStream. It has no downgrades: an older server can't read the files of a newer one.
@@ -61,6 +61,8 @@ pub(crate) struct Nats {
     names: Option<Arc<ServerNames>>,
     /// The cluster's folder that no fault touches.
     shared: Option<PathBuf>,
+    /// The version of a program that was started, and that syncs less than this variant promises.
+    half_synced: OnceLock<String>,
 }
 
 pub(crate) static PLAIN: Nats = Nats {
@@ -69,6 +71,7 @@ pub(crate) static PLAIN: Nats = Nats {
     is_synced: false,
     names: None,
     shared: None,
+    half_synced: OnceLock::new(),
 };
 
 pub(crate) static SYNCED: Nats = Nats {
@@ -77,6 +80,7 @@ pub(crate) static SYNCED: Nats = Nats {
     is_synced: true,
     names: None,
     shared: None,
+    half_synced: OnceLock::new(),
 };
 
 /// The stream, and the first word of all its subjects.
@@ -90,6 +94,8 @@ const PROGRAM: &str = "/usr/sbin/nats-server";
 const CONFIGURATION: &str = "nats.conf";
 /// The first release with `sync_interval`.
 const SYNCS_SINCE: [u32; 2] = [2, 10];
+/// The first in which that reaches Raft's logs and votes. Earlier ones are still worth testing.
+const SYNCS_RAFT_SINCE: [u32; 3] = [2, 10, 23];
 /// Operations a second on lists. A read takes a request for each item.
 const LIST_RATE: f64 = 200.0;
 
@@ -165,6 +171,9 @@ impl Target for Nats {
         data: &Path,
         start: Start,
     ) -> Vec<String> {
+        if self.is_synced && release(program).as_slice() < SYNCS_RAFT_SINCE.as_slice() {
+            let _ = self.half_synced.set(program.version.clone());
+        }
         let others = cluster.iter().filter(|other| *other != node);
         let routes: Vec<_> = others.map(|other| format!("nats://{}", other.peer)).collect();
         let mut command = vec![program.path.display().to_string()];
@@ -183,6 +192,16 @@ impl Target for Nats {
         }
         command.extend(["--jetstream".into(), "--no_advertise".into()]);
         command
+    }
+
+    fn remarks(&self) -> Vec<Remark> {
+        let [major, minor, patch] = SYNCS_RAFT_SINCE;
+        Vec::from_iter(self.half_synced.get().map(|version| {
+            Remark::Hint(format!(
+                "{version} does not sync its Raft logs and votes, whatever `sync_interval` says. If a power cut came before \
+                 the violation, this may be that bug, which {major}.{minor}.{patch} has fixed."
+            ))
+        }))
     }
 
     /// Creates the stream, which is idempotent.
@@ -237,6 +256,7 @@ impl Nats {
         Arc::new(Nats {
             names,
             shared,
+            half_synced: OnceLock::new(),
             ..*self
         })
     }
@@ -252,9 +272,7 @@ impl Nats {
 
     /// The program, unless it is too old for this variant.
     fn accept(&self, program: Program) -> Result<Program, String> {
-        let numbers = program.version.trim_start_matches("NATS ").split('.');
-        let release: Vec<u32> = numbers.map_while(|number| number.parse().ok()).collect();
-        if self.is_synced && release.as_slice() < SYNCS_SINCE.as_slice() {
+        if self.is_synced && release(&program).as_slice() < SYNCS_SINCE.as_slice() {
             let ([major, minor], path) = (SYNCS_SINCE, program.path.display());
             return Err(format!(
                 "`nats:synced` needs NATS {major}.{minor} or later for `sync_interval`, and `{path}` is {}: \
@@ -264,6 +282,12 @@ impl Nats {
         }
         Ok(program)
     }
+}
+
+/// The numbers of a program's version.
+fn release(program: &Program) -> Vec<u32> {
+    let numbers = program.version.trim_start_matches("NATS ").split(['.', '-']);
+    numbers.map_while(|number| number.parse().ok()).collect()
 }
 
 /// An error of JetStream's API.
@@ -340,6 +364,24 @@ mod tests {
         assert_eq!((value("--addr"), value("--port")), ("10.0.0.2", "8000"));
         assert_eq!(value("--http_port"), "8001");
         assert_eq!(value("--store_dir"), "/data/nats");
+    }
+
+    #[test]
+    fn a_violation_names_a_release_that_does_not_sync_raft() {
+        let cluster = crate::tests::cluster();
+        for (target, version, hints) in [
+            (&SYNCED, "2.10.22", 1),
+            (&SYNCED, "2.10.23", 0),
+            (&SYNCED, "2.10.24-RC.1", 0),
+            (&SYNCED, "2.11.0", 0),
+            (&PLAIN, "2.10.22", 0),
+        ] {
+            let (path, version) = (PROGRAM.into(), format!("NATS {version}"));
+            let (program, instance) = (Program { path, version }, target.instance(None));
+            let (options, data) = (Options::default(), Path::new("/data"));
+            instance.command(&program, &options, &cluster, &cluster[0], data, Start::Member);
+            assert_eq!(instance.remarks().len(), hints, "{}", program.version);
+        }
     }
 
     #[test]
