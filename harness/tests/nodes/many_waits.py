@@ -2,6 +2,7 @@
 """A node for `unique-ids` whose ids show all that a seed must decide. Its arguments name habits."""
 
 import ctypes
+import errno
 import fcntl
 import json
 import multiprocessing
@@ -15,6 +16,7 @@ import subprocess
 import sys
 import threading
 import time
+import uuid
 
 habits = sys.argv[1:]
 lock = threading.Lock()
@@ -120,6 +122,45 @@ def check_waits():
     assert subprocess.run("cat", input=b"x" * 300_000, capture_output=True, check=True).stdout == b"x" * 300_000
 
 
+def check_restart():
+    """A wait without a timeout outlasts a signal exactly if its handler asks for that."""
+    libc, semaphore = ctypes.CDLL(None), ctypes.create_string_buffer(32)
+    signal.signal(signal.SIGALRM, lambda *_: None)
+
+    def post():
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM])
+        time.sleep(0.05)
+        libc.sem_post(semaphore)
+
+    for interrupts, result in (False, 0), (True, -1):
+        signal.siginterrupt(signal.SIGALRM, interrupts)
+        libc.sem_init(semaphore, 0, 0)
+        poster = threading.Thread(target=post)
+        poster.start()
+        signal.setitimer(signal.ITIMER_REAL, 0.02)
+        assert libc.sem_wait(semaphore) == result
+        poster.join()
+
+
+def check_newer_kernels():
+    """What virtual time does not know is not there."""
+    libc, word = ctypes.CDLL(None, use_errno=True), ctypes.c_uint(0)
+    futex_wait, of_32_bits = 455, 2
+    arguments = map(ctypes.c_long, [0, 0xFFFFFFFF, of_32_bits, 0, 0])
+    assert libc.syscall(futex_wait, ctypes.byref(word), *arguments) == -1 and ctypes.get_errno() == errno.ENOSYS
+    vdso = ctypes.CDLL("linux-vdso.so.1")
+    assert hasattr(vdso, "__vdso_time") and not hasattr(vdso, "__vdso_futex_robust_list64_try_unlock")
+
+
+def random_texts():
+    pieces = [bytearray(3) for _ in range(4)]
+    with open("/dev/urandom", "rb") as file, open("/proc/sys/kernel/random/uuid") as line:
+        assert os.readv(file.fileno(), pieces[:2]) == os.preadv(file.fileno(), pieces[2:], 0) == 6
+        text = line.read()
+        assert text == f"{uuid.UUID(text.strip(), version=4)}\n"
+        return [b"".join(pieces).hex(), os.pread(file.fileno(), 4, 0).hex(), text]
+
+
 def generate(request):
     order = []
     threads = [threading.Timer(random.random() / 100, order.append, [number]) for number in range(3)]
@@ -131,7 +172,7 @@ def generate(request):
         logging.warning("%s waits for %s", time.time(), threads)
     for thread in threads:
         thread.join()
-    seen = [order, time.time_ns(), os.getpid(), os.getcwd(), os.urandom(4).hex(), hash("text")]
+    seen = [order, time.time_ns(), os.getpid(), os.getcwd(), os.urandom(4).hex(), hash("text"), random_texts()]
     if "addresses" in habits:
         seen.append(id(object()))
     if "repeats" in habits:
@@ -163,6 +204,8 @@ def main():
         if request["body"]["type"] == "init":
             if "waits" in habits:
                 check_waits()
+                check_restart()
+                check_newer_kernels()
             send(request, type="init_ok")
         elif "stamps" in habits:
             send(request, type="generate_ok", id=[request["dest"], time.time_ns()])

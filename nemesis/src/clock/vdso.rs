@@ -183,15 +183,23 @@ impl Image {
 }
 
 /// Replaces every function of the vDSO at this address, in a process whose program has not begun. `entry` says where in `code`
-/// the function of a name begins.
-pub(crate) fn redirect(pid: i32, address: u64, code: &[u8], entry: fn(&str) -> usize) -> io::Result<()> {
+/// the function of a name begins. One that it does not know is taken off the list.
+pub(crate) fn redirect(
+    pid: i32,
+    address: u64,
+    code: &[u8],
+    entry: fn(&str) -> Option<usize>,
+) -> io::Result<()> {
     debug_assert!(code.len() <= LENGTH);
     let image = Image::own().map_err(io::Error::other)?;
     let mut bytes = image.bytes.clone();
     bytes[image.site..][..code.len()].copy_from_slice(code);
     for function in image.symbols.iter().filter(|symbol| symbol.length > 0) {
-        let begin = (image.site + entry(&function.name)) as u64;
-        bytes[function.listed_at..][..8].copy_from_slice(&begin.to_le_bytes());
+        match entry(&function.name).map(|entry| (image.site + entry) as u64) {
+            Some(begin) => bytes[function.listed_at..][..8].copy_from_slice(&begin.to_le_bytes()),
+            // Its section stands before its address. Loaders pass over a symbol that has neither.
+            None => bytes[function.listed_at - 2..][..10].fill(0),
+        }
     }
     let memory = File::options().write(true).open(format!("/proc/{pid}/mem"))?;
     memory.write_all_at(&bytes, address)

@@ -51,21 +51,22 @@ const CODE: [u8; 0x89] = [
     0xb8, 0xe5, 0, 0, 0, 0xeb, 0xb3,            // mov eax, SYS_clock_getres; jmp call
     // 0x7a, getcpu
     0xb8, 0x35, 0x01, 0, 0, 0xeb, 0xac,         // mov eax, SYS_getcpu; jmp call
-    // 0x81, any other function, such as getrandom
+    // 0x81, getrandom
     0x48, 0xc7, 0xc0, 0xda, 0xff, 0xff, 0xff,   // mov rax, -ENOSYS
     0xc3,                                       // ret
 ];
 
-/// Where in our code a function of the vDSO begins.
-fn entry(name: &str) -> usize {
-    match name.trim_start_matches("__vdso_") {
+/// Where in our code a function of the vDSO begins. Programs don't find any other, and do without it as on older kernels.
+fn entry(name: &str) -> Option<usize> {
+    Some(match name.trim_start_matches("__vdso_") {
         "clock_gettime" => 0,
         "gettimeofday" => 0x30,
         "time" => 0x58,
         "clock_getres" => 0x73,
         "getcpu" => 0x7a,
-        _ => 0x81,
-    }
+        "getrandom" => 0x81,
+        _ => return None,
+    })
 }
 
 /// The kind of a clock. Those of processor time run like the monotonic one.

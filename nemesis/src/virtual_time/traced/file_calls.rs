@@ -1,6 +1,6 @@
 //! The system calls that read, write or poll descriptors. We look at a copy of each, and let a call go on once it can't block.
 
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd as _, OwnedFd};
 
 use nix::errno::Errno;
 use nix::libc;
@@ -8,13 +8,13 @@ use nix::poll::PollFlags;
 use nix::sys::socket::sockopt::{self, ReceiveTimeout};
 use nix::sys::socket::{SockType, getsockopt};
 use nix::sys::time::TimeValLike as _;
-use rustix::fs::{FileType, OFlags, fcntl_getfl, fstat, makedev};
+use rustix::fs::{FileType, OFlags, SeekFrom, Stat, fcntl_getfl, fstat, makedev, seek, tell};
 
-use super::state::Call;
+use super::state::{Call, RANDOM_MAX};
 use super::waits::{Answer, Awaited, Files, PipeWrite, Wait};
 use crate::virtual_time::{MICROSECOND, Time};
 
-/// The most descriptors of a poll, and pieces of a write. The kernel refuses more pieces.
+/// The most descriptors of a poll, and pieces of a read or a write. The kernel refuses more pieces.
 const FILES_MAX: u64 = 1 << 16;
 const PIECES_MAX: u64 = 1 << 10;
 /// The most bytes of one write. Callers must expect that fewer are written than they ask for.
@@ -24,25 +24,59 @@ fn is_blocking(file: &OwnedFd) -> bool {
     fcntl_getfl(file).is_ok_and(|flags| !flags.contains(OFlags::NONBLOCK))
 }
 
+/// A file that the kernel fills with random bytes.
+#[derive(Clone, Copy)]
+enum RandomFile {
+    /// /dev/random and /dev/urandom
+    Bytes,
+    Uuid,
+}
+
+impl RandomFile {
+    fn of(file: &OwnedFd, status: &Stat) -> Option<RandomFile> {
+        match FileType::from_raw_mode(status.st_mode) {
+            FileType::CharacterDevice => {
+                let is_random = [makedev(1, 8), makedev(1, 9)].contains(&status.st_rdev);
+                is_random.then_some(RandomFile::Bytes)
+            }
+            // Files in /proc have no size.
+            FileType::RegularFile if status.st_size == 0 => {
+                let path = std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?;
+                (path.as_os_str() == "/proc/sys/kernel/random/uuid").then_some(RandomFile::Uuid)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// A line with the UUID of version 4 that has these 16 random bytes (RFC 9562).
+fn uuid(random: &[u8]) -> String {
+    let piece = |(at, byte): (usize, &u8)| match at {
+        6 => format!("-{:02x}", byte & 0x0f | 0x40),
+        8 => format!("-{:02x}", byte & 0x3f | 0x80),
+        4 | 10 => format!("-{byte:02x}"),
+        _ => format!("{byte:02x}"),
+    };
+    String::from_iter(random.iter().enumerate().map(piece)) + "\n"
+}
+
 impl Call<'_> {
-    /// `buffer` is the address and the length of a plain `read`, and `flags` are those of `recv`.
+    /// Each piece is an address and a length. Calls for sockets name none, but the `flags` of `recv`.
     pub(super) fn read(
         &mut self,
         descriptor: u64,
-        buffer: Option<(u64, u64)>,
+        pieces: Option<&[[u64; 2]]>,
         flags: i32,
     ) -> nix::Result<Answer> {
         let file = self.file(descriptor)?;
         let status = fstat(&file).map_err(|_| Errno::EBADF)?;
-        match (FileType::from_raw_mode(status.st_mode), buffer) {
-            (FileType::RegularFile | FileType::Directory, _) | (_, Some((_, 0))) => return Ok(Answer::Pass),
-            // /dev/random and /dev/urandom
-            (FileType::CharacterDevice, Some((address, length)))
-                if [makedev(1, 8), makedev(1, 9)].contains(&status.st_rdev) =>
-            {
-                return self.random(address, length);
-            }
-            _ => {}
+        if let Some((source, pieces)) = RandomFile::of(&file, &status).zip(pieces) {
+            return self.read_random(source, &file, pieces, None);
+        }
+        let kind = FileType::from_raw_mode(status.st_mode);
+        let wants_nothing = pieces.is_some_and(|pieces| pieces.iter().all(|&[_, length]| length == 0));
+        if matches!(kind, FileType::RegularFile | FileType::Directory) || wants_nothing {
+            return Ok(Answer::Pass);
         }
         let blocks = is_blocking(&file) && flags & libc::MSG_DONTWAIT == 0;
         let timeout =
@@ -61,7 +95,55 @@ impl Call<'_> {
         })
     }
 
-    pub(super) fn write_pieces(&mut self, descriptor: u64, address: u64, count: u64) -> nix::Result<Answer> {
+    /// A read at an offset. Files that could block have none.
+    pub(super) fn read_at(
+        &mut self,
+        descriptor: u64,
+        pieces: &[[u64; 2]],
+        offset: u64,
+    ) -> nix::Result<Answer> {
+        let file = self.file(descriptor)?;
+        let status = fstat(&file).map_err(|_| Errno::EBADF)?;
+        match RandomFile::of(&file, &status) {
+            Some(source) => self.read_random(source, &file, pieces, Some(offset)),
+            None => Ok(Answer::Pass),
+        }
+    }
+
+    fn read_random(
+        &mut self,
+        source: RandomFile,
+        file: &OwnedFd,
+        pieces: &[[u64; 2]],
+        offset: Option<u64>,
+    ) -> nix::Result<Answer> {
+        let wanted = pieces.iter().map(|&[_, length]| length.min(RANDOM_MAX));
+        let wanted = wanted.sum::<u64>().min(RANDOM_MAX) as usize;
+        let bytes = match source {
+            _ if wanted == 0 => Vec::new(),
+            RandomFile::Bytes => self.node.random_bytes(wanted),
+            RandomFile::Uuid => {
+                // Our copy of the descriptor shares its position.
+                let from = offset.or(tell(file).ok()).unwrap_or(0) as usize;
+                let text = uuid(&self.node.random_bytes(16));
+                let bytes = Vec::from_iter(text.bytes().skip(from).take(wanted));
+                if offset.is_none() {
+                    let _ = seek(file, SeekFrom::Current(bytes.len() as i64));
+                }
+                bytes
+            }
+        };
+        let mut rest = &bytes[..];
+        for &[address, length] in pieces {
+            let (piece, behind) = rest.split_at(rest.len().min(length as usize));
+            self.tracee.write(address, piece)?;
+            rest = behind;
+        }
+        Ok(Answer::Return(bytes.len() as i64))
+    }
+
+    /// The addresses and lengths in a list of `struct iovec`.
+    pub(super) fn pieces(&self, address: u64, count: u64) -> nix::Result<Vec<[u64; 2]>> {
         if count > PIECES_MAX {
             return Err(Errno::EINVAL);
         }
@@ -70,8 +152,7 @@ impl Call<'_> {
                 .read_words(address + 16 * at)
                 .map(|piece| piece.map(i64::cast_unsigned))
         };
-        let pieces = (0..count).map(piece).collect::<nix::Result<Vec<_>>>()?;
-        self.write(descriptor, &pieces)
+        (0..count).map(piece).collect()
     }
 
     /// Each piece is an address and a length.

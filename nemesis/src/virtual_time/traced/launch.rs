@@ -36,6 +36,11 @@ pub(crate) struct Launch {
 
 /// Returns the process, which has stopped before the first instruction of its program, and its standard input and output.
 pub(super) fn launch(launch: &Launch, calls: &[c_long]) -> io::Result<(Tracee, ChildStdin, ChildStdout)> {
+    // Containers allow ptrace and refuse this. Without it every wait for a descriptor would look like the node's fault.
+    if let Some(why) = crate::tcp_table::why_unreachable() {
+        let text = format!("virtual time must look at the nodes' descriptors, but {why}");
+        return Err(io::Error::other(text));
+    }
     let text = |text: &OsStr| CString::new(text.as_bytes());
     let program = which::which(&launch.program).unwrap_or_else(|_| launch.program.clone());
     let words = launch.arguments.iter().map(OsStr::new);

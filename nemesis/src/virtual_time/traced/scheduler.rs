@@ -230,7 +230,15 @@ impl Traced {
         thread.registers = registers;
         let number = registers.orig_rax as libc::c_long;
         // Reads don't count, since a print may have to load a module first.
-        self.busy.calls += u32::from(number != libc::SYS_read);
+        self.busy.calls += u32::from(
+            ![
+                libc::SYS_read,
+                libc::SYS_pread64,
+                libc::SYS_preadv,
+                libc::SYS_preadv2,
+            ]
+            .contains(&number),
+        );
         if self.busy.calls > SLICE_CALLS {
             (self.busy.calls, self.busy.until) = (0, now + SLICE_PAUSE);
             thread.wait = Some(Wait::on(Awaited::Slice, Some(self.busy.until)));

@@ -24,6 +24,8 @@ const TIMER_SLACK: Time = 50 * MICROSECOND;
 const IDLE_FREE: u32 = 16;
 /// The longest that a thread which polls is put off.
 const NAP_MAX: Time = 4 * MILLISECOND;
+/// The most random bytes that one call gets. Callers must expect fewer than they ask for.
+pub(super) const RANDOM_MAX: u64 = 1 << 20;
 
 /// Dropping it kills all its processes, and waits until they are gone.
 #[derive(Debug)]

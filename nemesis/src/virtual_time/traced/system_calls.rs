@@ -5,7 +5,7 @@
 use nix::libc::{self, c_long};
 
 use super::clock_page::{kind, timespec};
-use super::state::{Call, TimerId};
+use super::state::{Call, RANDOM_MAX, TimerId};
 use super::waits::{Answer, Awaited, Wait, error};
 use crate::clock::ClockKind;
 use crate::procfs;
@@ -15,18 +15,25 @@ use crate::virtual_time::{MICROSECOND, MILLISECOND, SECOND, Time};
 const PROCESSORS: u8 = 0b11;
 /// Polling the clock counts as so much idling, each time that the readings of its page are used up.
 const CLOCK_IDLING: u32 = 8;
-/// The most random bytes that one call gets. Callers must expect fewer than they ask for.
-pub(super) const RANDOM_MAX: u64 = 1 << 20;
+
+/// Those of libc, and those of Linux 6.7 that it lacks.
+#[expect(non_upper_case_globals, reason = "named as in libc")]
+mod numbers {
+    pub(super) use nix::libc::*;
+    pub(super) const SYS_futex_wake: c_long = 454;
+    pub(super) const SYS_futex_wait: c_long = 455;
+    pub(super) const SYS_futex_requeue: c_long = 456;
+}
 
 /// Defines the list of the calls that stop a thread, and [`handle`].
 macro_rules! calls {
     (|$call:ident, $arguments:pat_param| $($($name:ident)|+ => $answer:expr,)*) => {
-        pub(super) const HANDLED: &[c_long] = &[$($(libc::$name),+),*];
+        pub(super) const HANDLED: &[c_long] = &[$($(numbers::$name),+),*];
 
         pub(super) fn handle($call: &mut Call<'_>, number: c_long, arguments: [u64; 6]) -> nix::Result<Answer> {
             let $arguments = arguments;
             Ok(match number {
-                $($(libc::$name)|+ => $answer,)*
+                $($(numbers::$name)|+ => $answer,)*
                 _ => Answer::Pass,
             })
         }
@@ -35,12 +42,20 @@ macro_rules! calls {
 
 calls! { |call, [a, b, c, d, e, f]|
     SYS_futex => call.futex(a, b as i32, c as u32, d, f as u32)?,
-    SYS_read => call.read(a, Some((b, c)), 0)?,
-    SYS_readv | SYS_accept | SYS_accept4 => call.read(a, None, 0)?,
+    SYS_read => call.read(a, Some(&[[b, c]]), 0)?,
+    SYS_readv => call.read(a, Some(&call.pieces(b, c)?), 0)?,
+    SYS_pread64 => call.read_at(a, &[[b, c]], d)?,
+    SYS_preadv => call.read_at(a, &call.pieces(b, c)?, d)?,
+    SYS_preadv2 => match d {
+        u64::MAX if f as i32 & libc::RWF_NOWAIT != 0 => call.read(a, Some(&call.pieces(b, c)?), libc::MSG_DONTWAIT)?,
+        u64::MAX => call.read(a, Some(&call.pieces(b, c)?), 0)?,
+        _ => call.read_at(a, &call.pieces(b, c)?, d)?,
+    },
+    SYS_accept | SYS_accept4 => call.read(a, None, 0)?,
     SYS_recvfrom => call.read(a, None, d as i32)?,
     SYS_recvmsg => call.read(a, None, c as i32)?,
     SYS_write => call.write(a, &[[b, c]])?,
-    SYS_writev => call.write_pieces(a, b, c)?,
+    SYS_writev => call.write(a, &call.pieces(b, c)?)?,
     SYS_epoll_wait => call.epoll(a, milliseconds(d), 0)?,
     SYS_epoll_pwait => call.epoll(a, milliseconds(d), e)?,
     SYS_epoll_pwait2 => call.epoll(a, call.duration(d, 1)?, e)?,
@@ -128,7 +143,7 @@ calls! { |call, [a, b, c, d, e, f]|
     // Our copy of such a descriptor would show our own signals.
     SYS_signalfd | SYS_signalfd4 => Answer::Unknown("signalfd"),
     // Through these the kernel would act on its own. Programs do without them, as on older kernels.
-    SYS_io_uring_setup | SYS_rseq | SYS_futex_waitv => error(libc::ENOSYS),
+    SYS_io_uring_setup | SYS_rseq | SYS_futex_waitv | SYS_futex_wake | SYS_futex_wait | SYS_futex_requeue => error(libc::ENOSYS),
 }
 
 /// A timeout of `poll`.
@@ -138,7 +153,7 @@ fn milliseconds(argument: u64) -> Option<Time> {
 }
 
 impl Call<'_> {
-    pub(super) fn random(&mut self, address: u64, length: u64) -> nix::Result<Answer> {
+    fn random(&mut self, address: u64, length: u64) -> nix::Result<Answer> {
         let bytes = self.node.random_bytes(length.min(RANDOM_MAX) as usize);
         self.tracee.write(address, &bytes)?;
         Ok(Answer::Return(bytes.len() as i64))
@@ -196,7 +211,7 @@ impl Call<'_> {
             }
             Ok(Answer::Return(woken as i64))
         };
-        let (clock, bits) = match operation & libc::FUTEX_CMD_MASK {
+        let (clock, bits) = match operation & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
             libc::FUTEX_WAKE => return wake(value as usize, u32::MAX),
             libc::FUTEX_WAKE_BITSET => return wake(value as usize, bits),
             // A waiter must expect to be woken for nothing.
@@ -209,7 +224,9 @@ impl Call<'_> {
             // glibc tries this to see whether the kernel has such futexes.
             libc::FUTEX_UNLOCK_PI => return Ok(Answer::Pass),
             libc::FUTEX_WAKE_OP => return Ok(Answer::Unknown("futex with FUTEX_WAKE_OP")),
-            _ => return Ok(Answer::Unknown("futex with priority inheritance")),
+            ..=libc::FUTEX_LOCK_PI2 => return Ok(Answer::Unknown("futex with priority inheritance")),
+            // As a kernel does that is older than this operation or flag.
+            _ => return Ok(error(libc::ENOSYS)),
         };
         if self.tracee.read_u32(address)? != value {
             return Ok(error(libc::EAGAIN));

@@ -175,7 +175,8 @@ impl Wait {
             }
             (Awaited::Sleep(_), _) => Some(0),
             (Awaited::Futex { .. }, Wakeup::Timeout) => failure(libc::ETIMEDOUT),
-            (Awaited::Futex { .. }, _) => failure(libc::EINTR),
+            // Without a timeout, `SA_RESTART` decides whether it fails (signal(7)).
+            (Awaited::Futex { .. }, _) => self.until.and(failure(libc::EINTR)),
             (Awaited::Signal(_), Wakeup::Timeout) => failure(libc::EAGAIN),
             (Awaited::Files(files), _) => {
                 if let Some((address, unit)) = files.time_left {
