@@ -13,7 +13,7 @@ function visible(text) {
 function fillIn(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes || {})) {
     if (typeof value === "function") element.addEventListener(name, value);
-    else if (value !== null && value !== undefined && value !== false) element.setAttribute(name, String(value));
+    else if (value !== null && value !== undefined && value !== false) element.setAttribute(name, /^(title|alt|aria-label)$/.test(name) ? visible(String(value)) : String(value));
   }
   for (const child of children.flat(3)) {
     if (child === null || child === undefined || child === false) continue;

@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use partita_history::is_printable;
 use sha2::{Digest, Sha256};
 
 use crate::load_run::Run;
@@ -91,13 +92,13 @@ fn image(svg: &str) -> String {
     format!("<img alt=\"The order, drawn\" src=\"data:image/svg+xml;base64,{data}\">")
 }
 
-/// Escapes JSON for a script element. These characters occur only inside strings.
+/// Escapes JSON for a script element, and for whoever looks at the file itself. These characters occur only inside strings.
 fn escape_json(json: &str) -> String {
     let mut out = String::with_capacity(json.len());
     for char in json.chars() {
-        match char {
-            '<' | '>' | '&' | '\u{2028}' | '\u{2029}' => out.push_str(&format!("\\u{:04x}", u32::from(char))),
-            _ => out.push(char),
+        match matches!(char, '<' | '>' | '&') || !is_printable(char) {
+            true => out.push_str(&format!("\\u{:04x}", u32::from(char))),
+            false => out.push(char),
         }
     }
     out

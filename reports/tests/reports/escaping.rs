@@ -21,7 +21,8 @@ fn nothing_hostile_becomes_markup() {
         "the data does not end its element"
     );
     assert_eq!(page.matches("<script").count(), 4);
-    assert!(!page.contains(['\u{2028}', '\u{1b}']));
+    let is_raw = |char: &char| *char != '\n' && !partita_history::is_printable(*char);
+    assert_eq!(page.chars().find(is_raw), None);
     let parsed: serde_json::Value = serde_json::from_str(data(&page)).unwrap();
     assert!(
         parsed["run"].as_str().unwrap().ends_with(HOSTILE),
