@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::Verdict;
+use partita_history::{FaultEvent, FaultValue};
 use partita_reports::run::Summary;
 use partita_targets::RecordedMessage;
 
@@ -123,7 +124,8 @@ pub(crate) struct Stopped {
     pub(crate) run_dir: PathBuf,
     /// Whether it got as far as was asked, and did not end before.
     pub(crate) is_there: bool,
-    /// The last lines of the nodes' logs and their last messages, each after its time in microseconds of the run.
+    /// The last lines of the nodes' logs and their last messages and drops, with the faults of that time. Each follows its time
+    /// in microseconds of the run.
     pub(crate) lines: Vec<(i64, String)>,
 }
 
@@ -171,7 +173,15 @@ pub(crate) fn replay_until(
     let messages = messages
         .iter()
         .map(|it| (it.at_us, order(it), exact_replay::event(it)));
-    let mut lines = Vec::from_iter(logs.chain(messages));
+    let lost = message_diagram::lost(&run_dir, &plan.nodes).context("can't read the lost messages")?;
+    let lost = lost.iter().map(|it| {
+        let text = format!(
+            "m{} from {} to {} is dropped: {}",
+            it.id, it.src, it.dest, it.word
+        );
+        (it.at_us, 1, text)
+    });
+    let mut lines = Vec::from_iter(logs.chain(messages).chain(lost));
     lines.sort_by_key(|&(at_us, order, _)| (at_us, order));
     // If the load has not begun, times count from the first line.
     let zero = summary
@@ -179,12 +189,45 @@ pub(crate) fn replay_until(
         .or(lines.first().map(|line| line.0.cast_signed()))
         .unwrap_or_default();
     let last = lines.split_off(lines.len().saturating_sub(most));
+    let last = Vec::from_iter(
+        last.into_iter()
+            .map(|(at_us, _, text)| (at_us.cast_signed() - zero, text)),
+    );
+    let from = last.first().map_or(0, |line| line.0.max(0).cast_unsigned());
+    let faults = timed_logs::fault_lines(&faults(&run_dir), from..=u64::MAX);
+    let faults = faults
+        .into_iter()
+        .map(|(at_us, text)| (at_us.cast_signed(), format!("fault: {text}")));
+    let mut lines = Vec::from_iter(faults.chain(last));
+    lines.sort_by_key(|line| line.0);
     Ok(Stopped {
         run_dir,
         is_there: outcome.ended == crate::verdict::EndReason::Interrupted,
-        lines: last
-            .into_iter()
-            .map(|(at_us, _, text)| (at_us.cast_signed() - zero, text))
-            .collect(),
+        lines,
     })
+}
+
+/// The events of faults in a run. It has none if it was stopped before its load.
+fn faults(run: &Path) -> Vec<FaultEvent> {
+    #[derive(serde::Deserialize)]
+    struct Line {
+        index: u64,
+        time: u64,
+        f: String,
+        value: FaultValue,
+    }
+    let text = std::fs::read(run.join("faults.jsonl")).unwrap_or_default();
+    let events = serde_json::Deserializer::from_slice(&text).into_iter::<Line>();
+    let event = |Line {
+                     index,
+                     time,
+                     f,
+                     value,
+                 }| FaultEvent {
+        index,
+        time,
+        f,
+        value,
+    };
+    events.map_while(Result::ok).map(event).collect()
 }

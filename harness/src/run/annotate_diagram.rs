@@ -5,32 +5,38 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-use partita_history::{FaultOutcome, FaultPhase, History};
+use partita_history::History;
 use partita_reports::sequence::{Diagram, Mark, MarkKind};
 use partita_targets::RecordedMessage;
 
-use super::timed_logs::log_lines;
+use super::timed_logs::{fault_lines, log_lines};
 
 /// The most lines of logs in a diagram.
 const LINES_MAX: usize = 120;
 
 /// Leaves out each message between nodes that says the same as the last of its type on that link, and met the same fate. Heartbeats
-/// would crowd out the rest. The others get their ids, by which `replay --until` finds them.
+/// would crowd out the rest.
 pub(super) fn without_repeats(records: &mut Vec<RecordedMessage>, nodes: &[String]) {
     records.sort_by_key(|record| record.at_us);
     let arrived = records.iter().filter(|record| record.arrived);
     let arrived = std::collections::BTreeSet::from_iter(arrived.map(|record| record.id));
     let mut last = BTreeMap::new();
-    records.retain_mut(|record| {
+    records.retain(|record| {
         if record.arrived {
             return true;
         }
         let is_between_nodes = nodes.contains(&record.src) && nodes.contains(&record.dest);
         let link = (record.src.clone(), record.dest.clone(), record.word.clone());
         let says = (meaning(&record.body), arrived.contains(&record.id));
-        record.body = format!("m{} {}", record.id, record.body);
         !is_between_nodes || last.insert(link, says.clone()) != Some(says)
     });
+}
+
+/// Lets each body begin with its id, by which the diagram calls it and `replay --until` finds it.
+pub(super) fn add_ids(records: &mut [RecordedMessage]) {
+    for record in records {
+        record.body = format!("m{} {}", record.id, record.body);
+    }
 }
 
 /// A body without the numbers that each message has anew.
@@ -66,27 +72,17 @@ pub(super) fn annotate(
             text: without_time(&line.text).to_owned(),
         });
     }
-    for fault in history
-        .faults
-        .iter()
-        .filter(|fault| fault.value.outcome == Some(FaultOutcome::Took))
-    {
-        let (value, name) = (&fault.value, &fault.f);
-        let text = match value.phase {
-            FaultPhase::Injected => format!("{name} {}", value.what),
-            _ => format!("end of {name} {}", value.what),
+    for (time_us, text) in fault_lines(&history.faults, diagram.from_us..=diagram.to_us) {
+        let text = match time_us < diagram.from_us {
+            true => format!("since {:.3} ms: {text}", time_us as f64 / 1e3),
+            false => text,
         };
-        // An event is recorded after its probe, and says when it began.
-        let time_us = value.started / 1_000;
-        if (diagram.from_us..=diagram.to_us).contains(&time_us) {
-            let (lane, kind) = (None, MarkKind::Fault);
-            diagram.marks.push(Mark {
-                lane,
-                time_us,
-                kind,
-                text,
-            });
-        }
+        diagram.marks.push(Mark {
+            lane: None,
+            time_us: time_us.max(diagram.from_us),
+            kind: MarkKind::Fault,
+            text,
+        });
     }
     Ok(())
 }
@@ -136,6 +132,7 @@ mod tests {
             [(0, 1), (1, 1), (2, 2), (3, 2), (4, 2), (5, 2)].map(|(id, commit)| record(id, false, commit));
         let mut records = Vec::from_iter(sent.into_iter().chain((0..4).map(|id| record(id, true, 0))));
         without_repeats(&mut records, &["n1".into(), "n2".into()]);
+        add_ids(&mut records);
         let drawn = records.iter().filter(|record| !record.arrived);
         assert_eq!(
             Vec::from_iter(drawn.map(|record| &record.body[..2])),

@@ -134,7 +134,12 @@ pub(crate) fn node_directory(run: &Path, node: &str) -> PathBuf {
 pub(crate) fn remove_data(run: &Path) -> io::Result<()> {
     let entries = fs::read_dir(run.join("nodes"))?.flatten();
     let nodes = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-    let names = [partita_targets::MESSAGES, "data", DATA_AT_CRASH];
+    let names = [
+        partita_targets::MESSAGES,
+        partita_target::LOST_MESSAGES,
+        "data",
+        DATA_AT_CRASH,
+    ];
     let stored = nodes.flat_map(|node| names.map(|name| node.path().join(name)));
     let removed: Vec<_> = stored.map(|path| remove(&path)).collect();
     removed.into_iter().collect()

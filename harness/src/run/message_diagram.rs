@@ -9,7 +9,7 @@ use std::path::Path;
 use partita_history::{History, OpId, Operation};
 use partita_reports::run::Summary;
 use partita_reports::sequence::{Arrow, Diagram, Mark, MarkKind};
-use partita_target::LOG_TIMES;
+use partita_target::{LOG_TIMES, LOST_MESSAGES};
 use partita_targets::{CLIENT_NAMES, MESSAGES, RecordedMessage};
 
 use super::{annotate_diagram, directory};
@@ -26,6 +26,9 @@ const VIRTUAL_WINDOW_US: u64 = 10_000_000;
 
 /// How long after its addition the messages with an element are followed, and how long each may take to arrive.
 const SPREAD_US: u64 = 5_000_000;
+
+/// So many lanes fit on a page.
+const LANES_SHOWN: usize = 7;
 
 /// How many sendings and arrivals the diagram of a run's start has. A browser still opens that at once.
 const START_EVENTS: usize = 4_000;
@@ -90,19 +93,9 @@ fn messages(
             .cloned()
             .unwrap_or_else(|| format!("c{process}"))
     };
-    // The story has the numbers of the history.
-    let with_legend = |mut diagram: Diagram| {
-        let involved = anomaly.iter().flat_map(|anomaly| &anomaly.operations);
-        let processes: BTreeSet<u64> = involved
-            .filter_map(|&id| Some(history.get(id)?.process))
-            .collect();
-        for process in processes {
-            if let Some(name) = names.get(&process).filter(|name| diagram.lanes.contains(name)) {
-                diagram.title += &format!("; client {process} is {name}");
-            }
-        }
-        diagram
-    };
+    let involved = anomaly.iter().flat_map(|anomaly| &anomaly.operations);
+    let involved = BTreeSet::from_iter(involved.filter_map(|&id| Some(history.get(id)?.process)));
+    let named = |diagram| with_client_numbers(diagram, history, &involved, &name);
     let write = anomaly.and_then(|anomaly| partita_reports::undelivered_write(history, anomaly));
     if let Some((write, lacking)) = write.zip(last.and_then(|read| read.node)) {
         let start = zero + write.invoked.time / 1_000;
@@ -110,8 +103,15 @@ fn messages(
         let window = start.saturating_sub(WINDOW_US)..=start + 2 * SPREAD_US;
         let records = read_nodes(run, &summary.nodes, &|at| window.contains(&at))?.concat();
         let client = name(write.process);
-        if let Some(diagram) = draw_spread(records, zero, &summary.nodes, &write, &client, lacking) {
-            return Ok(Some(with_legend(diagram)));
+        if let Some(diagram) = draw_spread(
+            records,
+            zero,
+            &summary.nodes,
+            &write,
+            (&client, lacking),
+            is_virtual,
+        ) {
+            return Ok(Some(named(diagram)));
         }
     }
     let last = last.or_else(|| history.operations().last());
@@ -130,6 +130,7 @@ fn messages(
     if is_virtual {
         records.retain(|record| record.at_us >= zero);
         annotate_diagram::without_repeats(&mut records, &summary.nodes);
+        annotate_diagram::add_ids(&mut records);
     }
     let client = |&id: &OpId| Some(name(history.get(id)?.process));
     let violation = anomaly.and_then(|anomaly| {
@@ -139,7 +140,7 @@ fn messages(
             others: anomaly.operations.iter().filter_map(client).collect(),
         })
     });
-    Ok(draw(records, zero, &summary.nodes, violation.as_ref(), arrows_max).map(with_legend))
+    Ok(draw(records, zero, &summary.nodes, violation.as_ref(), arrows_max).map(named))
 }
 
 /// Draws how an element spread after `client` had added it, and marks a lost message that kept it from the node `lacking`.
@@ -148,8 +149,8 @@ fn draw_spread(
     zero: u64,
     nodes: &[String],
     write: &Operation<'_>,
-    client: &str,
-    lacking: &str,
+    (client, lacking): (&str, &str),
+    has_ids: bool,
 ) -> Option<Diagram> {
     records.sort_by_key(|record| record.at_us);
     let (arrivals, mut sent): (Vec<_>, Vec<_>) = records.into_iter().partition(|record| record.arrived);
@@ -184,23 +185,19 @@ fn draw_spread(
         .min_by_key(|&at| sent[at].dest != lacking)
         .map(|at| sent.remove(at));
     sent.truncate(ARROWS_MAX - 1);
-    sent.extend(lost.iter().cloned().chain(arrivals));
-    // A page shows the first few lanes.
-    let ends = lost
-        .iter()
-        .flat_map(|lost| [lost.src.as_str(), lost.dest.as_str()]);
-    let mut lanes = vec![client.to_owned()];
-    for name in write
-        .node
-        .into_iter()
-        .chain(ends)
-        .chain([lacking])
-        .chain(nodes.iter().map(String::as_str))
-    {
-        if !lanes.iter().any(|lane| lane == name) {
-            lanes.push(name.to_owned());
-        }
+    sent.extend(lost.clone());
+    if has_ids {
+        annotate_diagram::add_ids(&mut sent);
     }
+    // Of many nodes, most have no part in it.
+    let takes_part = |node: &&String| {
+        nodes.len() <= LANES_SHOWN
+            || *node == lacking
+            || sent.iter().any(|it| [&it.src, &it.dest].contains(node))
+    };
+    let mut lanes = vec![client.to_owned()];
+    lanes.extend(nodes.iter().filter(takes_part).cloned());
+    sent.extend(arrivals);
     let mark = lost.map(|lost| Mark {
         lane: lanes.iter().position(|lane| *lane == lost.dest),
         time_us: lost.at_us.saturating_sub(zero),
@@ -234,11 +231,48 @@ struct MarkedViolation<'a> {
 impl MarkedViolation<'_> {
     /// Whether a lane belongs to a node, a service, or a client that took part. Other clients would only crowd those out.
     fn concerns(&self, lane: &String) -> bool {
-        let is_client = lane
-            .strip_prefix('c')
-            .is_some_and(|number| number.parse::<u64>().is_ok());
-        !is_client || *lane == self.client || self.others.contains(lane)
+        !is_client(lane) || *lane == self.client || self.others.contains(lane)
     }
+}
+
+fn is_client(lane: &str) -> bool {
+    let number = lane.strip_prefix('c');
+    number.is_some_and(|number| number.parse::<u64>().is_ok())
+}
+
+/// Calls each client as stories do, by its number in the history. After a timeout it has a new number, but may keep its name.
+fn with_client_numbers(
+    mut diagram: Diagram,
+    history: &History,
+    involved: &BTreeSet<u64>,
+    name: &dyn Fn(u64) -> String,
+) -> Diagram {
+    let is_drawn = |operation: &Operation<'_>| {
+        let end = operation.completed.unwrap_or(operation.invoked);
+        operation.invoked.time / 1_000 <= diagram.to_us && end.time / 1_000 >= diagram.from_us
+    };
+    let mut processes = involved.clone();
+    processes.extend(history.operations().filter(is_drawn).map(|it| it.process));
+    for lane in diagram.lanes.iter_mut().filter(|lane| is_client(lane)) {
+        let its = Vec::from_iter(
+            processes
+                .iter()
+                .copied()
+                .filter(|&process| name(process) == *lane),
+        );
+        // Of many, those of the story matter.
+        let shown = its
+            .iter()
+            .filter(|&process| its.len() <= 2 || involved.contains(process));
+        let shown = Vec::from_iter(shown.map(ToString::to_string));
+        let more = if shown.len() < its.len() { ", …" } else { "" };
+        match (shown.join(", "), its.len()) {
+            (numbers, _) if numbers.is_empty() => {}
+            (number, 1) => *lane = format!("client {number} ({lane})"),
+            (numbers, _) => *lane = format!("clients {numbers}{more} ({lane})"),
+        }
+    }
+    diagram
 }
 
 /// What each node sent and received, in order, if the target recorded it.
@@ -249,15 +283,32 @@ pub(crate) fn of_nodes(run: &Path, nodes: &[String]) -> io::Result<Vec<Vec<Recor
     read_nodes(run, nodes, &|_| true)
 }
 
+/// The messages that were dropped in a run in virtual time, each with that moment.
+///
+/// # Errors
+/// When the records can't be read.
+pub(crate) fn lost(run: &Path, nodes: &[String]) -> io::Result<Vec<RecordedMessage>> {
+    Ok(read_files(run, nodes, LOST_MESSAGES, &|_| true)?.concat())
+}
+
 fn read_nodes(
     run: &Path,
     nodes: &[String],
     is_wanted: &dyn Fn(u64) -> bool,
 ) -> io::Result<Vec<Vec<RecordedMessage>>> {
+    read_files(run, nodes, MESSAGES, is_wanted)
+}
+
+fn read_files(
+    run: &Path,
+    nodes: &[String],
+    name: &str,
+    is_wanted: &dyn Fn(u64) -> bool,
+) -> io::Result<Vec<Vec<RecordedMessage>>> {
     let mut all = Vec::new();
     for node in nodes {
         let mut records = Vec::new();
-        match File::open(directory::node_directory(run, node).join(MESSAGES)) {
+        match File::open(directory::node_directory(run, node).join(name)) {
             Ok(file) => read(BufReader::new(file), is_wanted, &mut records)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             Err(error) => return Err(error),
@@ -314,17 +365,17 @@ fn draw(
     }
     sent.drain(..sent.len().saturating_sub(arrows_max));
     let (from, to) = (sent.first()?.at_us, sent.last()?.at_us);
-    // A page shows the first few lanes: the wrong answer goes between the first two. Other clients and services stand to the
-    // right of the nodes.
-    let mut lanes = answer.map_or(Vec::new(), |answer| vec![answer.dest.clone(), answer.src.clone()]);
-    let is_other = |node: &&String| answer.is_none_or(|answer| answer.src != **node);
-    lanes.extend(nodes.iter().filter(is_other).cloned());
-    let mut lane = |name: &str| {
-        lanes.iter().position(|lane| lane == name).unwrap_or_else(|| {
-            lanes.push(name.to_owned());
-            lanes.len() - 1
-        })
-    };
+    // A page shows the first lanes, so the client with the wrong answer comes first. Others and services follow the nodes.
+    let mut lanes = Vec::from_iter(answer.map(|answer| answer.dest.clone()));
+    lanes.extend_from_slice(nodes);
+    let ends = sent
+        .iter()
+        .flat_map(|record| [&record.src, &arrival(record).unwrap_or(record).dest]);
+    let mut others = Vec::from_iter(BTreeSet::from_iter(ends.filter(|name| !lanes.contains(name))));
+    // Twins, services and clients; c9 before c10.
+    others.sort_by_key(|name| (!name.ends_with('\''), is_client(name), name.len()));
+    lanes.extend(others.into_iter().cloned());
+    let lane = |name: &str| lanes.iter().position(|lane| lane == name).unwrap_or_default();
     let since_zero = |time: u64| time.saturating_sub(zero);
     let arrows: Vec<_> = sent
         .into_iter()
@@ -403,6 +454,23 @@ mod tests {
     }
 
     #[test]
+    fn a_client_has_the_numbers_that_it_had_in_the_window() {
+        let call = |(process, at): (u64, u64)| {
+            partita_history::Call::new(process, at * 1_000..at * 1_000 + 1, "add", 7)
+        };
+        let history = History::from_calls([(0, 1), (1, 2), (10, 6), (11, 7), (21, 8)].map(call)).unwrap();
+        let diagram = Diagram {
+            lanes: ["c3", "n1", "c4"].map(str::to_owned).into(),
+            from_us: 5,
+            to_us: 9,
+            ..Diagram::default()
+        };
+        let name = |process| format!("c{}", process % 10 + 3);
+        let lanes = with_client_numbers(diagram, &history, &BTreeSet::new(), &name).lanes;
+        assert_eq!(lanes, ["client 10 (c3)", "n1", "clients 11, 21 (c4)"]);
+    }
+
+    #[test]
     fn a_twin_has_its_own_lane() {
         let record = |(id, arrived, src, dest): (u64, bool, &str, &str)| RecordedMessage {
             at_us: id,
@@ -426,7 +494,7 @@ mod tests {
     }
 
     #[test]
-    fn the_wrong_answer_is_marked_in_the_first_lanes() {
+    fn the_wrong_answer_is_marked_in_the_first_lane_and_nodes_keep_their_order() {
         let sent = |(at_us, (src, dest)): (u64, (&str, &str))| RecordedMessage {
             at_us,
             arrived: false,
@@ -453,13 +521,13 @@ mod tests {
             ARROWS_MAX,
         )
         .unwrap();
-        assert_eq!(diagram.lanes, ["c9", "n3", "n1", "n2", "c1"]);
+        assert_eq!(diagram.lanes, ["c9", "n1", "n2", "n3", "c1"]);
         let arrows: Vec<_> = diagram
             .arrows
             .iter()
             .map(|arrow| (arrow.from, arrow.to))
             .collect();
-        assert_eq!(arrows, [(2, 4), (0, 1), (1, 0)]);
+        assert_eq!(arrows, [(1, 4), (0, 3), (3, 0)]);
         let mark = &diagram.marks[0];
         assert_eq!(
             (mark.lane, mark.time_us, mark.text.as_str()),
@@ -492,11 +560,13 @@ mod tests {
         }
         let history = History::from_calls([partita_history::Call::new(0, 0..1, "add", 7)]).unwrap();
         let nodes = ["n0", "n1", "n2", "n3"].map(str::to_owned);
-        let diagram = draw_spread(records, 0, &nodes, &history.operation(0), "c4", "n3").unwrap();
+        let diagram = draw_spread(records, 0, &nodes, &history.operation(0), ("c4", "n3"), true).unwrap();
         assert_eq!(
             Vec::from_iter(diagram.arrows.iter().map(|arrow| arrow.sent_us)),
             [0, 3, 4, 5]
         );
+        assert_eq!(diagram.lanes, ["c4", "n0", "n1", "n2", "n3"]);
+        assert!(diagram.arrows[1].label.starts_with("m3 "));
         let mark = &diagram.marks[0];
         assert_eq!((&*diagram.lanes[mark.lane.unwrap()], mark.time_us), ("n2", 5));
     }

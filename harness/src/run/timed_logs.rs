@@ -1,10 +1,11 @@
-//! The lines of the nodes' logs in a run in virtual time, each with the moment at which it was written.
+//! The lines of the nodes' logs in a run in virtual time, and a line for each start and end of a fault, each with its moment.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::ops::RangeInclusive;
 use std::path::Path;
 
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
 use partita_target::LOG_TIMES;
 use serde::Deserialize;
 
@@ -75,6 +76,29 @@ pub(crate) fn log_lines(
     lines.sort_by_key(|line| line.at_us);
     lines.drain(..lines.len().saturating_sub(most));
     Ok(lines)
+}
+
+/// The faults that began or ended in a span, and those that were in force at its start. Times are microseconds of the run.
+pub(crate) fn fault_lines(faults: &[FaultEvent], span: RangeInclusive<u64>) -> Vec<(u64, String)> {
+    // An event is recorded after its probe, and says when it began.
+    let time = |fault: &FaultEvent| fault.value.started / 1_000;
+    let is_over = |id| {
+        let mut ends = faults.iter().filter(|it| it.value.phase == FaultPhase::Healed);
+        ends.any(|end| end.value.id == id && time(end) < *span.start())
+    };
+    let took = faults
+        .iter()
+        .filter(|it| it.value.outcome == Some(FaultOutcome::Took));
+    let lines = took.filter(|it| time(it) <= *span.end()).filter_map(|fault| {
+        let (value, name) = (&fault.value, &fault.f);
+        let text = match value.phase {
+            _ if time(fault) < *span.start() && is_over(value.id) => return None,
+            FaultPhase::Injected => format!("{name} {}", value.what),
+            _ => format!("end of {name} {}", value.what),
+        };
+        Some((time(fault), text))
+    });
+    lines.collect()
 }
 
 #[cfg(test)]

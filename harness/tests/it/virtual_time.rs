@@ -188,6 +188,26 @@ fn a_raft_repeats_under_every_kind_of_fault_and_from_its_plan() {
 }
 
 #[test]
+fn a_replay_shows_the_faults_in_force_and_tells_drops_from_delays() {
+    let Some(home) = Home::new() else { return };
+    home.write_node("examples/maelstrom/raft.py", &[]);
+    for (fault, is_dropped) in [("partition:n1>n2+n3", true), ("delay:n1>n2+n3", false)] {
+        let schedule = format!("[[schedule]]\nfaults = [\"{fault}\"]\nat_ms = 100\nfor_ms = 3000");
+        fs::write(home.path("faults.toml"), schedule).unwrap();
+        let run = "run maelstrom --binary ./node --virtual-time --nodes 3 --schedule faults.toml";
+        home.run(&format!("{run} --time-limit 4s --min-ok 1 --seed 1"), 0);
+        let name = fault.split(':').next().unwrap();
+        let text = home.says(
+            "replay runs/latest --until 3s --runs-dir stopped",
+            0,
+            &[&format!("0.100000 s fault: {name}")],
+        );
+        assert_eq!(text.contains("from n1 to n2 is dropped"), is_dropped, "{text}");
+        assert!(!text.contains("end of"), "{text}");
+    }
+}
+
+#[test]
 fn a_go_node_repeats() {
     let Some(home) = Home::new() else { return };
     if skip_without("go", Command::new("go").arg("version").output().is_ok()) {
@@ -247,6 +267,31 @@ fn a_loop_and_an_unknown_wait_are_named_and_are_no_finding() {
             "harness-failure"
         );
     }
+}
+
+#[test]
+fn a_container_that_refuses_copies_of_descriptors_is_named_and_not_the_node() {
+    /// Runs its arguments under a filter that fails `pidfd_getfd` with `EPERM`, as Docker's does.
+    const REFUSING: &str = r#"
+import ctypes, os, struct, sys
+steps = [(0x20, 0, 0, 0), (0x15, 0, 1, 438), (6, 0, 0, 0x50001), (6, 0, 0, 0x7FFF0000)]
+steps = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+prctl = ctypes.CDLL(None).prctl
+assert prctl(38, 1, 0, 0, 0) == prctl(22, 2, struct.pack("HP", 4, ctypes.addressof(steps))) == 0
+os.execv(sys.argv[1], sys.argv[1:])
+"#;
+    let Some(home) = with_many_waits() else { return };
+    let (_turn, test) = (small_turn(), home.command(&format!("{IDS} node")));
+    let output = Command::new(&home.python)
+        .args(["-c", REFUSING])
+        .arg(test.get_program())
+        .args(test.get_args())
+        .current_dir(&home.folder)
+        .output()
+        .unwrap();
+    let text = printed(&output);
+    assert_eq!(output.status.code(), Some(255), "{text}");
+    assert!(text.contains("SYS_PTRACE") && !text.contains("`read`"), "{text}");
 }
 
 #[test]

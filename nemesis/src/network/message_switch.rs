@@ -110,6 +110,10 @@ impl MessageNetwork for MessageSwitch {
         due.map(|due: Duration| (self.began + due).into_std())
     }
 
+    fn kept_bytes(&self) -> usize {
+        self.core.lock().kept()
+    }
+
     fn time_of_day(&self) -> SystemTime {
         let start = self.start_of_day;
         start.map_or_else(SystemTime::now, |start| start + self.began.elapsed())

@@ -2,15 +2,18 @@
 
 use std::fmt::Write as _;
 
-use super::layout::{LANE, Layout, TOP, range, shorten, times_end, x_of};
+use partita_history::printable;
+
+use super::layout::{Layout, TIMES_END, TOP, shorten, wrapped};
 use super::{Diagram, StateKind};
 use crate::markup::escape_line;
 
-/// The height of a line of the legend, and how many characters it has at most.
+/// The height of a line of the legend, how many characters it has at most, and how many lines an entry has.
 const LINE: f64 = 15.0;
-const LINE_MAX: usize = 190;
-/// Wide enough for the longest line of the legend.
-const WIDTH_MIN: f64 = 1_300.0;
+const LINE_MAX: usize = 162;
+const LINES_MAX: usize = 5;
+/// The characters that the legend keeps for the numbers of arrows.
+const NUMBERS: usize = 13;
 /// The least distance between two times in the margin.
 const TIMES_APART: f64 = 24.0;
 
@@ -21,13 +24,8 @@ const STYLE: &str = include_str!("../../assets/sequence.css");
 pub(super) fn svg(diagram: &Diagram, styled: bool) -> String {
     let layout = Layout::of(diagram);
     let bottom = layout.places.values().next_back().copied().unwrap_or(TOP) + 60.0;
-    let legend = if layout.legend.is_empty() {
-        0.0
-    } else {
-        (layout.legend.len() + layout.long_writes.len() + 2) as f64 * LINE
-    };
-    let lanes_end = x_of(diagram.lanes.len().max(1)) - LANE / 3.0;
-    let (width, height) = (lanes_end.max(WIDTH_MIN), bottom + legend);
+    let legend = legend(diagram, &layout);
+    let (width, height) = (layout.width, bottom + legend.len() as f64 * LINE);
     let mut out = String::new();
     // Writing to a string can not fail.
     let _ = write!(
@@ -37,7 +35,7 @@ pub(super) fn svg(diagram: &Diagram, styled: bool) -> String {
          <defs><marker id=\"h\" markerWidth=\"8\" markerHeight=\"8\" refX=\"7\" refY=\"3\" orient=\"auto\">\
          <path d=\"M0,0 L7,3 L0,6 z\" fill=\"#4573b0\"/></marker></defs>\
          <rect class=\"sheet\" width=\"100%\" height=\"100%\"/><text class=\"title\" x=\"12\" y=\"24\">{title}</text>",
-        title = escape_line(&shorten(&diagram.title, 160)),
+        title = escape_line(&shorten(&diagram.title, 140)),
         style = if styled {
             format!("<style>{STYLE}</style>")
         } else {
@@ -47,6 +45,13 @@ pub(super) fn svg(diagram: &Diagram, styled: bool) -> String {
     lanes(diagram, &layout, bottom, &mut out);
     arrows(diagram, &layout, &mut out);
     for label in &layout.labels {
+        if let Some(lane) = label.dot {
+            let (class, x, y) = (label.class, layout.x_of(lane), label.y - 3.0);
+            let _ = write!(
+                out,
+                "<circle class=\"{class}\" cx=\"{x}\" cy=\"{y:.0}\" r=\"3\"/>"
+            );
+        }
         let anchor = if label.ends { "end" } else { "start" };
         let _ = write!(
             out,
@@ -57,14 +62,21 @@ pub(super) fn svg(diagram: &Diagram, styled: bool) -> String {
             escape_line(&label.text)
         );
     }
-    write_legend(diagram, &layout, bottom, &mut out);
+    for (number, text) in (0..).zip(&legend) {
+        let _ = write!(
+            out,
+            "<text x=\"12\" y=\"{:.0}\" xml:space=\"preserve\">{}</text>",
+            bottom + LINE * f64::from(number),
+            escape_line(text)
+        );
+    }
     out.push_str("</svg>\n");
     out
 }
 
 fn lanes(diagram: &Diagram, layout: &Layout, bottom: f64, out: &mut String) {
     for (lane, name) in diagram.lanes.iter().enumerate() {
-        let x = x_of(lane);
+        let x = layout.x_of(lane);
         let name = escape_line(name);
         // At the bottom as well: a long diagram is read from its end.
         for y in [50.0, bottom - 18.0] {
@@ -91,8 +103,7 @@ fn lanes(diagram: &Diagram, layout: &Layout, bottom: f64, out: &mut String) {
             last = place;
             let _ = write!(
                 out,
-                "<text class=\"time\" x=\"{}\" y=\"{:.0}\">{:.3} ms</text>",
-                times_end(),
+                "<text class=\"time\" x=\"{TIMES_END}\" y=\"{:.0}\">{:.3} ms</text>",
                 place + 3.0,
                 time as f64 / 1e3
             );
@@ -105,7 +116,7 @@ fn arrows(diagram: &Diagram, layout: &Layout, out: &mut String) {
         let Some(&sent) = layout.places.get(&arrow.sent_us) else {
             continue;
         };
-        let (x1, x2) = (x_of(arrow.from), x_of(arrow.to));
+        let (x1, x2) = (layout.x_of(arrow.from), layout.x_of(arrow.to));
         let toward = if x2 > x1 { 1.0 } else { -1.0 };
         let title = escape_line(&arrow.label);
         match arrow.arrived_us.and_then(|time| layout.places.get(&time)) {
@@ -132,42 +143,34 @@ fn arrows(diagram: &Diagram, layout: &Layout, out: &mut String) {
     }
 }
 
-/// The legend: the full text of each message, and between them that of long lines in logs.
-fn write_legend(diagram: &Diagram, layout: &Layout, bottom: f64, out: &mut String) {
+/// The lines of the legend: the full text of each message, and between them that of long marks.
+fn legend(diagram: &Diagram, layout: &Layout) -> Vec<String> {
     let name = |lane: usize| diagram.lanes.get(lane).map_or("", String::as_str);
-    let writes = layout
-        .long_writes
+    let marks = layout
+        .long_marks
         .iter()
         .map(|&at| &diagram.marks[at])
         .map(|mark| {
-            let (time, node) = (mark.time_us as f64 / 1e3, mark.lane.map_or("", name));
-            (
-                mark.time_us,
-                format!("{:7}  {time:.3} ms  {node}: {}", "", mark.text),
-            )
+            let node = mark
+                .lane
+                .map_or(String::new(), |lane| format!("{}: ", name(lane)));
+            (mark.time_us, String::new(), node + &mark.text)
         });
     let messages = layout.legend.iter().map(|line| {
-        let to: Vec<_> = line.to.iter().map(|&lane| name(lane)).collect();
-        let text = format!(
-            "{:>7}  {:.3} ms  {} to {}  {}",
-            range(line.numbers),
-            line.sent_us as f64 / 1e3,
-            name(line.from),
-            to.join(", "),
-            line.label
-        );
-        (line.sent_us, text)
+        let to = Vec::from_iter(line.to.iter().map(|&lane| name(lane))).join(", ");
+        let text = format!("{} to {to}  {}", name(line.from), line.label);
+        (line.sent_us, line.numbers.to_string(), text)
     });
-    let mut lines = Vec::from_iter(writes.chain(messages));
-    lines.sort_by_key(|(time_us, _)| *time_us);
-    for (number, (_, text)) in (0..).zip(lines) {
-        let _ = write!(
-            out,
-            "<text x=\"12\" y=\"{:.0}\" xml:space=\"preserve\">{}</text>",
-            bottom + LINE * f64::from(number),
-            escape_line(&shorten(&text, LINE_MAX))
-        );
+    let mut entries = Vec::from_iter(marks.chain(messages));
+    entries.sort_by_key(|(time_us, ..)| *time_us);
+    let mut lines = Vec::new();
+    for (time_us, mut numbers, text) in entries {
+        let text = format!("{:.3} ms  {}", time_us as f64 / 1e3, printable(&text));
+        for row in wrapped(&text, LINE_MAX, LINES_MAX).0 {
+            lines.push(format!("{:>NUMBERS$}  {row}", std::mem::take(&mut numbers)));
+        }
     }
+    lines
 }
 
 fn segment(x: f64, above: f64, below: f64, kind: StateKind, out: &mut String) {

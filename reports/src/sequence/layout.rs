@@ -1,23 +1,40 @@
 //! Computes the coordinates of a sequence diagram.
 //!
-//! A label is beside the lane where its arrow starts, on the side to which the arrow points. Labels of a node's events
-//! are on the right. Each side has half of the space between two lanes. Labels of the same time and side are stacked,
+//! A label is beside the lane where its arrow starts, on the side to which the arrow points. That of a node's event is on the
+//! right if there is room, and may run across other lanes and over a few rows. Labels of the same time that would meet are stacked,
 //! and that time gets as much height as they need, so labels never overlap.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
-use super::{Diagram, Mark, MarkKind};
+use partita_history::printable;
+
+use super::{Arrow, Diagram, Mark, MarkKind};
 
 pub(super) const TOP: f64 = 70.0;
-const LEFT: f64 = 330.0;
-pub(super) const LANE: f64 = 250.0;
+/// What a page shows without scrolling in a window of 1300 pixels. Lanes move together to fit into it.
+const WIDTH: f64 = 1_200.0;
+/// Where times end, and where labels may begin.
+pub(super) const TIMES_END: f64 = 92.0;
+const LABELS_LEFT: f64 = 104.0;
+/// The room before the first lane, and behind the last.
+const LEFT: f64 = 170.0;
+const RIGHT: f64 = 130.0;
+/// The least and the greatest distance between two lanes.
+const LANE_MIN: f64 = 125.0;
+const LANE_MAX: f64 = 260.0;
 /// How far a label stands from its lane.
 const BESIDE: f64 = 8.0;
 /// The height of a label.
 const ROW: f64 = 11.0;
-/// The longest label at a lane, and in the margin, in characters.
-const LABEL_MAX: usize = 20;
-const MARGIN_MAX: usize = 44;
+/// The width of a character in a label, and in the name of a lane.
+const CHARACTER: f64 = 5.5;
+const NAME_CHARACTER: f64 = 8.0;
+/// The longest label of an arrow, in characters, and the most rows of an event's.
+const LABEL_MAX: usize = 44;
+const ROWS_MAX: usize = 3;
+/// A long label stays on the right of its lane if so many characters fit there.
+const ROOM_ENOUGH: usize = 60;
 /// The least and the greatest distance between two times, unless labels need more.
 const STEP_MIN: f64 = 12.0;
 const STEP_MAX: f64 = 36.0;
@@ -33,13 +50,22 @@ pub(super) struct Label {
     pub(super) ends: bool,
     pub(super) class: &'static str,
     pub(super) text: String,
+    /// The lane that gets a dot, because the label may run past others.
+    pub(super) dot: Option<usize>,
+}
+
+/// What arrows are called: by the ids of their messages if they have those, as in `m456`, or else by their positions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Numbers {
+    prefix: &'static str,
+    first: u64,
+    last: u64,
 }
 
 /// A line of the legend: messages that say the same, sent together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Line {
-    /// The numbers of the arrows: the first, and the last.
-    pub(super) numbers: (usize, usize),
+    pub(super) numbers: Numbers,
     pub(super) from: usize,
     pub(super) to: Vec<usize>,
     pub(super) sent_us: u64,
@@ -49,83 +75,172 @@ pub(super) struct Line {
 /// The coordinates of everything in a diagram.
 #[derive(Debug, Default)]
 pub(super) struct Layout {
+    pub(super) width: f64,
+    /// The distance between two lanes.
+    lane: f64,
     /// How far down each moment is drawn.
     pub(super) places: BTreeMap<u64, f64>,
     pub(super) labels: Vec<Label>,
     pub(super) legend: Vec<Line>,
-    /// The writes to disks and logs that are too long for their labels, by their positions in the diagram's marks.
-    pub(super) long_writes: Vec<usize>,
+    /// The marks that are too long for their labels, by their positions in the diagram.
+    pub(super) long_marks: Vec<usize>,
 }
 
-/// Beside which lane, and on which side.
+/// Beside which lane, and whether on its left.
 type Side = (Option<usize>, bool);
 
-/// A label whose time has no coordinate yet.
-struct Pending {
-    time_us: u64,
-    side: Side,
-    row: usize,
-    class: &'static str,
-    text: String,
+/// The labels of one moment.
+#[derive(Default)]
+struct Moment {
+    /// The `y` of each is still unknown.
+    rows: Vec<Vec<Label>>,
+    /// The row below the last label of each side. Lines of a log must stay in order.
+    next: BTreeMap<Side, usize>,
+}
+
+impl Label {
+    pub(super) fn left(&self) -> f64 {
+        if self.ends { self.x - self.width() } else { self.x }
+    }
+
+    pub(super) fn right(&self) -> f64 {
+        self.left() + self.width()
+    }
+
+    fn width(&self) -> f64 {
+        self.text.chars().count() as f64 * CHARACTER
+    }
+}
+
+impl Moment {
+    fn put(&mut self, side: Side, label: Label) {
+        let is_apart = |other: &Label| {
+            label.left() >= other.right() + 1.5 * BESIDE || other.left() >= label.right() + 1.5 * BESIDE
+        };
+        let next = self.next.entry(side).or_default();
+        let free = (*next..self.rows.len()).find(|&row| self.rows[row].iter().all(is_apart));
+        let row = free.unwrap_or(self.rows.len());
+        self.rows.resize(self.rows.len().max(row + 1), Vec::new());
+        self.rows[row].push(label);
+        *next = row + 1;
+    }
 }
 
 impl Layout {
     pub(super) fn of(diagram: &Diagram) -> Layout {
-        let legend = legend(diagram);
-        let mut rows: BTreeMap<(u64, Side), usize> = BTreeMap::new();
-        let mut pending = Vec::new();
-        let mut put = |time_us, side: Side, class, text: &str| {
-            let longest = if side.0.is_some() { LABEL_MAX } else { MARGIN_MAX };
-            let row = rows.entry((time_us, side)).or_default();
-            pending.push(Pending {
-                time_us,
-                side,
-                row: *row,
-                class,
-                text: shorten(text, longest),
-            });
-            *row += 1;
+        let gaps = diagram.lanes.len().saturating_sub(1) as f64;
+        let longest_name = diagram.lanes.iter().map(|name| name.chars().count()).max();
+        let least = LANE_MIN.max((longest_name.unwrap_or(0) + 1) as f64 * NAME_CHARACTER);
+        let lane = ((WIDTH - LEFT - RIGHT) / gaps).floor().max(least).min(LANE_MAX);
+        let mut layout = Layout {
+            width: WIDTH.max(LEFT + lane * gaps + RIGHT),
+            lane,
+            legend: legend(diagram),
+            ..Layout::default()
         };
+        let mut moments: BTreeMap<u64, Moment> = BTreeMap::new();
         for (side, numbers, sent_us, word) in grouped(diagram) {
-            put(sent_us, side, "message", &format!("{} {word}", range(numbers)));
+            let text = format!("{numbers} {}", printable(word));
+            let text = shorten(&text, layout.room(side).min(LABEL_MAX));
+            let label = layout.label(side, "message", text);
+            moments.entry(sent_us).or_default().put(side, label);
         }
-        for mark in diagram.marks.iter().filter(|mark| within(diagram, mark.time_us)) {
-            put(mark.time_us, (mark.lane, false), class_of(mark.kind), &mark.text);
+        let marks = diagram.marks.iter().enumerate();
+        for (at, mark) in marks.filter(|(_, mark)| within(diagram, mark.time_us)) {
+            if !layout.put_mark(mark, moments.entry(mark.time_us).or_default()) {
+                layout.long_marks.push(at);
+            }
         }
-        let mut heights: BTreeMap<u64, usize> = BTreeMap::new();
-        for (&(time, _), &count) in &rows {
-            let height = heights.entry(time).or_default();
-            *height = count.max(*height);
-        }
-        let places = places(diagram, &heights);
-        let labels = pending.into_iter().filter_map(|label| {
-            let (lane, ends) = label.side;
-            let beside = if ends { -BESIDE } else { BESIDE };
-            Some(Label {
-                x: lane.map_or(12.0, |lane| x_of(lane) + beside),
+        layout.places = places(diagram, &moments);
+        for (time, moment) in moments {
+            for (row, labels) in moment.rows.into_iter().enumerate() {
                 // Above the arrow, and not through it.
-                y: places.get(&label.time_us)? + label.row as f64 * ROW - 2.0,
-                ends,
-                class: label.class,
-                text: label.text,
-            })
-        });
-        Layout {
-            labels: labels.collect(),
-            legend,
-            long_writes: long_writes(diagram),
-            places,
+                let y = layout.places[&time] + row as f64 * ROW - 2.0;
+                let placed = labels.into_iter().map(|label| Label { y, ..label });
+                layout.labels.extend(placed);
+            }
+        }
+        layout
+    }
+
+    pub(super) fn x_of(&self, lane: usize) -> f64 {
+        LEFT + self.lane * lane as f64
+    }
+
+    fn label(&self, (lane, ends): Side, class: &'static str, text: String) -> Label {
+        let beside = if ends { -BESIDE } else { BESIDE };
+        Label {
+            x: lane.map_or(LABELS_LEFT, |lane| self.x_of(lane) + beside),
+            y: 0.0,
+            ends,
+            class,
+            text,
+            dot: None,
+        }
+    }
+
+    /// How many characters fit between a lane and the edge.
+    fn room(&self, side: Side) -> usize {
+        let Label { x, ends, .. } = self.label(side, "", String::new());
+        let pixels = if ends {
+            x - LABELS_LEFT
+        } else {
+            self.width - BESIDE - x
+        };
+        ((pixels / CHARACTER) as usize).max(2)
+    }
+
+    /// Returns whether all of its text has found room.
+    fn put_mark(&self, mark: &Mark, moment: &mut Moment) -> bool {
+        let text = printable(&mark.text);
+        let [right, left] = [false, true].map(|ends| self.room((mark.lane, ends)));
+        let is_cramped = right < text.chars().count().min(ROOM_ENOUGH) || !wrapped(&text, right, ROWS_MAX).1;
+        let side = (mark.lane, is_cramped && left > right);
+        let (rows, is_whole) = wrapped(&text, self.room(side), ROWS_MAX);
+        for (row, text) in rows.into_iter().enumerate() {
+            let mut label = self.label(side, class_of(mark.kind), text);
+            label.dot = mark.lane.filter(|_| row == 0);
+            moment.put(side, label);
+        }
+        is_whole
+    }
+}
+
+impl Numbers {
+    /// Adds the next one, if it follows without a gap.
+    fn extend(&mut self, next: Numbers) -> bool {
+        let follows = (self.prefix, self.last.checked_add(1)) == (next.prefix, Some(next.first));
+        if follows {
+            self.last = next.last;
+        }
+        follows
+    }
+}
+
+impl fmt::Display for Numbers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Numbers { prefix, first, last } = self;
+        match first == last {
+            true => write!(f, "{prefix}{first}"),
+            false => write!(f, "{prefix}{first}-{prefix}{last}"),
         }
     }
 }
 
-pub(super) fn x_of(lane: usize) -> f64 {
-    LEFT + LANE * lane as f64 + 30.0
-}
-
-/// Where times are written.
-pub(super) fn times_end() -> f64 {
-    x_of(0) - 14.0
+/// The arrows in the window, each with its number, and its label without that.
+fn numbered(diagram: &Diagram) -> impl Iterator<Item = (Numbers, &Arrow, &str)> {
+    let arrows = (1..).zip(&diagram.arrows);
+    let arrows = arrows.filter(|(_, arrow)| within(diagram, arrow.sent_us));
+    arrows.map(|(position, arrow)| {
+        let id = arrow
+            .label
+            .strip_prefix('m')
+            .and_then(|rest| rest.split_once(' '));
+        let id = id.and_then(|(id, label)| Some(("m", id.parse().ok()?, label)));
+        let (prefix, first, label) = id.unwrap_or(("", position, arrow.label.as_str()));
+        let last = first;
+        (Numbers { prefix, first, last }, arrow, label)
+    })
 }
 
 fn within(diagram: &Diagram, time_us: u64) -> bool {
@@ -143,7 +258,7 @@ fn class_of(kind: MarkKind) -> &'static str {
 }
 
 /// How far down each moment is drawn.
-fn places(diagram: &Diagram, heights: &BTreeMap<u64, usize>) -> BTreeMap<u64, f64> {
+fn places(diagram: &Diagram, labelled: &BTreeMap<u64, Moment>) -> BTreeMap<u64, f64> {
     let arrows = diagram.arrows.iter();
     let moments = arrows.flat_map(|arrow| [Some(arrow.sent_us), arrow.arrived_us]);
     let marks = diagram.marks.iter().map(|mark| Some(mark.time_us));
@@ -158,7 +273,9 @@ fn places(diagram: &Diagram, heights: &BTreeMap<u64, usize>) -> BTreeMap<u64, f6
     for (&time, place) in &mut places {
         if let Some((earlier, above)) = before {
             let step = ((time - earlier) as f64 / US_PER_PIXEL).clamp(STEP_MIN, STEP_MAX);
-            let labels = heights.get(&earlier).map_or(0.0, |&rows| rows as f64 * ROW + 1.0);
+            let labels = labelled
+                .get(&earlier)
+                .map_or(0.0, |it| it.rows.len() as f64 * ROW + 1.0);
             *place = above + step.max(labels);
         }
         before = Some((time, *place));
@@ -167,20 +284,15 @@ fn places(diagram: &Diagram, heights: &BTreeMap<u64, usize>) -> BTreeMap<u64, f6
 }
 
 /// The labels of arrows. Equal messages that are sent together in one direction share one.
-fn grouped(diagram: &Diagram) -> Vec<(Side, (usize, usize), u64, &str)> {
-    let mut groups: Vec<(Side, (usize, usize), u64, &str)> = Vec::new();
-    for (number, arrow) in (1..).zip(&diagram.arrows) {
-        if !within(diagram, arrow.sent_us) {
-            continue;
-        }
+fn grouped(diagram: &Diagram) -> Vec<(Side, Numbers, u64, &str)> {
+    let mut groups: Vec<(Side, Numbers, u64, &str)> = Vec::new();
+    for (number, arrow, _) in numbered(diagram) {
         let side = (Some(arrow.from), arrow.to < arrow.from);
-        match groups.last_mut() {
-            Some((its, numbers, sent_us, word))
-                if (*its, *sent_us, *word) == (side, arrow.sent_us, arrow.word.as_str()) =>
-            {
-                numbers.1 = number;
-            }
-            _ => groups.push((side, (number, number), arrow.sent_us, &arrow.word)),
+        let joins = groups.last_mut().is_some_and(|(its, numbers, sent_us, word)| {
+            (*its, *sent_us, *word) == (side, arrow.sent_us, arrow.word.as_str()) && numbers.extend(number)
+        });
+        if !joins {
+            groups.push((side, number, arrow.sent_us, &arrow.word));
         }
     }
     groups
@@ -188,43 +300,38 @@ fn grouped(diagram: &Diagram) -> Vec<(Side, (usize, usize), u64, &str)> {
 
 fn legend(diagram: &Diagram) -> Vec<Line> {
     let mut lines: Vec<Line> = Vec::new();
-    for (number, arrow) in (1..).zip(&diagram.arrows) {
-        if !within(diagram, arrow.sent_us) {
-            continue;
-        }
-        match lines.last_mut() {
-            Some(line)
-                if (line.from, line.sent_us, &line.label) == (arrow.from, arrow.sent_us, &arrow.label) =>
-            {
-                line.numbers.1 = number;
-                line.to.push(arrow.to);
-            }
-            _ => lines.push(Line {
-                numbers: (number, number),
+    for (numbers, arrow, label) in numbered(diagram) {
+        if let Some(line) = lines.last_mut()
+            && (line.from, line.sent_us, line.label.as_str()) == (arrow.from, arrow.sent_us, label)
+            && line.numbers.extend(numbers)
+        {
+            line.to.push(arrow.to);
+        } else {
+            lines.push(Line {
+                numbers,
                 from: arrow.from,
                 to: vec![arrow.to],
                 sent_us: arrow.sent_us,
-                label: arrow.label.clone(),
-            }),
+                label: label.to_owned(),
+            });
         }
     }
     lines
 }
 
-fn long_writes(diagram: &Diagram) -> Vec<usize> {
-    let is_long = |mark: &Mark| mark.kind == MarkKind::Disk && mark.text.chars().count() > LABEL_MAX;
-    let marks = diagram.marks.iter().enumerate();
-    let long = marks.filter(|(_, mark)| is_long(mark) && within(diagram, mark.time_us));
-    long.map(|(at, _)| at).collect()
-}
-
-/// One number, or the first and the last.
-pub(super) fn range((first, last): (usize, usize)) -> String {
-    if first == last {
-        first.to_string()
-    } else {
-        format!("{first}-{last}")
+/// A text in rows of at most `longest` characters, broken at spaces where it can be, and whether it is all there.
+pub(super) fn wrapped(mut text: &str, longest: usize, rows_max: usize) -> (Vec<String>, bool) {
+    let mut rows = Vec::new();
+    while rows.len() + 1 < rows_max
+        && let Some((end, _)) = text.char_indices().nth(longest)
+    {
+        let space = text[..end].rfind(' ').filter(|&at| at > end / 2);
+        let (row, rest) = text.split_at(space.unwrap_or(end));
+        rows.push(row.to_owned());
+        text = rest.trim_start();
     }
+    rows.push(shorten(text, longest));
+    (rows, text.chars().count() <= longest)
 }
 
 pub(super) fn shorten(text: &str, longest: usize) -> String {

@@ -46,7 +46,7 @@ pub struct Arrow {
     pub arrived_us: Option<u64>,
     /// Its kind, in one word.
     pub word: String,
-    /// Its full text.
+    /// Its full text. If that begins with an id and a space, as in `m456 `, the arrow is called by the id.
     pub label: String,
 }
 

@@ -2,22 +2,6 @@ use super::layout::Layout;
 use super::*;
 use crate::load_run::Run;
 
-impl layout::Label {
-    fn width(&self) -> f64 {
-        /// The approximate width of a character.
-        const CHARACTER: f64 = 5.5;
-        self.text.chars().count() as f64 * CHARACTER
-    }
-
-    fn left(&self) -> f64 {
-        if self.ends { self.x - self.width() } else { self.x }
-    }
-
-    fn right(&self) -> f64 {
-        self.left() + self.width()
-    }
-}
-
 fn diagram() -> Diagram {
     let arrow = |from, to, sent_us, arrived_us, label: &str| Arrow {
         from,
@@ -184,6 +168,57 @@ fn a_broadcast_has_one_label() {
     let svg = diagram.svg();
     assert!(svg.contains(">1-2 Append<"), "{svg}");
     assert!(svg.contains("n1 to n2, n3"), "{svg}");
+}
+
+#[test]
+fn arrows_are_called_by_their_ids_and_a_range_has_no_gap() {
+    let arrow = |(to, id)| Arrow {
+        from: 0,
+        to,
+        sent_us: 5,
+        arrived_us: None,
+        word: "append".to_owned(),
+        label: format!("m{id} {{}}"),
+    };
+    let diagram = Diagram {
+        lanes: ["n1", "n2", "n3", "n4"].map(str::to_owned).into(),
+        arrows: [(1, 456), (2, 457), (3, 459)].map(arrow).into(),
+        to_us: 10,
+        ..Diagram::default()
+    };
+    let svg = diagram.svg();
+    for part in [
+        ">m456-m457 append<",
+        ">m459 append<",
+        "m456-m457  0.005 ms  n1 to n2, n3  {}<",
+    ] {
+        assert!(svg.contains(part), "{part} is missing: {svg}");
+    }
+}
+
+#[test]
+fn eight_lanes_and_the_whole_lines_of_their_logs_fit_on_a_page() {
+    let line = "a line of many words ".repeat(12) + "and its end";
+    let mark = |lane| Mark {
+        lane: Some(lane),
+        time_us: lane as u64,
+        kind: MarkKind::Disk,
+        text: line.clone(),
+    };
+    let diagram = Diagram {
+        lanes: (0..8)
+            .map(|number| format!("client {number} (c{number})"))
+            .collect(),
+        marks: (0..8).map(mark).collect(),
+        to_us: 10,
+        ..Diagram::default()
+    };
+    let layout = Layout::of(&diagram);
+    assert!(layout.width <= 1_220.0, "{}", layout.width);
+    let is_inside = |label: &layout::Label| label.left() > layout::TIMES_END && label.right() < layout.width;
+    assert!(layout.labels.iter().all(is_inside), "{:?}", layout.labels);
+    let shown = Vec::from_iter(layout.labels.iter().map(|label| label.text.as_str()));
+    assert_eq!(shown.join(" "), [line.as_str(); 8].join(" "));
 }
 
 #[test]

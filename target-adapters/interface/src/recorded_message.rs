@@ -5,6 +5,10 @@ use serde::{Deserialize, Serialize};
 /// The file beside a node's data directory that has one [`RecordedMessage`] per line.
 pub const MESSAGES: &str = "messages.jsonl";
 
+/// In virtual time, the file beside it with the node's messages that were dropped, each with that moment and without its body.
+#[doc(hidden)]
+pub const LOST_MESSAGES: &str = "lost-messages.jsonl";
+
 /// The file beside it that says, for a run in virtual time, when the node's log had which length: `at_us` and `bytes` on each line.
 #[doc(hidden)]
 pub const LOG_TIMES: &str = "log-times.jsonl";

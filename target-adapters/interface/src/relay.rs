@@ -96,6 +96,12 @@ pub trait MessageNetwork: Send + Sync {
     /// A delayed message that is due now, after its sender and receiver.
     fn take_due(&self) -> Option<(Option<usize>, Option<usize>, Vec<u8>)>;
 
+    /// How many bytes of messages it keeps for later. A message that neither passes nor adds to them is lost.
+    #[doc(hidden)]
+    fn kept_bytes(&self) -> usize {
+        0
+    }
+
     /// Whether a node has a process that is not paused.
     fn is_running(&self, node: usize) -> bool;
 

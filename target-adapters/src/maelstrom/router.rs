@@ -431,6 +431,7 @@ impl Router {
             }
             let (from, to) = (envelope.from, envelope.to);
             let has_link = |party| matches!(party, Party::Node(_) | Party::Twin(_) | Party::Client);
+            let kept = self.sent.is_some().then(|| self.network.kept_bytes());
             // Faults are judged on arrival, as in Maelstrom.
             if from == to
                 || !(has_link(from) && has_link(to))
@@ -439,6 +440,8 @@ impl Router {
                     .passes(from.node(), to.node(), &|| envelope.message.line().into_bytes())
             {
                 self.deliver(envelope);
+            } else if kept.is_some_and(|kept| kept == self.network.kept_bytes()) {
+                self.lost(&envelope);
             }
         }
         while let Some((from, to, line)) = self.network.take_due() {
@@ -466,6 +469,8 @@ impl Router {
                 if self.processes[node].give(&envelope.message) {
                     self.twins.record(node, &envelope);
                     self.arrived(&envelope);
+                } else {
+                    self.lost(&envelope);
                 }
             }
             Party::Twin(_) => {
@@ -482,6 +487,8 @@ impl Router {
                 {
                     self.arrived(&envelope);
                     let _ = inbox.send(envelope.message);
+                } else {
+                    self.lost(&envelope);
                 }
             }
             Party::Starter => {
@@ -519,6 +526,14 @@ impl Router {
         self.counts(envelope).received += 1;
         let now = self.network.time_of_day();
         self.log(envelope.to, envelope.from).arrived(envelope, now);
+    }
+
+    /// Only a replay in virtual time needs to tell a lost message from one that is still on its way.
+    fn lost(&mut self, envelope: &Envelope) {
+        if self.sent.is_some() {
+            let now = self.network.time_of_day();
+            self.log(envelope.from, envelope.to).lost(envelope, now);
+        }
     }
 
     /// The log for what happens at one end of a message. Only nodes have logs, and a service may answer a client.

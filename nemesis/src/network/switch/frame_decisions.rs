@@ -136,7 +136,12 @@ impl Core {
         self.queue.first_key_value().map(|(&(due, _), _)| due)
     }
 
-    /// Who sent that frame.
+    /// The bytes of all queued and held frames.
+    pub(crate) fn kept(&self) -> usize {
+        self.kept
+    }
+
+    /// Who sent the frame that is due next.
     pub(crate) fn next_sender(&self) -> Option<Endpoint> {
         self.queue.first_key_value().map(|(_, (link, _))| link.from)
     }
