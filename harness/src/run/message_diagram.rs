@@ -186,6 +186,7 @@ fn draw_spread(
         .map(|at| sent.remove(at));
     sent.truncate(ARROWS_MAX - 1);
     sent.extend(lost.clone());
+    sent.sort_by_key(|record| (record.at_us, record.id));
     if has_ids {
         annotate_diagram::add_ids(&mut sent);
     }
