@@ -9,7 +9,7 @@ mod micro_op;
 mod operation;
 mod operation_view;
 mod pairing_error;
-mod possible_keys;
+mod passed_over;
 pub(crate) mod rewrite_operations;
 mod value_store;
 pub(crate) mod value_tokens;
@@ -28,9 +28,10 @@ pub use operation::{Moment, Operation, Outcome};
 pub use operation_view::Row;
 pub use pairing_error::PairingError;
 #[doc(hidden)]
-pub use possible_keys::PossibleKey;
+pub use passed_over::{Meaning, Suspect};
 
 use interner::{ABSENT, Interner, NULL};
+use passed_over::PassedOver;
 use value_store::ValueStore;
 use value_tokens::{Token, Tokens};
 
@@ -187,9 +188,7 @@ pub struct History {
     error: FxHashMap<u32, u32>,
     /// The operations that the test marked as final.
     finals: FxHashSet<u32>,
-    /// The names that the user declared to mean nothing, at any depth.
-    pub(crate) ignored: Vec<String>,
-    pub(crate) possible_keys: Vec<PossibleKey>,
+    pub(crate) passed_over: PassedOver,
 }
 
 impl History {

@@ -96,7 +96,7 @@ fn indexes_increase_where_there_are_any() {
     ] {
         assert_eq!(read(lines(good).as_bytes()).unwrap().len(), 3, "{good:?}");
     }
-    let doubled = "index 4 for the second time: each event has its own, and they increase";
+    let doubled = "index 4 for the second time: each event has its own, and they increase; --columns ignore=index says that it means nothing";
     let sorted = "index 3 comes after index 4: events are expected in the order in which they happened";
     assert_eq!(
         refusal(lines(&["\"index\":4,", "\"index\":4,"]).as_bytes()),

@@ -24,7 +24,6 @@ impl HistoryChecker for BankChecker {
 
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
         let specification = (MODEL.specification)(context.options);
-        let initial = specification.initial();
         let clock = Clock::new(history);
         let mut firsts: FxHashMap<Option<&Value>, (Value, Option<OpId>)> = FxHashMap::default();
         let look = |id, class: OpClass| {
@@ -40,12 +39,12 @@ impl HistoryChecker for BankChecker {
                 );
                 return Some(("negative balance", vec![id], story));
             }
-            let (expected, first) = firsts
-                .entry(operation.key)
-                .or_insert_with(|| match initial.is_null() {
-                    true => (class.result.clone(), Some(id)),
-                    false => (initial.clone(), None),
-                });
+            let (expected, first) = firsts.entry(operation.key).or_insert_with(|| {
+                match (MODEL.specification)(&context.options.of_key(operation.key)).initial() {
+                    Value::Null => (class.result.clone(), Some(id)),
+                    initial => (initial, None),
+                }
+            });
             let ((accounts, total), (now, sum)) = (expected.as_pair()?, class.result.as_pair()?);
             let before = || match first.map(|first| history.operation(first)) {
                 Some(other) => format!("{} had read", client_via(other)),
@@ -78,6 +77,6 @@ impl HistoryChecker for BankChecker {
     }
 
     fn verify(&self, history: &History, options: &Options, order: &[OpId]) -> Result<(), WitnessError> {
-        super::verify(history, &*(MODEL.specification)(options), order)
+        super::verify(history, &MODEL, options, order)
     }
 }

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
-use crate::specification::{OpClass, Specification};
+use crate::specification::{Model, OpClass, Options, Specification};
 use crate::verdict::{Anomaly, Verdict};
 use crate::witness::{WitnessError, verify_key};
 
@@ -77,7 +77,7 @@ fn judge(
 }
 
 /// Replays an order, key by key.
-fn verify(history: &History, specification: &dyn Specification, order: &[OpId]) -> Result<(), WitnessError> {
+fn verify(history: &History, model: &Model, options: &Options, order: &[OpId]) -> Result<(), WitnessError> {
     let keys: Vec<_> = history.by_key().into_iter().collect();
     let of_keys = keys.iter().enumerate();
     let places: FxHashMap<OpId, usize> = of_keys
@@ -90,5 +90,8 @@ fn verify(history: &History, specification: &dyn Specification, order: &[OpId]) 
     }
     keys.iter()
         .zip(&orders)
-        .try_for_each(|((_, operations), order)| verify_key(history, specification, operations, order))
+        .try_for_each(|((key, operations), order)| {
+            let specification = (model.specification)(&options.of_key(*key));
+            verify_key(history, &*specification, operations, order)
+        })
 }

@@ -32,13 +32,16 @@ impl HistoryChecker for UniqueIdsChecker {
 
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
         let specification = (MODEL.specification)(context.options);
-        let initial = specification.initial();
+        let mut initials = FxHashMap::default();
         let clock = Clock::new(history);
         let mut given: FxHashMap<(Option<&Value>, &Value), OpId> = FxHashMap::default();
         let mut copies = BTreeMap::new();
         let look = |id, _| {
             let operation = history.operation(id);
-            let was_given = items_of(&initial).binary_search(operation.output).is_ok();
+            let initial = initials
+                .entry(operation.key)
+                .or_insert_with(|| (MODEL.specification)(&context.options.of_key(operation.key)).initial());
+            let was_given = items_of(initial).binary_search(operation.output).is_ok();
             let first = match given.entry((operation.key, operation.output)) {
                 Entry::Vacant(place) if !was_given => {
                     place.insert(id);
@@ -96,6 +99,6 @@ impl HistoryChecker for UniqueIdsChecker {
     }
 
     fn verify(&self, history: &History, options: &Options, order: &[OpId]) -> Result<(), WitnessError> {
-        super::verify(history, &*(MODEL.specification)(options), order)
+        super::verify(history, &MODEL, options, order)
     }
 }

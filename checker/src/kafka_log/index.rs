@@ -25,11 +25,20 @@ fn offset_of(value: &Value) -> Result<Option<Offset>, String> {
     let offset = match value {
         Value::Null => return Ok(None),
         Value::Int(offset) => Some(Offset::from(*offset)),
+        // JSON often has numbers of 64 bits as text.
+        Value::Str(text) => (text.parse::<u64>().map(Offset::from))
+            .or_else(|_| text.parse::<i64>().map(Offset::from))
+            .ok(),
         Value::Number(number) => number.as_str().parse::<u64>().ok().map(Offset::from),
         _ => None,
     };
     let wrong = || format!("an offset must be an integer of 64 bits, not {}", shown(value));
     offset.map(Some).ok_or_else(wrong)
+}
+
+/// Whether a step is so called. Keywords that were turned into JSON may keep their colon.
+pub(super) fn is_step(given: &str, name: &str) -> bool {
+    given.strip_prefix(':').unwrap_or(given) == name
 }
 
 /// Whether operations with this function are lists of sends and polls.
@@ -226,7 +235,7 @@ impl<'h> Index<'h> {
         let mut done = 0;
         for step in items_of(operation.output) {
             match items_of(step) {
-                [Value::Str(f), Value::List(keys)] if f == "rebalance" => {
+                [Value::Str(f), Value::List(keys)] if is_step(f, "rebalance") => {
                     let keys: Vec<Key> = keys.iter().map(|key| self.key(key)).collect();
                     self.rebalanced.entry(id).or_default().extend(keys);
                 }
@@ -258,7 +267,7 @@ impl<'h> Index<'h> {
         is_answered: bool,
     ) -> Result<(), String> {
         match items_of(step) {
-            [Value::Str(f), key, value] if f == "send" => {
+            [Value::Str(f), key, value] if is_step(f, "send") => {
                 let key = self.key(key);
                 let pair = value.as_pair().filter(|_| is_answered);
                 let (offset, value) = pair.unwrap_or((&Value::Null, value));
@@ -278,9 +287,11 @@ impl<'h> Index<'h> {
                     }
                 }
             }
-            [Value::Str(f)] if f == "poll" && operation.outcome == Outcome::Ok => self.unrecorded.push(id),
-            [Value::Str(f)] | [Value::Str(f), Value::Null] if f == "poll" => self.has_poll[id] = true,
-            [Value::Str(f), Value::Map(keys)] if f == "poll" => {
+            [Value::Str(f)] if is_step(f, "poll") && operation.outcome == Outcome::Ok => {
+                self.unrecorded.push(id)
+            }
+            [Value::Str(f)] | [Value::Str(f), Value::Null] if is_step(f, "poll") => self.has_poll[id] = true,
+            [Value::Str(f), Value::Map(keys)] if is_step(f, "poll") => {
                 self.has_poll[id] = true;
                 for (key, pairs) in keys.entries() {
                     self.read_polled(id, operation, key, pairs)?;

@@ -103,7 +103,7 @@ pub(crate) fn fits(history: &History) -> bool {
     if !history.functions().into_iter().any(index::has_steps) {
         return false;
     }
-    let is_step = |step: &Value| matches!(step, Value::List(step) if matches!(step.first(), Some(Value::Str(f)) if f == "send" || f == "poll"));
+    let is_step = |step: &Value| matches!(step, Value::List(step) if matches!(step.first(), Some(Value::Str(f)) if index::is_step(f, "send") || index::is_step(f, "poll")));
     let mut transfers = history.rows().filter(|it| index::has_steps(it.f()));
     let first: Option<&Value> = transfers.next().map(|it| it.input());
     matches!(first, Some(Value::List(steps)) if steps.first().is_some_and(is_step))

@@ -1,12 +1,9 @@
 //! Chooses the model and the assumptions for a recorded history, and explains these choices with the options that
 //! change them.
 
-use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
-
-use anyhow::{Context, anyhow, bail};
+use anyhow::anyhow;
 use partita_checker::interpret::{self, Alternative, Interpreted, ModelMismatch, Note};
-use partita_checker::{Analysis, InitialState, InputError, Model, Options, Verdict};
+use partita_checker::{Analysis, InputError, Model, Options};
 use partita_history::{History, Value};
 
 use crate::units;
@@ -85,12 +82,7 @@ impl Interpretation {
     }
 
     /// Takes a history as it is, without guessing. For histories that Partita wrote.
-    pub(crate) fn literal(history: History, model: &'static Model, mut options: Options) -> Interpretation {
-        if let InitialState::Each(each) = &mut options.before
-            && !each.is_empty()
-        {
-            by_keys_of(&history, each);
-        }
+    pub(crate) fn literal(history: History, model: &'static Model, options: Options) -> Interpretation {
         Interpretation {
             history,
             model,
@@ -134,39 +126,6 @@ impl Interpretation {
             fitting.clear();
         }
         anyhow!("{error}{}", advice(&fitting))
-    }
-
-    /// Looks for a column that was not read, and that explains a violation if it is the key. One that is likely to be the key
-    /// is an error, as the violation would be our own. Any other is worth a note, and only so much time.
-    pub(crate) fn unread_key(
-        &self,
-        stop: &(dyn Fn() -> bool + Sync),
-        time: Duration,
-    ) -> anyhow::Result<Option<String>> {
-        let (enough, mut note) = (Instant::now() + time, None);
-        for (key, history) in self.history.with_possible_keys() {
-            let stop = || stop() || !key.is_likely && Instant::now() >= enough;
-            let name = &key.name;
-            match partita_checker::judge(&history, self.model, &self.options, &stop)
-                .map(|it| it.analysis().verdict)
-            {
-                Ok(Verdict::Unknown) if key.is_likely => bail!(
-                    "`{name}` is not read, and the checker gave up on whether the violation stays if it is the key: \
-                     --columns key={name} uses it for the key; --columns ignore={name} says that it means nothing"
-                ),
-                Ok(Verdict::Valid) if key.is_likely => bail!(
-                    "`{name}` is not read, but a violation shows only if it is not the key: --columns key={name} uses it for \
-                     the key; --columns ignore={name} says that it means nothing"
-                ),
-                Ok(Verdict::Valid) => {
-                    note.get_or_insert(format!(
-                        "it is valid if each `{name}` has objects of its own; if so, put that into the key"
-                    ));
-                }
-                _ => {}
-            }
-        }
-        Ok(note)
     }
 
     /// Options that would make an invalid history valid, one sentence each. Gives up when `stop` returns true.
@@ -253,75 +212,4 @@ fn in_words(notes: &[Note]) -> Vec<String> {
 /// A value as JSON, which shows its type.
 fn typed(value: &Value) -> String {
     serde_json::to_string(value).unwrap_or_else(|_| value.to_string())
-}
-
-/// Parses `--initial`.
-pub(crate) fn before(text: &str) -> anyhow::Result<(Value, InitialState)> {
-    if text == "any" {
-        return Ok((Value::Null, InitialState::Any));
-    }
-    if text.trim() == "null" {
-        return Ok((Value::Null, InitialState::nothing()));
-    }
-    let Some(file) = text.strip_prefix('@') else {
-        // JSON if it is JSON, else the text itself.
-        return Ok((
-            Value::from_json(text).unwrap_or_else(|_| text.into()),
-            InitialState::Same,
-        ));
-    };
-    let text = std::fs::read_to_string(file).with_context(|| format!("`{file}` can't be read"))?;
-    let value = Value::from_json(&text).with_context(|| format!("`{file}` is not JSON"))?;
-    let each = match &value {
-        Value::Map(map) => map.entries().iter().cloned().collect(),
-        Value::List(pairs) => {
-            let pairs = pairs.iter().map(Value::as_pair);
-            let pairs: Option<BTreeMap<Value, Value>> = pairs
-                .map(|pair| pair.map(|(key, value)| (key.clone(), value.clone())))
-                .collect();
-            pairs.with_context(|| format!("`{file}` is a list, but not one of `[key, value]`"))?
-        }
-        other => bail!(
-            "`{file}` says what each key held at first, as `{{\"key\": value}}` or `[[key, value]]`, and this is {}",
-            other.kind()
-        ),
-    };
-    Ok((Value::Null, InitialState::Each(each)))
-}
-
-/// Keys in JSON objects are text, whatever they are in the history.
-fn by_keys_of(history: &History, each: &mut BTreeMap<Value, Value>) {
-    for key in interpret::keys(history) {
-        if !each.contains_key(key)
-            && let Some(value) = each.get(&Value::Str(key.to_string())).cloned()
-        {
-            each.insert(key.clone(), value);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn initial_values_come_as_json_as_text_or_from_a_file() {
-        assert_eq!(before("0").unwrap(), (0.into(), InitialState::Same));
-        assert_eq!(before("held").unwrap(), ("held".into(), InitialState::Same));
-        assert_eq!(before("\"any\"").unwrap(), ("any".into(), InitialState::Same));
-        assert_eq!(before("null").unwrap(), (Value::Null, InitialState::nothing()));
-        assert_eq!(before("any").unwrap(), (Value::Null, InitialState::Any));
-        let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join("before.json");
-        let from = |text: &str| {
-            std::fs::write(&file, text).unwrap();
-            before(&format!("@{}", file.display())).map_err(|error| format!("{error:#}"))
-        };
-        let each = |key: Value| InitialState::Each([(key, 7.into())].into());
-        assert_eq!(from(r#"{"x": 7}"#), Ok((Value::Null, each("x".into()))));
-        assert_eq!(from("[[3, 7]]"), Ok((Value::Null, each(3.into()))));
-        assert!(from("[3]").unwrap_err().contains("not one of `[key, value]`"));
-        assert!(from("3").unwrap_err().contains("this is an integer"));
-        assert!(from("{").unwrap_err().contains("is not JSON"));
-    }
 }

@@ -4,14 +4,15 @@ use std::fs::File;
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options, STRONG_SESSION_CAUSAL};
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
 
-use super::choose_model::{self, Interpretation};
+use super::choose_model::Interpretation;
 use super::detect_jepsen_workload::StoredTest;
 use super::find_history::{self, Location};
+use super::initial::Initial;
 use super::restore_maelstrom_polls;
 use super::run_settings::RunSettings;
 use crate::consistency::Consistency;
@@ -28,14 +29,10 @@ pub(crate) struct InputOptions {
     /// The format of the files (see `partita list formats`); `auto` detects it for each
     #[arg(long, default_value = "auto")]
     format: String,
-    /// The meaning of columns or JSON members whose names are not recognized: `process=who,f=verb,start=t0:us,ignore=rev`
-    #[arg(
-        long,
-        value_name = "OURS=THEIRS,...",
-        default_value = "",
-        hide_default_value = true
-    )]
-    columns: Columns,
+    /// The meaning of columns or JSON members whose names are not recognized: `process=who,f=verb,start=t0:us,ignore=rev`;
+    /// `fail=committed:false` and `info=hung:true` name a value that says how an operation ended. May be repeated
+    #[arg(long, value_name = "OURS=THEIRS,...")]
+    columns: Vec<Columns>,
     /// The meaning of functions whose names are not recognized: `0=read,1=write` or `lookup=read`
     #[arg(
         long,
@@ -55,8 +52,8 @@ pub(crate) struct InputOptions {
     /// `partita list levels`) [default: the model's, mostly linearizable or strict-serializable]
     #[arg(long, value_name = "LEVEL")]
     consistency: Option<Consistency>,
-    /// The initial value as JSON; `any`: unknown, but the same for all reads; `@FILE`: a value for each key, as JSON:
-    /// `{"key": value, ...}` or `[[key, value], ...]` [default: null; for transactions, what was read and never written]
+    /// The initial value as JSON, or one for each key: `{"key": value, ...}` or `[[key, value], ...]`; `any`: unknown, but
+    /// the same for all reads; `@FILE`: the same from a file [default: null; for transactions, what was read and never written]
     #[arg(long)]
     initial: Option<String>,
     /// What a failed operation means: `dropped`: it did not happen; `observed`: its condition was also false
@@ -90,9 +87,11 @@ impl InputOptions {
     /// Reads a history, and interprets it. `say` gets notes on how it was found.
     pub(crate) fn load(&self, path: &Path, say: fn(&str)) -> Result<Interpretation, Failure> {
         // Mistakes in the options are reported before the file is read.
-        let (model, format, options) = (self.model()?, self.format()?, self.options()?);
+        let (model, format) = (self.model()?, self.format()?);
+        let initial = self.initial.as_deref().map(Initial::parse).transpose();
+        let initial = initial.map_err(Failure::Usage)?;
         let recorded = self.read(path, format, say).map_err(Failure::Usage)?;
-        let input = self.interpret(recorded, model, options);
+        let input = self.interpret(recorded, model, initial.as_ref());
         input.map_err(|error| Failure::Usage(error.context(format!("`{}`", path.display()))))
     }
 
@@ -101,7 +100,7 @@ impl InputOptions {
         &self,
         recorded: Recorded,
         model: Option<&'static Model>,
-        mut options: Options,
+        initial: Option<&Initial>,
     ) -> anyhow::Result<Interpretation> {
         let Recorded {
             mut history,
@@ -110,6 +109,10 @@ impl InputOptions {
             stored,
         } = recorded;
         stored.assign_nodes(&mut history)?;
+        let mut options = self.options();
+        if let Some(initial) = initial {
+            initial.assume(&history, &mut options);
+        }
         let nothing_succeeded = partita_checker::run::nothing_succeeded_under_faults(&history);
         let isolation = self.consistency.and_then(Consistency::isolation);
         if isolation.is_some() {
@@ -173,6 +176,14 @@ impl InputOptions {
             let models = level.apply(&models, &format!("the model `{}`", input.model.name))?;
             (input.model, input.extra_checks) = (models[0], models[1..].to_vec());
         }
+        if let Some(initial) = initial.filter(|_| !is_script) {
+            initial.settle(&input.history, input.model, &mut input.options)?;
+        }
+        if let Some(name) = input.history.unused_outcome_column() {
+            bail!(
+                "--columns names `{name}` for an outcome, but there is no such column, or it has another use"
+            );
+        }
         input.nothing_succeeded_under_faults = nothing_succeeded;
         let note = settings.note(input.model, input.options.consistency);
         input.notes.extend(note);
@@ -194,14 +205,8 @@ impl InputOptions {
     }
 
     /// What the checker is to assume.
-    fn options(&self) -> Result<Options, Failure> {
-        let (initial, before) = match &self.initial {
-            Some(text) => choose_model::before(text).map_err(Failure::Usage)?,
-            None => Default::default(),
-        };
-        Ok(Options {
-            initial,
-            before,
+    fn options(&self) -> Options {
+        Options {
             fail: match self.fail.as_str() {
                 "observed" => FailMeaning::Observed,
                 _ => FailMeaning::Dropped,
@@ -211,7 +216,7 @@ impl InputOptions {
                 _ => NilReads::Exact,
             },
             ..Options::default()
-        })
+        }
     }
 
     /// Reads a history from a file, standard input (`-`) or a directory. The last line of a killed run may be
@@ -227,7 +232,7 @@ impl InputOptions {
             cut_short: false,
             // Whether values hold keys is decided later, from the whole history.
             independent: false,
-            columns: self.columns.clone(),
+            columns: Columns::joined(&self.columns),
             functions: match self.model.as_deref().is_some_and(script::is_path) {
                 true => self.functions.clone().opaque(),
                 false => self.functions.clone(),

@@ -3,19 +3,23 @@
 //! - [`input`]: the options that say how a history is read. [`find_history`]: finds it in a directory.
 //! - [`choose_model`]: chooses the model and what to assume. [`run_settings`]: a run's history is checked as the run did.
 //!   [`detect_jepsen_workload`]: one in a store of Jepsen or Maelstrom is checked for what its workload promises.
+//! - [`initial`]: applies `--initial`. [`unread_columns`]: tries whether what was not read explains a violation.
 
 pub(crate) mod choose_model;
 mod detect_jepsen_workload;
 mod find_history;
+mod initial;
 pub(crate) mod input;
 mod restore_maelstrom_polls;
 mod run_settings;
+mod unread_columns;
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Check, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
+use partita_history::format::unread;
 
 use crate::checker_budget::CheckerBudget;
 use crate::failure::Failure;
@@ -53,6 +57,8 @@ pub(crate) struct CheckedFile<'a> {
     pub(crate) findings: Vec<Findings>,
     /// How the history was interpreted, and what would make it valid.
     pub(crate) notes: Vec<String>,
+    /// The names of the columns and members that were not read.
+    pub(crate) not_read: Vec<String>,
     /// Why a pass is weak, a clause each; empty for a plain pass, and for any other verdict.
     pub(crate) weaknesses: Vec<String>,
 }
@@ -83,13 +89,14 @@ pub(crate) fn check<'a>(
         check.judge(&stop)
     };
     // All that decides the exit code comes first: explanations and tables may use up the time.
+    let began = Instant::now();
     let judged = judge(model, true).map_err(refused)?;
-    let unread_key = match judged.analysis().verdict {
-        Verdict::Invalid => input.unread_key(&stop, ALTERNATIVES_MAX),
-        _ => Ok(None),
+    let valid_if = match judged.analysis().verdict {
+        Verdict::Invalid => unread_columns::try_meanings(input, &stop, began.elapsed()),
+        _ => Ok(Vec::new()),
     };
-    let unread_key =
-        unread_key.map_err(|error| Failure::Usage(error.context(format!("`{}`", file.display()))))?;
+    let valid_if =
+        valid_if.map_err(|error| Failure::Usage(error.context(format!("`{}`", file.display()))))?;
     let others: Vec<_> = input
         .extra_checks
         .iter()
@@ -110,7 +117,7 @@ pub(crate) fn check<'a>(
     lints.retain(|it| analysis.verdict != Verdict::Invalid || it.kind != FindingKind::NoConcurrency);
     let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
-        notes.extend(unread_key);
+        notes.extend(valid_if);
         if let Some(weaker) = model.at(ObjectLevel::Eventual).filter(|it| it.name != model.name)
             && partita_checker::check(history, weaker, options, &stop)
                 .is_ok_and(|it| it.verdict == Verdict::Valid)
@@ -146,6 +153,9 @@ pub(crate) fn check<'a>(
         }
         other_checks.push(other);
     }
+    if !history.not_read().is_empty() {
+        notes.push(unread::how_to_ignore(history));
+    }
     let mut weaknesses = history.doubts.clone();
     if analysis.verdict != Verdict::Valid {
         notes.append(&mut weaknesses);
@@ -160,6 +170,7 @@ pub(crate) fn check<'a>(
         lints,
         findings,
         notes,
+        not_read: history.not_read().to_vec(),
         weaknesses,
     };
     Ok((checked, witnesses))

@@ -102,6 +102,7 @@ impl CheckedFile<'_> {
             other_checks,
             lints,
             notes,
+            not_read,
             weaknesses,
             ..
         } = self;
@@ -113,6 +114,10 @@ impl CheckedFile<'_> {
         {
             let keys = units::counted(analysis.keys.len() as u64, "key");
             counts.push_str(&format!(", {keys}"));
+        }
+        if !not_read.is_empty() {
+            let names = partita_history::format::unread::listed(not_read);
+            counts.push_str(&format!("; not read: {}", printable(&names)));
         }
         let mut text = format!(
             "{}: {} ({counts}): {}\n",
@@ -286,6 +291,9 @@ fn json(verdict: Verdict, checked: &[CheckedFile<'_>]) -> serde_json::Value {
             if result.analysis.verdict == Verdict::Valid {
                 file["tested"] = serde_json::json!({"weakly": result.is_weak(), "why": result.weaknesses});
             }
+            if !result.not_read.is_empty() {
+                file["not_read"] = serde_json::json!(result.not_read);
+            }
             if !result.other_checks.is_empty() {
                 file["other_checks"] = serde_json::json!(result.other_checks);
             }
@@ -344,6 +352,7 @@ pub(super) mod tests {
             findings: Vec::new(),
             lints: partita_checker::lint(&history, model, &options),
             notes: vec!["judged as `register`".to_owned()],
+            not_read: Vec::new(),
             weaknesses: Vec::new(),
         };
         let both = [checked(), checked()];
@@ -369,6 +378,7 @@ pub(super) mod tests {
                 lints: Vec::new(),
                 findings: Vec::new(),
                 notes: Vec::new(),
+                not_read: vec!["hung".to_owned()],
                 weaknesses,
             }];
             for text in [checked[0].line(false), checked[0].page(stale(), "", &[])] {

@@ -165,7 +165,7 @@ fn meaningful_fields_are_used_or_refused() {
         &[("Unknown", "ReplyLost")],
         "",
         254,
-        "unknown=Output.ReplyLost",
+        "fail=Output.ReplyLost:true",
     );
     expect_changed(flag, &[("Unknown", "Zork")], "", 254, "ignore=Output.Zork");
     expect_changed(flag, &[("Unknown", "Zork")], "--columns unknown=Zork", 0, "");

@@ -51,6 +51,7 @@ mod nightly;
 mod online_checker;
 mod padding_and_assertions;
 mod postgres;
+mod recorders;
 mod recovery;
 mod run_failures;
 mod runs;

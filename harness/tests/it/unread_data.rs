@@ -5,7 +5,7 @@ use crate::support::{partita, printed};
 use Answer::{Invalid, Plain, Refused, Weak};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Answer {
+pub(crate) enum Answer {
     Plain,
     Weak,
     Invalid,
@@ -13,7 +13,7 @@ enum Answer {
 }
 
 #[track_caller]
-fn expect(text: &str, options: &str, expected: Answer, words: &str) -> String {
+pub(crate) fn expect(text: &str, options: &str, expected: Answer, words: &str) -> String {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, text).unwrap();
     let output = partita(&["check"])
@@ -37,7 +37,7 @@ fn expect(text: &str, options: &str, expected: Answer, words: &str) -> String {
 }
 
 /// Rows, separated by blanks, that follow each other in time.
-fn table(rows: &str) -> String {
+pub(crate) fn table(rows: &str) -> String {
     let row = |(n, row)| match n {
         0 => format!("start,end,{row}\n"),
         _ => format!("{n}0,{n}5,{row}\n"),
@@ -46,7 +46,7 @@ fn table(rows: &str) -> String {
 }
 
 /// EDN of operations such as `read nil > ok 1 :more 2`, separated by semicolons.
-fn edn(operations: &str) -> String {
+pub(crate) fn edn(operations: &str) -> String {
     let events = operations.split(';').enumerate().map(|(process, it)| {
         let (call, end) = it.split_once('>').unwrap();
         let [(f, input), (kind, output)] = [call, end].map(|it| it.trim().split_once(' ').unwrap());
@@ -89,6 +89,13 @@ fn everywhere(zork: impl Fn(usize) -> String) -> [String; 5] {
     texts
 }
 
+/// The option that a message advises, such as `--columns ignore=a,ignore=b`.
+#[track_caller]
+fn option(said: &str, kind: &str) -> String {
+    let at = said.find(&format!("--columns {kind}=")).expect(said);
+    said[at..].split(' ').take(2).collect::<Vec<_>>().join(" ")
+}
+
 fn scattered(n: usize) -> usize {
     n * n * n * 7919 % 1009
 }
@@ -103,7 +110,7 @@ fn only(is_there: bool, value: impl ToString) -> String {
 
 #[test]
 fn metadata_columns_are_harmless() {
-    let members: [fn(usize) -> String; 11] = [
+    let members: [fn(usize) -> String; 14] = [
         |_| "\"eu\"".to_owned(),
         |n| (n - 1).to_string(),
         |n| (2 + n % 7).to_string(),
@@ -111,13 +118,16 @@ fn metadata_columns_are_harmless() {
         |n| format!("0.{}1", scattered(n)),
         |n| format!("\"{:x}-{n}\"", scattered(n)),
         |n| only(n % 5 == 0, format!("\"trace-{n}\"")),
-        |n| format!("\"db{}\"", scattered(n) % 3),
+        |n| only(n % 2 == 0, 900 + scattered(n)),
+        |n| only(n % 2 == 1, "\"linearizable\""),
+        |n| ["\"QUORUM\"", "\"SERIAL\""][n % 2].to_owned(),
+        |n| only(n % 2 == 0, true),
         |n| ["\"red\"", "\"green\"", "\"blue\""][n % 3].to_owned(),
         |n| (1 + n / 15).to_string(),
         |n| (201 - n % 2).to_string(),
     ];
     for text in members.into_iter().flat_map(everywhere) {
-        expect(&text, "", Plain, "zork`");
+        expect(&text, "", Plain, "; not read: `");
     }
     expect(
         &table("row,op,value 1,put,1 2,put,2 3,get,2"),
@@ -130,12 +140,8 @@ fn metadata_columns_are_harmless() {
 #[test]
 fn evidence_is_refused_until_the_user_settles_it() {
     type Member = (fn(usize) -> String, &'static str);
-    let members: [Member; 6] = [
+    let members: [Member; 2] = [
         (|n| only(n % 2 == 0 && n > 2, n - 2), "holds values"),
-        (|n| only(n % 2 == 0, true), "with the function"),
-        (|n| only(n == 8, "\"nx\""), "with the function"),
-        (|n| (n == 8).to_string(), "sets some writes apart"),
-        (|n| (100 + n / 2).to_string(), "as a version"),
         (
             |n| if n == 8 { "503" } else { "200" }.to_owned(),
             "did not succeed",
@@ -143,8 +149,8 @@ fn evidence_is_refused_until_the_user_settles_it() {
     ];
     for (member, why) in members {
         for text in everywhere(member) {
-            expect(&text, "", Refused, why);
-            expect(&text, "--columns ignore=zork", Plain, "");
+            let said = expect(&text, "", Refused, why);
+            expect(&text, &option(&said, "ignore"), Plain, "");
         }
     }
 }
@@ -167,21 +173,18 @@ fn a_few_rows_prove_little() {
 }
 
 #[test]
-fn a_number_that_follows_the_state_is_no_noise() {
+fn a_number_with_a_few_values_makes_a_pass_weak() {
     let mut rows = String::from("client,op,key,value,zork");
     for item in 100..115 {
         let left = if item == 107 { 5 } else { 0 };
         rows += &format!(" a,enqueue,q,{item},1 a,dequeue,q,{item},{left}");
     }
-    expect(&table(&rows), "", Weak, "rises and falls with the function");
+    expect(&table(&rows), "", Weak, "a few values");
 }
 
 #[test]
 fn rare_retries_and_what_an_ok_operation_observed_make_a_pass_weak() {
-    for (member, why) in [
-        ("retries", "few operations have"),
-        ("observed", "beside the result"),
-    ] {
+    for (member, why) in [("retries", "a few values"), ("observed", "beside the result")] {
         let mut text = String::new();
         for n in 0..60 {
             let (old, new) = (100 + n / 3, 200 + n / 3);
@@ -200,13 +203,97 @@ fn rare_retries_and_what_an_ok_operation_observed_make_a_pass_weak() {
 }
 
 #[test]
-fn doubtful_fields_are_named() {
-    for text in everywhere(|n| format!("\"RUN {n} ONCE\"")) {
-        expect(&text, "", Weak, "ignore=");
-        expect(&text, "--columns ignore=zork", Plain, "");
+fn flags_and_few_values_make_a_pass_weak_until_one_option_settles_them() {
+    let members: [fn(usize) -> String; 6] = [
+        |n| only(n == 8, "\"nx\""),
+        |n| (n == 8).to_string(),
+        |n| (scattered(n) % 3 == 0).to_string(),
+        |n| (1 + scattered(n) % 3).to_string(),
+        |n| format!("\"db{}\"", scattered(n) % 3),
+        |n| (100 + n / 2).to_string(),
+    ];
+    for text in members.into_iter().flat_map(everywhere) {
+        let said = expect(&text, "", Weak, "; not read: `");
+        let settled = expect(&text, &option(&said, "ignore"), Plain, "");
+        assert!(!settled.contains("not read"), "{settled}");
     }
+    // One of these has a name that a shell would split, and one is of use to the compare-and-set.
+    let rows = table("op,expected,value,wait_(%),hit put,,1,3,no cas,1,2,3,no get,x,2,4,no get,,2,3,yes")
+        .replace('_', " ");
+    let said = expect(&rows, "--columns f=op", Weak, "`wait (%)`");
+    let options = format!("--columns f=op {}", option(&said, "ignore"));
+    expect(&rows, &options, Plain, "");
+    expect(&rows.replace("cas,1", "cas,5"), &options, Invalid, "");
     let wrapped = r#"{"after":{"x":3},"all":[{"op":"get","key":"x","value":null,"start":1,"end":2}]}"#;
     expect(wrapped, "", Weak, "`after` was not read");
+}
+
+/// Every fifth operation has the second value. Such a write has no effect; with `is_seen`, every other one has.
+fn with_outcomes([good, bad]: [&str; 2], is_seen: bool) -> String {
+    let (mut rows, mut held) = (String::from("client,op,key,value,status,zork"), 0);
+    for n in 2..62 {
+        let mark = if n % 5 == 0 { bad } else { good };
+        if n % 2 == 0 && (n % 5 != 0 || is_seen && n % 20 == 0) {
+            held = 100 + n;
+        }
+        let (f, value) = [("put", 100 + n), ("get", held)][n % 2];
+        let mark = if is_seen && f == "get" { good } else { mark };
+        rows += &format!(" {},{f},x,{value},ok,{mark}", n % 3);
+    }
+    table(&rows)
+}
+
+#[test]
+fn an_unread_outcome_raises_no_alarm_and_the_advice_works() {
+    for marks in [
+        ["true", "false"],
+        ["false", "true"],
+        ["0", "-1"],
+        ["kept", "clash"],
+        ["", "1"],
+    ] {
+        for (is_seen, kind) in [(false, "fail"), (true, "info")] {
+            let rows = with_outcomes(marks, is_seen);
+            let said = expect(&rows, "", Refused, &format!("--columns {kind}=zork:{}", marks[1]));
+            expect(&rows, &option(&said, kind), Plain, "taken as");
+            expect(&rows, &option(&said, "ignore"), Invalid, "");
+        }
+    }
+    let seen = with_outcomes(["true", "false"], true);
+    expect(&seen, "--columns fail=zork:false", Invalid, "");
+    expect(
+        &seen,
+        "--columns info=zork:false,fail=zrok:false",
+        Refused,
+        "`zrok`",
+    );
+    expect(&seen, "--columns fail=zork", Refused, "a column and its value");
+    let events = edn("write 1 > ok 1; write 2 > ok 2 :undone true; read nil > ok 1");
+    expect(&events, "", Refused, "fail=undone:true");
+    expect(&events, "--columns fail=undone:true", Plain, "");
+}
+
+#[test]
+fn a_flag_on_the_wrong_read_does_not_excuse_it() {
+    let rows = table("op,value,cached put,1, get,1,false put,2, get,2,false get,1,true");
+    expect(
+        &rows,
+        "",
+        Invalid,
+        "it is valid if the operations whose `cached` is true",
+    );
+}
+
+#[test]
+fn a_constant_and_a_possible_key_are_named_with_the_verdict() {
+    let undone = edn("txn [[:append :x 1]] > ok [[:append :x 1]] :committed false; \
+                      txn [[:r :x nil]] > ok [[:r :x [1]]] :committed false");
+    expect(&undone, "", Plain, "(2 operations; not read: `committed`)");
+    let topics = table("op,value,topic enqueue,1,a dequeue,1,b enqueue,2,b dequeue,2,a");
+    expect(&topics, "", Weak, "not read: `topic`");
+    expect(&topics, "--columns key=topic", Invalid, "");
+    let offsets = table("op,offset,value send,3,m send,3,n poll,3,m poll,4,n");
+    expect(&offsets, "", Weak, "not read: `offset`");
 }
 
 #[test]
@@ -278,14 +365,14 @@ fn data_that_a_model_ignores_is_judged_too() {
     expect(&range(":revision 2", old), "", Plain, "");
     expect(&range(":rev 2", old), "", Refused, "`input.rev`");
     expect(&range(":rev 2", old), "--columns ignore=input.rev", Invalid, "");
-    expect(&range(":prefix true", new), "", Refused, "`input.prefix`");
+    expect(&range(":prefix true", new), "", Weak, "`input.prefix`");
     expect(
         &range("", &old.replace("entries", "kvs")),
         "",
         Refused,
         "`result.kvs`",
     );
-    expect(&range("", ":kvs []"), "", Refused, "`result.kvs`");
+    expect(&range("", ":kvs []"), "", Weak, "`result.kvs`");
     expect(
         &range("", ":entries [{:key :a :val :p}]"),
         "",
@@ -293,7 +380,7 @@ fn data_that_a_model_ignores_is_judged_too() {
         "`result.entries.val`",
     );
     let log = "send [[:send :k 5]] > ok [[:send :k [0 5]]]; assign {:keys [:k] :from 1} > ok nil";
-    expect(&edn(log), "", Refused, "`input.from`");
+    expect(&edn(log), "", Weak, "`input.from`");
     expect(
         &edn("write 1 > ok nil; write 2 > ok 1; write 3 > ok 1; read nil > ok 3"),
         "",

@@ -4,6 +4,7 @@ mod known;
 
 use self::known::ALL;
 use super::time::Unit;
+use crate::Outcome;
 
 pub(super) use self::known::{COLUMNS, Column, all};
 
@@ -13,6 +14,12 @@ pub(super) fn plain(name: &str) -> String {
         .filter(|character| character.is_alphanumeric())
         .flat_map(char::to_lowercase)
         .collect()
+}
+
+/// A name as `--columns` takes it, without what a shell or that option would take for its own.
+#[doc(hidden)]
+pub fn pasteable(name: &str) -> String {
+    name.replace(|it: char| !it.is_alphanumeric() && !matches!(it, '.' | '-'), "_")
 }
 
 /// The name of a column that has none in the header, by its place from 0.
@@ -25,20 +32,54 @@ pub(super) fn unnamed(place: usize) -> String {
 pub struct Columns {
     named: Vec<(Column, String, Option<Unit>)>,
     /// Those that mean nothing, whatever they are called: `ignore=revision`.
-    pub(super) ignored: Vec<String>,
+    ignored: Vec<String>,
+    pub(crate) marks: Vec<Mark>,
+}
+
+/// A value that says how an operation ended: `fail=committed:false`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Mark {
+    pub(crate) name: String,
+    pub(super) value: String,
+    pub(super) outcome: Outcome,
+}
+
+impl Mark {
+    /// `Unknown` also names `Output.Unknown`.
+    fn is_of(&self, name: &str) -> bool {
+        let last = name.rsplit('.').next().unwrap_or(name);
+        [plain(name), plain(last)].contains(&plain(&self.name))
+    }
 }
 
 impl Columns {
     /// Whether no column is mapped or ignored.
     pub fn is_empty(&self) -> bool {
-        self.named.is_empty() && self.ignored.is_empty()
+        self.named.is_empty() && self.ignored.is_empty() && self.marks.is_empty()
     }
 
-    pub(super) fn ignoring(ignored: &[String]) -> Columns {
+    /// All that several options say.
+    #[doc(hidden)]
+    pub fn joined(all: &[Columns]) -> Columns {
         Columns {
-            named: Vec::new(),
-            ignored: ignored.to_vec(),
+            named: all.iter().flat_map(|it| it.named.clone()).collect(),
+            ignored: all.iter().flat_map(|it| it.ignored.clone()).collect(),
+            marks: all.iter().flat_map(|it| it.marks.clone()).collect(),
         }
+    }
+
+    /// Takes out the marks of this column, so that those which name no column are left.
+    pub(super) fn take_marks(&mut self, name: &str) -> Vec<Mark> {
+        self.marks.extract_if(.., |it| it.is_of(name)).collect()
+    }
+
+    /// Whether to ignore `outer` is to ignore `name` too.
+    pub(super) fn is_within(name: &str, outer: &str) -> bool {
+        let columns = Columns {
+            ignored: vec![plain(outer)],
+            ..Columns::default()
+        };
+        columns.ignores(name)
     }
 
     /// Whether the user said which column this is.
@@ -81,13 +122,28 @@ impl std::str::FromStr for Columns {
                 columns.ignored.push(plain(theirs));
                 continue;
             }
+            let outcomes = [("fail", Outcome::Fail), ("info", Outcome::Info)];
+            if let Some((word, outcome)) = outcomes.into_iter().find(|(word, _)| *word == ours.trim()) {
+                let parts = theirs
+                    .split_once(':')
+                    .filter(|(_, value)| !value.trim().is_empty());
+                let (name, value) = parts.ok_or_else(|| {
+                    format!("`{part}`: expected a column and its value, such as {word}=committed:false")
+                })?;
+                columns.marks.push(Mark {
+                    name: name.trim().to_owned(),
+                    value: value.trim().to_owned(),
+                    outcome,
+                });
+                continue;
+            }
             let entry = ALL
                 .iter()
                 .find(|entry| entry.name == ours.trim())
                 .ok_or_else(|| {
                     let names: Vec<_> = ALL.iter().map(|entry| entry.name).collect();
                     format!(
-                        "`{ours}` is not a known column; there are: {}, and ignore",
+                        "`{ours}` is not a known column; there are: {}, fail, info, and ignore",
                         names.join(", ")
                     )
                 })?;
@@ -181,6 +237,10 @@ pub(super) struct Assignment {
     pub(super) places: [Option<(usize, Option<Unit>)>; COLUMNS],
     /// The user said which is the outcome.
     pub(super) is_status_explicit: bool,
+    /// What the user said of the words in that column.
+    pub(super) status_marks: Vec<Mark>,
+    /// The record is an operation, though it has no member for its end.
+    pub(super) lacks_end: bool,
 }
 
 impl Assignment {
@@ -224,6 +284,12 @@ impl Assignment {
         if !assignment.has(Column::IfVersion) && !is_configured(Column::Version) {
             assignment.places[Column::Version as usize] = None;
         }
+        if let Some((place, _)) = assignment.places[Column::Status as usize] {
+            let name = names[place].to_string();
+            let marks = configured.marks.iter().filter(|it| it.is_of(&name));
+            assignment.status_marks = marks.cloned().collect();
+            assignment.is_status_explicit |= !assignment.status_marks.is_empty();
+        }
         assignment.share_unit();
         assignment
     }
@@ -243,9 +309,9 @@ impl Assignment {
     }
 
     /// What the user named and is not there.
-    pub(super) fn missing<'a>(&self, configured: &'a Columns) -> Option<&'a str> {
-        let missing = configured.named.iter().find(|(column, ..)| !self.has(*column));
-        missing.map(|(_, theirs, _)| theirs.as_str())
+    pub(super) fn missing<'a>(&self, configured: &'a Columns) -> Vec<&'a str> {
+        let missing = configured.named.iter().filter(|(column, ..)| !self.has(*column));
+        missing.map(|(_, theirs, _)| theirs.as_str()).collect()
     }
 
     pub(super) fn has(&self, column: Column) -> bool {
@@ -255,7 +321,7 @@ impl Assignment {
     /// How the rows can be read; `None` if it is not said when operations began and ended.
     pub(super) fn rows(&self) -> Option<Rows> {
         let has_interval = self.has(Column::Start) && (self.has(Column::End) || self.has(Column::Duration));
-        if has_interval {
+        if has_interval || self.lacks_end {
             Some(Rows::Operations)
         } else if self.has(Column::Type) && (self.has(Column::Process) || self.has(Column::Id)) {
             Some(Rows::Events)

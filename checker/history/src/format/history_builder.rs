@@ -2,8 +2,8 @@
 
 use rustc_hash::FxHashMap;
 
-use super::columns::{Column, plain};
-use super::missing_lines::MissingLines;
+use super::columns::{Column, Name, plain};
+use super::missing_lines::{self, MissingLines};
 use super::outcome_words;
 use super::unread::{Place, Unread};
 use super::{Columns, Functions, Options, ReadError, kafka_fields};
@@ -31,15 +31,30 @@ pub(super) fn event_type(name: &str) -> Option<EventType> {
         ("fail", EventType::Fail),
         ("info", EventType::Info),
     ];
-    let name = name.trim();
+    let name = name.trim().trim_start_matches(':');
     let known = types.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
     known.map(|(_, kind)| *kind)
 }
 
 /// Whether a process of this name is not a client.
 pub(super) fn is_nemesis(name: &str) -> bool {
-    name.get(..7)
+    name.trim_start_matches(':')
+        .get(..7)
         .is_some_and(|begin| begin.eq_ignore_ascii_case("nemesis"))
+}
+
+/// Whether a record without a process, a function and a value is a remark of the harness. `others` are its unknown members,
+/// which may be those three under other names.
+pub(super) fn is_remark(others: &[(String, Value)]) -> bool {
+    let is_of_operation = |(name, _): &(String, Value)| {
+        use Column::{Function, Input, Key, Output, Process, Start, Value};
+        let meaning = Name::in_header(name).meaning();
+        matches!(
+            meaning,
+            Some((Process | Function | Key | Value | Input | Output | Start, ..))
+        )
+    };
+    !others.is_empty() && !others.iter().any(is_of_operation)
 }
 
 /// Whether a completion that names a key names that of its call.
@@ -68,6 +83,9 @@ pub(super) struct Builder {
     independent: bool,
     functions: Functions,
     last_index: Option<u64>,
+    ignores_index: bool,
+    /// How many records were [remarks](is_remark).
+    pub(super) remarks: u64,
     pub(super) columns: Columns,
     unread: Unread,
     pub(super) missing: MissingLines,
@@ -83,6 +101,8 @@ impl Builder {
             independent: options.independent,
             functions: options.functions.clone(),
             last_index: None,
+            ignores_index: options.columns.ignores("index"),
+            remarks: 0,
             columns: options.columns.clone(),
             unread: Unread::default(),
             missing: MissingLines::default(),
@@ -100,13 +120,18 @@ impl Builder {
 
     /// The same in a format in which `--columns` can name only some columns.
     pub(super) fn finish_with(mut self, can_name: fn(Column) -> bool) -> Result<History, ReadError> {
+        if self.remarks > 0 && self.history.is_empty() {
+            let message = "no record is an operation: expected `process`, `type` and `f`, or --columns with their names";
+            return Err(ReadError::at(1, message));
+        }
+        self.history.notes.extend(missing_lines::remarks(self.remarks));
         self.history.name_processes(self.named);
         if self.independent {
             self.history
                 .take_keys_out_of_values()
                 .expect("memory ends long before the numbers of values do");
         }
-        self.history.ignored = self.columns.ignored;
+        self.history.passed_over.columns = self.columns;
         self.history.doubts.extend(self.missing.doubts());
         super::unread::judge_observed(&mut self.history);
         self.unread.keep_first(self.history.len());
@@ -197,6 +222,8 @@ impl Builder {
         if let Some(f) = self.functions.get(record.f) {
             record.f = f;
         }
+        // Keywords that were turned into JSON may keep their colon.
+        record.f = record.f.strip_prefix(':').unwrap_or(record.f);
         let process = record.process;
         // What somebody says who never began anything is a remark, as a nemesis makes them.
         if process >= FIRST_NAMED && record.kind == EventType::Info && self.open_operation(process).is_none()
@@ -256,9 +283,10 @@ impl Builder {
     /// The last index if this one is added. Indexes have to increase: the order of events is that in which they are
     /// read, and a file whose lines were sorted, merged or doubled would be judged as something that never happened.
     fn next_index(&mut self, index: Option<u64>) -> Result<Option<u64>, String> {
-        match (index, self.last_index) {
+        match (index.filter(|_| !self.ignores_index), self.last_index) {
             (Some(index), Some(last)) if index == last => Err(format!(
-                "index {index} for the second time: each event has its own, and they increase"
+                "index {index} for the second time: each event has its own, and they increase; --columns ignore=index says that \
+                 it means nothing"
             )),
             (Some(index), Some(last)) if index < last => Err(format!(
                 "index {index} comes after index {last}: events are expected in the order in which they happened"

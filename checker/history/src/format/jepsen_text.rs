@@ -96,7 +96,7 @@ fn may_be_cut(history: &History, line: &[u8]) -> bool {
 /// What was read of a log so far.
 #[derive(Default)]
 struct Log {
-    /// Whether there was an entry yet, which later lines can continue.
+    /// Whether there was any line yet.
     has_begun: bool,
     has_operation: bool,
     /// The time of the first entry, and the last since then: threads may swap two lines of the same millisecond.
@@ -247,7 +247,9 @@ fn parse(
             let (process, after) = word(rest.bytes);
             let is_operation =
                 number(process).is_some() && word(after).0.strip_prefix(b":").is_some_and(is_event_type);
-            if log.has_begun && !is_operation {
+            // A saved console begins with what the build tool said.
+            if !is_operation {
+                log.has_begun = true;
                 return Ok(Line::Continued);
             }
             return Err(rest.place().error(
@@ -396,6 +398,11 @@ mod tests {
         );
         check(
             "hello\n",
+            true,
+            "line 1, column 1: this log has no line with an operation, such as `jepsen.util: 4 :invoke :read nil`",
+        );
+        check(
+            "4 :invoke :read nil\n",
             true,
             "line 1, column 1: expected a line of Jepsen's log, such as `INFO  jepsen.util - 4 :invoke :read nil`",
         );

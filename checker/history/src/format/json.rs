@@ -13,7 +13,7 @@ use field_visitors::{KindSeed, OptionalText, ProcessSeed, Text, Whole, Words};
 use value_buffer::Slot;
 
 use super::byte_reader::RelativeError;
-use super::history_builder::{Builder, TRANSACTION, is_transaction};
+use super::history_builder::{Builder, TRANSACTION, is_remark, is_transaction};
 use super::kafka_fields;
 use crate::history::Record;
 use crate::{EventType, FaultEvent, FaultValue, Value};
@@ -39,6 +39,8 @@ pub(super) enum Parsed<'a> {
     },
     /// An event of a process that is not a client, with its function.
     Other(Option<&'a str>),
+    /// A record without a process, a function or a value.
+    Note,
 }
 
 impl Parsed<'_> {
@@ -74,6 +76,10 @@ impl Parsed<'_> {
             }
             Parsed::Remark { name, kind } => builder.add_remark(name, kind),
             Parsed::Fault { index, fault } => builder.add_fault(index, fault),
+            Parsed::Note => {
+                builder.remarks += 1;
+                builder.add_other()
+            }
             Parsed::Other(f) => {
                 f.into_iter().for_each(|f| builder.note_nemesis(f));
                 builder.add_other()
@@ -149,6 +155,9 @@ impl Reader {
         self.fields.others.clear();
         self.fields.read(text).map_err(mistake)?;
         let Fields { seen, index, .. } = self.fields;
+        if !seen.process {
+            return Ok(Parsed::Note);
+        }
         let index = index.filter(|_| seen.index);
         let time = self.fields.time.filter(|_| seen.time).unwrap_or(0);
         match (self.fields.process, self.fields.kind) {
@@ -375,8 +384,15 @@ impl<'de> Visitor<'de> for FieldsSeed<'_> {
             TRANSACTION.clone_into(&mut fields.f);
             seen.f = true;
         }
+        let is_remark = !(seen.process || seen.f || seen.value || seen.key)
+            && !(seen.kind
+                && matches!(
+                    fields.kind,
+                    Kind::Fault | Kind::Of(EventType::Invoke | EventType::Ok | EventType::Fail)
+                ))
+            && is_remark(&fields.others);
         for (there, name) in [(seen.process, "process"), (seen.kind, "type"), (seen.f, "f")] {
-            if !there {
+            if !there && !is_remark {
                 return Err(de::Error::missing_field(name));
             }
         }

@@ -5,8 +5,8 @@ use std::io::{BufRead, Read};
 use super::byte_reader::Location;
 use super::json::mistake;
 use super::json_splitter::first_members;
-use super::records::json::{Members, is_operation};
-use super::{Options, ReadError, read_plain, unread, unreadable};
+use super::records::json::{Members, is_operation, may_be_operation};
+use super::{Columns, Options, ReadError, read_plain, unread, unreadable};
 use crate::{History, Value};
 
 /// Such an object is held as a whole, and may be so long.
@@ -25,7 +25,12 @@ pub(super) fn sniff(first_bytes: &[u8], options: &Options) -> bool {
         return false;
     };
     let is_list = |(_, value): &(String, &[u8])| has_objects(value) && is_operation(value, &options.columns);
-    !members.iter().any(|(name, _)| name == "process") && members.iter().any(is_list)
+    let may_be_list =
+        |(_, value): &(String, &[u8])| has_objects(value) && may_be_operation(value, &options.columns);
+    let is_record =
+        is_operation(first_bytes, &options.columns) || may_be_operation(first_bytes, &options.columns);
+    !members.iter().any(|(name, _)| name == "process")
+        && (members.iter().any(is_list) || !is_record && members.iter().any(may_be_list))
 }
 
 /// Reads the operations in the only member that has any.
@@ -42,10 +47,19 @@ pub(super) fn read(input: &mut dyn BufRead, options: &Options) -> Result<History
     }
     let begin = Location { line: 1, column: 1 };
     let Members(members) = serde_json::from_slice(&text).map_err(|error| begin.plus(mistake(error)))?;
-    let (lists, others): (Vec<_>, Vec<_>) = members.into_iter().partition(|(_, value)| {
-        let value = value.get().as_bytes();
-        has_objects(value) && is_operation(value, &options.columns)
-    });
+    let is_list = |value: &str, is_one: fn(&[u8], &Columns) -> bool| {
+        has_objects(value.as_bytes()) && is_one(value.as_bytes(), &options.columns)
+    };
+    let is_one = match members
+        .iter()
+        .any(|(_, value)| is_list(value.get(), is_operation))
+    {
+        true => is_operation,
+        false => may_be_operation,
+    };
+    let (lists, others): (Vec<_>, Vec<_>) = members
+        .into_iter()
+        .partition(|(_, value)| is_list(value.get(), is_one));
     let names = |members: &[(String, _)]| {
         let names: Vec<String> = members.iter().map(|(name, _)| format!("`{name}`")).collect();
         names.join(", ")

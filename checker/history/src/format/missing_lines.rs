@@ -7,6 +7,16 @@ pub(super) fn cut_line(line: u64) -> String {
     format!("line {line} has no line end, and may be cut short")
 }
 
+/// The note on records that are no operations.
+pub(super) fn remarks(count: u64) -> Option<String> {
+    (count > 0).then(|| {
+        format!(
+            "ignored {} without a client, a function or a value",
+            counted(count, "record")
+        )
+    })
+}
+
 #[derive(Default)]
 pub(super) struct MissingLines {
     /// The last index, and the position of its event.

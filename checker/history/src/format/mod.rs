@@ -40,6 +40,8 @@ mod zstd;
 use std::io::{BufRead, BufReader, Cursor, Read};
 
 pub use columns::Columns;
+#[doc(hidden)]
+pub use columns::pasteable;
 pub use error::ReadError;
 use flate2::bufread::MultiGzDecoder;
 pub use function_renames::Functions;
@@ -298,7 +300,13 @@ fn text_of<'a>(input: impl BufRead + 'a, format: Option<&Format>) -> Result<Text
     if text_encoding::has_lone_returns(&text.first_bytes) {
         text = Text::new(text_encoding::with_newlines(text.input))?;
     }
-    if text_encoding::has_hard_spaces(&text.first_bytes) {
+    // A table needs no quotes around a value, so there a hard space may be a part of one.
+    let is_table = |text: &[u8]| {
+        format
+            .or_else(|| detect(text))
+            .is_some_and(|it| it.name == records::csv::FORMAT.name)
+    };
+    if text_encoding::has_hard_spaces(&text.first_bytes) && !is_table(&text.first_bytes) {
         text = Text::new(text_encoding::with_plain_spaces(text.input))?;
     }
     let is_known = |text: &[u8]| match format {

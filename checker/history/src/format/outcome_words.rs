@@ -34,7 +34,18 @@ pub(super) fn named(word: &str) -> Option<Outcome> {
 #[doc(hidden)]
 pub fn is_mismatch(error: &str) -> bool {
     let error = words(error).concat();
-    if matches!(error.as_str(), "412" | "http412" | "status412") {
+    // Within a sentence, a mismatch may be that of a checksum.
+    let whole = [
+        "412",
+        "http412",
+        "status412",
+        "mismatch",
+        "casmismatch",
+        "valuemismatch",
+        "conditionfailed",
+        "conditionnotmet",
+    ];
+    if whole.contains(&error.as_str()) {
         return true;
     }
     let phrases = [

@@ -197,20 +197,13 @@ impl History {
         history.doubts.clone_from(&self.doubts);
         history.process_names.clone_from(&self.process_names);
         history.dialect = self.dialect;
-        history.ignored.clone_from(&self.ignored);
+        history.passed_over = self.passed_over.split(&origins);
         history.finals.extend(
             (0..)
                 .zip(&origins)
                 .filter(|&(_, &id)| self.is_final(id))
                 .map(|(new, _): (u32, _)| new),
         );
-        history.possible_keys.clone_from(&self.possible_keys);
-        for key in &mut history.possible_keys {
-            key.labels = origins
-                .iter()
-                .map_while(|&id| key.labels.get(id).copied())
-                .collect();
-        }
         Ok(history)
     }
 }

@@ -60,6 +60,8 @@ pub(super) fn is_read(f: u32) -> bool {
 
 /// The function of a list with this first item and this many items, if it is a micro-operation.
 fn function(name: &str, items: usize) -> Option<u32> {
+    // Keywords that were turned into JSON may keep their colon.
+    let name = name.strip_prefix(':').unwrap_or(name);
     let f = FUNCTIONS.iter().position(|known| *known == name)? as u32;
     // Some tools leave out the value of a read that has not completed.
     (items == 3 || items == 2 && is_read(f)).then_some(f)

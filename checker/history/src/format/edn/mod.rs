@@ -22,11 +22,11 @@ use parser::{Form, to_text};
 use super::byte_reader::{ByteReader, Location};
 use super::columns::Column;
 use super::fast_path_scanner::Syntax;
-use super::history_builder::{Builder, TRANSACTION, event_type, is_nemesis, is_transaction};
+use super::history_builder::{Builder, TRANSACTION, event_type, is_nemesis, is_remark, is_transaction};
 use super::json_splitter::is_comment;
 use super::{Format, Options, ReadError, kafka_fields};
 use crate::history::Record;
-use crate::{Event, FaultEvent, FaultValue, History, OpEvent, Value};
+use crate::{Event, EventType, FaultEvent, FaultValue, History, OpEvent, Value};
 
 pub(super) const FORMAT: Format = Format {
     name: "edn",
@@ -213,6 +213,19 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
     }
     reader.source.bump()?;
     reader.leave();
+    let kind = fields
+        .kind
+        .as_ref()
+        .and_then(|(_, kind)| event_type(&to_text(kind)));
+    if [&fields.process, &fields.f, &fields.value, &fields.key]
+        .iter()
+        .all(|it| it.is_none())
+        && matches!(kind, None | Some(EventType::Info))
+        && is_remark(&others)
+    {
+        builder.remarks += 1;
+        return Ok((None, Event::Other));
+    }
     let (index, mut event) = event(fields, begin, builder)?;
     if let Event::Op(event) = &mut event {
         for (name, field) in of_kafka {

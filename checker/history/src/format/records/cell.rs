@@ -6,6 +6,9 @@ use crate::format::byte_reader::Location;
 use crate::format::json::mistake;
 use crate::format::time::refuse_rounded;
 
+/// Pages put it between words. Only in a text that an operation carries does it differ from a space.
+const HARD_SPACE: char = '\u{a0}';
+
 /// A cell, as it was written.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cell {
@@ -24,7 +27,7 @@ impl Cell {
         let unquoted = self.is_json && self.text.starts_with('"');
         match unquoted.then(|| serde_json::from_str::<String>(&self.text)) {
             Some(Ok(text)) => text.trim().to_owned(),
-            _ => self.text.trim().to_owned(),
+            _ => self.text.trim().replace(HARD_SPACE, " "),
         }
     }
 
@@ -51,6 +54,9 @@ impl Cell {
             self.text.trim()
         };
         refuse_rounded(text)?;
+        if !self.is_quoted && text.starts_with(['[', '{']) {
+            return Ok(table_value::read(&text.replace(HARD_SPACE, " ")));
+        }
         Ok(table_value::read(text))
     }
 }

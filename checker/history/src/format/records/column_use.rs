@@ -6,14 +6,14 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::operation_fields::Record;
 use super::unordered_operations::{Row, Rows};
-use crate::format::columns::{self, COLUMNS, Column, Name};
+use crate::format::columns::{self, Assignment, COLUMNS, Column, Columns, Name};
 use crate::format::outcome_words;
 use crate::format::unread::{Place, Unread};
 use crate::{Outcome, Value};
 
 #[derive(Default)]
 pub(super) struct ColumnUse {
-    pub(super) unread: Unread,
+    unread: Unread,
     used: BTreeSet<(Column, String)>,
     /// The names of the current record, each with its place; and the columns that `used` has under these names.
     names: Vec<(String, Place)>,
@@ -26,6 +26,9 @@ pub(super) struct ColumnUse {
     pub(super) doubt: Option<String>,
     /// See [`Record::status_name`].
     pub(super) status: Option<(String, bool)>,
+    /// Whether some record has its argument in an object, and the name of one that has a result in it.
+    has_wrapped_input: bool,
+    result_wrapper: Option<String>,
 }
 
 fn is_blank(value: &Value) -> bool {
@@ -72,7 +75,7 @@ fn is_read(record: &Record<'_>, column: Column, f: &str, row: &Row) -> bool {
 
 impl ColumnUse {
     /// The next records have these names.
-    pub(super) fn begin(&mut self, names: &[Name]) {
+    pub(super) fn begin(&mut self, names: &[Name], assignment: &Assignment) {
         let named = |(at, name): (usize, &Name)| match name.is_inner() {
             _ if name.name.is_empty() => (columns::unnamed(at), Place::Beside),
             true => (name.to_string(), Place::InRecord),
@@ -80,6 +83,49 @@ impl ColumnUse {
         };
         self.names = names.iter().enumerate().map(named).collect();
         self.is_noted = [false; COLUMNS];
+        let around = |column: Column| names[assignment.places[column as usize]?.0].around.as_ref();
+        self.has_wrapped_input |= around(Column::Input).is_some();
+        if self.result_wrapper.is_none() {
+            self.result_wrapper = around(Column::Output).cloned();
+        }
+    }
+
+    /// Where other records have `{"value": 7}`, an object without that member holds no value: Go leaves out what is empty,
+    /// and others write `{"type": "done"}`.
+    pub(super) fn unwrap_objects(&mut self, rows: &mut Rows, functions: &[String]) {
+        for (id, row) in rows.rows.iter_mut().enumerate() {
+            let is_empty = matches!(&row.input, Value::Map(map) if map.entries().is_empty());
+            if self.has_wrapped_input && is_empty && functions[row.f] != "write" {
+                row.input = Value::Null;
+            }
+            let (Some(wrapper), Some(Value::Map(map))) = (&self.result_wrapper, &row.output) else {
+                continue;
+            };
+            if !row.details.is_result_whole
+                || row.output.as_ref().is_some_and(|it| it.as_unreadable().is_some())
+            {
+                continue;
+            }
+            for (name, value) in map.entries() {
+                let name = match name {
+                    Value::Str(name) => format!("{wrapper}.{name}"),
+                    _ => wrapper.clone(),
+                };
+                self.unread
+                    .add(id, &name, Place::InRecord, value, row.outcome != Outcome::Ok);
+            }
+            row.output = None;
+        }
+    }
+
+    /// All that was not read, under names that `--columns ignore` can take. The marks of the status have been applied.
+    pub(super) fn into_unread(mut self, said: &mut Columns) -> Unread {
+        for (_, name) in self.used.iter().filter(|(column, _)| *column == Column::Status) {
+            said.take_marks(name);
+        }
+        let used: Vec<&str> = self.used.iter().map(|(_, name)| name.as_str()).collect();
+        self.unread.set_apart(&used);
+        self.unread
     }
 
     /// Sorts the cells of a record of the operation `id`.

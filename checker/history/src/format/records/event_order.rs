@@ -117,12 +117,12 @@ impl Rows {
         history.notes = self.notes;
         history.dialect = self.dialect;
         history.doubts.extend(doubts);
-        history.ignored.clone_from(&options.columns.ignored);
+        history.passed_over.columns = options.columns.clone();
         drop(self.rows);
-        columns.unread.renumber(&numbers);
+        let mut unread = columns.into_unread(&mut history.passed_over.columns);
+        unread.renumber(&numbers);
         let remedy = "--columns OURS=THEIRS uses it, if it is one of ours (docs/histories.md)";
-        columns
-            .unread
+        unread
             .judge_columns(&mut history, remedy, |_| true)
             .map_err(|(op, message)| ReadError::at(lines[op], message))?;
         Ok(history)
@@ -135,6 +135,7 @@ impl Rows {
         columns: &mut ColumnUse,
     ) -> Result<(Vec<String>, Vec<String>), ReadError> {
         let mut functions = self.name_functions(options)?;
+        columns.unwrap_objects(self, &functions);
         self.take_words_for_values(&functions);
         columns.use_conditions(self, &mut functions, options.columns.names(Column::Expected));
         self.notes.splice(..0, columns.note());
@@ -150,7 +151,7 @@ impl Rows {
         }
         super::ambiguous_ok_false::settle(self, &functions)?;
         for row in &mut self.rows {
-            settle(row, &functions[row.f])?;
+            settle(row, &functions[row.f], columns.status.is_some())?;
         }
         self.put_versions_in_values(&mut functions)?;
         for row in self.rows.iter_mut().filter(|row| row.end.is_some()) {
@@ -333,8 +334,10 @@ impl Rows {
 }
 
 /// Moves argument and result to where events have them.
-fn settle(row: &mut Row, f: &str) -> Result<(), ReadError> {
-    let refused = |output: &Value| output.to_string() == "false";
+fn settle(row: &mut Row, f: &str, has_status: bool) -> Result<(), ReadError> {
+    let refused = |output: &Value| {
+        output.to_string() == "false" || f == "cas" && matches!(output, Value::Str(word) if is_mismatch(word))
+    };
     match (f, &row.output) {
         // What is said of a read is what it found.
         ("read", output) => {
@@ -366,6 +369,12 @@ fn settle(row: &mut Row, f: &str) -> Result<(), ReadError> {
             let says_yes = output.is_null()
                 || *output == row.input
                 || matches!(output.to_string().to_lowercase().as_str(), "true" | "ok" | "");
+            // The model reads it, or has it judged as not read. Bare numbers and words may be the only outcome there is.
+            let may_be_tag = matches!(output, Value::Str(text) if text.contains(|it: char| it.is_ascii_digit()))
+                || output.as_pair().is_some();
+            if !says_yes && (has_status || may_be_tag) {
+                return Ok(());
+            }
             if !says_yes {
                 return Err(ReadError::at(
                     row.line,

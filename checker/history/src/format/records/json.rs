@@ -152,25 +152,40 @@ pub(in crate::format) fn sniff(first_bytes: &[u8]) -> bool {
     let begins = members
         .iter()
         .any(|(name, value)| name == "type" && value.starts_with(b"\"invoke\""));
-    match Assignment::new(&names, &Columns::default()).rows() {
+    let assignment = Assignment::new(&names, &Columns::default());
+    match assignment.rows() {
         Some(Rows::Operations) => !begins,
         Some(Rows::Events) => !(has("process") && has("type")),
-        None => false,
+        // The first operation may be one that never ended.
+        None => assignment.has(Column::Start) && assignment.has(Column::Function),
     }
 }
 
-/// Whether the first object is an operation or an event, in any format.
-pub(in crate::format) fn is_operation(text: &[u8], configured: &Columns) -> bool {
+fn first_assignment(text: &[u8], configured: &Columns) -> Assignment {
     let members = first_members(text).unwrap_or_default();
     let names: Vec<Name> = members
         .into_iter()
         .map(|(name, _)| Name { around: None, name })
         .collect();
-    let assignment = Assignment::new(&names, configured);
+    Assignment::new(&names, configured)
+}
+
+/// Whether the first object is an operation or an event, in any format.
+pub(in crate::format) fn is_operation(text: &[u8], configured: &Columns) -> bool {
+    let assignment = first_assignment(text, configured);
     let says_what = [Column::Function, Column::Input, Column::Value]
         .iter()
         .any(|&column| assignment.has(column));
     assignment.rows().is_some() && says_what
+}
+
+/// Whether it may be one that lacks a value or an end. A fault with a kind and a start can look the same.
+pub(in crate::format) fn may_be_operation(text: &[u8], configured: &Columns) -> bool {
+    let assignment = first_assignment(text, configured);
+    let has = |column| assignment.has(column);
+    has(Column::Start)
+        && (has(Column::Function) || has(Column::Type))
+        && (has(Column::Process) || has(Column::Key))
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ use unordered_operations::{Details, Row, Rows, Timestamp};
 
 use super::byte_reader::Location;
 use super::history_builder::same_key;
-use super::{Options, ReadError, canonical_functions, columns, outcome_words, time};
+use super::{Options, ReadError, canonical_functions, columns, missing_lines, outcome_words, time};
 use crate::{History, Outcome, Value};
 
 const NO_FUNCTION: &str = "an operation must have a function, such as read";
@@ -53,7 +53,11 @@ pub(super) struct Records<'o> {
     doubtful: Option<(String, u64)>,
     pub(super) etcd: etcd_robustness::Report,
     /// What `--columns` named and no record had so far.
-    missing: Option<String>,
+    missing: Vec<&'o str>,
+    /// The error for a file in which no record has an end.
+    endless: Option<ReadError>,
+    has_end: bool,
+    remarks: u64,
     columns: ColumnUse,
     /// What may be missing from the files.
     doubts: Vec<String>,
@@ -78,7 +82,10 @@ impl<'o> Records<'o> {
             clock: None,
             doubtful: None,
             etcd: etcd_robustness::Report::default(),
-            missing: None,
+            missing: Vec::new(),
+            endless: None,
+            has_end: false,
+            remarks: 0,
             columns: ColumnUse::default(),
             doubts: Vec::new(),
         }
@@ -86,12 +93,16 @@ impl<'o> Records<'o> {
 
     /// The history of all records.
     pub(super) fn finish(mut self) -> Result<History, ReadError> {
-        if let Some(theirs) = &self.missing {
+        if let Some(theirs) = self.missing.first() {
             return Err(ReadError::at(
                 1,
                 format!("--columns names `{theirs}`, but there is no such column"),
             ));
         }
+        if let Some(error) = self.endless.take().filter(|_| !self.has_end) {
+            return Err(error);
+        }
+        self.rows.notes.extend(missing_lines::remarks(self.remarks));
         if self.etcd.is_any {
             return match self.rows.rows.first() {
                 None => self.etcd.finish(),
@@ -126,17 +137,30 @@ impl<'o> Records<'o> {
         let (known, assignment) = match self.known.take() {
             Some(known) if known.0 == names => known,
             before => {
-                let assignment = Assignment::new(names, &self.options.columns);
-                self.columns.begin(names);
-                let missing = assignment.missing(&self.options.columns);
+                let options = self.options;
+                let mut assignment = Assignment::new(names, &options.columns);
+                let has_end = assignment.rows() == Some(columns::Rows::Operations);
+                self.has_end |= has_end;
+                // JSON may leave out what is not there. But a call that is an event may have a start too.
+                let kind = assignment.places[Column::Type as usize].map(|(at, _)| cells[at].plain());
+                assignment.lacks_end = !has_end
+                    && assignment.has(Column::Start)
+                    && !self.rows.are_events
+                    && cells.iter().all(|it| it.is_json)
+                    && !kind.is_some_and(|it| outcome_words::begins(&it) || it == "false");
+                if assignment.lacks_end {
+                    self.endless.get_or_insert_with(|| place.error(unclear(names)));
+                }
+                self.columns.begin(names, &assignment);
+                let missing = assignment.missing(&options.columns);
                 if before.is_none() {
                     // Go's JSON has the names of exported fields.
                     let is_exported =
                         |name: &Name| name.is_inner() && name.name.starts_with(char::is_uppercase);
                     self.rows.dialect.has_zero_values = names.iter().any(is_exported);
-                    self.missing = missing.map(str::to_owned);
-                } else if missing.is_none() {
-                    self.missing = None;
+                    self.missing = missing;
+                } else {
+                    self.missing.retain(|it| missing.contains(it));
                 }
                 (names.to_vec(), assignment)
             }
@@ -149,6 +173,11 @@ impl<'o> Records<'o> {
             is_result_opaque: self.options.functions.are_opaque,
         };
         let added = match assignment.rows() {
+            // Before the first operation, it may as well be one whose names we don't know.
+            _ if !self.rows.rows.is_empty() && record.is_remark() => {
+                self.remarks += 1;
+                Ok(None)
+            }
             Some(columns::Rows::Operations) => self.add_operation(&record),
             Some(columns::Rows::Events) => self.add_event(&record),
             None => Err(place.error(unclear(names))),
@@ -368,6 +397,10 @@ impl<'o> Records<'o> {
 
     fn remember_doubt(&mut self, record: &Record<'_>) {
         let word = record.text(Column::Status);
+        let marks = &record.assignment.status_marks;
+        if marks.iter().any(|it| it.value.eq_ignore_ascii_case(&word)) {
+            return;
+        }
         if self.doubtful.is_none() && outcome_words::is_doubtful(&word) && !record.is_ok_false() {
             self.doubtful = Some((word, record.place.line));
         }

@@ -3,7 +3,7 @@
 use super::cell::{Cell, integer};
 use super::unordered_operations::Details;
 use crate::format::byte_reader::Location;
-use crate::format::columns::{Assignment, Column, Name};
+use crate::format::columns::{Assignment, Column, Name, pasteable};
 use crate::format::outcome_words;
 use crate::format::{ReadError, is_empty_collection, is_no_such_key};
 use crate::{Outcome, Value};
@@ -81,14 +81,19 @@ impl Record<'_> {
             let name = self.assignment.places[Column::Status as usize]
                 .map_or("", |(place, _)| &self.names[place].name);
             let is_truth = !matches!(name.to_lowercase().as_str(), "status" | "state" | "outcome");
-            outcome = match status.plain().as_str() {
+            let word = status.plain();
+            let mut marks = self.assignment.status_marks.iter();
+            let marked = marks.find(|it| it.value.eq_ignore_ascii_case(&word));
+            outcome = match word.as_str() {
+                _ if marked.is_some() => marked.map_or(Outcome::Info, |it| it.outcome),
                 "1" if is_truth => Outcome::Ok,
                 "0" if is_truth => Outcome::Info,
                 word if self.is_refusal(word) => Outcome::Info,
                 word => outcome_words::named(word).ok_or_else(|| {
                     let text = format!(
                         "`{word}` is not known: expected ok, fail (it certainly did not happen) or info (nobody knows, as \
-                         after a timeout)"
+                         after a timeout). --columns fail={name}:{word} or info={name}:{word} says which it is",
+                        name = pasteable(name)
                     );
                     self.error(Column::Status, &text)
                 })?,
@@ -118,6 +123,18 @@ impl Record<'_> {
             None if output.is_absent() && self.assignment.has(Column::Value) => Ok((outcome, None)),
             None => Ok((outcome, Some(self.value(Column::Output)?))),
         }
+    }
+
+    /// Whether it says nothing of a client, a function or a value, as a harness's `{"type": "info", "note": "healed"}`.
+    pub(super) fn is_remark(&self) -> bool {
+        use Column::{Function, Id, Input, Key, Output, Process, Start, Value};
+        let kind = self.text(Column::Type);
+        let has = |column| self.cell(column).is_some_and(|cell| !cell.is_absent());
+        ![Process, Function, Key, Value, Input, Output, Id, Start]
+            .into_iter()
+            .any(has)
+            && !outcome_words::begins(&kind)
+            && !matches!(outcome_words::ends(&kind), Some(Outcome::Ok | Outcome::Fail))
     }
 
     /// What went wrong, in the record's words.
@@ -187,7 +204,9 @@ impl Record<'_> {
         let word = self.cell(Column::Output).map(Cell::plain);
         let word =
             word.filter(|word| !self.assignment.has(Column::Status) && outcome_words::named(word).is_some());
+        let whole_result = self.assignment.places[Column::Output as usize];
         Ok(Details {
+            is_result_whole: whole_result.is_some_and(|(place, _)| self.names[place].around.is_none()),
             found: self.flag(Column::Found),
             is_ok_false: self.is_ok_false(),
             is_flag_false: self.is_flag_false(),

@@ -41,6 +41,8 @@ pub(super) struct Row {
 /// What a record may say beside argument and result.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Details {
+    /// Its result is a whole member of the record, and not a part of one such as `result.value`.
+    pub(super) is_result_whole: bool,
     /// Whether a read found its key.
     pub(super) found: Option<bool>,
     /// Its result has `Ok: false`, and nothing says why.

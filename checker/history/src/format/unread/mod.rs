@@ -1,12 +1,14 @@
 //! Decides what it means that a part of the input was not read: a column, a member of an event, or a part of a value.
 //!
 //! Readers and models hand all that they pass over to [`Unread`]. It judges each member by its data, as no list of names is
-//! ever complete. A member is harmless, and noted; or evidence, and the history is refused; or in doubt, and a pass is weak.
+//! ever complete. A member is harmless, and named; or in doubt, and a pass is weak; or evidence, and the history is refused.
+//! [`rules`] decide that. [`suspects`] say what to try before a violation is believed.
 
 mod datum;
 mod operations;
 mod profile;
 mod rules;
+mod suspects;
 
 use rustc_hash::FxHashMap;
 
@@ -14,21 +16,23 @@ use self::datum::{Datum, Texts};
 use self::operations::Operations;
 use self::profile::{Member, Profile};
 use self::rules::Judgement;
-use super::Columns;
-use super::columns::{Column, Name};
-use crate::{History, OpId, Outcome, Value};
+use super::columns::{Column, Columns, Name, pasteable};
+use crate::history::{Meaning, Suspect};
+use crate::{History, OpId, Outcome, Value, counted};
 
 pub use self::profile::Place;
 
 /// An input with more names uses them as data. The rest are judged as one member, [`OTHERS`].
 const NAMES_MAX: usize = 1024;
 const OTHERS: &str = "other-members";
+/// Before the name of a column, where other operations have a use for it.
+const UNUSED: &str = "unused.";
 /// The first items of a list show what it holds.
 const ITEMS_MAX: usize = 16;
 /// How many members are named in one sentence.
 const NAMED_MAX: usize = 10;
-/// Each possible key costs one more check of an invalid history.
-const POSSIBLE_KEYS_MAX: usize = 8;
+/// Each suspect costs one more check of an invalid history.
+const SUSPECTS_MAX: usize = 32;
 
 /// All that was passed over so far.
 #[derive(Default)]
@@ -86,8 +90,19 @@ impl Unread {
             }
             _ => {
                 let datum = self.texts.datum(value, origin.is_failed);
-                let samples = &mut self.member(origin).samples;
-                samples.extend(datum.map(|datum| (origin.op as u32, datum)));
+                let member = self.member(origin);
+                let Some(datum) = datum else { return };
+                member.samples.push((origin.op as u32, datum));
+                // Operations that failed may have as many values again.
+                if member.spellings.len() < 2 * rules::FEW_VALUES_MAX
+                    && member.spellings.iter().all(|(known, _)| *known != datum)
+                {
+                    let text = match value {
+                        Value::Str(text) => text.clone(),
+                        other => other.to_string(),
+                    };
+                    member.spellings.push((datum, text));
+                }
             }
         }
     }
@@ -115,6 +130,7 @@ impl Unread {
                 column: Name::in_header(name).meaning().map(|(column, ..)| column),
                 rises_with_lines: false,
                 samples: Vec::new(),
+                spellings: Vec::new(),
             });
         }
         &mut self.members[number]
@@ -132,6 +148,16 @@ impl Unread {
         self.members
             .retain(|it| it.root != root || !it.samples.is_empty());
         self.numbers.clear();
+    }
+
+    /// Gives another name to what `--columns ignore` could not name without losing a column that is used.
+    pub(super) fn set_apart(&mut self, used: &[&str]) {
+        for member in &mut self.members {
+            if used.iter().any(|used| Columns::is_within(used, &member.root)) {
+                member.name.insert_str(0, UNUSED);
+                member.root.insert_str(0, UNUSED);
+            }
+        }
     }
 
     /// Forgets all but the first operations: the last may have been cut off before it entered the history.
@@ -173,6 +199,8 @@ impl Unread {
             member.samples.sort_by_key(|&(op, _)| op);
             member.samples.dedup();
         }
+        self.members
+            .retain(|it| !it.samples.is_empty() && !apply_marks(it, history));
         let inside = self
             .members
             .iter()
@@ -181,57 +209,118 @@ impl Unread {
             history,
             inside.filter_map(|it| it.root.rsplit('.').next()).collect(),
         );
-        let ignored = Columns::ignoring(&history.ignored);
-        let (mut evidence, mut doubts, mut keys) = (Vec::new(), Vec::new(), Vec::new());
-        for member in self
-            .members
-            .iter()
-            .filter(|it| !it.samples.is_empty() && !ignored.ignores(&it.name))
-        {
+        let said = &history.passed_over.columns;
+        let open: Vec<&Member> = self.members.iter().filter(|it| !said.ignores(&it.name)).collect();
+        let (mut evidence, mut doubts, mut suspects) = (Vec::new(), Vec::new(), Vec::new());
+        for &member in &open {
             let profile = Profile::new(member, &operations);
             match rules::judge(&profile) {
                 Judgement::Harmless => {}
-                Judgement::Doubt(why) => doubts.push((member.name.as_str(), why)),
+                Judgement::Doubt(why) => doubts.push((member, why)),
+                Judgement::Bearing(why) => {
+                    doubts.push((member, why));
+                    suspects.push(Suspect {
+                        name: member.name.clone(),
+                        meaning: Meaning::Other(why),
+                        is_likely: true,
+                        labels: Vec::new(),
+                    });
+                }
                 Judgement::Evidence(why, column) => evidence.push((member, why, column)),
             }
-            if keys.len() < POSSIBLE_KEYS_MAX {
-                keys.extend(rules::possible_key(&profile));
+            if suspects.len() < SUSPECTS_MAX {
+                suspects.extend(suspects::as_key(&profile));
+                suspects.extend(suspects::as_outcome(&profile));
             }
         }
+        drop(operations);
+        let in_doubt = doubts.iter().map(|(it, _)| *it);
+        let names = in_doubt.chain(open.iter().copied()).map(|it| it.root.as_str());
+        name(history, names);
         // What can be used comes first, or the only advice would be to ignore it.
         evidence.sort_by_key(|(_, _, column)| !column.is_some_and(can_name));
         if let Some(&(member, why, column)) = evidence.first() {
             let name = &member.name;
             let remedy = match column.filter(|&it| can_name(it) && *name == member.root) {
-                Some(it) => format!("--columns {}={name} uses it for the {}", it.name(), it.meaning()),
+                Some(it) => format!(
+                    "--columns {}={} uses it for the {}",
+                    it.name(),
+                    pasteable(name),
+                    it.meaning()
+                ),
                 None => remedy.to_owned(),
             };
-            let all = each_once(evidence.iter().map(|(it, ..)| it.name.as_str()));
-            let means = if all.len() == 1 {
-                "it means"
-            } else {
-                "it and others like it mean"
-            };
             let message = format!(
-                "`{name}` is not read, but {why}: {remedy}; --columns ignore={} says that {means} nothing",
-                all.join(",ignore=")
+                "`{name}` is not read, but {why}: {remedy}; {}",
+                how_to_ignore(history)
             );
             return Err((member.samples[0].0 as OpId, message));
         }
-        drop(operations);
-        doubts.dedup_by_key(|(name, _)| *name);
-        history
-            .doubts
-            .extend(doubts.iter().take(NAMED_MAX).map(|(name, why)| doubt(name, why)));
-        history.possible_keys.extend(keys);
+        doubts.dedup_by_key(|(it, _)| it.name.clone());
+        history.doubts.extend(
+            doubts
+                .iter()
+                .take(NAMED_MAX)
+                .map(|(it, why)| doubt(&it.name, why)),
+        );
+        history.passed_over.suspects.extend(suspects);
         let roots = each_once(self.members.iter().map(|it| it.root.as_str()));
-        let mut names: Vec<String> = roots.iter().take(NAMED_MAX).map(|it| format!("`{it}`")).collect();
-        if roots.len() > NAMED_MAX {
-            names.push(format!("and {} more", roots.len() - NAMED_MAX));
+        if !roots.is_empty() {
+            history.notes.push(format!("ignored {}", listed(&roots)));
         }
-        history.notes.push(format!("ignored {}", names.join(", ")));
         Ok(())
     }
+}
+
+/// Applies what `--columns fail=NAME:VALUE` and `info=NAME:VALUE` say of a member. Returns whether any names it.
+fn apply_marks(member: &Member, history: &mut History) -> bool {
+    let marks = history.passed_over.columns.take_marks(&member.name);
+    for mark in &marks {
+        let (datum, mut count) = (Datum::of_text(&mark.value), 0);
+        for &(op, _) in member.last_samples().filter(|it| Some(it.1) == datum) {
+            history.deny(op as OpId, mark.outcome);
+            count += 1;
+        }
+        let outcome = match mark.outcome {
+            Outcome::Fail => "failed",
+            _ => "of unknown outcome",
+        };
+        history.notes.push(format!(
+            "`{}` is {} in {}: taken as {outcome}",
+            member.name,
+            mark.value,
+            counted(count, "operation")
+        ));
+    }
+    !marks.is_empty()
+}
+
+/// Adds to the names of what was not read.
+fn name<'a>(history: &mut History, names: impl Iterator<Item = &'a str>) {
+    for name in each_once(names) {
+        if !history.not_read().iter().any(|known| known == name) {
+            history.passed_over.names.push(name.to_owned());
+        }
+    }
+}
+
+/// The first few names, for a sentence.
+pub fn listed(names: &[impl AsRef<str>]) -> String {
+    let first = names.iter().take(NAMED_MAX);
+    let mut listed: Vec<String> = first.map(|it| format!("`{}`", it.as_ref())).collect();
+    if names.len() > NAMED_MAX {
+        listed.push(format!("and {} more", names.len() - NAMED_MAX));
+    }
+    listed.join(", ")
+}
+
+/// A clause with the one option that settles all that was not read.
+pub fn how_to_ignore(history: &History) -> String {
+    let names: Vec<String> = history.not_read().iter().map(|it| pasteable(it)).collect();
+    format!(
+        "--columns ignore={} says that what is not read means nothing",
+        names.join(",ignore=")
+    )
 }
 
 /// Judges members that stand beside the whole list of operations. One that names its keys or values may be a state.
@@ -247,34 +336,35 @@ pub(super) fn judge_surroundings(history: &mut History, members: &[(&str, Value)
             _ => Datum::of(value).is_some_and(|it| it.text().is_some() && operations.is_given(it)),
         }
     }
-    let (operations, ignored) = (
-        Operations::new(history, Vec::new()),
-        Columns::ignoring(&history.ignored),
-    );
-    let doubtful = members
+    let operations = Operations::new(history, Vec::new());
+    let open = members
         .iter()
-        .filter(|(name, value)| !ignored.ignores(name) && mentions(value, &operations));
-    let doubts: Vec<String> = doubtful
-        .map(|(name, _)| doubt(name, rules::HOLDS_VALUES))
-        .collect();
-    history.doubts.extend(doubts);
+        .filter(|(name, _)| !history.passed_over.columns.ignores(name));
+    let doubtful = open.filter(|(_, value)| mentions(value, &operations));
+    let doubtful: Vec<&str> = doubtful.map(|(name, _)| *name).collect();
+    drop(operations);
+    history
+        .doubts
+        .extend(doubtful.iter().map(|name| doubt(name, rules::HOLDS_VALUES)));
+    name(history, doubtful.into_iter());
 }
 
 /// Models read `observed` only of operations that did not succeed.
 pub(super) fn judge_observed(history: &mut History) {
-    let name = Column::Observed.name();
+    let observed = Column::Observed.name();
     let is_unread = history
         .rows()
         .any(|row| row.has_observed() && row.outcome() == Outcome::Ok);
-    if is_unread && !Columns::ignoring(&history.ignored).ignores(name) {
+    if is_unread && !history.passed_over.columns.ignores(observed) {
         history
             .doubts
-            .push(doubt(name, "it stands beside the result of an ok operation"));
+            .push(doubt(observed, "it stands beside the result of an ok operation"));
+        name(history, [observed].into_iter());
     }
 }
 
 fn doubt(name: &str, why: &str) -> String {
-    format!("`{name}` was not read, and {why} (--columns ignore={name} says that it means nothing)")
+    format!("`{name}` was not read, and {why}")
 }
 
 fn each_once<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {

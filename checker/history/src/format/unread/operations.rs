@@ -7,6 +7,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::datum::Datum;
 use crate::format::canonical_functions::canonical;
 use crate::format::columns::Column;
+use crate::history::final_marks::is_final_read;
 use crate::{History, Outcome, Row, Value};
 
 pub(super) struct Operations<'h> {
@@ -52,6 +53,27 @@ impl<'h> Operations<'h> {
 
     pub(super) fn is_read(&self, row: Row<'h>) -> bool {
         self.f(row) == "read"
+    }
+
+    pub(super) fn has_reads(&self) -> bool {
+        self.functions.values().any(|&f| f == "read")
+    }
+
+    /// Whether an operation is known to change nothing.
+    pub(super) fn only_looks(&self, row: Row<'h>) -> bool {
+        match row.input_micro_ops() {
+            Some(mut steps) => steps.all(|it| it.is_read()),
+            None => {
+                matches!(
+                    self.f(row),
+                    "read" | "range" | "scan" | "contains" | "peek" | "poll"
+                ) || is_final_read(row.f())
+            }
+        }
+    }
+
+    pub(super) fn has_found(&self, row: Row<'h>) -> bool {
+        self.value(row).is_some() || row.input_micro_ops().is_some() || matches!(row.output(), Value::Map(_))
     }
 
     pub(super) fn key(&self, row: Row<'h>) -> Option<&'h Value> {

@@ -5,10 +5,13 @@ use std::hash::Hash;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::datum::Datum;
+use super::datum::{Datum, Text, says};
 use super::operations::Operations;
 use crate::format::columns::Column;
 use crate::{Outcome, Row, Value};
+
+/// A term or a phase lasts for at least so many operations.
+const PHASE_OPERATIONS_MIN: usize = 4;
 
 /// Where a member stands. That says which operations could have it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +44,20 @@ pub(super) struct Member {
     pub(super) rises_with_lines: bool,
     /// What it holds in which operation.
     pub(super) samples: Vec<(u32, Datum)>,
+    /// How its first few data are written.
+    pub(super) spellings: Vec<(Datum, String)>,
+}
+
+impl Member {
+    /// One sample for each operation: that of its completion, if both events have one.
+    pub(super) fn last_samples(&self) -> impl Iterator<Item = &(u32, Datum)> {
+        self.samples.chunk_by(|a, b| a.0 == b.0).filter_map(<[_]>::last)
+    }
+
+    pub(super) fn spelling(&self, datum: Datum) -> Option<String> {
+        let found = self.spellings.iter().find(|(known, _)| *known == datum);
+        found.map(|(_, text)| text.clone())
+    }
 }
 
 /// How a member goes with the values that one function wrote and another found.
@@ -88,7 +105,7 @@ impl<'a, 'h> Profile<'a, 'h> {
     }
 
     /// The ok operations that could have it.
-    pub(super) fn peers(&self) -> impl Iterator<Item = Row<'h>> {
+    fn peers(&self) -> impl Iterator<Item = Row<'h>> {
         let f = self.member.samples.first().map(|&(op, _)| self.row(op).f());
         self.operations.history.rows().filter(move |it| {
             it.outcome() == Outcome::Ok
@@ -99,6 +116,48 @@ impl<'a, 'h> Profile<'a, 'h> {
                     Place::Argument | Place::Result => Some(it.f()) == f,
                 }
         })
+    }
+
+    /// The same, each with its last sample, if it has any.
+    pub(super) fn peers_with_data(&self) -> impl Iterator<Item = (Row<'h>, Option<Datum>)> {
+        self.peers_with_samples()
+            .map(|(row, samples)| (row, samples.last().map(|it| it.1)))
+    }
+
+    fn peers_with_samples(&self) -> impl Iterator<Item = (Row<'h>, &[(u32, Datum)])> {
+        let mut rest = &self.ok[..];
+        self.peers().map(move |row| {
+            let before = rest.iter().take_while(|it| (it.0 as usize) < row.id()).count();
+            let own = rest[before..]
+                .iter()
+                .take_while(|it| it.0 as usize == row.id())
+                .count();
+            let samples = &rest[before..before + own];
+            rest = &rest[before + own..];
+            (row, samples)
+        })
+    }
+
+    /// Whether it is a column of ours for who, where or when, of which the record has one too many.
+    pub(super) fn is_circumstance(&self) -> bool {
+        matches!(
+            self.member.column,
+            Some(Column::Duration | Column::Time | Column::Node | Column::Process)
+        )
+    }
+
+    /// What each datum says of an outcome. Numbers do only if all are statuses of HTTP, and not, say, sizes.
+    pub(super) fn outcome_words(&self) -> impl Fn(Datum) -> Option<Text> {
+        let is_status =
+            |(_, datum): &(u32, Datum)| matches!(datum, Datum::Int(0 | 200..=204 | 400..=429 | 500..=504));
+        let are_statuses = self.member.samples.iter().all(is_status);
+        move |datum| match datum {
+            Datum::Int(200 | 201 | 204) if are_statuses => Some(Text::Success),
+            Datum::Int(status @ 1..) if are_statuses => says(&status.to_string()),
+            _ => datum
+                .text()
+                .filter(|it| !matches!(it, Text::Word | Text::Id | Text::Phrase)),
+        }
     }
 
     pub(super) fn ok(&self) -> impl ExactSizeIterator<Item = (Row<'h>, Datum)> + Clone {
@@ -139,18 +198,55 @@ impl<'a, 'h> Profile<'a, 'h> {
         each.all(|other| other.iter().map(|it| it.1).eq(first.iter().map(|it| it.1)))
     }
 
-    /// Whether `part` decides it. That shows only if some part occurs twice.
-    pub(super) fn is_function_of<T: Hash + Eq>(&self, part: impl Fn(Row<'h>) -> T) -> bool {
-        let mut known = FxHashMap::default();
-        self.ok()
-            .all(|(row, it)| *known.entry(part(row)).or_insert(it) == it)
-            && known.len() < self.count()
+    /// If `part` decides what it holds, and whether it is there at all: how many parts there are, and how many operations.
+    fn decided_by<T: Hash + Eq>(&self, part: impl Fn(Row<'h>) -> T) -> Option<(usize, usize)> {
+        let (mut known, mut count) = (FxHashMap::default(), 0);
+        for (row, samples) in self.peers_with_samples() {
+            let first = *known.entry(part(row)).or_insert(samples);
+            if !first.iter().map(|it| it.1).eq(samples.iter().map(|it| it.1)) {
+                return None;
+            }
+            count += 1;
+        }
+        Some((known.len(), count))
     }
 
-    /// Whether some function that could have it never does, among these samples.
-    pub(super) fn leaves_out_a_function(&self, samples: impl Iterator<Item = (Row<'h>, Datum)>) -> bool {
-        let functions: FxHashSet<&str> = samples.map(|(row, _)| row.f()).collect();
-        self.peers().any(|it| !functions.contains(it.f()))
+    /// Whether `part` decides it. That shows only if most parts occur twice.
+    pub(super) fn is_function_of<T: Hash + Eq>(&self, part: impl Fn(Row<'h>) -> T) -> bool {
+        self.decided_by(part)
+            .is_some_and(|(parts, count)| parts <= count.div_ceil(2))
+    }
+
+    /// Whether `part` decides it, alone or with the function.
+    pub(super) fn follows<T: Hash + Eq>(&self, part: impl Fn(Row<'h>) -> T) -> bool {
+        self.is_function_of(&part) || self.is_function_of(|row| (row.f(), part(row)))
+    }
+
+    /// Whether it is the same for each function, or at least for its operations with a value and for those without.
+    pub(super) fn follows_the_function(&self) -> bool {
+        self.decided_by(|row| (row.f(), self.operations.value(row).is_some()))
+            .is_some()
+    }
+
+    /// Whether each datum has one stretch of time to itself. A flag that turns once may be the beginning of an outage.
+    pub(super) fn follows_the_time(&self) -> bool {
+        if !self.is_everywhere
+            || self.all(|it| matches!(it, Datum::Flag(_) | Datum::Int(0 | 1)))
+            || PHASE_OPERATIONS_MIN * self.distinct() > self.count()
+        {
+            return false;
+        }
+        // For each datum: its first completion, its last invocation, and how many operations have it.
+        let mut stretches = FxHashMap::default();
+        for (row, it) in self.ok() {
+            let (begin, end, count) = stretches.entry(it).or_insert((u32::MAX, 0, 0));
+            *begin = row.deadline().unwrap_or(u32::MAX).min(*begin);
+            (*end, *count) = (row.invoked().position, *count + 1);
+        }
+        let mut stretches: Vec<(u32, u32, usize)> = stretches.into_values().collect();
+        stretches.sort_unstable();
+        stretches.iter().all(|it| it.2 >= PHASE_OPERATIONS_MIN)
+            && stretches.windows(2).all(|it| it[0].1 < it[1].0)
     }
 
     /// Whether it is the same part of its own operation each time.
@@ -197,24 +293,6 @@ impl<'a, 'h> Profile<'a, 'h> {
         })
     }
 
-    /// In how many samples it is below that of an operation on the same `part` that had ended before; none unless it
-    /// is an integer.
-    pub(super) fn setbacks<T: Hash + Eq>(&self, part: impl Fn(Row<'h>) -> T) -> Option<usize> {
-        let ended = self
-            .ok()
-            .map(|(row, it)| Some((row.deadline()?, row.id() as u32, it.int()?)));
-        let mut ended: Vec<(u32, u32, i64)> = ended.collect::<Option<_>>()?;
-        ended.sort_by_key(|it| it.0);
-        let (mut ended, mut last, mut count) = (ended.into_iter().peekable(), FxHashMap::default(), 0);
-        for (row, it) in self.ok() {
-            while let Some((_, op, int)) = ended.next_if(|it| it.0 < row.invoked().position) {
-                last.insert(part(self.row(op)), int);
-            }
-            count += usize::from(last.get(&part(row)).copied() > it.int());
-        }
-        Some(count)
-    }
-
     /// Whether each client counts its operations in it, from the same number. One step may be chance.
     pub(super) fn counts_for_each_client(&self) -> bool {
         let samples = &self.member.samples;
@@ -236,13 +314,6 @@ impl<'a, 'h> Profile<'a, 'h> {
         let mut steps = numbers.windows(2).map(|it| it[1].abs_diff(it[0]));
         let gaps = steps.clone().filter(|&it| it > 1).count();
         (matches!(numbers[0], 0..=2) && steps.all(|it| it > 0) && 2 * gaps < numbers.len()).then_some(gaps)
-    }
-
-    /// The least difference between two samples, if all are integers.
-    pub(super) fn least_distance(&self) -> Option<u64> {
-        let mut numbers: Vec<i64> = self.ok.iter().map(|it| it.1.int()).collect::<Option<_>>()?;
-        numbers.sort_unstable();
-        numbers.windows(2).map(|it| it[1].abs_diff(it[0])).min()
     }
 
     pub(super) fn agreement(&self) -> Agreement {
