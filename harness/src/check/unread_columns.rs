@@ -43,9 +43,8 @@ pub(super) fn try_meanings(
         let ignore = || unread::how_to_ignore(history);
         if let Meaning::Other(why) = suspect.meaning {
             bail!(
-                "`{name}` is not read, and the violation may come from that, because {why}: write it as the model `{}` has \
-                 it, or name another model; {}",
-                input.model.name,
+                "`{name}` is not read, and the violation may come from that, because {why}: write it in the form of \
+                 a model that reads it (`partita list models`); {}",
                 ignore()
             );
         }

@@ -144,7 +144,7 @@ fn evidence_is_refused_until_the_user_settles_it() {
         (|n| only(n % 2 == 0 && n > 2, n - 2), "holds values"),
         (
             |n| if n == 8 { "503" } else { "200" }.to_owned(),
-            "did not succeed",
+            ":503 takes such outcomes",
         ),
     ];
     for (member, why) in members {

@@ -10,6 +10,8 @@ mod profile;
 mod rules;
 mod suspects;
 
+use std::collections::BTreeSet;
+
 use rustc_hash::FxHashMap;
 
 use self::datum::{Datum, Texts};
@@ -32,7 +34,7 @@ const ITEMS_MAX: usize = 16;
 /// How many members are named in one sentence.
 const NAMED_MAX: usize = 10;
 /// Each suspect costs one more check of an invalid history.
-const SUSPECTS_MAX: usize = 32;
+const SUSPECTS_MAX: usize = 64;
 
 /// All that was passed over so far.
 #[derive(Default)]
@@ -214,7 +216,8 @@ impl Unread {
         let (mut evidence, mut doubts, mut suspects) = (Vec::new(), Vec::new(), Vec::new());
         for &member in &open {
             let profile = Profile::new(member, &operations);
-            match rules::judge(&profile) {
+            let judgement = rules::judge(&profile);
+            match judgement {
                 Judgement::Harmless => {}
                 Judgement::Doubt(why) => doubts.push((member, why)),
                 Judgement::Bearing(why) => {
@@ -226,11 +229,16 @@ impl Unread {
                         labels: Vec::new(),
                     });
                 }
-                Judgement::Evidence(why, column) => evidence.push((member, why, column)),
+                Judgement::Evidence(why, column) => {
+                    evidence.push((member, why, remedy_for(&profile, column, can_name)))
+                }
             }
             if suspects.len() < SUSPECTS_MAX {
                 suspects.extend(suspects::as_key(&profile));
-                suspects.extend(suspects::as_outcome(&profile));
+                suspects.extend(suspects::as_outcome(
+                    &profile,
+                    !matches!(judgement, Judgement::Harmless),
+                ));
             }
         }
         drop(operations);
@@ -238,18 +246,9 @@ impl Unread {
         let names = in_doubt.chain(open.iter().copied()).map(|it| it.root.as_str());
         name(history, names);
         // What can be used comes first, or the only advice would be to ignore it.
-        evidence.sort_by_key(|(_, _, column)| !column.is_some_and(can_name));
-        if let Some(&(member, why, column)) = evidence.first() {
-            let name = &member.name;
-            let remedy = match column.filter(|&it| can_name(it) && *name == member.root) {
-                Some(it) => format!(
-                    "--columns {}={} uses it for the {}",
-                    it.name(),
-                    pasteable(name),
-                    it.meaning()
-                ),
-                None => remedy.to_owned(),
-            };
+        evidence.sort_by_key(|(_, _, own)| own.is_none());
+        if let Some((member, why, own)) = evidence.first() {
+            let (name, remedy) = (&member.name, own.as_deref().unwrap_or(remedy));
             let message = format!(
                 "`{name}` is not read, but {why}: {remedy}; {}",
                 how_to_ignore(history)
@@ -270,6 +269,31 @@ impl Unread {
         }
         Ok(())
     }
+}
+
+/// The option that has a member read as that column of ours, if there is one.
+fn remedy_for(it: &Profile<'_, '_>, column: Option<Column>, can_name: fn(Column) -> bool) -> Option<String> {
+    let (column, name) = (column?, pasteable(&it.member.name));
+    if column == Column::Status {
+        // This leaves the column for the status in place, if there is one.
+        let denies = it.denial();
+        let words = it.ok().filter(|&sample| denies(sample));
+        let words: Option<BTreeSet<String>> = words.map(|(_, datum)| it.member.spelling(datum)).collect();
+        if let Some(words) = words.filter(|words| words.iter().all(|word| pasteable(word) == *word)) {
+            let marks: Vec<String> = words.iter().map(|word| format!("info={name}:{word}")).collect();
+            return Some(format!(
+                "--columns {} takes such outcomes as unknown",
+                marks.join(",")
+            ));
+        }
+    }
+    (can_name(column) && it.member.name == it.member.root).then(|| {
+        format!(
+            "--columns {}={name} uses it for the {}",
+            column.name(),
+            column.meaning()
+        )
+    })
 }
 
 /// Applies what `--columns fail=NAME:VALUE` and `info=NAME:VALUE` say of a member. Returns whether any names it.

@@ -160,6 +160,15 @@ impl<'a, 'h> Profile<'a, 'h> {
         }
     }
 
+    /// Whether a sample of an ok operation says that it was not.
+    pub(super) fn denial(&self) -> impl Fn((Row<'h>, Datum)) -> bool {
+        let said = self.outcome_words();
+        move |(row, datum)| match said(datum) {
+            Some(Text::Nothing) => self.operations.value(row).is_some(),
+            other => matches!(other, Some(Text::Failure | Text::Refusal)),
+        }
+    }
+
     pub(super) fn ok(&self) -> impl ExactSizeIterator<Item = (Row<'h>, Datum)> + Clone {
         self.ok.iter().map(|&(op, datum)| (self.row(op), datum))
     }
@@ -278,7 +287,7 @@ impl<'a, 'h> Profile<'a, 'h> {
                 || place == Place::Result && self.ok().all(|(row, it)| holds(row.input(), it)))
     }
 
-    /// Whether it is the length of its operation, in some unit and up to rounding.
+    /// Whether it is the length of its operation, in some unit and up to rounding. One tick of a coarse clock fits any number.
     pub(super) fn is_duration(&self) -> bool {
         [1e-9, 1e-6, 1e-3, 1.0, 1e3, 1e6].into_iter().any(|scale: f64| {
             !self.all(|it| matches!(it, Datum::Int(0 | 1)))
@@ -288,7 +297,7 @@ impl<'a, 'h> Profile<'a, 'h> {
                         .map_or(0, |end| end.time.saturating_sub(row.invoked().time));
                     it.int()
                         .is_some_and(|it| (it as f64 - took as f64 * scale).abs() < scale.max(1.0))
-                        && took > 0
+                        && took > u64::from(scale > 1.0)
                 })
         })
     }

@@ -58,10 +58,7 @@ pub(super) fn judge(it: &Profile<'_, '_>) -> Judgement {
 /// Example: `code` is 200 on most ok operations and 503 on one; or `cause` is "not found" on a read that failed.
 fn contradicts_the_outcome(it: &Profile<'_, '_>) -> Option<Judgement> {
     let said = it.outcome_words();
-    let denies = |(row, datum)| match said(datum) {
-        Some(Text::Nothing) => it.operations.value(row).is_some(),
-        other => matches!(other, Some(Text::Failure | Text::Refusal)),
-    };
+    let denies = &it.denial();
     // Without a word for success, `miss` is of a cache and `error` is the level of a log.
     if it.ok().any(denies) && it.ok().any(|(_, datum)| said(datum) == Some(Text::Success)) {
         let why = "it says that an operation did not succeed";
@@ -178,11 +175,12 @@ fn follows_from_what_was_read(it: &Profile<'_, '_>) -> Option<Judgement> {
 /// Example: `revision` or `offset` is the same where a value is written and where it is found. It has an order to keep.
 fn travels_with_values(it: &Profile<'_, '_>) -> Option<Judgement> {
     let found = it.agreement();
-    let is_so = found.distinct > 1 && VALUES_PER_EXCEPTION * found.different <= found.same + found.different;
-    let is_offset = !it.operations.has_reads()
-        && 2 * found.distinct > found.same
-        && it.all(|datum| datum.int().is_some());
-    match is_offset {
+    // A flag that is mostly false is the same at both ends by chance.
+    let is_own = 2 * found.distinct > found.same && !it.all(Datum::is_flag);
+    let is_so = found.distinct > 1
+        && (is_own || found.distinct > FEW_VALUES_MAX)
+        && VALUES_PER_EXCEPTION * found.different <= found.same + found.different;
+    match is_own && !it.operations.has_reads() && it.all(|datum| datum.int().is_some()) {
         true => is_so.then_some(Bearing("it goes with the items, as the offsets of a log do")),
         false => is_so.then_some(Doubt("it goes with the values, as a version or a key does")),
     }

@@ -47,7 +47,9 @@ pub(super) fn as_key(it: &Profile<'_, '_>) -> Option<Suspect> {
 }
 
 /// One of a few values, or the lack of any, may stand for success, and the others for a rollback or a timeout.
-pub(super) fn as_outcome(it: &Profile<'_, '_>) -> Vec<Suspect> {
+///
+/// What follows from the client or the time is not `in_doubt`. If all writes of one region vanish, that is likely the bug.
+pub(super) fn as_outcome(it: &Profile<'_, '_>, in_doubt: bool) -> Vec<Suspect> {
     // `n1` and `10.0.0.2` name a place.
     if it.distinct() > FEW_VALUES_MAX
         || it.is_circumstance()
@@ -92,9 +94,14 @@ pub(super) fn as_outcome(it: &Profile<'_, '_>) -> Vec<Suspect> {
         let has_change = marked().any(|row| !operations.only_looks(row));
         if has_change {
             let mut rows = marked().filter(|&row| !is_witness(row));
-            suspects.push(suspect(Outcome::Fail, true, &mut rows));
+            suspects.push(suspect(
+                Outcome::Fail,
+                in_doubt || it.all(Datum::is_flag),
+                &mut rows,
+            ));
         }
-        if rank == 0 {
+        // Whatever the column means, a violation goes if most operations do.
+        if rank == 0 && in_doubt && 2 * marked().count() <= peers().count() {
             let is_likely = has_change
                 && !marked().any(is_witness)
                 && OPERATIONS_PER_TIMEOUT * marked().count() <= peers().count();
