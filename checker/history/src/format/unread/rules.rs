@@ -194,8 +194,9 @@ fn has_few_values(it: &Profile<'_, '_>) -> Option<Judgement> {
         }
         _ => matches!(datum, Datum::Decimal(_) | Datum::Text(_, Text::Id)),
     };
-    // A short history has few of anything, but ids don't come twice.
-    if it.is_unique() && it.count() > 1 && it.all(is_id_or_measurement) {
+    // A short history has few of anything, but ids don't come twice. One in hexadecimal may look like a word.
+    let ids = it.ok().filter(|&(_, datum)| is_id_or_measurement(datum)).count();
+    if it.is_unique() && it.count() > 1 && 2 * ids > it.count() {
         return None;
     }
     if it.distinct() <= FEW_VALUES_MAX {
