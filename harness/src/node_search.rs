@@ -159,7 +159,7 @@ impl Totals {
 
 /// A run keeps to the processor on which it starts, and two could choose the same. So if there is a job for each processor, each
 /// thread gets its own, and passes it on to its runs.
-fn keep_to_processor(job: usize, jobs: Option<NonZeroUsize>) {
+pub(crate) fn keep_to_processor(job: usize, jobs: Option<NonZeroUsize>) {
     let Ok(all) = sched_getaffinity(Pid::this()) else {
         return;
     };

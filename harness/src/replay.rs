@@ -15,15 +15,12 @@ use crate::own_executable::quoted;
 use crate::plan::{Plan, Until};
 use crate::run::{message_diagram, timed_logs};
 use crate::run_subprocess::{self, Outcome};
-use crate::verdict::CheckKind;
 
 /// The result to reproduce.
 pub(crate) struct Original {
     pub(crate) verdict: Verdict,
     /// The names of its anomalies.
     pub(crate) anomalies: Vec<String>,
-    /// The checks that found a violation.
-    pub(crate) failed: Vec<CheckKind>,
 }
 
 impl Original {
@@ -34,17 +31,11 @@ impl Original {
             return Ok(None);
         }
         let Summary { verdict, checks, .. } = files::read_json(&path)?;
-        let failed = checks.iter().filter(|check| check.verdict == Verdict::Invalid);
-        let failed = failed.map(CheckKind::of).collect();
         let anomalies = checks.into_iter().flat_map(|check| check.anomalies);
         let mut anomalies: Vec<_> = anomalies.map(|anomaly| anomaly.name).collect();
         anomalies.sort();
         anomalies.dedup();
-        Ok(Some(Original {
-            verdict,
-            anomalies,
-            failed,
-        }))
+        Ok(Some(Original { verdict, anomalies }))
     }
 
     /// Whether these findings include one of its anomalies.

@@ -52,17 +52,10 @@ pub(crate) struct Outcome {
     pub(crate) facts: BTreeMap<String, String>,
 }
 
-/// The name of an anomaly, and its operations.
+/// The name of an anomaly.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(crate) struct Anomaly {
     pub(crate) name: String,
-    #[serde(default)]
-    pub(crate) involved: Vec<Involved>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Involved {
-    pub(crate) invoked_ns: u64,
 }
 
 /// The object that is printed instead of a result. Only it has this member.

@@ -13,7 +13,8 @@ use clap::{ArgMatches, Command, FromArgMatches};
 use partita_checker::Verdict;
 use serde_json::json;
 
-use super::{Failure, last_run, print_json, run_options, say, units};
+use super::shrink::StatusLine;
+use super::{Failure, last_run, print_json, run_options, say, terminal, units};
 use crate::console::json_result;
 use crate::files;
 use crate::hunt::directory::HuntDir;
@@ -204,14 +205,18 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         last_run::remember(&finding.outcome.run_dir);
         let (episode, names) = (finding.episode, finding.outcome.findings().join(", "));
         log(&format!("violation in episode {episode}: {names}"));
-        let progress = progress.clone();
-        let is_interrupted = Box::new(move || progress.is_interrupted());
+        let status = StatusLine::new(&progress, terminal::width());
         let reproduction = reproduce(
             &finding,
             &hunt.dir.path,
             arguments.shrink_time,
-            is_interrupted,
-            &|step| log(&step.to_string()),
+            jobs,
+            &|| progress.is_interrupted(),
+            &|step| {
+                if !terminal::is_quiet() {
+                    status.show(&step);
+                }
+            },
         );
         reproduction.map(|reproduction| (finding, reproduction))
     });

@@ -147,7 +147,6 @@ mod tests {
     #[test]
     fn it_says_how_often_the_result_was_reproduced() {
         let original = Original {
-            failed: Vec::new(),
             verdict: Verdict::Invalid,
             anomalies: vec!["lost write".into(), "stale read".into()],
         };

@@ -50,6 +50,9 @@ pub(super) struct Arguments {
     /// (internal) In virtual time, don't run again after a violation
     #[arg(long, hide = true)]
     once: bool,
+    /// (internal) Write no report; `partita report` still can
+    #[arg(long, hide = true, requires = "json")]
+    no_report: bool,
     /// (internal) The name of the run directory
     #[arg(long, hide = true)]
     run_name: Option<String>,
@@ -81,6 +84,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         quiet: arguments.quiet,
         keep_data: arguments.keep_data,
         once: arguments.once,
+        no_report: arguments.no_report,
         name: arguments.run_name.as_deref(),
         store: None,
     };
@@ -95,6 +99,8 @@ pub(super) struct Results<'a> {
     pub(super) keep_data: bool,
     /// Whether a violation in virtual time goes without a second run.
     pub(super) once: bool,
+    /// Whether only the verdict is wanted, as JSON.
+    pub(super) no_report: bool,
     /// The name of the run directory, if it is not the usual one.
     pub(super) name: Option<&'a str>,
     /// For `maelstrom test`.
@@ -148,6 +154,7 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
         quiet: results.quiet,
         keep_data: results.keep_data,
         once: results.once,
+        no_report: results.no_report,
         store: results.store,
     };
     output.finish(summary, ran).map_err(Failure::Harness)

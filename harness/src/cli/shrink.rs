@@ -1,26 +1,30 @@
 //! `partita shrink`: the smallest run, scenario or history that still fails.
 
+mod status_line;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use partita_checker::transactions::Level;
 use partita_checker::{Anomaly, Model, Verdict};
 use partita_history::jsonl;
 use partita_simulator::{Scenario, Violation};
 
+pub(super) use self::status_line::StatusLine;
 use super::simulate::smaller;
-use super::{Failure, print, print_json, say, units};
+use super::{Failure, print, print_json, say, terminal, units};
 use crate::check::input::InputOptions;
 use crate::console::json_result;
 use crate::failure::usage;
-use crate::files;
 use crate::own_executable::quoted;
 use crate::plan::Plan;
+use crate::progress::{self, OnInterrupt};
 use crate::replay::Original;
-use crate::shrink::{Progress, Shrunk, TimeBudget, Trials, history, shrink};
+use crate::shrink::{self, Options, Shrinking, Shrunk, Tally, Totals, history};
 use crate::simulate::{Simulation, scenario_file, silence_panics};
 use crate::statistics::confidence;
+use crate::{files, hunt};
 
 /// Arguments of `shrink`.
 #[derive(clap::Args)]
@@ -46,6 +50,10 @@ pub(super) struct Arguments {
     /// For a run: how often to run the final plan, to estimate how often it fails
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     final_runs: u64,
+    /// For a run: how many plans to try at a time [default: as for a hunt, up to one for each core or three; in virtual time, one for
+    /// each core]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    jobs: Option<u16>,
     /// For a run: the time for the search and the final runs
     #[arg(long, default_value = "20m", value_parser = units::duration)]
     time_budget: Duration,
@@ -200,7 +208,7 @@ fn text_of_history(
 fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
     let plan = Plan::read(&arguments.what.join("plan.toml")).map_err(Failure::Usage)?;
     let original = Original::read(&arguments.what).map_err(Failure::Usage)?;
-    let original = original
+    original
         .filter(|it| it.verdict == Verdict::Invalid)
         .ok_or_else(|| {
             usage!(
@@ -208,36 +216,74 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
                 arguments.what.display()
             )
         })?;
-    let trials = Trials {
-        failed: original.failed,
+    let jobs = match (arguments.jobs.map(usize::from), plan.virtual_time) {
+        (None, true) => std::thread::available_parallelism().map_or(1, usize::from),
+        (None, false) => shrink::jobs(hunt::jobs(None, &plan)?),
+        (given, _) => hunt::jobs(given, &plan).map_err(Failure::Usage)?,
+    };
+    let on_interrupt = OnInterrupt {
+        early: "ending after these runs",
+        at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
+    };
+    let is_quiet = arguments.json || terminal::is_quiet();
+    let (console, _runtime) = progress::Progress::on_own_thread(is_quiet, on_interrupt)?;
+    let options = Options {
         original: arguments.what.canonicalize().context("can't find the run")?,
         runs_dir: arguments.runs_dir.clone(),
+        file: out(arguments, "small-plan.toml"),
+        repeats: 0,
         tries: arguments.tries,
         final_runs: arguments.final_runs,
-        budget: TimeBudget::new(arguments.time_budget),
-        file: out(arguments, "small-plan.toml"),
-        is_interrupted: Box::new(|| false),
+        jobs,
+        time: arguments.time_budget,
+        is_interrupted: &|| console.is_interrupted(),
     };
-    let json = arguments.json;
-    let report = move |progress: Progress<'_>| {
-        if !json {
-            say(&progress.to_string());
-        }
+    let status = StatusLine::new(&console, terminal::width());
+    let Shrinking { shrunk, totals, .. } = shrink::shrink(&plan, &options, &|step| status.show(&step))?;
+    drop(status);
+    let Some(shrunk) = shrunk else {
+        return Err(not_repeated(&totals));
     };
-    report(Progress::Begins(arguments.time_budget));
-    let Some(shrunk) = shrink(&plan, &trials, &report)? else {
-        return Err(usage!(
-            "the failure was not reproduced in up to {} runs, so it can't be shrunk; try a larger --tries or --time-budget",
-            trials.tries
-        ));
-    };
-    let file = trials.file;
     if arguments.json {
-        print_json(&shrunk.json(&plan, &file));
+        print_json(&shrunk.json(&plan, &options.file));
     } else {
-        print(&text_of_run(&shrunk, &plan, &file));
+        let asides = String::from_iter(asides(&totals).map(|line| format!("  {line}\n")));
+        print(&(text_of_run(&shrunk, &plan, &options.file) + &asides));
     }
     Ok(Verdict::Invalid)
+}
+
+/// Why there is no plan to deliver.
+fn not_repeated(totals: &Totals) -> Failure {
+    let Tally { hits, runs } = totals.tally;
+    if let Some(why) = totals.broken.last().filter(|_| runs == 0) {
+        return Failure::Harness(anyhow!("no run had a verdict: {why}"));
+    }
+    let runs = units::counted(runs, "run");
+    let seen = match hits {
+        0 => format!("the failure was not reproduced in {runs}"),
+        _ => format!("the failure came again in {hits} of {runs}, but no plan was seen to keep failing"),
+    };
+    let asides = String::from_iter(asides(totals).map(|line| format!("\n{line}")));
+    usage!("{seen}, so it can't be shrunk; try a larger --tries or --time-budget{asides}")
+}
+
+/// The runs that neither passed nor failed the same way.
+fn asides(totals: &Totals) -> impl Iterator<Item = String> {
+    let runs = |count: usize| units::counted(count as u64, "run");
+    let others = totals.others.last().map(|run| {
+        let run = quoted(&run.display().to_string());
+        let program = quoted(crate::own_executable::name());
+        format!(
+            "{} failed in another way; to see one: {program} report {run}",
+            runs(totals.others.len())
+        )
+    });
+    let broken = totals.broken.last().map(|why| {
+        let why = partita_history::printable(why);
+        format!("{} had no verdict; the last: {why}", runs(totals.broken.len()))
+    });
+    others.into_iter().chain(broken)
 }
 
 pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String {
@@ -254,10 +300,11 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
     };
     let program = quoted(crate::own_executable::name());
     let again = match (shrunk.hits, shrunk.runs) {
-        (_, 0) => "it failed the same way once, and was not run again".to_owned(),
+        (_, 0) => "it failed once, and was not run again".to_owned(),
         (1, 1) if before.virtual_time => "it failed the same way when it was run again".to_owned(),
         (hits, runs) => format!(
-            "it fails the same way in {hits} of {runs} runs {}",
+            "it failed the same way again in {hits} of {} {}",
+            units::counted(runs, "run"),
             confidence(hits, runs)
         ),
     };
@@ -265,8 +312,24 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
         Some(requests) => units::counted(requests.len() as u64, "request"),
         None => format!("{} of {} operations per second", shrunk.plan.rate, before.rate),
     };
+    let size = |plan: &Plan| {
+        let requests = plan.requests.as_ref().map(Vec::len);
+        (
+            plan.faults.len(),
+            plan.nodes.len(),
+            plan.concurrency,
+            plan.rate,
+            plan.time_limit_ms,
+            requests,
+        )
+    };
+    let not = if size(&shrunk.plan) == size(before) {
+        "not "
+    } else {
+        ""
+    };
     format!(
-        "smaller: {} of {} faults ({faults}), {} of {} nodes, {} of {} clients, {load}, {} of {} s\n  \
+        "{not}smaller: {} of {} faults ({faults}), {} of {} nodes, {} of {} clients, {load}, {} of {} s\n  \
          reproduce: {program} run --plan {}\n  {again}\n",
         shrunk.plan.faults.len(),
         before.faults.len(),
@@ -304,18 +367,22 @@ mod tests {
         let told = shrunk.json(&before, file);
         assert_documented("partita shrink --json of a run", &told);
         insta::assert_snapshot!("shrunk-json", pretty(&told));
-        let broken = anyhow::anyhow!("no network");
-        let lines = [
-            Progress::Begins(Duration::from_secs(300)),
-            Progress::Tried("without the last fault", Some(2)),
-            Progress::Tried("3 nodes", None),
-            Progress::Again("final plan", 1, 10, true),
-            Progress::Again("final plan", 2, 10, false),
-            Progress::Broke(&broken),
-            Progress::OutOfTime,
-        ];
-        let lines = lines.map(|line| line.to_string());
-        insta::assert_snapshot!("shrinking-text", lines.join("\n"));
+    }
+
+    #[test]
+    fn a_plan_that_is_no_smaller_is_not_called_so() {
+        let before = plan("partition");
+        let same = Shrunk {
+            plan: before.clone(),
+            hits: 0,
+            runs: 0,
+        };
+        let text = text_of_run(&same, &before, Path::new("small-plan.toml"));
+        assert!(text.starts_with("not smaller: 15 of 15 faults"), "{text}");
+        assert!(
+            text.ends_with("it failed once, and was not run again\n"),
+            "{text}"
+        );
     }
 
     #[test]

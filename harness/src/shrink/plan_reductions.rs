@@ -8,20 +8,26 @@ use crate::plan::{OnViolation, Plan, RunRequest};
 /// With fewer operations per second, a run hardly finds anything.
 pub(super) const RATE_MIN: f64 = 20.0;
 /// How long a run continues after the time of its violation, in milliseconds: the next time, the violation may come later.
-const AFTERWARDS_MS: u64 = 2_000;
+pub(super) const AFTERWARDS_MS: u64 = 1_500;
+/// How much longer than it did a crash may wait for its failpoint, in milliseconds.
+const LATER_CALL_MS: u64 = 6_000;
 
-/// Ends the load soon after this time, and removes later faults.
-pub(super) fn end_after(plan: &mut RunRequest, violated_ms: u64) {
-    end_at(plan, violated_ms + AFTERWARDS_MS);
+/// The plan with a change, which stops at its first violation. Some changes are not possible, such as fewer nodes than the shape
+/// of a fault needs.
+pub(super) fn changed(plan: &Plan, change: impl FnOnce(&mut RunRequest)) -> Option<Plan> {
+    let mut request = plan.to_request();
+    change(&mut request);
+    request.on_violation = OnViolation::Stop;
+    request.name_faults();
+    Plan::of(request).ok()
 }
 
 /// Ends the load at this millisecond, and removes later faults and requests.
 pub(super) fn end_at(plan: &mut RunRequest, end: u64) {
-    if plan.time_limit_ms.is_some_and(|limit| limit <= end) {
-        return;
+    let end = plan.time_limit_ms.map_or(end, |limit| limit.min(end));
+    if plan.time_limit_ms.replace(end) != Some(end) {
+        expect_few_operations(plan);
     }
-    plan.time_limit_ms = Some(end);
-    expect_few_operations(plan);
     plan.faults.retain(|fault| fault.at_ms < end);
     plan.requests
         .iter_mut()
@@ -32,7 +38,7 @@ pub(super) fn end_at(plan: &mut RunRequest, end: u64) {
 }
 
 /// The positions of the last faults, the latest first, if all of several faults strike at failpoints.
-pub(crate) fn suspects(plan: &Plan) -> Vec<usize> {
+pub(super) fn suspects(plan: &Plan) -> Vec<usize> {
     let all = plan.faults.len();
     let are_aimed = all > 1 && plan.faults.iter().all(|it| Failpoint::of(&it.settings).is_some());
     (0..all)
@@ -55,19 +61,34 @@ pub(super) fn alone(plan: &mut RunRequest, at: usize) {
     let limit_ms = plan
         .time_limit_ms
         .unwrap_or(0)
-        .min(fault.at_ms + fault.for_ms + 3 * AFTERWARDS_MS);
+        .min(fault.at_ms + fault.for_ms + LATER_CALL_MS);
     fault.at_ms = first_ms;
     if let Some(failpoint) = Failpoint::of(&fault.settings) {
         let within = std::time::Duration::from_millis(limit_ms);
         fault.settings = crate::plan::failpoints::with(&fault.settings, failpoint.within(within).to_string());
     }
-    (plan.faults, plan.time_limit_ms, plan.on_violation) = (vec![fault], Some(limit_ms), OnViolation::Stop);
+    (plan.faults, plan.time_limit_ms) = (vec![fault], Some(limit_ms));
     expect_few_operations(plan);
 }
 
-/// Halves the rate of operations, down to [`RATE_MIN`].
-pub(super) fn halve_rate(plan: &mut RunRequest) {
-    plan.rate = plan.rate.map(|rate| (rate / 2.0).max(RATE_MIN));
+/// Lowers the rate of operations.
+pub(super) fn with_rate(plan: &mut RunRequest, rate: f64) {
+    plan.rate = Some(rate);
+    expect_few_operations(plan);
+}
+
+/// Leaves the first clients, and their requests.
+pub(super) fn with_clients(plan: &mut RunRequest, clients: u32) {
+    plan.concurrency = Some(clients);
+    if let Some(requests) = &mut plan.requests {
+        requests.retain(|&(client, _)| client < clients);
+    }
+    expect_few_operations(plan);
+}
+
+/// Leaves only these requests.
+pub(super) fn with_requests(plan: &mut RunRequest, requests: Vec<(u32, u64)>) {
+    plan.requests = Some(requests);
     expect_few_operations(plan);
 }
 
@@ -96,15 +117,15 @@ mod tests {
             change(&mut small);
             small.min_ok
         };
-        assert_eq!(after(|plan| end_after(plan, 2_000)), Some(1));
-        assert_eq!(after(halve_rate), Some(1));
-        assert_eq!(after(|plan| end_after(plan, plan.time_limit_ms.unwrap())), None);
+        assert_eq!(after(|plan| end_at(plan, 2_000)), Some(1));
+        assert_eq!(after(|plan| with_rate(plan, RATE_MIN)), Some(1));
+        assert_eq!(after(|plan| end_at(plan, plan.time_limit_ms.unwrap())), None);
     }
 
     #[test]
     fn a_smaller_plan_can_be_run() {
         let mut small = plan("kill").to_request();
-        end_after(&mut small, 8_000);
+        end_at(&mut small, 10_000);
         with_nodes(&mut small, 3);
         small.faults.truncate(1);
         small.name_faults();

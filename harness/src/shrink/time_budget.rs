@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 /// Runs that only count how often a plan fails may claim one part in this many of the time. The search needs the rest.
 const COUNTING_SHARE: u32 = 4;
 
-pub(crate) struct TimeBudget {
+pub(super) struct TimeBudget {
     began: Instant,
     pub(super) total: Duration,
     /// The planned load of the last run, and how long all of it took.
@@ -14,7 +14,7 @@ pub(crate) struct TimeBudget {
 }
 
 impl TimeBudget {
-    pub(crate) fn new(total: Duration) -> TimeBudget {
+    pub(super) fn new(total: Duration) -> TimeBudget {
         TimeBudget {
             began: Instant::now(),
             total,
@@ -27,7 +27,7 @@ impl TimeBudget {
     }
 
     /// The time for repeats before the search, and at most for those after it.
-    pub(crate) fn for_counting(&self) -> Duration {
+    pub(super) fn for_counting(&self) -> Duration {
         self.total / COUNTING_SHARE
     }
 
@@ -35,7 +35,7 @@ impl TimeBudget {
         self.total.saturating_sub(self.began.elapsed())
     }
 
-    /// When the search must end to leave time for this many final runs.
+    /// When the search must end to leave time for this many final runs, one after the other.
     pub(super) fn end_of_search(&self, final_runs: u64) -> Duration {
         let each = self.last.get().map_or(Duration::ZERO, |(_, took)| took);
         let all = each.saturating_mul(u32::try_from(final_runs).unwrap_or(u32::MAX));

@@ -303,7 +303,6 @@ mod tests {
             reason: "key r1 is not linearizable".into(),
             anomalies: vec![Anomaly {
                 name: "stale read".into(),
-                ..Anomaly::default()
             }],
             run_dir: "runs/a hunt/runs/b".into(),
             command: "partita run --plan plan.toml".into(),

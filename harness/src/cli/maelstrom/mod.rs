@@ -114,6 +114,7 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
         quiet: flags.quiet,
         keep_data: false,
         once: false,
+        no_report: false,
         name: Some(&store.name),
         store: Some(&store),
     };

@@ -49,6 +49,7 @@ pub(super) struct Output<'a> {
     pub(super) quiet: bool,
     pub(super) keep_data: bool,
     pub(super) once: bool,
+    pub(super) no_report: bool,
     pub(super) store: Option<&'a Store>,
 }
 
@@ -78,6 +79,7 @@ impl Output<'_> {
         let phases = times(&self.run.times.phases());
         summary.facts.insert("time taken".to_owned(), phases);
         match explained {
+            Ok(Some(_)) if self.no_report => self.without_report(&summary),
             Ok(judged) => self.report(summary, judged),
             Err(error) => {
                 verdict::fail(&mut summary, &error);
@@ -86,6 +88,16 @@ impl Output<'_> {
                 Err(error)
             }
         }
+    }
+
+    /// For one of the many runs of `shrink`, whose reports would take longer than their loads.
+    fn without_report(&self, summary: &Summary) -> anyhow::Result<Verdict> {
+        let directory = &self.run.directory;
+        verdict::write(directory, summary)?;
+        // Files that can't be removed stay, as at the end of any run.
+        let _ = after_verdict::tidy_up(directory, summary.verdict == Verdict::Invalid);
+        print(&format!("{}\n", super::json(summary, directory)));
+        Ok(summary.verdict)
     }
 
     /// Prints the verdict, before anything else.

@@ -1,0 +1,296 @@
+//! The order in which a plan is made smaller: first its faults, which explain the most, then all else.
+
+use partita_nemesis::fault::Failpoint;
+
+use super::guesses::{Evidence, restarts};
+use super::plan_reductions::{RATE_MIN, changed, end_at, with_clients, with_nodes, with_rate, with_requests};
+use super::progress::Progress;
+use super::sighting::Nearness;
+use super::symptom::Symptom;
+use super::trials::{FEW_FAULTS, Trials};
+use crate::plan::{Plan, RunRequest, failpoints};
+
+/// So many groups of a list are proposed at a time: each is a whole plan, and all are outdated once one has failed.
+const GROUPS: usize = 8;
+
+pub(super) struct Search<'a, 'b> {
+    pub(super) trials: &'b mut Trials<'a>,
+    pub(super) symptom: &'b Symptom,
+}
+
+impl Search<'_, '_> {
+    /// Leaves the smallest plan that it finds as the best of the trials.
+    ///
+    /// # Errors
+    /// When a plan can't be stored.
+    pub(super) fn run(&mut self) -> anyhow::Result<()> {
+        self.open()?;
+        if !self.trials.is_repeated() {
+            return Ok(());
+        }
+        while self.plan().faults.len() > FEW_FAULTS {
+            let mut plans = self.evidence().likely();
+            plans.extend(self.evidence().trimmed());
+            plans.retain(|plan| plan.faults.len() < self.plan().faults.len());
+            if !self.improve("trying the likeliest faults", plans)? {
+                break;
+            }
+        }
+        self.leave_out_faults(usize::MAX)?;
+        self.less_time()?;
+        self.fewer_restarts()?;
+        self.fewer_nodes()?;
+        self.fewer_clients()?;
+        match self.plan().virtual_time {
+            true => self.fewer_requests(),
+            false => self.lower_rate().and_then(|()| self.less_time()),
+        }
+    }
+
+    fn plan(&self) -> &Plan {
+        &self.trials.best().plan
+    }
+
+    fn evidence(&self) -> Evidence<'_> {
+        Evidence {
+            plan: self.plan(),
+            sighting: &self.trials.best().sighting,
+        }
+    }
+
+    fn improve(&mut self, what: &'static str, plans: Vec<Plan>) -> anyhow::Result<bool> {
+        Ok(self.trials.improve(what, &plans)?.is_some())
+    }
+
+    /// The best plan with each of these values.
+    fn with_each<T>(
+        &self,
+        values: impl IntoIterator<Item = T>,
+        change: impl Fn(&mut RunRequest, T),
+    ) -> Vec<Plan> {
+        let plans = values.into_iter();
+        plans
+            .filter_map(|value| changed(self.plan(), |plan| change(plan, value)))
+            .collect()
+    }
+
+    /// Looks for a first plan that fails again. None has what followed the violation, but for the last resort: a check may have
+    /// needed later answers for its proof.
+    fn open(&mut self) -> anyhow::Result<()> {
+        let (evidence, of) = (self.evidence(), self.plan().faults.len());
+        let (mut plans, trimmed) = (evidence.likely(), evidence.trimmed());
+        let faults = of - evidence.ranked(|_| true).len();
+        if faults > 0 {
+            (self.trials.report)(Progress::Trimmed { faults, of });
+        }
+        let whole = changed(self.plan(), |_| {});
+        self.trials.unchanged = trimmed.iter().chain(&whole).cloned().collect();
+        // Early enough to have a result if the guesses are wrong and time is short.
+        let early = plans.len().min(4);
+        plans.splice(early..early, trimmed);
+        if !self.improve("trying the likeliest faults", plans)? && !self.trials.is_repeated() {
+            self.improve("repeating the plan", Vec::from_iter(whole))?;
+        }
+        Ok(())
+    }
+
+    /// Leaves out groups of at most `most` faults, the least likely causes first.
+    fn leave_out_faults(&mut self, most: usize) -> anyhow::Result<()> {
+        let ranked = self.evidence().ranked(|_| true);
+        let mut ids = Vec::from_iter(self.plan().faults.iter().map(|fault| fault.id));
+        ids.sort_by_key(|id| std::cmp::Reverse(ranked.iter().position(|it| it == id).unwrap_or(usize::MAX)));
+        self.leave_out("trying fewer faults", ids, most, |plan, left| {
+            plan.faults.retain(|fault| left.contains(&fault.id));
+        })
+    }
+
+    /// Leaves out items, larger groups first (delta debugging). `keep` leaves only some of them in a plan.
+    fn leave_out<T: Clone>(
+        &mut self,
+        what: &'static str,
+        mut items: Vec<T>,
+        most: usize,
+        keep: impl Fn(&mut RunRequest, Vec<T>),
+    ) -> anyhow::Result<()> {
+        let mut size = items.len().min(most);
+        while size > 0 {
+            let mut start = 0;
+            while start < items.len() && !self.trials.is_over() {
+                let without = |at: usize| [&items[..at], &items[items.len().min(at + size)..]].concat();
+                let groups = (start..items.len()).step_by(size).take(GROUPS);
+                let (starts, plans): (Vec<_>, Vec<_>) = groups
+                    .filter_map(|at| Some((at, changed(self.plan(), |plan| keep(plan, without(at)))?)))
+                    .unzip();
+                match self.trials.improve(what, &plans)? {
+                    Some(position) => (items, start) = (without(starts[position]), starts[position]),
+                    None => start += GROUPS * size,
+                }
+            }
+            size = if size == 1 {
+                0
+            } else {
+                size.min(items.len()).div_ceil(2)
+            };
+        }
+        Ok(())
+    }
+
+    /// Shortens the load, if that saves a fifth of it.
+    fn less_time(&mut self) -> anyhow::Result<()> {
+        let evidence = self.evidence();
+        let all = evidence.ranked(|_| true);
+        let plans = [
+            evidence.compressed(&all),
+            evidence.in_place(&all),
+            evidence.trimmed(),
+        ];
+        let is_shorter = |plan: &Plan| 5 * plan.time_limit_ms <= 4 * self.plan().time_limit_ms;
+        let plans = plans.into_iter().flatten().filter(is_shorter).collect();
+        self.improve("trying less time", plans).map(drop)
+    }
+
+    /// Leaves out crashes during restarts.
+    fn fewer_restarts(&mut self) -> anyhow::Result<()> {
+        for at in 0..self.plan().faults.len() {
+            let settings = self.plan().faults[at].settings.clone();
+            let parts = Failpoint::of(&settings).map(|it| it.parts()).unwrap_or_default();
+            let plans = self.with_each(parts, |plan, part| {
+                plan.faults[at].settings = failpoints::with(&settings, part.to_string());
+            });
+            self.improve("trying fewer restarts", plans)?;
+        }
+        Ok(())
+    }
+
+    fn fewer_nodes(&mut self) -> anyhow::Result<()> {
+        let (plan, facts) = (self.plan(), self.plan().target.facts());
+        // With fewer nodes, a pair of twins can break a correct protocol too, and a role may lack what it needs.
+        if plan.has_twins() || !facts.roles.is_empty() || plan.placement.is_attached() {
+            return Ok(());
+        }
+        // One or two nodes of a correct system may be unavailable, or forget in a crash what only others would have known.
+        let forgets = plan.planned().any(|(fault, _)| restarts(fault));
+        let may_be_tiny =
+            !self.symptom.is_incidental() && (facts.works_alone || facts.relays_messages && !forgets);
+        let all = plan.nodes.len();
+        let mut counts = vec![1, 2, 3, 4, all.div_ceil(2).max(4)];
+        counts.retain(|&count| count < all && (count > 2 || may_be_tiny));
+        counts.dedup();
+        let plans = self.with_each(counts, with_nodes);
+        self.improve("trying fewer nodes", self.with_seeds(plans))
+            .map(drop)
+    }
+
+    fn fewer_clients(&mut self) -> anyhow::Result<()> {
+        let all = self.plan().concurrency;
+        let mut counts = vec![1, 2, 3, (all / 4).max(3), (all / 2).max(3)];
+        counts.retain(|&count| count < all);
+        counts.dedup();
+        let plans = self.with_each(counts, with_clients);
+        self.improve("trying fewer clients", self.with_seeds(plans))
+            .map(drop)
+    }
+
+    /// In virtual time, other nodes or clients make another run, which may miss the bug by chance. Only a new seed is a new try.
+    fn with_seeds(&self, plans: Vec<Plan>) -> Vec<Plan> {
+        if !self.plan().virtual_time || self.plan().requests.is_some() {
+            return plans;
+        }
+        let seeds = plans.iter().flat_map(|plan| {
+            (0..self.trials.tries).map(move |more| changed(plan, |it| it.seed = Some(plan.seed ^ more)))
+        });
+        seeds.flatten().collect()
+    }
+
+    fn lower_rate(&mut self) -> anyhow::Result<()> {
+        let rate = self.plan().rate;
+        let rates = [RATE_MIN, rate / 4.0, rate / 2.0].map(|it| it.max(RATE_MIN));
+        let plans = self.with_each(rates.into_iter().filter(|&it| it < rate), with_rate);
+        self.improve("trying a lower rate", plans).map(drop)
+    }
+
+    /// In virtual time, single requests can be left out. With fewer of them, fewer faults may do, and the other way round.
+    fn fewer_requests(&mut self) -> anyhow::Result<()> {
+        let sighting = &self.trials.best().sighting;
+        let made = |nearness, until_ms| {
+            let near = sighting
+                .requests
+                .iter()
+                .filter(|it| it.nearness <= nearness && it.at_ms <= until_ms);
+            Vec::from_iter(near.map(|it| (it.client, it.at_ms)))
+        };
+        let lists = [
+            made(Nearness::InCounterexample, u64::MAX),
+            made(Nearness::OnItsKey, sighting.certain_ms),
+            made(Nearness::Elsewhere, sighting.certain_ms),
+            made(Nearness::Elsewhere, u64::MAX),
+        ];
+        self.improve(
+            "trying the likeliest requests",
+            self.with_each(lists, with_requests),
+        )?;
+        let size = |plan: &Plan| plan.faults.len() + plan.requests.as_ref().map_or(0, Vec::len);
+        // After the first round, groups hardly ever go.
+        let mut most = usize::MAX;
+        loop {
+            self.end_early()?;
+            let (before, requests) = (
+                size(self.plan()),
+                self.plan().requests.clone().unwrap_or_default(),
+            );
+            self.leave_out("trying fewer requests", requests, most, with_requests)?;
+            self.leave_out_faults(1)?;
+            if size(self.plan()) == before {
+                break;
+            }
+            most = 1;
+        }
+        self.fewer_nodes()?;
+        self.without_idle_clients()
+    }
+
+    /// Ends the load after the violation; or, as final reads may show that, after the last request and fault.
+    fn end_early(&mut self) -> anyhow::Result<()> {
+        let plan = self.plan();
+        let requests = plan.requests.iter().flatten().map(|&(_, at_ms)| at_ms);
+        let last = requests
+            .chain(plan.faults.iter().map(|it| it.at_ms + it.for_ms))
+            .max();
+        let ends = [
+            last.filter(|_| plan.requests.is_some()),
+            Some(self.trials.best().sighting.certain_ms),
+        ];
+        let mut ends = Vec::from_iter(ends.into_iter().flatten().map(|ms| ms + 1));
+        ends.retain(|&end| end < plan.time_limit_ms);
+        ends.sort_unstable();
+        self.improve("trying less time", self.with_each(ends, end_at))
+            .map(drop)
+    }
+
+    /// A client's number decides its node and what it asks, so the same requests from other clients may or may not do.
+    fn without_idle_clients(&mut self) -> anyhow::Result<()> {
+        let requests = self.plan().requests.clone().unwrap_or_default();
+        let mut used = Vec::from_iter(requests.iter().map(|&(client, _)| client));
+        used.sort_unstable();
+        used.dedup();
+        let nodes = self.plan().nodes.len() as u32;
+        let numberings: [&dyn Fn(u32) -> u32; 3] = [
+            &|client| used.partition_point(|&it| it < client) as u32,
+            &|client| client % nodes,
+            &|client| client,
+        ];
+        let mut plans = self.with_each(numberings, |plan, number| {
+            if let Some(requests) = &mut plan.requests {
+                requests
+                    .iter_mut()
+                    .for_each(|(client, _)| *client = number(*client));
+                with_clients(
+                    plan,
+                    used.iter().map(|&client| number(client) + 1).max().unwrap_or(1),
+                );
+            }
+        });
+        plans.retain(|plan| plan.concurrency < self.plan().concurrency);
+        self.improve("trying fewer clients", plans).map(drop)
+    }
+}

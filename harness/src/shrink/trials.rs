@@ -1,0 +1,390 @@
+//! Decides from runs that don't repeat exactly which plans still fail, and which of them to deliver.
+//!
+//! Of many plans that are tried, one may fail by luck. So a plan becomes the best only when it has failed a second time, and about as
+//! often as the one before it.
+
+use std::ops::AddAssign;
+use std::path::PathBuf;
+
+use super::progress::Progress;
+use super::sighting::Sighting;
+use crate::plan::{Plan, RunRequest};
+
+/// A plan gets its next try when this many plans after it have had theirs.
+const RETRY_AFTER: u64 = 3;
+/// With more faults than these, fewer are worth a plan that fails less often.
+pub(super) const FEW_FAULTS: usize = 3;
+/// If this many final runs all pass, the plan before is preferred.
+const PASSES_MAX: u64 = 3;
+/// The search ends when all runs broke this many times in a row.
+const BROKEN_MAX: u32 = 3;
+
+/// What came of one run.
+pub(super) enum Tried {
+    Fails(Sighting),
+    /// It has another violation, in this directory.
+    FailsOtherwise(PathBuf),
+    Passes,
+    /// It has no verdict, so it is no evidence that the plan passes; with the reason.
+    Broke(String),
+    /// It was not begun, or was cut short.
+    NoTime,
+}
+
+/// What runs are for, which decides how much of the time they may use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// To count how often the original plan fails.
+    Repeat,
+    Search,
+    /// To see whether a plan fails again.
+    Confirm,
+}
+
+/// All that the search needs of the world.
+pub(super) trait Runner {
+    /// How many plans can run at a time.
+    fn jobs(&self) -> usize;
+    /// Runs each plan once, all at the same time.
+    fn run(&self, plans: &[&Plan], purpose: Purpose) -> Vec<Tried>;
+    /// Stores the best plan so far, so that it is there however the search ends.
+    fn keep(&self, plan: &Plan, again: Tally) -> anyhow::Result<()>;
+}
+
+/// How many runs of a plan failed the same way, and of how many.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Tally {
+    pub(crate) hits: u64,
+    pub(crate) runs: u64,
+}
+
+impl Tally {
+    fn of(tried: &Tried) -> Tally {
+        Tally {
+            hits: matches!(tried, Tried::Fails(_)).into(),
+            runs: matches!(tried, Tried::Fails(_) | Tried::FailsOtherwise(_) | Tried::Passes).into(),
+        }
+    }
+
+    /// The chance that the next run fails, by Laplace's rule of succession.
+    fn chance(self) -> f64 {
+        (self.hits + 1) as f64 / (self.runs + 2) as f64
+    }
+}
+
+impl AddAssign for Tally {
+    fn add_assign(&mut self, more: Tally) {
+        (self.hits, self.runs) = (self.hits + more.hits, self.runs + more.runs);
+    }
+}
+
+/// A plan that has failed.
+#[derive(Clone)]
+pub(super) struct Failing {
+    pub(super) plan: Plan,
+    pub(super) sighting: Sighting,
+    /// Its runs after that in which it was found.
+    pub(super) again: Tally,
+}
+
+/// What is known of a plan that the search has proposed.
+struct Record {
+    request: RunRequest,
+    /// Its runs in search of a first failure.
+    tries: u64,
+    tally: Tally,
+    /// A failure that is not yet followed up.
+    sighting: Option<Sighting>,
+    /// Whether it was accepted or rejected.
+    is_decided: bool,
+}
+
+/// All runs so far.
+#[derive(Default)]
+pub(crate) struct Totals {
+    pub(crate) tally: Tally,
+    /// The directories of those that had only another violation.
+    pub(crate) others: Vec<PathBuf>,
+    /// Why those without a verdict had none.
+    pub(crate) broken: Vec<String>,
+}
+
+pub(super) struct Trials<'a> {
+    runner: &'a dyn Runner,
+    pub(super) report: &'a dyn Fn(Progress<'_>),
+    /// How often a plan is tried before it counts as passing.
+    pub(super) tries: u64,
+    /// Plans that are the original until its violation, so that their first failure is a second one.
+    pub(super) unchanged: Vec<Plan>,
+    best: Failing,
+    /// The best plans before it, from the original on.
+    earlier: Vec<Failing>,
+    records: Vec<Record>,
+    pub(super) totals: Totals,
+    broken_in_a_row: u32,
+    is_out_of_time: bool,
+}
+
+impl<'a> Trials<'a> {
+    pub(super) fn new(
+        plan: Plan,
+        sighting: Sighting,
+        tries: u64,
+        runner: &'a dyn Runner,
+        report: &'a dyn Fn(Progress<'_>),
+    ) -> Trials<'a> {
+        Trials {
+            runner,
+            report,
+            tries,
+            unchanged: Vec::new(),
+            best: Failing {
+                plan,
+                sighting,
+                again: Tally::default(),
+            },
+            earlier: Vec::new(),
+            records: Vec::new(),
+            totals: Totals::default(),
+            broken_in_a_row: 0,
+            is_out_of_time: false,
+        }
+    }
+
+    pub(super) fn best(&self) -> &Failing {
+        &self.best
+    }
+
+    /// Whether the violation has come again.
+    pub(super) fn is_repeated(&self) -> bool {
+        !self.earlier.is_empty() || self.best.again.hits > 0
+    }
+
+    /// Whether no more plans will be tried.
+    pub(super) fn is_over(&self) -> bool {
+        self.is_out_of_time || self.is_broken()
+    }
+
+    fn is_broken(&self) -> bool {
+        // A run that broke may have left a fault in a cluster that outlives it.
+        self.broken_in_a_row
+            >= if self.best.plan.placement.is_attached() {
+                1
+            } else {
+                BROKEN_MAX
+            }
+    }
+
+    /// Counts how often the original plan fails.
+    pub(super) fn repeat_original(&mut self, times: u64) -> Tally {
+        let plan = self.best.plan.clone();
+        self.best.again = self.count("repeating the plan", &plan, times, Purpose::Repeat, &|_| false);
+        self.best.again
+    }
+
+    /// Tries plans, of which the first are the likeliest, until one of them is the new best. Returns its position.
+    ///
+    /// # Errors
+    /// When the plan can't be stored.
+    pub(super) fn improve(&mut self, what: &'static str, plans: &[Plan]) -> anyhow::Result<Option<usize>> {
+        let is_exact = self.best.plan.virtual_time;
+        let tries = if is_exact { 1 } else { self.tries };
+        // The position of each distinct plan, and that of its record.
+        let mut open: Vec<(usize, usize)> = Vec::new();
+        for (position, plan) in plans.iter().enumerate() {
+            let record = self.record_of(plan);
+            if open.iter().all(|&(_, other)| other != record)
+                && (*plan != self.best.plan || !self.is_repeated())
+            {
+                open.push((position, record));
+            }
+        }
+        loop {
+            open.retain(|&(_, at)| {
+                let record = &self.records[at];
+                !record.is_decided && (record.sighting.is_some() || record.tries < tries)
+            });
+            // In virtual time the order alone decides, so that the result is the same for any number of jobs.
+            let failed = open.iter().take(if is_exact { 1 } else { usize::MAX });
+            let failed = failed.filter(|&&(_, at)| self.records[at].sighting.is_some());
+            if let Some(&(position, at)) = failed.min_by_key(|&&(position, _)| plans[position].faults.len()) {
+                if self.follow_up(&plans[position], at)? {
+                    return Ok(Some(position));
+                }
+                continue;
+            }
+            if open.is_empty() || self.is_over() {
+                return Ok(None);
+            }
+            let mut turns = Vec::new();
+            for (rank, &(position, at)) in (0..).zip(&open) {
+                let left = (self.records[at].tries..tries).take(self.runner.jobs());
+                turns.extend(left.map(|number| (rank + RETRY_AFTER * number, number, position, at)));
+            }
+            turns.sort_unstable();
+            turns.truncate(self.runner.jobs());
+            let batch = Vec::from_iter(turns.iter().map(|&(_, _, position, _)| &plans[position]));
+            for (tried, &(.., at)) in self.run(what, &batch, Purpose::Search).into_iter().zip(&turns) {
+                let record = &mut self.records[at];
+                record.tries += 1;
+                record.tally += Tally::of(&tried);
+                if let Tried::Fails(sighting) = tried {
+                    record.sighting = Some(sighting);
+                }
+            }
+        }
+    }
+
+    fn record_of(&mut self, plan: &Plan) -> usize {
+        let request = plan.to_request();
+        let known = self.records.iter().position(|record| record.request == request);
+        known.unwrap_or_else(|| {
+            self.records.push(Record {
+                request,
+                tries: 0,
+                tally: Tally::default(),
+                sighting: None,
+                is_decided: false,
+            });
+            self.records.len() - 1
+        })
+    }
+
+    /// Makes a plan that has failed the best, if it fails again often enough.
+    fn follow_up(&mut self, plan: &Plan, at: usize) -> anyhow::Result<bool> {
+        let record = &mut self.records[at];
+        record.is_decided = true;
+        let Some(sighting) = record.sighting.take() else {
+            return Ok(false);
+        };
+        let again = if plan.virtual_time {
+            Tally::default()
+        } else if self.unchanged.contains(plan) {
+            record.tally
+        } else {
+            let (tries, needed) = (self.tries, self.hits_needed(plan));
+            let is_decided =
+                |it: Tally| it.hits >= needed || it.hits + tries.saturating_sub(it.runs) < needed;
+            let again = self.count(
+                "confirming a smaller plan",
+                plan,
+                tries,
+                Purpose::Confirm,
+                &is_decided,
+            );
+            if again.hits < needed {
+                return Ok(false);
+            }
+            again
+        };
+        self.runner.keep(plan, again)?;
+        let best = Failing {
+            plan: plan.clone(),
+            sighting,
+            again,
+        };
+        self.earlier.push(std::mem::replace(&mut self.best, best));
+        Ok(true)
+    }
+
+    /// In how many of its tries a plan must fail again. Less load is not worth a plan that fails less often.
+    fn hits_needed(&self, plan: &Plan) -> u64 {
+        let faults = self.best.plan.faults.len();
+        let share = match plan.faults.len() < faults {
+            _ if !self.is_repeated() => 0.0,
+            true if faults > FEW_FAULTS => 0.0,
+            true => 0.5,
+            false => 1.0,
+        };
+        // Measured against the last plan alone, the bar could sink step by step.
+        let alike = self.earlier.iter().chain([&self.best]);
+        let alike = alike.filter(|it| it.plan.faults.len() == faults && it.again.runs > 0);
+        let chance = alike.map(|it| it.again.chance()).fold(0.0, f64::max);
+        ((share * chance * self.tries as f64).ceil() as u64).max(1)
+    }
+
+    /// Runs a plan this many times, or until the result is decided or no more runs are possible.
+    fn count(
+        &mut self,
+        what: &'static str,
+        plan: &Plan,
+        times: u64,
+        purpose: Purpose,
+        is_decided: &dyn Fn(Tally) -> bool,
+    ) -> Tally {
+        let mut tally = Tally::default();
+        while tally.runs < times && !is_decided(tally) && !self.is_broken() {
+            let left = usize::try_from(times - tally.runs).unwrap_or(usize::MAX);
+            let tried = self.run(what, &vec![plan; left.min(self.runner.jobs())], purpose);
+            tried.iter().for_each(|tried| tally += Tally::of(tried));
+            if tried.iter().any(|it| matches!(it, Tried::NoTime)) {
+                break;
+            }
+        }
+        tally
+    }
+
+    /// Runs plans, and keeps count.
+    fn run(&mut self, what: &'static str, plans: &[&Plan], purpose: Purpose) -> Vec<Tried> {
+        (self.report)(Progress::Status {
+            what,
+            runs: self.totals.tally.runs,
+            best: &self.best.plan,
+        });
+        let tried = self.runner.run(plans, purpose);
+        let all_broke = tried.iter().all(|it| matches!(it, Tried::Broke(_)));
+        self.broken_in_a_row = if all_broke { self.broken_in_a_row + 1 } else { 0 };
+        for tried in &tried {
+            self.totals.tally += Tally::of(tried);
+            match tried {
+                Tried::FailsOtherwise(run) => self.totals.others.push(run.clone()),
+                Tried::Broke(error) => self.totals.broken.push(error.clone()),
+                Tried::NoTime if purpose == Purpose::Search && !self.is_out_of_time => {
+                    self.is_out_of_time = true;
+                    (self.report)(Progress::CutShort);
+                }
+                _ => {}
+            }
+        }
+        if let Some(error) = self.totals.broken.last().filter(|_| self.is_broken()) {
+            (self.report)(Progress::Broke(error));
+        }
+        tried
+    }
+
+    /// Runs the best plan `final_runs` more times, and delivers it, unless it has stopped failing: then the one before it gets its
+    /// turn. No plan is delivered of which all further runs passed.
+    pub(super) fn deliver(&mut self, final_runs: u64) -> Option<Failing> {
+        if !self.is_repeated() {
+            // Without a run, nothing speaks against the original.
+            let is_untried = self.totals.tally.runs == 0 && self.totals.broken.is_empty();
+            return is_untried.then(|| self.best.clone());
+        }
+        let (mut doubtful, mut is_exact) = (None, self.best.plan.virtual_time);
+        loop {
+            let plan = self.best.plan.clone();
+            let last = self.count(
+                "counting how often it fails",
+                &plan,
+                final_runs,
+                Purpose::Confirm,
+                &|_| false,
+            );
+            self.best.again += last;
+            let Tally { hits, runs } = self.best.again;
+            let is_doubtful = last.hits == 0 && last.runs >= PASSES_MAX;
+            // In virtual time one failure is proof, unless the nodes have just shown that they don't repeat.
+            if hits > 0 && !is_doubtful || is_exact && runs == 0 {
+                return Some(self.best.clone());
+            }
+            is_exact = false;
+            if hits > 0 {
+                doubtful.get_or_insert_with(|| self.best.clone());
+            }
+            match self.earlier.pop() {
+                Some(earlier) => self.best = earlier,
+                None => return doubtful,
+            }
+        }
+    }
+}
