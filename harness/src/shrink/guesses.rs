@@ -13,6 +13,8 @@ use crate::plan::Plan;
 const BEFORE_MS: u64 = 1_000;
 /// The longest time between two of its faults.
 const BETWEEN_MS: u64 = 1_500;
+/// How long a brief fault lasts.
+const BRIEF_MS: u64 = 1_000;
 
 /// A plan, and how it failed.
 #[derive(Clone, Copy)]
@@ -69,16 +71,21 @@ impl<'a> Evidence<'a> {
     /// Only these faults, at the times at which they came. The load ends soon after them and the contradicted operation: final
     /// reads can show what is lost by then.
     pub(super) fn in_place(self, ids: &[u64]) -> Option<Plan> {
-        self.only(ids, false)
+        self.only(ids, false, u64::MAX)
     }
 
     /// Only these faults, without long stretches in which none is in force.
     pub(super) fn compressed(self, ids: &[u64]) -> Option<Plan> {
         // Listed requests have their own times.
-        self.only(ids, self.plan.requests.is_none())
+        self.only(ids, self.plan.requests.is_none(), u64::MAX)
     }
 
-    fn only(self, ids: &[u64], compresses: bool) -> Option<Plan> {
+    /// As [`compressed`](Self::compressed), and each fault is healed soon.
+    pub(super) fn brief(self, ids: &[u64]) -> Option<Plan> {
+        self.only(ids, self.plan.requests.is_none(), BRIEF_MS)
+    }
+
+    fn only(self, ids: &[u64], compresses: bool, longest_ms: u64) -> Option<Plan> {
         let kept = self.causes().filter(|(_, planned, _)| ids.contains(&planned.id));
         let mut kept = Vec::from_iter(kept.map(|(_, planned, span)| {
             let waits = planned.when.is_some() || Failpoint::of(&planned.settings).is_some();
@@ -88,12 +95,17 @@ impl<'a> Evidence<'a> {
                 // It may have waited for a fault that is now left out.
                 (false, false) => span.began_ms,
             };
+            let for_ms = planned.for_ms.min(longest_ms);
+            // The end of the run may have cut it short.
+            let ended_ms = span.ended_ms.saturating_sub(planned.for_ms - for_ms);
+            let ended_ms = ended_ms.max(span.ended_ms.min(span.began_ms + for_ms));
             (
                 PlannedFault {
                     at_ms,
+                    for_ms,
                     ..planned.clone()
                 },
-                span.ended_ms,
+                ended_ms,
             )
         }));
         kept.sort_by_key(|(fault, _)| fault.at_ms);

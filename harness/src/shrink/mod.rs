@@ -1,13 +1,14 @@
 //! Finds the smallest plan that still fails: the fewest faults, nodes, clients and operations, and the shortest time.
 //!
 //! - [`sighting`]: what a failed run knows. [`symptom`]: which violations are the same.
-//! - [`guesses`]: the plans that a run suggests. [`plan_reductions`]: single changes. [`search`]: their order.
+//! - [`guesses`]: the plans that a run suggests. [`plan_reductions`], [`fewer_nodes`]: single changes. [`search`]: their order.
 //! - [`trials`]: which plans count as failing. [`child_runs`] runs them, as far as the [`time_budget`] allows.
 //! - [`progress`], [`shrunk`]: what the user is told.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
 
 pub(crate) mod build_subhistory;
 mod child_runs;
+mod fewer_nodes;
 mod guesses;
 pub(crate) mod history;
 mod plan_reductions;

@@ -2,8 +2,9 @@
 
 use partita_nemesis::fault::Failpoint;
 
+use super::fewer_nodes;
 use super::guesses::{Evidence, restarts};
-use super::plan_reductions::{RATE_MIN, changed, end_at, with_clients, with_nodes, with_rate, with_requests};
+use super::plan_reductions::{RATE_MIN, changed, end_at, with_clients, with_rate, with_requests};
 use super::progress::Progress;
 use super::sighting::Nearness;
 use super::symptom::Symptom;
@@ -140,6 +141,7 @@ impl Search<'_, '_> {
         let evidence = self.evidence();
         let all = evidence.ranked(|_| true);
         let plans = [
+            evidence.brief(&all),
             evidence.compressed(&all),
             evidence.in_place(&all),
             evidence.trimmed(),
@@ -176,9 +178,17 @@ impl Search<'_, '_> {
         let mut counts = vec![1, 2, 3, 4, all.div_ceil(2).max(4)];
         counts.retain(|&count| count < all && (count > 2 || may_be_tiny));
         counts.dedup();
-        let plans = self.with_each(counts, with_nodes);
-        self.improve("trying fewer nodes", self.with_seeds(plans))
-            .map(drop)
+        let most = if plan.virtual_time {
+            self.trials.tries as usize
+        } else {
+            1
+        };
+        let of_count = |count| self.with_seeds(&fewer_nodes::plans(plan, count, most));
+        self.improve(
+            "trying fewer nodes",
+            counts.into_iter().flat_map(of_count).collect(),
+        )
+        .map(drop)
     }
 
     fn fewer_clients(&mut self) -> anyhow::Result<()> {
@@ -187,19 +197,22 @@ impl Search<'_, '_> {
         counts.retain(|&count| count < all);
         counts.dedup();
         let plans = self.with_each(counts, with_clients);
-        self.improve("trying fewer clients", self.with_seeds(plans))
-            .map(drop)
+        let plans = plans.chunks(1).flat_map(|plan| self.with_seeds(plan)).collect();
+        self.improve("trying fewer clients", plans).map(drop)
     }
 
-    /// In virtual time, other nodes or clients make another run, which may miss the bug by chance. Only a new seed is a new try.
-    fn with_seeds(&self, plans: Vec<Plan>) -> Vec<Plan> {
+    /// In virtual time, other nodes or clients make another run, which may miss the bug by chance. Only another plan is a new try,
+    /// so these are filled up with other seeds.
+    fn with_seeds(&self, plans: &[Plan]) -> Vec<Plan> {
         if !self.plan().virtual_time || self.plan().requests.is_some() {
-            return plans;
+            return plans.to_vec();
         }
-        let seeds = plans.iter().flat_map(|plan| {
-            (0..self.trials.tries).map(move |more| changed(plan, |it| it.seed = Some(plan.seed ^ more)))
+        let seeds = (0..self.trials.tries).flat_map(|more| {
+            plans
+                .iter()
+                .filter_map(move |plan| changed(plan, |it| it.seed = Some(plan.seed ^ more)))
         });
-        seeds.flatten().collect()
+        seeds.take(self.trials.tries as usize).collect()
     }
 
     fn lower_rate(&mut self) -> anyhow::Result<()> {

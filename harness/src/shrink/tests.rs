@@ -162,6 +162,22 @@ fn the_faults_around_the_lost_write_come_first_and_those_after_the_read_not_at_a
 }
 
 #[test]
+fn a_long_fault_is_healed_soon_if_that_will_do() {
+    let long = changed(&fourteen("raft"), |it| {
+        it.faults.truncate(1);
+        it.faults[0].for_ms = 15_000;
+    });
+    // Only the final reads show it.
+    let late = |sighting| Sighting {
+        certain_ms: 21_000,
+        ..sighting
+    };
+    let system = |plan: &Plan, _| fails(loss(plan, &[0]).map(late), true);
+    let found = Fake::new(&system, 1, 1).shrink(&long.unwrap()).unwrap().plan;
+    assert_eq!((found.faults[0].for_ms, found.time_limit_ms), (1_000, 3_500));
+}
+
+#[test]
 fn two_crashes_of_fourteen_faults_are_found_by_the_first_run_and_all_else_shrinks() {
     let system = |plan: &Plan, _| {
         fails(
