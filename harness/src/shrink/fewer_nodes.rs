@@ -19,7 +19,7 @@ pub(super) fn plans(plan: &Plan, count: usize, most: usize) -> Vec<Plan> {
     let among = plan.nodes.len().min(CHOICES_MAX);
     let choices = (0..1_u32 << among).filter(|it| it.count_ones() as usize == count.min(among));
     for choice in choices {
-        let stays = |at: &usize| *at >= among || choice >> at & 1 == 1;
+        let stays = |at: &usize| *at >= among || (choice >> at) & 1 == 1;
         let staying = (0..plan.nodes.len()).filter(stays).take(count);
         let staying = Vec::from_iter(staying.map(|at| plan.nodes[at].as_str()));
         let renamed = faults.iter().filter_map(|fault| {

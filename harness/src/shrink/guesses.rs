@@ -35,10 +35,10 @@ pub(super) fn restarts(fault: &dyn Fault) -> bool {
 
 impl<'a> Evidence<'a> {
     /// The faults that struck before the violation was certain. No other can have caused it.
-    fn causes(self) -> impl Iterator<Item = (&'a dyn Fault, &'a PlannedFault, Span)> {
+    fn causes(self) -> impl Iterator<Item = (&'static dyn Fault, &'a PlannedFault, Span)> {
         self.plan.planned().filter_map(move |(fault, planned)| {
             let span = *self.sighting.faults.get(&planned.id)?;
-            (span.began_ms <= self.sighting.certain_ms).then_some((fault as &dyn Fault, planned, span))
+            (span.began_ms <= self.sighting.certain_ms).then_some((fault, planned, span))
         })
     }
 
