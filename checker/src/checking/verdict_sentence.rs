@@ -94,6 +94,8 @@ fn with(keys: &[KeyResult], verdict: Verdict) -> impl Iterator<Item = &KeyResult
 fn invalid(keys: &[KeyResult], anomalies: &[Anomaly]) -> String {
     let violated: Vec<_> = with(keys, Verdict::Invalid).collect();
     let what = match anomalies.first() {
+        // The sentence says that anyway.
+        Some(Anomaly { name, .. }) if name == "not linearizable" => String::new(),
         Some(Anomaly {
             name, key: Some(key), ..
         }) if violated.len() > 1 => {

@@ -19,17 +19,27 @@
 //!   that compare-and-sets form, and is tried only on counterexamples that are large without it.
 //!
 //! No further single step keeps the result a violation, unless the budget was spent before.
+//!
+//! Monitors and rules take shorter ways, such as to begin where a lock was last free. What remains is then a violation only
+//! for those who know that. So it is asked whether the operations that were [left out](left_out) could explain it, and if so, a
+//! larger one is [narrowed](narrow) down instead. That is also how a script's counterexample loses changes.
 
 pub(crate) mod delta_debug;
+mod left_out;
+mod narrow;
 mod still_fails;
 mod superseded_writes;
+mod tag_reads;
 
 use std::collections::BTreeSet;
 
 use partita_history::{OpId, Value};
 
+use self::left_out::LeftOut;
+use self::narrow::narrowed;
 use self::still_fails::Probe;
 use self::superseded_writes::without_superseded;
+use self::tag_reads::with_tag_reads;
 use crate::contradiction::orphan_read;
 use crate::engine::Object;
 use crate::engine::one_key::{self, Violation};
@@ -43,6 +53,12 @@ use crate::subhistory::Entry;
 const BLIND_FROM: usize = 6;
 /// A larger one is made blind before all else: every other step would look at all of a chain many times.
 const BLIND_FIRST_FROM: usize = 100;
+/// How many operations may be looked at to find an excuse: a fixed number, and more for each operation of the prefix.
+const EFFORT_TO_DOUBT: [u64; 2] = [100_000, 12];
+/// The same, to narrow a counterexample down.
+const EFFORT_TO_NARROW: [u64; 2] = [2_000_000, 200];
+/// How often what matters to some operations is added to them, before all are taken.
+const WIDENINGS_MAX: usize = 4;
 
 /// A small violation.
 #[derive(Clone, Debug)]
@@ -55,17 +71,73 @@ pub(crate) struct Core {
     pub(crate) is_minimal: bool,
 }
 
-/// Makes a violation small. What is to become blind needs `Classes::add_blind` before.
+/// Makes a violation small, so that it is one whatever the operations did that it leaves out. What is to become blind needs
+/// `Classes::add_blind` before.
 pub(crate) fn minimise(object: &Object<'_>, violation: &Violation, budget: Budget<'_>) -> Core {
+    let mut core = weakened(object, violation, budget);
+    let prefix = one_key::prefix(object, violation.position);
+    let left_out = |[fixed, each]: [u64; 2]| {
+        LeftOut::new(object, &prefix, fixed + each * prefix.len() as u64, budget.stop)
+    };
+    let is_external = object.specification.facts().model == EXTERNAL;
+    let is_kept = |entry: &&Entry| core.entries.binary_search_by_key(&entry.id, |it| it.id).is_ok();
+    let as_recorded = Vec::from_iter(prefix.iter().filter(is_kept).copied());
+    if is_external || matches!(left_out(EFFORT_TO_DOUBT).excuses(&as_recorded), Ok(true)) {
+        // Whatever the caller allows for a search: without this, what is told would be false.
+        let budget = Budget {
+            configurations: u64::MAX,
+            ..budget
+        };
+        let (probe, left_out) = (
+            Probe::new(object, prefix.len(), budget),
+            left_out(EFFORT_TO_NARROW),
+        );
+        let all = widened(&probe, &left_out, &prefix).unwrap_or_else(|| prefix.clone());
+        let (entries, is_minimal) = narrowed(&probe, &left_out, all, violation.culprit);
+        if !is_external || entries.len() < core.entries.len() {
+            core = Core {
+                entries,
+                blind: Vec::new(),
+                is_minimal,
+            };
+        }
+    }
+    core.entries = with_tag_reads(object, core.entries);
+    core
+}
+
+/// What a monitor or a rule finds, with all changes that matter to it: one element of a set, say. None if that is no violation,
+/// or if all changes matter, for then an observer may show more briefly what they did.
+fn widened(probe: &Probe<'_>, left_out: &LeftOut<'_>, prefix: &[Entry]) -> Option<Vec<Entry>> {
+    let mut kept = found(probe, prefix)?;
+    for _ in 0..WIDENINGS_MAX {
+        let before = kept.len();
+        kept.extend(left_out.useful(&kept).ok()?);
+        kept.sort_unstable_by_key(|entry| entry.id);
+        kept.dedup();
+        if kept.len() == before {
+            let changes = |entries: &[Entry]| entries.iter().filter(|it| !probe.is_observer(it)).count();
+            return (changes(&kept) < changes(prefix) && probe.fails(&kept)).then_some(kept);
+        }
+    }
+    None
+}
+
+/// A few entries that are a violation by themselves, if it takes no search to find them.
+fn found(probe: &Probe<'_>, entries: &[Entry]) -> Option<Vec<Entry>> {
+    plain_orphan(probe, entries)
+        .or_else(|| monitored(probe.object, entries))
+        .or_else(|| contradicted(probe, entries))
+}
+
+/// Makes a violation as small as the steps above can.
+pub(crate) fn weakened(object: &Object<'_>, violation: &Violation, budget: Budget<'_>) -> Core {
     let mut core = one_key::prefix(object, violation.position);
     let probe = Probe::new(object, core.len(), budget);
     let mut is_minimal = true;
-    if let Some(orphan) = plain_orphan(&probe, &core) {
-        core = orphan;
-    } else if let Some(found) = monitored(object, &core).or_else(|| contradicted(&probe, &core)) {
-        core = found;
-    } else {
-        is_minimal = probe.fails(&core);
+    match found(&probe, &core) {
+        Some(found) => core = found,
+        None => is_minimal = probe.fails(&core),
     }
     if is_minimal && object.specification.facts().model == EXTERNAL {
         // Pending mutators would multiply the steps to ask for, and none of them could be deleted.

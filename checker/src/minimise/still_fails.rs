@@ -60,6 +60,22 @@ impl<'a> Probe<'a> {
         self.ask(entries) == Some(false)
     }
 
+    /// A linearization of some entries, if one is found.
+    pub(super) fn order(&self, entries: &[Entry]) -> Option<Vec<u32>> {
+        if let MonitorResult::Pass(order) = self.object.monitored(entries) {
+            return Some(order);
+        }
+        let budget = Budget {
+            configurations: self.left.get(),
+            ..self.budget
+        };
+        let order = Strategy::DepthFirst { foresight: true };
+        match self.object.search(order, entries, budget).0 {
+            SearchResult::Linearizable(order) => order,
+            SearchResult::Violation { .. } | SearchResult::Spent { .. } => None,
+        }
+    }
+
     /// Whether every question so far got an answer.
     pub(super) fn answered_all(&self) -> bool {
         !self.unanswered.get()

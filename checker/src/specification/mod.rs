@@ -190,6 +190,12 @@ pub trait Specification: Typed + Send + Sync {
     /// The state after an operation; none if it is impossible in this state.
     fn step(&self, state: &Value, class: &OpClass) -> Option<Value>;
 
+    /// As [`step`](Specification::step), for a state that the history may never have been in; none if there is no answer.
+    #[doc(hidden)]
+    fn try_step(&self, state: &Value, class: &OpClass) -> Option<Option<Value>> {
+        Some(self.step(state, class))
+    }
+
     /// The operation in words, its outcome included: `cas x from 3 to 5`.
     fn describe(&self, operation: &Operation) -> String {
         let name = Name("the object", operation.key);

@@ -2,6 +2,7 @@
 
 mod collections;
 mod corpora;
+pub(crate) mod counterexamples;
 mod custom_generator;
 mod differential;
 mod eventual;

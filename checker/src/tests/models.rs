@@ -13,7 +13,7 @@ use crate::specification::{
     ClassifiedOp, Engine, FailMeaning, Model, NilReads, OpClass, Options, Specification,
 };
 
-fn options(rng: &mut ChaCha8Rng, model: &str) -> Options {
+pub(super) fn options(rng: &mut ChaCha8Rng, model: &str) -> Options {
     let initial = match model {
         "cas-register" => 0.into(),
         "semaphore" => Value::Int(rng.random_range(1..4)),

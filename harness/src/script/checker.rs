@@ -238,6 +238,18 @@ impl Processes {
         read: fn(&Answer) -> Option<T>,
         expected: &str,
     ) -> Option<T> {
+        let answer = self.try_to_ask(request, members, read, expected)?;
+        answer.map_err(|error| self.failure.set(error)).ok()
+    }
+
+    /// None if nothing is asked any more.
+    fn try_to_ask<T>(
+        &self,
+        request: &'static str,
+        members: &str,
+        read: fn(&Answer) -> Option<T>,
+        expected: &str,
+    ) -> Option<Result<T, NoAnswer>> {
         let is_cancelled = || self.is_cancelled.load(Relaxed);
         if is_cancelled() || self.failure.get().is_some() {
             return None;
@@ -253,13 +265,27 @@ impl Processes {
             idle().push(connection);
             read(&answer).ok_or_else(|| answer.wrong(&format!("expected {expected}")))
         };
-        ask().map_err(|error| self.failure.set(error)).ok()
+        Some(ask())
     }
 }
 
 fn states(answer: &Answer) -> Option<Vec<Value>> {
     match answer.members.member("states") {
         Value::List(states) => Some(states.clone()),
+        _ => None,
+    }
+}
+
+fn step_members(state: &Value, operation: &str) -> String {
+    format!("\"state\":{},\"operation\":{operation}", json(state))
+}
+
+const NEXT_STATES: &str = "either `states`, a list, or `refusal`, a text";
+
+fn next_states(answer: &Answer) -> Option<Result<Vec<Value>, String>> {
+    match (states(answer), answer.members.member("refusal")) {
+        (Some(states), Value::Null) => Some(Ok(states)),
+        (None, Value::Str(sentence)) => Some(Err(sentence.clone())),
         _ => None,
     }
 }
@@ -291,18 +317,12 @@ impl ExternalModel for Processes {
     }
 
     fn step(&self, state: &Value, operation: &str) -> Option<Result<Vec<Value>, String>> {
-        let read = |answer: &Answer| match (states(answer), answer.members.member("refusal")) {
-            (Some(states), Value::Null) => Some(Ok(states)),
-            (None, Value::Str(sentence)) => Some(Err(sentence.clone())),
-            _ => None,
-        };
-        let members = format!("\"state\":{},\"operation\":{operation}", json(state));
-        self.ask(
-            "step",
-            &members,
-            read,
-            "either `states`, a list, or `refusal`, a text",
-        )
+        self.ask("step", &step_members(state, operation), next_states, NEXT_STATES)
+    }
+
+    fn try_step(&self, state: &Value, operation: &str) -> Option<Result<Vec<Value>, String>> {
+        self.try_to_ask("step", &step_members(state, operation), next_states, NEXT_STATES)?
+            .ok()
     }
 
     fn describe(&self, state: &Value) -> Option<String> {

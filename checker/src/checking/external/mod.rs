@@ -36,6 +36,10 @@ pub trait ExternalModel: Send + Sync {
     fn initial(&self, key: Option<&Value>) -> Option<Vec<Value>>;
     /// The states after the operation with this text, or why there is none.
     fn step(&self, state: &Value, operation: &str) -> Option<Result<Vec<Value>, String>>;
+    /// The same for a state that the history may never have been in, so a model that breaks there is not to blame.
+    fn try_step(&self, state: &Value, operation: &str) -> Option<Result<Vec<Value>, String>> {
+        self.step(state, operation)
+    }
     /// A state in words, if the model has any.
     fn describe(&self, state: &Value) -> Option<String>;
 }

@@ -17,6 +17,8 @@ use crate::unreadable_results::shown;
 
 /// After so many new steps an old one is asked for again, to catch a model that is not pure.
 const REPEAT_EVERY: usize = 64;
+/// So many steps are asked for, on all keys together, to find out what a counterexample can do without.
+const TRIES_MAX: u64 = 25_000;
 /// What an entry takes in the tables, besides its state or text.
 const ENTRY_BYTES: u64 = 96;
 
@@ -25,6 +27,8 @@ const ENTRY_BYTES: u64 = 96;
 pub(super) struct Effort {
     pub(super) steps: AtomicU64,
     pub(super) bytes: AtomicU64,
+    /// The steps that no verdict rests on.
+    tries: AtomicU64,
 }
 
 /// Clones share the table.
@@ -169,11 +173,13 @@ impl StepTable {
         unpacked(state).map(|it| known.states.get(it).clone()).collect()
     }
 
-    /// The model's sentence for why this operation is impossible in this state.
+    /// The model's sentence for why this operation is impossible in this state; none if it has several.
     pub(super) fn refusal(&self, state: &Value, operation: &Operation<'_>) -> Option<String> {
-        let model = &self.0.model;
-        let answer = model.step(self.states(state).first()?, &model.text(operation))?;
-        answer.err().filter(|sentence| !sentence.is_empty())
+        let (model, states) = (&self.0.model, self.states(state));
+        let text = model.text(operation);
+        let mut sentences = states.iter().map(|state| model.step(state, &text)?.err());
+        let first = sentences.next()??;
+        (!first.is_empty() && sentences.all(|other| other.as_ref() == Some(&first))).then_some(first)
     }
 
     fn numbers(&self, known: &mut Known, states: Option<Vec<Value>>) -> Option<Box<[u32]>> {
@@ -233,6 +239,20 @@ impl StepTable {
             self.ask_again(known, known.asked[known.asked.len() / 2]);
         }
         Some(())
+    }
+}
+
+/// `reserve 2 on lamp = true`.
+pub(super) fn describe(operation: &Operation<'_>) -> String {
+    let mut text = operation.f.to_owned();
+    if !operation.input.is_null() {
+        text += &format!(" {}", shown(&Quoted(operation.input).to_string().as_str().into()));
+    }
+    text.extend(operation.key.map(|key| format!(" on {key}")));
+    match operation.outcome {
+        Outcome::Ok if operation.output == operation.input && !operation.input.is_null() => text,
+        Outcome::Ok => format!("{text} = {}", shown(operation.output)),
+        _ => text + description_phrases::known(operation),
     }
 }
 
@@ -299,17 +319,31 @@ impl Specification for StepTable {
         (!next.is_empty()).then(|| packed(&next))
     }
 
+    fn try_step(&self, state: &Value, class: &OpClass) -> Option<Option<Value>> {
+        let (Shared { model, effort, .. }, known) = (&*self.0, &mut *self.known());
+        let mut next = Vec::new();
+        for step in unpacked(state).map(|state| (state, number_of(class))) {
+            if let Some(states) = known.steps.get(&step) {
+                next.extend_from_slice(states);
+                continue;
+            }
+            if known.void.is_some() || effort.tries.fetch_add(1, Relaxed) >= TRIES_MAX {
+                return None;
+            }
+            let Some(answer) = model.try_step(known.states.get(step.0), &known.classes.get(step.1).0) else {
+                // Each such step costs the model's process.
+                effort.tries.store(TRIES_MAX, Relaxed);
+                return None;
+            };
+            next.extend(self.numbers(known, Some(answer.unwrap_or_default()))?);
+        }
+        next.sort_unstable();
+        next.dedup();
+        Some((!next.is_empty()).then(|| packed(&next)))
+    }
+
     fn describe(&self, operation: &Operation) -> String {
-        let mut text = operation.f.to_owned();
-        if !operation.input.is_null() {
-            text += &format!(" {}", shown(&Quoted(operation.input).to_string().as_str().into()));
-        }
-        text.extend(operation.key.map(|key| format!(" on {key}")));
-        match operation.outcome {
-            Outcome::Ok if operation.output == operation.input && !operation.input.is_null() => text,
-            Outcome::Ok => format!("{text} = {}", shown(operation.output)),
-            _ => text + description_phrases::known(operation),
-        }
+        describe(operation)
     }
 
     fn describe_state(&self, _: Option<&Value>, state: &Value) -> String {

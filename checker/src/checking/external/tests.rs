@@ -1,11 +1,14 @@
 use std::sync::atomic::AtomicI64;
 
-use partita_history::Call;
+use partita_history::{Call, OpId};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use super::story::Story;
 use super::*;
+use crate::tests::counterexamples;
 use crate::tests::model_generator::{self, Shape};
+use crate::unreadable_results::shown;
 use crate::{Model, check};
 
 type Answer = Option<Result<Vec<Value>, String>>;
@@ -101,8 +104,143 @@ fn the_story_ends_with_the_sentence_of_the_model() {
     let history = in_a_row(&[write(1), read(1), write(2), read(1)]);
     let anomaly = judged(&history, register).unwrap().anomalies.remove(0);
     assert_eq!(anomaly.operations, [0, 2, 3], "the first read is not needed");
-    let end = "client 1: write 1; client 1: write 2. Then the state is 2, and the model says: it holds 2.";
-    assert!(anomaly.story.ends_with(end), "{}", anomaly.story);
+    assert_eq!(
+        anomaly.story,
+        "No order of the operations explains read = 1 by client 1, which ended at 0.000 s. After write 1 by client 1, then \
+         write 2 by client 1, the state is 2, and the model says: it holds 2."
+    );
+}
+
+/// A lock whose `try` answers whether it got it.
+fn lock(state: &Value, f: &str, _: &Value, result: Option<&Value>) -> Answer {
+    let (held, is_free) = (Value::Bool(true), state.is_null());
+    Some(match f {
+        "try" if result.is_none_or(|got| *got == Value::Bool(is_free)) => Ok(vec![held]),
+        "release" if !is_free => Ok(vec![Value::Null]),
+        _ => Err(format!("it is {}", if is_free { "free" } else { "held" })),
+    })
+}
+
+#[test]
+fn steps_that_lead_back_to_the_same_state_go_whatever_their_function() {
+    let tried = |got: bool| ("try", Value::Null, Value::Bool(got));
+    let round = [tried(true), tried(false), ("release", Value::Null, Value::Null)];
+    let calls = round.iter().cycle().take(3_002).cloned().chain([tried(true)]);
+    let found = judged(&in_a_row(&Vec::from_iter(calls)), lock).unwrap();
+    assert_eq!(found.reason, "The history is not linearizable.");
+    let anomaly = &found.anomalies[0];
+    assert_eq!(anomaly.operations, [3_000, 3_002], "{}", anomaly.story);
+    assert!(anomaly.confirmed && anomaly.minimal);
+}
+
+#[test]
+fn of_a_counterexample_that_stays_long_the_end_is_told() {
+    let counter = |state: &Value, f: &str, _: &Value, result: Option<&Value>| {
+        let count = if let &Value::Int(count) = state { count } else { 0 };
+        let is_fine = f == "add" || result == Some(state);
+        Some(Ok(Vec::from_iter(
+            is_fine.then(|| Value::Int(count + i64::from(f == "add"))),
+        )))
+    };
+    let mut calls = vec![("add", Value::Null, Value::Null); 100];
+    calls.push(read(99));
+    let anomaly = judged(&in_a_row(&calls), counter).unwrap().anomalies.remove(0);
+    let edges = Vec::from_iter(anomaly.edges.iter().map(|edge| (edge.before, edge.after)));
+    assert_eq!(edges, [(97, 98), (98, 99), (99, 100)]);
+    assert!(
+        anomaly.story.contains("After 100 steps that end with"),
+        "{}",
+        anomaly.story
+    );
+}
+
+/// A built-in model as a script would have it, with no function said to be read-only but `read`.
+fn as_script(model: &Model) -> impl Fn(&Value, &str, &Value, Option<&Value>) -> Answer + Send + Sync + use<> {
+    let specification = (model.specification)(&Options::default());
+    move |state, f, input, result| {
+        let initial = specification.initial();
+        let outcome = result.map_or(Outcome::Info, |_| Outcome::Ok);
+        let operation = model_generator::operation(0, f, input, outcome, result.unwrap_or(&Value::Null));
+        let before = if state.is_null() { &initial } else { state };
+        let after = match specification.classify(&operation).unwrap() {
+            Some(class) => specification.step(before, &class),
+            None => Some(before.clone()),
+        };
+        let after = after.map(|after| vec![if after == initial { Value::Null } else { after }]);
+        Some(after.ok_or(format!("no {f} at {state}")))
+    }
+}
+
+/// Checks what a story claims against the history and the model.
+fn verify(story: &Story, history: &History, named: &[OpId], step: &dyn Fn(&Value, OpId) -> Answer) {
+    let Some(attempt) = &story.attempt else { return };
+    let order = [&attempt.steps[..], &[attempt.refused]].concat();
+    for (at, &id) in order.iter().enumerate() {
+        assert!(named.contains(&id) && !order[..at].contains(&id));
+        let began = history.operation(id).invoked.position;
+        let had_ended = |&&other: &&OpId| history.operation(other).deadline().is_some_and(|end| end < began);
+        assert!(
+            named
+                .iter()
+                .filter(had_ended)
+                .all(|other| order[..at].contains(other))
+        );
+    }
+    let after = |state: Value, &id: &OpId| step(&state, id).unwrap().unwrap().remove(0);
+    let state = attempt.steps.iter().fold(Value::Null, after);
+    let sentence = step(&state, attempt.refused).unwrap().unwrap_err();
+    assert_eq!(
+        attempt.why,
+        format!("the state is {}, and the model says: {sentence}", shown(&state))
+    );
+}
+
+#[test]
+fn counterexamples_have_no_excuse_and_their_stories_are_true() {
+    let histories = crate::tests::histories(600);
+    for name in [
+        "cas-register",
+        "mutex",
+        "semaphore",
+        "counter",
+        "set",
+        "fifo-queue",
+        "stack",
+    ] {
+        let model = Model::by_name(name).unwrap();
+        let (script, specification) = (as_script(model), (model.specification)(&Options::default()));
+        let answer = |state: &Value, it: &Operation<'_>| match it.outcome {
+            Outcome::Fail => Some(Ok(vec![state.clone()])),
+            outcome => script(
+                state,
+                it.f,
+                it.input,
+                (outcome == Outcome::Ok).then_some(it.output),
+            ),
+        };
+        let next = |state: &Value, it: &Operation<'_>| answer(state, it).unwrap().unwrap_or_default();
+        let mut told = 0;
+        for seed in 0..histories {
+            let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+            let shape = counterexamples::shape(rng);
+            let history = model_generator::history(rng, name, &*specification, shape);
+            let Some(anomaly) = judged(&history, as_script(model)).unwrap().anomalies.pop() else {
+                continue;
+            };
+            let flaw = counterexamples::flaw(&history, &anomaly, &Value::Null, &next);
+            assert_eq!(flaw, None, "{name}, seed {seed}");
+            let story = Story::of(&anomaly);
+            assert_eq!(anomaly.story, story.text(&history));
+            let ended = history.operation(story.culprit).deadline();
+            let began = |&id: &OpId| Some(history.operation(id).invoked.position);
+            assert!(anomaly.operations.iter().all(|id| began(id) < ended));
+            verify(&story, &history, &anomaly.operations, &|state, id| {
+                answer(state, &history.operation(id))
+            });
+            told += u64::from(story.attempt.is_some());
+        }
+        assert!(told * 20 > histories, "{name}: {told}");
+    }
 }
 
 #[test]
