@@ -5,14 +5,20 @@
 //! ```
 #![expect(clippy::print_stdout, reason = "it tells how far it is")]
 
+#[path = "../tests/differential/by_themselves.rs"]
+mod by_themselves;
 #[path = "../tests/differential/compare.rs"]
 mod compare;
+#[path = "../tests/differential/facts.rs"]
+mod facts;
 #[path = "../tests/differential/histories.rs"]
 mod histories;
 #[path = "../tests/differential/oracle.rs"]
 mod oracle;
 #[path = "../tests/differential/reasons.rs"]
 mod reasons;
+#[path = "../tests/differential/statements.rs"]
+mod statements;
 
 use partita_transactions::{Level, Objects};
 
@@ -28,6 +34,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         for (objects, tally) in [Objects::Lists, Objects::Registers].into_iter().zip(&mut tallies) {
             compare::compare(seed, objects, tally)?;
         }
+        compare::verify_anomalies(seed, &mut tallies[0])?;
         if (seed + 1 - first).is_multiple_of(ROUND) || seed + 1 == first + histories {
             for (objects, tally) in ["lists", "registers"].iter().zip(&tallies) {
                 println!(
@@ -41,5 +48,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let [lists, registers] = tallies.map(|tally| tally.held[level as usize]);
         println!("{level:<36} held by {lists} and {registers}");
     }
+    println!(
+        "All anomalies were verified, {} of them from a search.",
+        tallies[0].refutations
+    );
     Ok(())
 }

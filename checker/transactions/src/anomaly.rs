@@ -51,7 +51,7 @@ pub enum AnomalyKind {
     IncompatibleOrder,
     /// The inferred order of a register's versions has a cycle.
     CyclicVersions,
-    /// Two transactions read the same version of a key, and both wrote the key.
+    /// A transaction read a key and wrote it, and another one wrote it in between.
     LostUpdate,
     /// Two transactions each read what the other one overwrote.
     WriteSkew,
@@ -122,7 +122,7 @@ impl AnomalyKind {
             }
             AnomalyKind::CyclicVersions => "What is known of the order of a key's values contradicts itself.",
             AnomalyKind::LostUpdate => {
-                "Lost update: two transactions read the same version of a key and both changed it, so one did not see the other."
+                "Lost update: a transaction read a key and changed it, and did not see another one's change in between."
             }
             AnomalyKind::WriteSkew => {
                 "Write skew: two transactions each read what the other one was about to change."
@@ -136,18 +136,18 @@ impl AnomalyKind {
             AnomalyKind::CausalityViolation => {
                 "A transaction saw the consequence of a write, but not the write."
             }
-            AnomalyKind::Cycle(G0, Data) => "Dirty write: two transactions overwrote each other's writes.",
+            AnomalyKind::Cycle(G0, Data) => "Dirty write: transactions overwrote each other's writes.",
             AnomalyKind::Cycle(G1c, Data) => {
                 "Circular information flow: transactions that all depend on each other's writes."
             }
             AnomalyKind::Cycle(GSingle, Data) => {
-                "Read skew: a transaction saw the effects of something that it also missed."
+                "Read skew: a transaction depends on something that it also missed."
             }
             AnomalyKind::Cycle(GNonadjacent, Data) => {
-                "Long fork: transactions saw unrelated writes in opposite orders."
+                "Several transactions each missed a write that the next one depends on, as in a long fork."
             }
             AnomalyKind::Cycle(G2Item, Data) => {
-                "Transactions in a cycle each missed what the next one wrote, as in write skew."
+                "Transactions form a cycle in which several missed what the next one wrote, as in write skew."
             }
             AnomalyKind::Cycle(G0, Process) => {
                 "Writes took effect in a different order than their client made them."
@@ -155,7 +155,9 @@ impl AnomalyKind {
             AnomalyKind::Cycle(G1c, Process) => {
                 "A client's later transaction took effect before an earlier one."
             }
-            AnomalyKind::Cycle(GSingle, Process) => "A client did not see what it had done or seen before.",
+            AnomalyKind::Cycle(GSingle, Process) => {
+                "A transaction missed a write that, by the order in which a client worked, came before it."
+            }
             AnomalyKind::Cycle(GNonadjacent | G2Item, Process) => {
                 "No order of the transactions fits what was read and the order in which each client worked."
             }
@@ -163,10 +165,10 @@ impl AnomalyKind {
                 "Writes took effect in a different order than they happened in real time."
             }
             AnomalyKind::Cycle(G1c, RealTime) => {
-                "A transaction saw a write that was begun only after it had ended."
+                "A transaction depends on a write that was begun only after it had ended."
             }
             AnomalyKind::Cycle(GSingle, RealTime) => {
-                "Stale read: a transaction missed a write that had been committed before it began."
+                "Stale read: a transaction missed a write that, by real time, came before it."
             }
             AnomalyKind::Cycle(GNonadjacent | G2Item, RealTime) => {
                 "No order of the transactions fits what was read and which of them had ended before others began."
@@ -219,7 +221,7 @@ pub struct Anomaly {
     pub kind: AnomalyKind,
     /// The key on which it happened, if there is exactly one.
     pub key: Option<Value>,
-    /// The transactions involved, starting with those that observed it.
+    /// The transactions that prove it, whatever the others did, starting with those that observed it.
     pub operations: Vec<OpId>,
     /// The edges of the dependency cycle. Empty if the anomaly is not a cycle.
     pub cycle: Vec<Edge>,

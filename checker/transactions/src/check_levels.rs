@@ -408,7 +408,7 @@ impl<'s, 'a> LevelChecker<'s, 'a> {
 
     fn report(mut self) -> Report {
         self.show_all();
-        let (anomalies, counts) = std::mem::take(&mut self.findings).finish();
+        let (anomalies, counts) = self.anomalies();
         let holds = |level: Level| self.holds[level as usize].unwrap_or(Holds::Unknown);
         let ladder = Level::ALL.map(|level| LevelResult {
             level,

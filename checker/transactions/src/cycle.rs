@@ -25,6 +25,8 @@ pub(crate) struct Link {
     pub(crate) key: Option<u32>,
     /// The reader from which that order follows: it saw the earlier transaction, and read the later one's write.
     pub(crate) reader: Option<Txn>,
+    /// Nothing shows that order: it is one that a search tried.
+    pub(crate) is_assumed: bool,
 }
 
 impl Link {
@@ -43,6 +45,7 @@ impl Link {
             is_update: kind == Some(Dependency::CursorWw),
             key: None,
             reader: None,
+            is_assumed: false,
         }
     }
 }
@@ -176,6 +179,7 @@ pub(crate) fn links(
         {
             links.push(Link {
                 key,
+                is_assumed: key.is_some(),
                 ..Link::new(before, after, kind)
             });
             open = None;

@@ -1,14 +1,14 @@
 //! Turns a cycle into an [`Anomaly`], with a reason for each edge and an explanation of the whole.
 
 use partita_history::OpId;
-use rustc_hash::FxHashSet;
 
 use crate::cycle::{self, Link};
 use crate::display::{name, name_and_client};
+use crate::found_anomalies::once_each;
 use crate::level_subgraph::View;
-use crate::version_index::VersionIndex;
+use crate::version_index::{Txn, VersionIndex};
 use crate::version_order::Refutation;
-use crate::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder, explain_edge};
+use crate::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder, explain_edge, witnesses};
 
 /// A story explains so many of a cycle's first edges, and so many of its last. [`Anomaly::cycle`] has all.
 const EXPLAINED_FIRST: usize = 6;
@@ -36,14 +36,8 @@ pub(crate) fn reasons(index: &VersionIndex<'_>, links: &[Link]) -> String {
         .join(". ")
 }
 
-/// The transactions, each once, in the order in which they first occur.
-fn once_each(txns: impl Iterator<Item = OpId>) -> Vec<OpId> {
-    let mut seen = FxHashSet::default();
-    txns.filter(|&txn| seen.insert(txn)).collect()
-}
-
-/// Explains a cycle as an anomaly of this kind.
-pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: AnomalyKind) -> Anomaly {
+/// The cycle as an anomaly of this kind, without a conclusion. `opening` replaces the usual headline.
+fn told(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: AnomalyKind, opening: Option<&str>) -> Anomaly {
     // Start with an anti-dependency, which is where a reader would look first.
     let first = links.iter().position(|link| link.kind == EdgeKind::ReadWrite);
     links.rotate_left(first.unwrap_or(0));
@@ -55,14 +49,7 @@ pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: Anom
     let is_one = keys.windows(2).all(|pair| pair[0] == pair[1]);
     let key = keys.first().filter(|_| is_one).map(|&key| key.clone());
     let readers = links.iter().filter_map(|link| link.reader);
-    let order = match links.as_slice() {
-        [one, _] => format!(
-            "So {} came both before and after {}.",
-            name(one.before),
-            name(one.after)
-        ),
-        _ => "So each of them came before the next one, and the last before the first.".to_owned(),
-    };
+    let opening = opening.map_or_else(|| headline(index, kind, &links), str::to_owned);
     Anomaly {
         kind,
         key,
@@ -71,16 +58,24 @@ pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: Anom
                 .chain(links.iter().map(|link| link.before))
                 .map(|txn| txn as OpId),
         ),
-        story: format!(
-            "{} {}. {order}",
-            headline(index, kind, &links),
-            reasons(index, &links)
-        ),
+        story: format!("{opening} {}.", reasons(index, &links)),
         cycle,
     }
 }
 
-/// As [`explain`], and says how the reader behind an edge depends on the earlier writer, by the edges of `causes`.
+/// What follows from a cycle whose edges are all certain.
+fn conclusion(cycle: &[Edge]) -> String {
+    match cycle {
+        [one, _] => {
+            let [one, other] = [one.before, one.after].map(|txn| name(txn as Txn));
+            format!(" So {one} came both before and after {other}.")
+        }
+        _ => " So each of them came before the next one, and the last before the first.".to_owned(),
+    }
+}
+
+/// Explains a cycle as an anomaly of this kind, and says how the reader behind an edge depends on the earlier writer, by
+/// the edges of `causes`.
 pub(crate) fn explain_with_causes(
     index: &VersionIndex<'_>,
     links: Vec<Link>,
@@ -99,42 +94,66 @@ pub(crate) fn explain_with_causes(
             }]
         )
     };
-    let paths: Vec<Vec<Link>> = paths
-        .filter(|path| !is_direct(path))
-        .take(EXPLAINED_LAST)
-        .collect();
-    let mut anomaly = explain(index, links, kind);
-    for path in paths {
+    let paths: Vec<Vec<Link>> = paths.filter(|path| !is_direct(path)).collect();
+    let mut anomaly = told(index, links.clone(), kind, None);
+    anomaly.story += &conclusion(&anomaly.cycle);
+    for path in paths.iter().take(EXPLAINED_LAST) {
         let [writer, reader] = [path[0].before, path[path.len() - 1].after].map(name);
-        anomaly.story += &format!(" How {reader} depends on {writer}: {}.", reasons(index, &path));
-        anomaly
-            .operations
-            .extend(path.iter().map(|link| link.before as OpId));
+        anomaly.story += &format!(" How {reader} depends on {writer}: {}.", reasons(index, path));
     }
-    anomaly.operations = once_each(anomaly.operations.into_iter());
+    let between = paths.iter().flatten().map(|link| link.before as OpId);
+    anomaly.operations = once_each(anomaly.operations.into_iter().chain(between));
+    witnesses::of_links(index, &links, &mut anomaly.operations);
     anomaly
 }
 
 /// Explains a cycle in which some edges are only likely. The order of some writes is unknown, but every order has a cycle.
+/// The anomaly names the transactions of all these cycles.
 pub(crate) fn explain_without_order(
     index: &VersionIndex<'_>,
     refutation: Refutation,
     kind: AnomalyKind,
 ) -> Anomaly {
-    let mut anomaly = explain(index, refutation.cycle, kind);
-    anomaly.story +=
-        " The reads do not show the order of all writes, but no order of them fits what was read.";
+    let (cycle, links) = (&refutation.cycle, &refutation.links);
+    let is_plain = cycle::classify(cycle) == kind
+        && cycle
+            .iter()
+            .all(|&link| !link.is_assumed || follows_real_time(index, link));
+    let opening = match kind {
+        AnomalyKind::Cycle(_, through @ (ExtraOrder::Process | ExtraOrder::RealTime)) => {
+            AnomalyKind::Cycle(Cycle::G2Item, through).gloss()
+        }
+        _ => "No order of the transactions fits what was read.",
+    };
+    let mut anomaly = told(index, cycle.clone(), kind, (!is_plain).then_some(opening));
+    let sources = links
+        .iter()
+        .filter_map(|&link| witnesses::overwritten_writer(index, link));
+    let others = links.iter().map(|link| link.before).chain(sources);
+    let others = others.chain(refutation.writers).map(|txn| txn as OpId);
+    anomaly.operations = once_each(anomaly.operations.into_iter().chain(others));
+    witnesses::of_links(index, links, &mut anomaly.operations);
+    anomaly.story += &format!(
+        " That is a cycle. The reads do not show the order of all writes, but each order gives a cycle among these {} \
+         transactions.",
+        anomaly.operations.len()
+    );
     for other in refutation.alternatives {
         let ([first, second], key) = (other.writers.map(name), index.keys[other.key as usize]);
         let reasons = reasons(index, &other.cycle);
         anomaly.story +=
             &format!(" If {first} wrote {key} before {second}, there is another cycle: {reasons}.");
-        anomaly
-            .operations
-            .extend(other.cycle.iter().map(|link| link.before as OpId));
     }
-    anomaly.operations = once_each(anomaly.operations.into_iter());
     anomaly
+}
+
+/// Whether the write that an edge takes for the earlier one had ended when the other began.
+fn follows_real_time(index: &VersionIndex<'_>, link: Link) -> bool {
+    let earlier = witnesses::overwritten_writer(index, link).unwrap_or(link.before);
+    let [earlier, later] = [earlier, link.after].map(|txn| index.history.row(txn as OpId));
+    earlier
+        .deadline()
+        .is_some_and(|end| end < later.invoked().position)
 }
 
 /// A one-sentence summary.
@@ -146,10 +165,10 @@ fn headline(index: &VersionIndex<'_>, kind: AnomalyKind, links: &[Link]) -> Stri
     let second = name(one.after);
     let [a, b] = [one.before, one.after].map(|txn| name_and_client(index.history, txn));
     match (class, through, back.kind) {
-        (Cycle::GSingle, ExtraOrder::RealTime, RealTime) => {
+        (Cycle::GSingle, ExtraOrder::RealTime, RealTime) if one.kind == ReadWrite => {
             format!("Stale read: {a} did not see what {b} had written, although {second} had ended before.")
         }
-        (Cycle::GSingle, ExtraOrder::Process, Process) => {
+        (Cycle::GSingle, ExtraOrder::Process, Process) if one.kind == ReadWrite => {
             format!("{a} did not see what the same client had written before in {second}.")
         }
         (Cycle::GSingle, ExtraOrder::Data, WriteRead) if one.kind == ReadWrite => {

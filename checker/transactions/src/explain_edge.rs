@@ -1,17 +1,17 @@
 //! Explains one edge of a cycle in prose: why one transaction came before another.
 
-use partita_history::{OpId, Value, clock};
+use partita_history::{MicroOp, OpId, Value, clock};
 
 use crate::cycle::Link;
 use crate::display::{client, list, name, name_and_client, short};
 use crate::micro_ops::{elements, micros};
-use crate::version_index::{Access, Txn, VersionIndex};
+use crate::version_index::{Access, NONE, Txn, VersionIndex};
 use crate::{Edge, EdgeKind, Objects};
 
 /// The edge with its reason.
 pub(crate) fn edge(index: &VersionIndex<'_>, link: Link) -> Edge {
     let (key, why) = match link.kind {
-        EdgeKind::WriteWrite if link.is_update => updated(index, link),
+        EdgeKind::WriteWrite if link.is_update && !link.is_assumed => updated(index, link),
         EdgeKind::WriteWrite if link.reader.is_some() => inferred(index, link),
         EdgeKind::WriteWrite => overwrote(index, link),
         EdgeKind::WriteRead => read_it(index, link),
@@ -67,26 +67,40 @@ pub(crate) fn written<'a>(index: &VersionIndex<'a>, txn: Txn, write: Access) -> 
 }
 
 /// What a transaction found, as `x = [1, 2]`.
-pub(crate) fn found(index: &VersionIndex<'_>, txn: Txn, read: Access) -> String {
-    let key = index.keys[read.key() as usize];
-    let values = micros(index.history.row(txn as OpId)).filter(|step| step.is_read() && step.key() == key);
+pub(crate) fn found(index: &VersionIndex<'_>, txn: Txn, access: Access) -> String {
+    let key = index.keys[access.key() as usize];
+    let mut values =
+        micros(index.history.row(txn as OpId)).filter(|step| step.is_read() && step.key() == key);
+    let has_written = |writer: Txn, value: &Value| {
+        let mut steps = micros(index.history.row(writer as OpId));
+        steps.any(|step| step.key() == key && step.written() == Some(value))
+    };
     let shown = match index.objects {
         Objects::Lists => {
-            let mut lists = values.filter_map(elements);
-            lists
-                .find(|elements| elements.len() == read.at as usize)
-                .map(list)
+            let is_it = |elements: &&[Value]| {
+                let last = index.source(access).zip(elements.last());
+                elements.len() == access.at as usize
+                    && last.is_none_or(|(writer, last)| has_written(writer, last))
+            };
+            values.filter_map(elements).find(is_it).map(list)
         }
         Objects::Registers => {
-            let value = index.source(read).and_then(|writer| {
-                let write = index
-                    .writes(writer)
-                    .find(|access| access.key() == read.key() && access.at + 1 == read.at)?;
-                Some(written(index, writer, write))
-            });
-            // The initial value, unless it was given or assumed, is null.
-            let initial = || values.min_by_key(|read| read.value_number() != Some(0));
-            value.map(short).or_else(|| Some(short(&initial()?.value())))
+            // Not the version itself: the writer may have replaced the value that was read.
+            let is_by = |writer: Txn, read: &MicroOp<'_>| has_written(writer, &read.value());
+            let value = match index.source(access) {
+                Some(writer) => values.find(|read| is_by(writer, read)),
+                // The initial value, unless it was given or assumed, is null.
+                None => values.min_by_key(|read| {
+                    let is_written = || {
+                        index
+                            .writers_of(access.key())
+                            .iter()
+                            .any(|&it| it != NONE && is_by(it, read))
+                    };
+                    (read.value_number() != Some(0)).then(is_written)
+                }),
+            };
+            value.map(|read| short(&read.value()))
         }
     };
     format!("{key} = {}", shown.unwrap_or_default())
@@ -116,12 +130,17 @@ fn read_it(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     let Some((read, write)) = seen else {
         return (None, format!("{} read what {} wrote", name(reader), name(writer)));
     };
-    let (wrote, found) = (wrote(index, writer, write), found(index, reader, read));
+    let found = found(index, reader, read);
+    let wrote = match index.objects {
+        Objects::Lists => wrote(index, writer, write),
+        Objects::Registers => format!("{} wrote {found}", name(writer)),
+    };
     let why = format!("{wrote}, and {} read {found}", name(reader));
     (Some(read.key()), why)
 }
 
-fn missed(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
+/// The read and the write of an anti-dependency.
+pub(crate) fn missed_write(index: &VersionIndex<'_>, link: Link) -> Option<(Access, Access)> {
     let (reader, writer) = (link.before, link.after);
     let is_meant = |read: &Access| link.key.is_none_or(|key| key == read.key());
     let lacking = index.reads(reader).filter(is_meant).find_map(|read| {
@@ -136,19 +155,31 @@ fn missed(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     });
     let any = || {
         index.reads(reader).filter(is_meant).find_map(|read| {
+            let is_unseen = |write: &Access| match index.objects {
+                Objects::Lists => write.at >= read.at,
+                Objects::Registers => write.at + 1 != read.at,
+            };
             let write = index
                 .writes(writer)
-                .find(|access| access.key() == read.key() && access.at + 1 != read.at)?;
+                .find(|write| write.key() == read.key() && is_unseen(write))?;
             Some((read, write))
         })
     };
+    lacking.or_else(any)
+}
+
+fn missed(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
+    let (reader, writer) = (link.before, link.after);
     let (by_reader, by_writer) = (name(reader), name(writer));
-    let Some((read, write)) = lacking.or_else(any) else {
+    let Some((read, write)) = missed_write(index, link) else {
         return (None, format!("{by_reader} missed what {by_writer} wrote"));
     };
     let (found, value) = (found(index, reader, read), short(written(index, writer, write)));
     let why = match index.objects {
         Objects::Lists => format!("{by_reader} read {found}, which lacks {value}, appended by {by_writer}"),
+        Objects::Registers if link.is_assumed => {
+            format!("{by_reader} read {found}, which {by_writer} is taken to have overwritten with {value}")
+        }
         Objects::Registers => format!("{by_reader} read {found}, which {by_writer} overwrote with {value}"),
     };
     (Some(read.key()), why)
@@ -165,12 +196,11 @@ fn overwrote(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     let mut writes = writes.filter(|write| link.key.is_none_or(|key| key == write.key()));
     let both = writes.find_map(|write| {
         let before = index.writes(earlier).filter(|access| access.key() == write.key());
-        let last = before.max_by_key(|access| access.at)?;
         let ordered = index.ordered[write.key() as usize];
-        let is_known = index.objects == Objects::Registers
-            || link.key.is_some()
-            || last.at < write.at && last.at < ordered;
-        is_known.then_some((last, write, write.at < ordered))
+        // The earlier one may also have appended later elements, and ones that nobody read.
+        let is_free = index.objects == Objects::Registers || link.key.is_some();
+        let before = before.filter(|access| is_free || access.at < write.at.min(ordered));
+        Some((before.max_by_key(|access| access.at)?, write, write.at < ordered))
     });
     let Some((before, write, is_read)) = both else {
         return updated(index, link);
@@ -178,11 +208,19 @@ fn overwrote(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     let (first, second) = (wrote(index, earlier, before), short(written(index, later, write)));
     let later = name(later);
     let why = match index.objects {
+        Objects::Lists if link.is_assumed => {
+            format!("{first}, and {later} is taken to have appended {second} behind it")
+        }
+        Objects::Registers if link.is_assumed => {
+            format!("{first}, and {later} is taken to have overwritten that with {second}")
+        }
         Objects::Lists if is_read || link.key.is_some() => {
             format!("{first}, and {later} appended {second} behind it")
         }
         Objects::Lists => {
-            format!("{first}, which was read, and {later} appended {second}, which is in none of these reads")
+            format!(
+                "{first}, which was read, and {later} appended {second}, which no read has in front of it"
+            )
         }
         Objects::Registers => format!("{first}, and {later} overwrote that with {second}"),
     };
@@ -218,9 +256,11 @@ fn updated(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
         .reads(link.before)
         .filter(|read| link.key.is_none_or(|key| key == read.key()));
     let shared = reads.find_map(|read| {
-        let write = |txn| index.writes(txn).find(|access| access.key() == read.key());
-        write(link.before)?;
-        Some((read, write(link.after)?))
+        let writes = |txn| index.writes(txn).filter(move |access| access.key() == read.key());
+        writes(link.before)
+            .next()
+            .filter(|_| read.at <= index.ordered[read.key() as usize])?;
+        Some((read, writes(link.after).find(|write| write.at >= read.at)?))
     });
     let (earlier, later) = (name(link.before), name(link.after));
     let Some((read, write)) = shared else {

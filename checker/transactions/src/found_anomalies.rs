@@ -3,11 +3,18 @@
 use std::collections::BTreeMap;
 
 use partita_history::{OpId, Value};
+use rustc_hash::FxHashSet;
 
 use crate::{Anomaly, AnomalyKind};
 
 /// How many examples of each kind are kept.
 const EXAMPLES_MAX: usize = 3;
+
+/// The transactions, each once, in the order in which they first occur.
+pub(crate) fn once_each(txns: impl Iterator<Item = OpId>) -> Vec<OpId> {
+    let mut seen = FxHashSet::default();
+    txns.filter(|&txn| seen.insert(txn)).collect()
+}
 
 /// What was found so far.
 #[derive(Default)]
@@ -31,7 +38,7 @@ impl Findings {
             self.anomalies.push(Anomaly {
                 kind,
                 key: Some(key.clone()),
-                operations: operations.iter().map(|&id| id as OpId).collect(),
+                operations: once_each(operations.iter().map(|&id| id as OpId)),
                 cycle: Vec::new(),
                 story: story(),
             });
@@ -49,8 +56,13 @@ impl Findings {
         self.counts.get(&kind).copied().unwrap_or(0)
     }
 
-    /// The anomalies, the clearest first; and a note for each kind of which some were left out.
-    pub(crate) fn finish(mut self) -> (Vec<Anomaly>, Vec<String>) {
+    /// The anomalies, the clearest first; and a note for each kind of which some were left out. `complete` gets
+    /// those that are no cycles.
+    pub(crate) fn finish(mut self, complete: impl Fn(&mut Anomaly)) -> (Vec<Anomaly>, Vec<String>) {
+        self.anomalies
+            .iter_mut()
+            .filter(|it| it.cycle.is_empty())
+            .for_each(complete);
         self.anomalies.sort_by_key(|anomaly| anomaly.kind);
         let notes = self.counts.iter().filter_map(|(&kind, &count)| {
             let shown = self.anomalies.iter().filter(|it| it.kind == kind).count();

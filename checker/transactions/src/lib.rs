@@ -28,7 +28,8 @@
 //! each key. That gives one dependency `graph`. A level forbids cycles in its own `level_subgraph`, so most checks take linear
 //! time. `version_order` searches where the order of some writes is unknown, beginning at the `likely_order`.
 //! `visibility` and `g_single` decide the levels below snapshot isolation. `check_levels` drives them all. `cycle` finds a short
-//! cycle, and `explain_cycle` and `explain_edge` put it into words. `verify_serial_order` independently replays a serial order.
+//! cycle, and `explain_cycle` and `explain_edge` put it into words; `witnesses` adds the readers that it rests on.
+//! `verify_serial_order` independently replays a serial order.
 //!
 //! In explanations, `T17` is operation 17 of the history.
 
@@ -66,6 +67,7 @@ mod verify_serial_order;
 mod version_index;
 mod version_order;
 mod visibility;
+mod witnesses;
 
 use partita_history::History;
 

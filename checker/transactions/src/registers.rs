@@ -237,10 +237,14 @@ fn updates(index: &mut VersionIndex<'_>) {
     index.updaters = of_versions;
     for (first, txn, read) in lost {
         let (name, history) = (index.keys[read.key() as usize], index.history);
-        let found = explain_edge::found(index, txn, read);
+        // One of them may have read a value that its writer replaced.
+        let found = match [first, txn].map(|txn| explain_edge::found(index, txn, read)) {
+            [one, other] if one == other => one,
+            _ => format!("{name} from the same transaction"),
+        };
         index.findings.add(AnomalyKind::LostUpdate, name, &[first, txn], || {
             format!(
-                "{} and {} both read {found} and then changed {name}, so one of them did not see the other's change.",
+                "{} and {} both read {found} and changed {name}, so one of them did not see the other's change.",
                 name_and_client(history, first),
                 name_and_client(history, txn)
             )

@@ -8,7 +8,7 @@ use crate::found_anomalies::Findings;
 use crate::level_subgraph::View;
 use crate::version_index::Dependency;
 use crate::visibility::{Violation, VisibleWrite};
-use crate::{AnomalyKind, Cycle, ExtraOrder, Holds, Level, explain_cycle, explain_edge};
+use crate::{Anomaly, AnomalyKind, Cycle, ExtraOrder, Holds, Level, explain_cycle, explain_edge, witnesses};
 
 /// The kind of anomaly that breaks a level, and as few others as possible.
 fn typical_kind(level: Level) -> AnomalyKind {
@@ -99,7 +99,14 @@ impl LevelChecker<'_, '_> {
             Some(Evidence::Visibility(Violation::Cycle(links))) => self.add_cycle(level, links, true),
             Some(Evidence::Skew(links)) => self.add_cycle(level, links, false),
             Some(Evidence::NoOrder(refutation)) => {
-                let kind = self.kind_for(level, &refutation.cycle, true);
+                // The other cycles of the proof may break fewer levels than the one that is shown. All break repeatable read.
+                let is_refuted = |&weakest: &Level| {
+                    weakest == Level::RepeatableRead
+                        || refutation.levels.iter().any(|&it| weakest.implies(it))
+                };
+                let kind = Some(self.kind_for(level, &refutation.cycle, true))
+                    .filter(|kind| kind.forbidden_by().iter().all(is_refuted))
+                    .unwrap_or(typical_kind(level));
                 if self.findings.count(kind) == 0 {
                     let anomaly = explain_cycle::explain_without_order(self.index, refutation, kind);
                     self.findings.add_cycle(anomaly);
@@ -114,6 +121,11 @@ impl LevelChecker<'_, '_> {
                 }
             }
         }
+    }
+
+    /// Takes all that was found, with the notes on what is not shown.
+    pub(super) fn anomalies(&mut self) -> (Vec<Anomaly>, Vec<String>) {
+        std::mem::take(&mut self.findings).finish(|anomaly| witnesses::of_single_key(self.index, anomaly))
     }
 
     /// Finds an example for each violated level, and tries to show both a cycle of writes and one with anti-dependencies.

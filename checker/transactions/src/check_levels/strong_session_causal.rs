@@ -51,7 +51,7 @@ pub(crate) fn check(
                 anomalies.push(explain_cycle::explain_with_causes(&index, links, kind, &causes));
             } else {
                 checker.show_all();
-                anomalies = std::mem::take(&mut checker.findings).finish().0;
+                anomalies = checker.anomalies().0;
                 anomalies.retain(|anomaly| anomaly.kind.breaks(Level::Causal));
             }
             (Holds::No, anomalies)

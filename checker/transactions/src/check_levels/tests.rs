@@ -1,19 +1,23 @@
 //! Each method of searching by itself. In a whole check of a short history, the first one leaves nothing to the others.
 
+#[path = "../../tests/differential/by_themselves.rs"]
+mod by_themselves;
 #[path = "../../tests/differential/histories.rs"]
 mod histories;
 #[path = "../../tests/differential/oracle.rs"]
 mod oracle;
 
-use partita_history::{Call, History, Value};
-use rand::{RngExt, SeedableRng};
+use partita_history::History;
+use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
+use self::by_themselves::LeftOut;
+use self::histories::lagging;
 use super::LevelChecker;
 use crate::Level::{self, *};
 use crate::budget::Budget;
 use crate::version_order::{Guide, Method};
-use crate::{Holds, Objects, Options, verify_with};
+use crate::{AnomalyKind, Holds, Objects, Options, explain_cycle, verify_with};
 
 const METHODS: [Method; 4] = [
     Method::Mending(Guide::Nothing),
@@ -50,12 +54,16 @@ fn answers(
         .approximate(if is_parallel { SnapshotIsolation } else { level }, start, budget)
         .unwrap();
     match checker.search_by(method, level, budget).unwrap() {
-        Some(refutation) => refutation
-            .levels
-            .into_iter()
-            .chain([level])
-            .map(|level| (level, false))
-            .collect(),
+        Some(refutation) => {
+            let levels = [&refutation.levels[..], &[level]].concat();
+            let named =
+                explain_cycle::explain_without_order(&index, refutation, AnomalyKind::LostUpdate).operations;
+            for left_out in [LeftOut::Gone, LeftOut::Unknown] {
+                let kept = by_themselves::kept_level(history, objects, &named, left_out, &levels);
+                assert_eq!(kept, None, "{method:?}: {named:?} by themselves");
+            }
+            levels.into_iter().map(|level| (level, false)).collect()
+        }
         None => {
             checker.note(level, Holds::Yes);
             if let Some(order) = checker.serial_order() {
@@ -142,43 +150,4 @@ fn the_methods_agree_on_histories_too_long_for_the_oracle() {
         verdicts.iter().all(|&verdicts| verdicts * 40 > count()),
         "{verdicts:?}"
     );
-}
-
-/// Mostly blind writes of registers. One transaction in `rarity` reads an old snapshot, and as many have wrong times.
-fn lagging(rng: &mut ChaCha8Rng, count: u64, keys: u64, rarity: u32) -> History {
-    let mut versions = vec![Vec::new(); keys as usize];
-    let mut busy = [0; 3];
-    let calls = (0..count).map(|txn| {
-        let snapshot = txn.saturating_sub(if rng.random_ratio(1, rarity) {
-            rng.random_range(1..=count / 2)
-        } else {
-            0
-        });
-        let mut steps = Vec::new();
-        for (key, versions) in (0_i64..).zip(&mut versions) {
-            if !rng.random_ratio(2, keys.max(3) as u32 - 1) {
-                continue;
-            }
-            let reads = rng.random_bool(0.5) && txn > 0;
-            if reads {
-                let seen = versions.iter().rfind(|&&writer| writer < snapshot as i64);
-                steps.push(Value::from([
-                    "r".into(),
-                    key.into(),
-                    seen.map_or(Value::Null, |&writer| Value::Int(writer)),
-                ]));
-            }
-            if !reads || rng.random_ratio(1, 8) {
-                versions.push(txn as i64);
-                steps.push(Value::from(["w".into(), key.into(), Value::Int(txn as i64)]));
-            }
-        }
-        let client = rng.random_range(0..busy.len());
-        let delay = if rng.random_ratio(1, rarity) { 60 } else { 10 };
-        let begin = busy[client].max(10 * txn + rng.random_range(0..delay));
-        busy[client] = begin + rng.random_range(2..20);
-        let steps = Value::List(steps);
-        Call::new(client as u64, begin..busy[client] - 1, "txn", steps.clone()).returned(steps)
-    });
-    History::from_calls(calls.collect::<Vec<_>>()).unwrap()
 }

@@ -154,8 +154,8 @@ impl Expected {
                  changed {key} itself."
             ),
             Expected::Longer => format!(
-                "{who} read {key}, appended to it and read it again: it found {found}, and not what it had read before with \
-                 its own elements at the end."
+                "{who} read {key} again and found {found}, which is not what it had found before, followed by what it had \
+                 appended since."
             ),
             Expected::OwnSuffix => format!(
                 "{who} appended to {key} and then read {key} = {found}, without its own elements at the end."

@@ -313,9 +313,10 @@ format!("{who} read {name} = {read}, which was {before} before the first transac
         } = self.longest;
         let (history, agreed) = (self.index.history, list_length(self.longest));
         if other != NONE {
+            let another = differing_read(history, other, self.name(), elements);
             self.report(AnomalyKind::IncompatibleOrder, [reader, other], |name, [one, two]| {
-let [a, b] = [reader, other].map(|txn| display::list(longest_read(history, txn, name)));
-let at = agreed + 1;
+let [a, b] = [elements, another].map(display::list);
+let at = elements.iter().zip(another).take_while(|(a, b)| a == b).count() + 1;
 format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from element {at} on, so the list can't have been both.")
 });
         }
@@ -373,7 +374,7 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
         let Some((next, writer)) = committed.filter(|&(_, writer)| writer != NONE) else {
             return;
         };
-        self.report(AnomalyKind::DirtyUpdate, [writer, failed], |name, [who, _]| {
+        self.report(AnomalyKind::DirtyUpdate, [writer, failed, self.longest.reader], |name, [who, ..]| {
             let (new, old, failed) = (&elements[next as usize], &elements[place as usize], display::name(failed));
             format!(
                 "{who} appended {new} to {name} behind {old}, which the failed transaction {failed} had appended: a change \
@@ -460,7 +461,7 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
                 let later = later.map(|&writer| (update, writer, Dependency::CursorWw));
                 self.index.extra.extend(later);
             }
-            [update, other, ..] => self.lost_update(agreed, update, other),
+            [update, other, ..] => self.concurrent_updates(agreed, update, other),
         }
     }
 
@@ -509,6 +510,14 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
         });
     }
 
+    /// Nothing shows which of the two appended first.
+    fn concurrent_updates(&mut self, version: u32, one: Txn, other: Txn) {
+        let read = display::list(&self.longest.elements[..version as usize]);
+        self.report(AnomalyKind::LostUpdate, [one, other], |name, [one, other]| {
+            format!("{one} and {other} both read {name} = {read} and changed {name}, so one of them did not see the other's change.")
+        });
+    }
+
     fn lost_update(&mut self, version: u32, first: Txn, second: Txn) {
         let read = display::list(&self.longest.elements[..version as usize]);
         self.report(AnomalyKind::LostUpdate, [first, second], |name, [first, second]| {
@@ -517,9 +526,10 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
     }
 }
 
-/// The longest list that a transaction read from a key.
-fn longest_read<'a>(history: &'a History, txn: Txn, key: &Value) -> &'a [Value] {
+/// A list that a transaction read from a key, and that differs from `longest` in some element.
+fn differing_read<'a>(history: &'a History, txn: Txn, key: &Value, longest: &[Value]) -> &'a [Value] {
     let reads = micros(history.row(txn as OpId)).filter(|step| step.is_read() && step.key() == key);
-    let reads = reads.filter_map(|read| read.elements());
-    reads.max_by_key(|elements| elements.len()).unwrap_or_default()
+    let mut reads = reads.filter_map(|read| read.elements());
+    let differs = |read: &&[Value]| !read.starts_with(longest) && !longest.starts_with(read);
+    reads.find(differs).unwrap_or_default()
 }

@@ -3,6 +3,8 @@
 //! No update may be lost, so a transaction that read a version and wrote the key wrote the very next version. Versions that
 //! follow each other in this way form a *chain*, and only the order of whole chains is open.
 
+use std::collections::BTreeSet;
+
 use crate::adjacency::Adjacency;
 use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
 
@@ -98,6 +100,13 @@ impl Chains {
     /// The chain of the version that an access wrote or found.
     pub(super) fn of(&self, index: &VersionIndex<'_>, access: Access) -> Option<u32> {
         Some(self.of_version[index.version_of(access)?]).filter(|&chain| chain != NONE)
+    }
+
+    /// All who wrote a version of one of these chains, ascending.
+    pub(super) fn writers(&self, index: &VersionIndex<'_>, chains: &BTreeSet<u32>) -> Vec<Txn> {
+        let versions = self.of_version.iter().zip(&index.writers);
+        let writers = versions.filter_map(|(chain, &writer)| chains.contains(chain).then_some(writer));
+        Vec::from_iter(BTreeSet::from_iter(writers))
     }
 
     /// The chain of the same key that comes directly after this one at present, or directly before.

@@ -1,5 +1,7 @@
 //! Chooses the evidence that no version order exists, from the cycles that the proof of that needs.
 
+use std::collections::BTreeSet;
+
 use super::incremental_toposort::Path;
 use super::learning::Literal;
 use super::search::Search;
@@ -21,6 +23,10 @@ pub(crate) struct Refutation {
     pub(crate) cycle: Vec<Link>,
     /// What comes of reversing an order of writes that it assumes.
     pub(crate) alternatives: Vec<Alternative>,
+    /// The edges of all cycles of the proof, each once.
+    pub(crate) links: Vec<Link>,
+    /// The writers of all chains whose order it asks about, ascending.
+    pub(crate) writers: Vec<Txn>,
 }
 
 /// If these two transactions wrote the key in this order, there is this cycle.
@@ -76,7 +82,14 @@ impl Refutation {
                 cycle: cycle.clone(),
             })
         });
+        let mut links = Vec::from_iter(cycles.iter().flat_map(|(_, links)| links).copied());
+        links.sort_unstable_by_key(|link| (link.before, link.after, link.kind, link.key, link.is_update));
+        links.dedup();
+        let asked = cycles.iter().flat_map(|(literals, _)| literals);
+        let asked = BTreeSet::from_iter(asked.flat_map(|&literal| search.questions.pairs[literal as usize]));
         Refutation {
+            links,
+            writers: search.chains.writers(search.index, &asked),
             levels: Level::weakest(&refuted),
             alternatives: alternatives.take(ALTERNATIVES_MAX).collect(),
             cycle,

@@ -2,14 +2,15 @@
 
 use partita_history::History;
 use partita_transactions::{
-    Holds, Level, Objects, Options, Report, check, check_strong_session_causal, verify,
+    AnomalyKind, Holds, Level, Objects, Options, Report, check, check_strong_session_causal, verify,
 };
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use crate::histories::random;
+use crate::by_themselves::{LeftOut, kept_level};
+use crate::histories::{lagging, random};
 use crate::oracle::Oracle;
-use crate::reasons;
+use crate::{reasons, statements};
 
 /// What came of many histories.
 #[derive(Clone, Copy, Debug, Default)]
@@ -20,6 +21,8 @@ pub(crate) struct Tally {
     pub(crate) open: u64,
     /// How many serial orders were re-checked.
     pub(crate) proofs: u64,
+    /// How many anomalies of a search were verified.
+    pub(crate) refutations: u64,
     /// How many histories kept to each level.
     pub(crate) held: [u64; Level::ALL.len()],
 }
@@ -81,6 +84,53 @@ pub(crate) fn compare(seed: u64, objects: Objects, tally: &mut Tally) -> Result<
     }
     reasons::fit(&report, &truth)
         .map_err(|wrong| format!("seed {seed}: {wrong}\n{}\n{}", shown(&history), stories(&report)))
+}
+
+/// Verifies what the anomalies say of the history that a seed gives, and that the transactions which they name prove them.
+///
+/// # Errors
+/// What is wrong, with the story and the history.
+pub(crate) fn verify_anomalies(seed: u64, tally: &mut Tally) -> Result<(), String> {
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+    let objects = [Objects::Lists, Objects::Registers, Objects::Registers][seed as usize % 3];
+    let history = match seed % 3 {
+        0 | 1 => random(rng, objects, &[]),
+        _ => lagging(rng, 5 + seed % 20, 2 + seed / 20 % 5, 4),
+    };
+    let options = Options {
+        objects,
+        consistency: Level::ALL[seed as usize / 3 % Level::ALL.len()],
+        ..Options::default()
+    };
+    let report = check(&history, &options, &|| false).map_err(|error| error.to_string())?;
+    let causal =
+        check_strong_session_causal(&history, &options, &|| false).map_err(|error| error.to_string())?;
+    for anomaly in report.anomalies.iter().chain(&causal.anomalies) {
+        let is_searched = anomaly
+            .story
+            .contains("The reads do not show the order of all writes");
+        tally.refutations += u64::from(is_searched);
+        let kept = |left_out| {
+            let named = &anomaly.operations;
+            let level = kept_level(&history, objects, named, left_out, anomaly.kind.forbidden_by())?;
+            Some(format!(
+                "{named:?} keep to {level} if the others are {left_out:?}"
+            ))
+        };
+        // Unless other reads contradict it, a value that nobody wrote is taken for the initial one.
+        let is_proved_by_all = anomaly.kind == AnomalyKind::ReadFromNowhere;
+        let flaw = statements::false_one(&history, anomaly)
+            .or_else(|| kept(LeftOut::Unknown).filter(|_| !is_proved_by_all))
+            .or_else(|| is_searched.then(|| kept(LeftOut::Gone))?);
+        if let Some(flaw) = flaw {
+            return Err(format!(
+                "seed {seed}: {flaw}\n{}\n{}",
+                anomaly.story,
+                shown(&history)
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn stories(report: &Report) -> String {

@@ -205,3 +205,42 @@ fn timed(rng: &mut impl Rng, objects: Objects, mut transactions: Vec<Vec<Step>>,
     });
     History::from_calls(calls.collect::<Vec<_>>()).expect("times don't run backwards")
 }
+
+/// Mostly blind writes of registers. One transaction in `rarity` reads an old snapshot, and as many have wrong times.
+pub(crate) fn lagging(rng: &mut impl Rng, count: u64, keys: u64, rarity: u32) -> History {
+    let mut versions = vec![Vec::new(); keys as usize];
+    let mut busy = [0; 3];
+    let calls = (0..count).map(|txn| {
+        let snapshot = txn.saturating_sub(if rng.random_ratio(1, rarity) {
+            rng.random_range(1..=count / 2)
+        } else {
+            0
+        });
+        let mut steps = Vec::new();
+        for (key, versions) in (0_i64..).zip(&mut versions) {
+            if !rng.random_ratio(2, keys.max(3) as u32 - 1) {
+                continue;
+            }
+            let reads = rng.random_bool(0.5) && txn > 0;
+            if reads {
+                let seen = versions.iter().rfind(|&&writer| writer < snapshot as i64);
+                steps.push(Value::from([
+                    "r".into(),
+                    key.into(),
+                    seen.map_or(Value::Null, |&writer| Value::Int(writer)),
+                ]));
+            }
+            if !reads || rng.random_ratio(1, 8) {
+                versions.push(txn as i64);
+                steps.push(Value::from(["w".into(), key.into(), Value::Int(txn as i64)]));
+            }
+        }
+        let client = rng.random_range(0..busy.len());
+        let delay = if rng.random_ratio(1, rarity) { 60 } else { 10 };
+        let begin = busy[client].max(10 * txn + rng.random_range(0..delay));
+        busy[client] = begin + rng.random_range(2..20);
+        let steps = Value::List(steps);
+        Call::new(client as u64, begin..busy[client] - 1, "txn", steps.clone()).returned(steps)
+    });
+    History::from_calls(calls.collect::<Vec<_>>()).unwrap()
+}

@@ -1,11 +1,14 @@
 //! Small random histories, judged by the checker and by an exhaustive oracle.
 
+mod by_themselves;
 mod compare;
+mod facts;
 mod histories;
 mod oracle;
 mod reasons;
+mod statements;
 
-use compare::{Tally, compare};
+use compare::{Tally, compare, verify_anomalies};
 use histories::random;
 use partita_history::Value;
 use partita_transactions::{Initial, Level, LevelResult, Objects, Options, check};
@@ -82,4 +85,14 @@ fn known_initial_values_change_no_verdict() {
             );
         }
     }
+}
+
+#[test]
+fn anomalies_say_only_what_the_history_proves_and_name_all_that_it_takes() {
+    let mut tally = Tally::default();
+    let mut wrong = Vec::from_iter((0..count()).filter_map(|seed| verify_anomalies(seed, &mut tally).err()));
+    wrong.sort_by_key(String::len);
+    let shortest = wrong[..wrong.len().min(30)].join("\n\n");
+    assert!(wrong.is_empty(), "{} are wrong:\n{shortest}", wrong.len());
+    assert!(tally.refutations * 50 > count(), "few needed a search: {tally:?}");
 }

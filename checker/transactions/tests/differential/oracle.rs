@@ -181,6 +181,23 @@ impl Oracle {
         found
     }
 
+    /// Whether one level holds. It gives up an order as soon as its beginning fails, so it can take a few more transactions.
+    pub(crate) fn holds(&self, level: Level, order: &mut Vec<usize>) -> bool {
+        let missing = (0..self.transactions.len()).filter(|id| !order.contains(id));
+        let is_whole = missing.clone().all(|id| self.transactions[id].is_optional);
+        let passes = Execution::new(self, order).passes(level);
+        if passes && is_whole || !passes && level != Level::ReadUncommitted {
+            return passes;
+        }
+        let missing = Vec::from_iter(missing);
+        missing.into_iter().any(|id| {
+            order.push(id);
+            let holds = self.holds(level, order);
+            order.pop();
+            holds
+        })
+    }
+
     fn extend(&self, order: &mut Vec<usize>, found: &mut [bool; LEVELS]) {
         if found.iter().all(|&it| it) {
             return;
