@@ -1,6 +1,8 @@
 // One anomaly: its story, its drawing, and the attempts at an order, step by step.
 
 const ZOOM_MAX = 8;
+/** So many steps are listed at a time, so that the one at which an attempt is stuck is in sight. */
+const STEPS_LISTED = 8;
 
 function anomalyView(anomaly, strips) {
   const state = { attempt: 0, step: Infinity, folded: true, zoom: 1 };
@@ -46,6 +48,8 @@ function anomalyView(anomaly, strips) {
   const showAttempt = () => {
     if (!partial()) return;
     const { steps, stuck, skipped } = partial();
+    const first = Math.max(0, Math.min(step(), steps.length) - STEPS_LISTED);
+    const after = Math.max(0, steps.length - first - STEPS_LISTED);
     const focused = attempt.contains(document.activeElement) ? document.activeElement : null;
     const name = focused && (focused.dataset.move || focused.textContent);
     const buttons = anomaly.partials.map((_, i) => make("button", {
@@ -56,9 +60,10 @@ function anomalyView(anomaly, strips) {
       anomaly.partials.length > 1 && make("div", { class: "buttons", role: "group", "aria-label": "Attempts" }, buttons),
       lastStep() > 1 && make("div", { class: "buttons steps", role: "group", "aria-label": "Steps" },
         move("back", -1, "‹ Back"), move("next", 1, "Next ›")),
-      make("ol", {},
-        skipped > 0 && make("li", { class: "soft" }, `${counted(skipped, "step")} before these`),
-        steps.map((one, i) => item(one.operation, String(skipped + i + 1), `then: ${one.state}`, i + 1)),
+      make("ol", { class: `digits-${String(skipped + steps.length).length}` },
+        skipped + first > 0 && make("li", { class: "soft" }, `${counted(skipped + first, "step")} before these`),
+        steps.map((one, i) => item(one.operation, String(skipped + i + 1), `then: ${one.state}`, i + 1)).slice(first, first + STEPS_LISTED),
+        after > 0 && make("li", { class: "soft" }, counted(after, "more step")),
         stuck.map((one) => item(one.operation, "✗", `stuck: ${one.why}`, steps.length + 1))),
     ]));
     if (name) {

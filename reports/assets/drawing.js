@@ -258,12 +258,18 @@ function drawSteps(svg, bars, partial, upTo) {
   const badge = (id, text, { stuck, now }) => {
     const bar = bars.get(id);
     if (!bar) return;
-    const last = bar.open ? Infinity : bar.x2 - 8;
-    const x = stuck ? Math.max(bar.x1 + 8, Math.min(last, bar.x2 - 8)) : Math.max(bar.x1 + 8, Math.min(last, reached + 16));
+    // A number of several digits makes the disc a pill.
+    const wider = Math.max(0, measure(text, 10.5, 700) / 2 - 5);
+    const half = 8 + wider;
+    const last = bar.open ? Infinity : bar.x2 - half;
+    const x = Math.max(bar.x1 + half, Math.min(last, stuck ? bar.x2 - half : reached + 2 * half));
     if (!stuck) reached = x;
     const middle = bar.y + BAR / 2;
+    const r = now ? 10 : 8;
     svg.append(draw("g", { "pointer-events": "none" },
-      draw("circle", { class: `badge-step ${stuck ? "stuck" : ""} ${now ? "now" : ""}`, cx: x, cy: middle, r: now ? 10 : 8 }),
+      draw("rect", {
+        class: `badge-step ${stuck ? "stuck" : ""} ${now ? "now" : ""}`, x: x - r - wider, y: middle - r, width: 2 * (r + wider), height: 2 * r, rx: r,
+      }),
       draw("text", { x, y: middle + 3.8 }, text)));
   };
   const end = partial.steps.length;

@@ -80,9 +80,8 @@ pub(crate) fn minimise(object: &Object<'_>, violation: &Violation, budget: Budge
         LeftOut::new(object, &prefix, fixed + each * prefix.len() as u64, budget.stop)
     };
     let is_external = object.specification.facts().model == EXTERNAL;
-    let is_kept = |entry: &&Entry| core.entries.binary_search_by_key(&entry.id, |it| it.id).is_ok();
-    let as_recorded = Vec::from_iter(prefix.iter().filter(is_kept).copied());
-    if is_external || matches!(left_out(EFFORT_TO_DOUBT).excuses(&as_recorded), Ok(true)) {
+    let recorded = as_recorded(&prefix, &core.entries);
+    if is_external || matches!(left_out(EFFORT_TO_DOUBT).excuses(&recorded), Ok(true)) {
         // Whatever the caller allows for a search: without this, what is told would be false.
         let budget = Budget {
             configurations: u64::MAX,
@@ -102,8 +101,14 @@ pub(crate) fn minimise(object: &Object<'_>, violation: &Violation, budget: Budge
             };
         }
     }
-    core.entries = with_tag_reads(object, core.entries);
+    core.entries = with_tag_reads(object, &prefix, core.entries);
     core
+}
+
+/// These entries as the prefix has them: none made pending, and none blind.
+fn as_recorded(prefix: &[Entry], entries: &[Entry]) -> Vec<Entry> {
+    let is_kept = |entry: &&Entry| entries.binary_search_by_key(&entry.id, |it| it.id).is_ok();
+    prefix.iter().filter(is_kept).copied().collect()
 }
 
 /// What a monitor or a rule finds, with all changes that matter to it: one element of a set, say. None if that is no violation,

@@ -8,6 +8,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::model_generator::{self, Shape};
 use crate::interpret::interpret;
+use crate::per_key_specification::KeySpecifications;
 use crate::specification::{FailMeaning, Model, Options};
 use crate::verdict::Anomaly;
 
@@ -61,7 +62,9 @@ fn flaw_by_model(
     options: &Options,
     anomaly: &Anomaly,
 ) -> Option<&'static str> {
-    let specification = (model.specification)(options);
+    let specifications =
+        KeySpecifications::new(history, history.key_groups().iter(), model, options).unwrap();
+    let specification = specifications.first(0);
     let next = |state: &Value, operation: &Operation<'_>| match specification.classify(operation).unwrap() {
         Some(class) => Vec::from_iter(specification.step(state, &class)),
         None => vec![state.clone()],
@@ -220,4 +223,22 @@ fn a_second_release_is_shown_with_the_first_however_long_the_history_is() {
     let history = in_a_row(calls);
     let found = anomaly(&history, Model::by_name("mutex").unwrap(), &Options::default()).unwrap();
     assert_eq!(found.operations, [9_998, 9_999, 10_000], "{}", found.story);
+}
+
+#[test]
+fn the_oracle_finds_both_kinds_of_flaw() {
+    let on = |f, changed: bool| (f, Value::Int(11), Value::Bool(changed));
+    let history = in_a_row([on("add", true), on("remove", true), on("add", false)]);
+    let flaw = |named: &[OpId]| {
+        let anomaly = Anomaly::new(&history, "", named.to_vec(), "");
+        flaw_by_model(
+            &history,
+            Model::by_name("set").unwrap(),
+            &Options::default(),
+            &anomaly,
+        )
+    };
+    assert_eq!(flaw(&[0, 2]), Some("it is linearizable by itself"));
+    assert_eq!(flaw(&[2]), Some("what it leaves out may explain it"));
+    assert_eq!(flaw(&[0, 1, 2]), None);
 }

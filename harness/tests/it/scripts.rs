@@ -54,6 +54,28 @@ fn with_examples() -> Option<tempfile::TempDir> {
 }
 
 #[test]
+fn a_model_that_breaks_only_in_states_that_never_were_keeps_its_verdict() {
+    if lacks("python3") {
+        return;
+    }
+    let home = tempfile::tempdir().unwrap();
+    let script = "import partita\nclass M(partita.Model):\n def init(self, key): return {}\n def step(self, state, op):\n  \
+                  if op.f == 'put': state['x'] = op.value\n  elif op.f == 'take': del state['x']\n  \
+                  else: op.expect(len(state), 'it is empty')\n  return state\npartita.serve(M())";
+    let calls = [("put", "1"), ("take", "null"), ("size", "1")].map(|(f, value)| {
+        ["invoke", "ok"].map(|kind| format!(r#"{{"process":1,"type":"{kind}","f":"{f}","value":{value}}}"#))
+    });
+    fs::write(home.path().join("m.py"), script).unwrap();
+    fs::write(home.path().join("h.jsonl"), calls.concat().join("\n")).unwrap();
+    expect(
+        home.path(),
+        "check h.jsonl --model m.py",
+        1,
+        "the model says: it is empty",
+    );
+}
+
+#[test]
 fn the_samples_pass_one_history_and_explain_the_other() {
     for (language, program, extension) in [("python", "python3", "py"), ("go", "go", "go")] {
         if lacks(program) {

@@ -22,9 +22,9 @@ use crate::transaction_labels::KeyFilter;
 pub(super) const ANOMALIES_MAX: usize = 20;
 /// How many operations around the counterexample are drawn, in grey.
 const CONTEXT_MAX: usize = 48;
-/// How many attempts at an order are shown, and how many of the last steps of each.
+/// How many attempts at an order are shown, and how many operations at which each is stuck.
 const PARTIALS_MAX: usize = 12;
-const STEPS_MAX: usize = 100;
+const STUCK_MAX: usize = 100;
 /// The longest state or reason that is shown, in characters.
 const STATE_CHARS_MAX: usize = 300;
 /// How many items of a set or queue are listed.
@@ -157,6 +157,7 @@ fn draw(run: &Report<'_>, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -
     let labels = OpLabels::of(run, anomaly);
     let is_of_transactions = check.isolation.is_some();
     let in_table = drawn.iter().map(|&(id, part)| (id, part != Part::Context));
+    let attempts = anomaly.partials.iter().take(PARTIALS_MAX);
     let (from, to) = (seconds(from.time), seconds(to.time));
     Drawing {
         checker: check.checker.clone(),
@@ -199,7 +200,7 @@ fn draw(run: &Report<'_>, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -
         revisions: run
             .findings(check)
             .and_then(|it| revision_chart::chart(history, it.watches.as_ref()?, anomaly)),
-        partials: anomaly.partials.iter().take(PARTIALS_MAX).map(attempt).collect(),
+        partials: Vec::from_iter(attempts.map(|partial| attempt(partial, &drawn_ids))),
         core_left_out: named.len() - core.len(),
         left_out,
         faults: bands
@@ -214,8 +215,10 @@ fn draw(run: &Report<'_>, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -
     }
 }
 
-fn attempt(partial: &Partial) -> Attempt {
-    let skipped = partial.steps.len().saturating_sub(STEPS_MAX);
+/// The last steps, as far back as their operations are drawn.
+fn attempt(partial: &Partial, drawn: &BTreeSet<OpId>) -> Attempt {
+    let steps = partial.steps.iter().rev();
+    let skipped = partial.steps.len() - steps.take_while(|step| drawn.contains(&step.operation)).count();
     let clip = |text: &str| display::clip(text, STATE_CHARS_MAX);
     let step = |step: &Step| Step {
         operation: step.operation,
@@ -228,7 +231,7 @@ fn attempt(partial: &Partial) -> Attempt {
     Attempt {
         skipped,
         steps: partial.steps[skipped..].iter().map(step).collect(),
-        stuck: partial.stuck.iter().take(STEPS_MAX).map(stuck).collect(),
+        stuck: partial.stuck.iter().take(STUCK_MAX).map(stuck).collect(),
     }
 }
 
@@ -388,5 +391,22 @@ mod tests {
             (0, 200),
         );
         assert!(context.iter().all(|id| !named.contains(id)), "{context:?}");
+
+        let step = |operation| Step {
+            operation,
+            state: String::new(),
+        };
+        let partial = Partial {
+            steps: (0..149).map(step).collect(),
+            stuck: Vec::new(),
+        };
+        let with_attempt = Anomaly {
+            partials: vec![partial.clone()],
+            confirmed: false,
+            ..anomaly
+        };
+        let end = core(&history, &with_attempt);
+        assert_eq!(end, Vec::from_iter(142..150));
+        assert_eq!(attempt(&partial, &BTreeSet::from_iter(end)).skipped, 142);
     }
 }
