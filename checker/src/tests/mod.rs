@@ -3,6 +3,7 @@
 pub(crate) mod claims;
 mod collections;
 mod corpora;
+pub(crate) mod counterexamples;
 mod custom_generator;
 mod differential;
 mod eventual;
