@@ -30,17 +30,26 @@ impl KeySpecifications {
         };
         for (place, (key, operations)) in keys.enumerate() {
             let own = match (&options.before, key) {
-                (InitialState::Same, _) | (InitialState::Each(_), None) => continue,
+                (InitialState::Same, _) | (InitialState::Each(_), None) => Vec::new(),
                 (InitialState::Each(each), Some(key)) => match each.get(key) {
                     Some(initial) => vec![make(initial)],
-                    None => continue,
+                    None => Vec::new(),
                 },
                 (InitialState::Any, _) => {
                     let origins = origins(history, operations, &*this.shared, model.name)?;
                     origins.iter().map(make).collect()
                 }
             };
-            this.own.insert(place, own);
+            let informed = |specification: &dyn Specification| {
+                specification.informed_by(&mut operations.iter().map(|&id| history.row(id).operation()))
+            };
+            let own = match own.is_empty() {
+                true => Vec::from_iter(informed(&*this.shared)),
+                false => Vec::from_iter(own.into_iter().map(|it| informed(&*it).unwrap_or(it))),
+            };
+            if !own.is_empty() {
+                this.own.insert(place, own);
+            }
         }
         Ok(this)
     }

@@ -81,6 +81,7 @@ const fn register(model: Model) -> Registration {
     Registration {
         monitor: Some(monitor::register::monitor),
         in_one_pass: Some(monitor::register::in_one_pass::linearization),
+        search: Some(search::register_sources::search),
         online: OnlineEngine::Register,
         lints: &[
             FailedButSeen,
@@ -147,7 +148,6 @@ const BUILT_IN: &[Registration] = &[
     },
     Registration {
         monitor: Some(monitor::tagged_register::monitor),
-        contradiction: Some(contradiction::tagged_register::find),
         explain: explain::tagged_register::explain,
         ..plain(models::tagged_register::MODEL)
     },

@@ -11,7 +11,7 @@ import tempfile
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from histories import History, Lagging, Registers, Strings, Transactions, Watches, file
+from histories import Deletes, History, Lagging, Registers, Strings, Transactions, Watches, file
 
 CPU_SECONDS_MAX = 60
 BYTES_MAX = 4 << 30
@@ -68,6 +68,11 @@ ROWS = [
     Row("hard: kv, 50 clients, 2,000, one stale read", Strings(2000, 50, stale=True), is_valid=False, peer="porcupine"),
     Row("hard: kv, 1,000 clients, 100,000", Strings(100_000, 1000)),
     Row("hard: kv, 1,000 clients, 100,000, one stale read", Strings(100_000, 1000, stale=True), is_valid=False),
+    Row("hard: register with deletes, 100,000", Deletes(100_000)),
+    Row("hard: register with deletes, 100,000, one stale read", Deletes(100_000, stale=True), is_valid=False),
+    Row("hard: tags with deletes, 100,000", Deletes(100_000, tags=True)),
+    Row("hard: tags with deletes, 100,000, one stale read", Deletes(100_000, tags=True, stale=True), is_valid=False),
+    Row("hard: register, 50 values, 100 clients, 2,000", Registers(2000, values=50, clients=100)),
     Row("hard: register, 5 values, reads lag, 100,000", Lagging(100_000), "sequential"),
     Row("hard: watches on one stream, 33,000", Watches(33_000)),
     Row("hard: watches on one stream, 333,000", Watches(333_000)),

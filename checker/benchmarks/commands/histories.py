@@ -50,6 +50,47 @@ class Registers:
 
 
 @dataclass(frozen=True)
+class Deletes:
+    """One register with unique values, of 50 clients. One operation in 20 deletes, and one in 50 times out."""
+
+    operations: int
+    tags: bool = False
+    # One read in the middle returns what the register held 100 changes before.
+    stale: bool = False
+
+    def events(self) -> Iterator[Event]:
+        dice = random.Random(1)
+        past: list[int | None] = [None]
+        # What clients were told. Only that can be a condition.
+        told: list[int | None] = [None]
+
+        def version(value: int | None) -> str | int | None:
+            return f"t{value}" if self.tags and value is not None else value
+
+        def operation(number: int) -> Steps:
+            is_stale = self.stale and number == self.operations // 2
+            f = "read" if is_stale else dice.choices(["read", "write", "cas", "delete"], [9, 2, 8, 1])[0]
+            times_out, expected = number % 50 == 7, told[-1]
+            argument: object = {"write": number, "cas": [version(expected), number]}.get(f)
+            yield {"type": "invoke", "f": f, "value": argument}
+            held = next(it for it in past[-100::-1] if it is not None) if is_stale else past[-1]
+            is_refused = f == "cas" and held != expected
+            if f != "read" and not is_refused and not (times_out and dice.random() < 0.5):
+                past.append(None if f == "delete" else number)
+            if not times_out and not is_refused:
+                told.append(past[-1])
+            yield None
+            if times_out or is_refused:
+                yield {"type": "info" if times_out else "fail", "f": f, "value": argument}
+            elif f == "read":
+                yield {"type": "ok", "f": f, "value": [version(held), held] if self.tags and held is not None else held}
+            else:
+                yield {"type": "ok", "f": f, "value": version(number) if self.tags and f != "delete" else argument}
+
+        return renumbered(interleave((operation(number) for number in range(self.operations)), 50, dice), 50)
+
+
+@dataclass(frozen=True)
 class Strings:
     """Reads, writes and appends of unique strings on ten keys."""
 
@@ -200,7 +241,7 @@ class Transactions:
                 yield from long_fork(write, [1] if self.lists else 1)
 
 
-History = Registers | Strings | Lagging | Watches | Transactions
+History = Registers | Deletes | Strings | Lagging | Watches | Transactions
 
 
 def renumbered(events: Iterator[Event], clients: int) -> Iterator[Event]:

@@ -429,6 +429,8 @@ fn try_others<'a>(
 ) -> Result<usize, InputError> {
     let (mut origin, mut chosen) = (0, 0);
     while !is_linearizable(judgement)
+        && others.size_hint().1 != Some(0)
+        && !(chosen == origin && one_key::is_violated_from_any_start(object, judgement))
         && let Some(other) = others.next()
     {
         let other = match other {

@@ -14,7 +14,6 @@ pub(crate) mod kv;
 pub(crate) mod multi_register;
 pub(crate) mod orphan_read;
 pub(crate) mod set;
-pub(crate) mod tagged_register;
 pub(crate) mod versioned_register;
 pub(crate) mod write_index;
 pub(crate) mod write_once_register;

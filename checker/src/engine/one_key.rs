@@ -103,6 +103,25 @@ pub(crate) fn prefix(object: &Object<'_>, position: u32) -> Vec<Entry> {
         .collect()
 }
 
+/// Whether a register's violation is among operations that began after its initial value was overwritten.
+pub(crate) fn is_violated_from_any_start(object: &Object<'_>, judgement: &Judgement) -> bool {
+    let KeyOutcome::Violated(violation) = &judgement.outcome else {
+        return false;
+    };
+    if !object
+        .classes
+        .iter()
+        .all(|it| object.specification.access(it).is_some())
+    {
+        return false;
+    }
+    let entries = prefix(object, violation.position);
+    let changes = entries.iter().filter(|it| !object.classes.is_observer(it.class));
+    let overwritten = changes.filter_map(|it| it.deadline).min().unwrap_or(u32::MAX);
+    let is_late = |&at: &u32| entries[at as usize].invoked > overwritten;
+    matches!(object.monitored(&entries), MonitorResult::Fail(core) if core.iter().all(is_late))
+}
+
 /// Judges one key.
 pub(crate) fn judge(object: &Object<'_>, budget: Budget<'_>) -> Judgement {
     judge_within(object, budget, budget.configurations)

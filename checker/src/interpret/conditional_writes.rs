@@ -8,7 +8,7 @@ use super::ModelMismatch;
 use crate::input_error::InputError;
 use crate::models::{cas_register, tagged_register, versioned_register};
 use crate::specification::function_names::{CAS, DELETE, READ, WRITE};
-use crate::specification::{Function, Model};
+use crate::specification::{Function, InitialState, Model, Options};
 
 const PUT_IF_ABSENT: Function = Function::new(
     "put-if-absent",
@@ -25,6 +25,7 @@ const PUT_IF_ABSENT: Function = Function::new(
 pub(super) fn settle(
     history: &mut History,
     named: Option<&'static Model>,
+    options: &Options,
 ) -> Result<Option<&'static Model>, ModelMismatch> {
     let known = [READ, WRITE, CAS, DELETE, PUT_IF_ABSENT];
     let is_known = |f: &&str| known.iter().any(|it| it.is_called(f));
@@ -44,7 +45,7 @@ pub(super) fn settle(
     match finds_tags || is(tagged_register::MODEL) {
         true => {
             as_compare_and_set(history, &Value::Null, true)?;
-            complete_tags(history)?;
+            complete_tags(history, options)?;
         }
         false if is_counted => as_compare_and_set(history, &Value::Int(0), true)?,
         false => as_compare_and_set(history, &Value::Null, false)?,
@@ -100,9 +101,9 @@ fn has_tags(history: &History) -> bool {
         })
 }
 
-/// Gives a write that did not record its tag the one that reads show with its value, if no other write has that value. Otherwise
-/// any condition would pass after it.
-fn complete_tags(history: &mut History) -> Result<(), ModelMismatch> {
+/// Gives a write that did not record its tag the one that reads show with its value, if the key can't have had that value
+/// in another way. Otherwise a condition on a tag that nobody saw would pass after it.
+fn complete_tags(history: &mut History, options: &Options) -> Result<(), ModelMismatch> {
     let mut writers: FxHashMap<(Option<&Value>, &Value), Vec<OpId>> = FxHashMap::default();
     let mut tags = FxHashMap::default();
     for (id, it) in history.operations().enumerate() {
@@ -135,8 +136,9 @@ fn complete_tags(history: &mut History) -> Result<(), ModelMismatch> {
         else {
             continue;
         };
+        let is_only = || all.len() == 1 && !may_begin_as(options, it.key, value);
         match tagged_register::tag_made(&it) {
-            Value::Null => match tags.get(&(it.key, value)).filter(|_| all.len() == 1) {
+            Value::Null => match tags.get(&(it.key, value)).filter(|_| is_only()) {
                 Some(&tag) => completed.push((id, it.outcome, Value::pair(tag.clone(), value.clone()))),
                 None => untagged += u64::from(it.outcome == Outcome::Ok),
             },
@@ -152,13 +154,23 @@ fn complete_tags(history: &mut History) -> Result<(), ModelMismatch> {
     if untagged > 0 {
         let writes = counted(untagged, "write");
         history.doubts.push(format!(
-            "the tag of {writes} is not known, so any condition passes there"
+            "the tag of {writes} is not known, so a condition on a tag that no other value has passes there"
         ));
     }
     for (id, outcome, result) in completed {
         history.restate(id, outcome, &result)?;
     }
     Ok(())
+}
+
+/// Whether the key may have held this value before the history began.
+fn may_begin_as(options: &Options, key: Option<&Value>, value: &Value) -> bool {
+    let initial = match (&options.before, key) {
+        (InitialState::Any, _) => return true,
+        (InitialState::Each(each), Some(key)) => each.get(key).unwrap_or(&options.initial),
+        _ => &options.initial,
+    };
+    initial == value && !initial.is_null()
 }
 
 /// `absent` is what a compare-and-set expects of a missing key. With `has_versions`, a result is the version that was made.

@@ -176,7 +176,7 @@ fn normalise(
     let named = model;
     let place = notes.len();
     non_register_detection::transactions(&mut history, named, options, &mut notes)?;
-    let shown = conditional_writes::settle(&mut history, named)?;
+    let shown = conditional_writes::settle(&mut history, named, options)?;
     not_found_results::deletes(&mut history, shown, options, &mut notes)?;
     let shown = non_register_detection::versions(&mut history, shown)?;
     let mut model = model_choice::choose(&history, shown, options)?;

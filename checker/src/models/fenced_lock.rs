@@ -37,7 +37,7 @@ pub(crate) const MODEL: Model = Model {
 };
 
 /// Release with a token, and by the process that acquired.
-const RELEASE_TOKEN: &str = "release token";
+pub(crate) const RELEASE_TOKEN: &str = "release token";
 const RELEASE_OWN: &str = "release";
 
 /// Its state is `[last]` when it is free, all tokens so far being at most `last`; `[last, holder]` when it is held

@@ -69,6 +69,7 @@ pub(super) fn last_mentions<'a>(
 }
 
 /// What the options mean for one object: its initial state, and how to read `fail` and null.
+#[derive(Clone)]
 pub(super) struct Setup {
     initial: Value,
     /// Why `initial` in the options is no state of this model.

@@ -28,6 +28,7 @@ mod register_common;
 pub(crate) mod semaphore;
 pub(crate) mod set;
 pub(crate) mod stack;
+pub(crate) mod tag_owners;
 pub(crate) mod tagged_register;
 pub(crate) mod transaction;
 pub(crate) mod transaction_initial_state;

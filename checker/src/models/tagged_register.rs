@@ -7,13 +7,19 @@
 //! | `cas` | `[tag, value]`: writes the value if the tag is still this one. With a null tag: if there is no value; with `*`: if there is one | as `write`; false: it was refused, as by a `fail` |
 //! | `delete` | anything | anything; false: it did nothing |
 //!
-//! Tags are only compared: they need not grow, and may come again. A tag of 0 or `""` counts as null. After a write whose tag is
-//! not known, any tag may be the current one. Initially there is no value; `initial` may give one. A `fail` did nothing; a failed
-//! `cas` that recorded in `observed` what it saw counts as a read, and if `fail` means "observed", any failed `cas` found another tag.
+//! Tags are only compared: they need not grow, and may come again. A tag of 0 or `""` counts as null. A write whose tag is not
+//! known may have made any tag, except one that the key's history shows with another value. Even that is allowed if it shows
+//! some tag with two values, or if tags are numbers that may start again after a delete.
+//!
+//! Initially there is no value; `initial` may give one. A `fail` did nothing; a failed `cas` that recorded in `observed` what it
+//! saw counts as a read, and if `fail` means "observed", any failed `cas` found another tag.
+
+use std::sync::Arc;
 
 use partita_history::{Operation, Outcome, Value};
 
-use super::helpers::{Setup, class, common_methods, false_as_fail, function, wrong};
+use super::helpers::{Setup, class, common_methods, false_as_fail, function, last_need, wrong};
+use super::tag_owners::{Change, Owners};
 use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{FailMeaning, Function, Model, NilReads, OpClass, Specification, function_names};
 
@@ -24,7 +30,7 @@ pub(crate) const MODEL: Model = Model {
         let setup = Setup::new("tagged-register", options, Value::Null, "a value", |initial| {
             Some(Value::pair(Value::Null, initial.clone()))
         });
-        Box::new(TaggedRegister(setup))
+        Box::new(TaggedRegister(setup, Arc::default()))
     },
 };
 
@@ -33,7 +39,7 @@ const WRITE: &str = "write";
 pub(crate) const CAS: &str = "cas";
 const DELETE: &str = "delete";
 /// It found another tag than this one.
-const DIFFERS: &str = "differs";
+pub(crate) const DIFFERS: &str = "differs";
 const FUNCTIONS: &[Function] = &[
     function_names::READ,
     function_names::WRITE,
@@ -42,7 +48,16 @@ const FUNCTIONS: &[Function] = &[
 ];
 
 /// Its state is null, or `[tag, value]` with a null tag if that is not known.
-struct TaggedRegister(Setup);
+struct TaggedRegister(Setup, Arc<Owners>);
+
+/// A state without copies: the tag and the value, unless there is none.
+pub(crate) type Held<'a> = Option<(&'a Value, &'a Value)>;
+
+/// What this specification knows of its tags.
+pub(crate) fn owners(specification: &dyn Specification) -> Option<Arc<Owners>> {
+    let tagged = specification.as_any().downcast_ref::<TaggedRegister>()?;
+    Some(Arc::clone(&tagged.1))
+}
 
 fn tag(given: &Value) -> Value {
     match *given == Value::Int(0) || *given == Value::from("") {
@@ -65,39 +80,92 @@ pub(crate) fn tag_made(operation: &Operation) -> Value {
 }
 
 /// What a change leaves, whatever was there; none for an observer.
-pub(crate) fn state_after(class: &OpClass) -> Option<Value> {
-    let value = match class.action {
-        WRITE => &class.argument,
-        CAS => class.argument.as_pair()?.1,
-        DELETE => return Some(Value::Null),
-        _ => return None,
-    };
-    Some(Value::pair(class.result.clone(), value.clone()))
+pub(crate) fn left(class: &OpClass) -> Option<Held<'_>> {
+    match class.action {
+        WRITE => Some(Some((&class.result, &class.argument))),
+        CAS => Some(Some((&class.result, class.argument.as_pair()?.1))),
+        DELETE => Some(None),
+        _ => None,
+    }
 }
 
-/// The state after an operation; none if it is impossible.
-pub(crate) fn next_state(state: &Value, class: &OpClass) -> Option<Value> {
-    let held = state.as_pair();
+/// The same as a state.
+pub(crate) fn state_after(class: &OpClass) -> Option<Value> {
+    let state = |(tag, value): (&Value, &Value)| Value::pair(tag.clone(), value.clone());
+    Some(left(class)?.map_or(Value::Null, state))
+}
+
+/// The tag that a compare-and-set asks for, whether it is refused or not.
+pub(crate) fn condition(class: &OpClass) -> Option<&Value> {
+    match class.action {
+        CAS => Some(class.argument.as_pair()?.0),
+        DIFFERS => Some(&class.argument),
+        _ => None,
+    }
+}
+
+/// Whether a condition only asks that there be a value.
+pub(crate) fn is_any(condition: &Value) -> bool {
+    matches!(condition, Value::Str(any) if any == "*")
+}
+
+/// Whether an operation is possible in a state.
+pub(crate) fn allows(owners: &Owners, held: Held<'_>, class: &OpClass) -> bool {
     // Whether the register has this tag; none if that is not known.
     let has = |wanted: &Value| match held {
-        _ if matches!(wanted, Value::Str(any) if any == "*") => Some(held.is_some()),
-        Some((Value::Null, _)) if !wanted.is_null() => None,
+        _ if is_any(wanted) => Some(held.is_some()),
+        Some((Value::Null, value)) if !wanted.is_null() => owners
+            .of(wanted)
+            .is_some_and(|owner| owner != value)
+            .then_some(false),
         Some((current, _)) => Some(!wanted.is_null() && current == wanted),
         None => Some(wanted.is_null()),
     };
-    let is_possible = match (class.action, class.result.as_pair()) {
+    match (class.action, class.result.as_pair()) {
         (WRITE | DELETE, _) => true,
-        (CAS, _) => has(class.argument.as_pair()?.0) != Some(false),
+        (CAS, _) => condition(class).is_some_and(|wanted| has(wanted) != Some(false)),
         (DIFFERS, _) => has(&class.argument) != Some(true),
         (_, None) => held.is_none(),
         (_, Some((seen, value))) => {
             held.is_some_and(|(_, held)| held == value) && (seen.is_null() || has(seen) != Some(false))
         }
-    };
-    is_possible.then(|| state_after(class).unwrap_or_else(|| state.clone()))
+    }
+}
+
+/// Something about a state that an operation may depend on.
+#[derive(PartialEq, Eq, Hash)]
+enum Trait<'a> {
+    Absent,
+    Present,
+    Value(&'a Value),
+    Tag(&'a Value),
+    UnknownTag,
+}
+
+fn leaves(class: &OpClass) -> Vec<Trait<'_>> {
+    match left(class) {
+        Some(Some((Value::Null, value))) => vec![Trait::Present, Trait::Value(value), Trait::UnknownTag],
+        Some(Some((tag, value))) => vec![Trait::Present, Trait::Value(value), Trait::Tag(tag)],
+        Some(None) => vec![Trait::Absent],
+        None => Vec::new(),
+    }
 }
 
 impl TaggedRegister {
+    /// A state in which the operation is possible has one of these, unless it is refused or has no condition.
+    fn needs<'a>(&'a self, class: &'a OpClass) -> Vec<Trait<'a>> {
+        match (class.action, condition(class)) {
+            (READ, _) => vec![(class.result.as_pair()).map_or(Trait::Absent, |(_, it)| Trait::Value(it))],
+            (CAS, Some(Value::Null)) => vec![Trait::Absent],
+            (CAS, Some(any)) if is_any(any) => vec![Trait::Present],
+            (CAS, Some(tag)) => vec![
+                Trait::Tag(tag),
+                self.1.of(tag).map_or(Trait::UnknownTag, Trait::Value),
+            ],
+            _ => Vec::new(),
+        }
+    }
+
     fn classify_read(&self, seen: &Value) -> Result<Option<OpClass>, String> {
         let found = match (seen, seen.as_pair()) {
             (Value::Null, _) | (_, Some((_, Value::Null))) if self.0.nil_reads == NilReads::Any => {
@@ -158,7 +226,48 @@ impl Specification for TaggedRegister {
     }
 
     fn step(&self, state: &Value, class: &OpClass) -> Option<Value> {
-        next_state(state, class)
+        allows(&self.1, state.as_pair(), class).then(|| state_after(class).unwrap_or_else(|| state.clone()))
+    }
+
+    fn informed_by(
+        &self,
+        operations: &mut dyn Iterator<Item = Operation<'_>>,
+    ) -> Option<Box<dyn Specification>> {
+        let classified =
+            |it: Operation<'_>| Some((self.classify(&it).ok()??, it.invoked.position, it.deadline()));
+        let all = Vec::from_iter(operations.filter_map(classified));
+        let changes = all.iter().filter_map(|(class, invoked, deadline)| {
+            Some(Change {
+                tag: left(class)?.map(|(tag, _)| tag),
+                invoked: *invoked,
+                deadline: *deadline,
+            })
+        });
+        let changes = Vec::from_iter(changes);
+        if self.initial().is_null() && changes.iter().all(|it| !it.tag.is_some_and(Value::is_null)) {
+            return None;
+        }
+        let states = all
+            .iter()
+            .filter_map(|(class, ..)| left(class).unwrap_or_else(|| class.result.as_pair()));
+        let owners = Owners::new(states, &changes)?;
+        Some(Box::new(TaggedRegister(self.0.clone(), Arc::new(owners))))
+    }
+
+    fn blind(&self, given: &OpClass) -> Option<OpClass> {
+        let (made, value) = left(given).filter(|_| given.action == CAS)??;
+        Some(class(WRITE, value.clone(), made.clone()))
+    }
+
+    /// As for a plain register: until the next change, only who depends on the state can tell that a change was made.
+    fn last_use(&self, completed: &[&OpClass], crashed: &[&OpClass]) -> Vec<Option<usize>> {
+        let last_refusal = completed.iter().rposition(|class| class.action == DIFFERS);
+        last_need(
+            (completed, crashed),
+            |class| self.needs(class),
+            leaves,
+            last_refusal,
+        )
     }
 
     fn describe(&self, operation: &Operation) -> String {

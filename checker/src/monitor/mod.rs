@@ -8,6 +8,7 @@
 
 pub(crate) mod collection;
 pub(crate) mod counter;
+pub(crate) mod frontier;
 pub(crate) mod grow_only;
 pub(crate) mod kv;
 mod list_with_duplicates;

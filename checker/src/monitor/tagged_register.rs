@@ -1,97 +1,212 @@
-//! A register with opaque tags, judged by its values (docs/algorithms.md, Tags).
+//! A register with opaque tags, judged as a plain register whose values are its states (docs/algorithms.md, Tags).
 //!
-//! After a write of unknown outcome any tag may be the current one, so no translation is exact. One that is too strict finds
-//! orders here, and one that is too lenient finds violations in `contradiction::tagged_register`.
+//! The translation allows all that the tags do, so a violation is real, and an order is replayed with the tags. Where a condition
+//! does not name one state, a second translation guesses which it means; that one can only find an order.
+
+use std::sync::Arc;
 
 use partita_history::Value;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::register::{self, INITIAL, NEVER, Operation, Step};
+use super::register::{INITIAL, NONE, Register, Step};
 use super::{Monitor, MonitorResult};
-use crate::models::tagged_register::{CAS, READ, next_state, state_after};
+use crate::models::tag_owners::Owners;
+use crate::models::tagged_register::{CAS, Held, READ, allows, condition, is_any, left, owners};
 use crate::specification::{OpClass, Specification};
 use crate::subhistory::{Classes, Entry, intern};
 
 const UNCLEAR: &str = "the tags do not show an order";
-
-/// What each class does to the value, where a compare-and-set expects the value that had its tag; and how many values there are.
-/// None for a refusal.
-pub(crate) fn steps(classes: &Classes, initial: &Value) -> (Vec<Option<Step>>, u32) {
-    let value_of = |state: &Value| state.as_pair().map(|(_, value)| value.clone());
-    let mut values = FxHashMap::from_iter([(value_of(initial), INITIAL)]);
-    let mut tagged = FxHashMap::default();
-    let mut number = |state: &Value| {
-        let number = intern(&mut values, value_of(state));
-        let tag = state.as_pair().map(|(tag, _)| tag.clone());
-        tagged.extend(tag.filter(|tag| !tag.is_null()).map(|tag| (tag, number)));
-        number
-    };
-    let step = |class: &OpClass| match state_after(class) {
-        Some(state) => Some(Step::Write(number(&state))),
-        None => (class.action == READ).then(|| Step::Read(number(&class.result))),
-    };
-    let mut steps: Vec<Option<Step>> = classes.iter().map(step).collect();
-    tagged.extend(values.get(&None).map(|&absent| (Value::Null, absent)));
-    for (step, class) in steps
-        .iter_mut()
-        .zip(classes.iter())
-        .filter(|(_, class)| class.action == CAS)
-    {
-        let from = class.argument.as_pair().and_then(|(tag, _)| tagged.get(tag));
-        if let (Some(&from), Some(Step::Write(to))) = (from, *step) {
-            *step = Some(if from == to {
-                Step::Write(to)
-            } else {
-                Step::Swap { from, to }
-            });
-        }
-    }
-    (steps, values.len() as u32)
-}
-
-/// Judges entries as the operations of a register; those without a step are left out.
-pub(crate) fn judge(entries: &[Entry], step: impl Fn(u32) -> Option<Step>, values: u32) -> MonitorResult {
-    let operation = |entry: &Entry| {
-        let step = step(entry.class);
-        Operation {
-            step: step.unwrap_or(Step::Never),
-            began: entry.invoked + 1,
-            ended: step.and(entry.deadline).map_or(NEVER, |deadline| deadline + 1),
-        }
-    };
-    register::judge(&entries.iter().map(operation).collect::<Vec<_>>(), values)
-}
+/// How many of the changes of one kind that may have met a condition go into a counterexample.
+const SOURCES_MAX: usize = 16;
 
 struct Tagged {
     classes: Vec<OpClass>,
     initial: Value,
-    steps: Vec<Option<Step>>,
-    values: u32,
+    owners: Arc<Owners>,
+    lenient: Register,
+    /// None if there is nothing to guess.
+    guessed: Option<Register>,
 }
 
-/// None if refusals count as observations.
+/// The state that an operation leaves or reads; none for a refusal.
+fn state(class: &OpClass) -> Option<Held<'_>> {
+    left(class).or_else(|| (class.action == READ).then(|| class.result.as_pair()))
+}
+
+/// The states, numbered.
+struct States<'a> {
+    /// The values that occur without a tag. Their states can't be told apart, so each has one.
+    untagged: FxHashSet<&'a Value>,
+    numbers: FxHashMap<Held<'a>, u32>,
+    /// The last state with each tag, and whether it is the only one.
+    with_tag: FxHashMap<&'a Value, (u32, bool)>,
+}
+
+impl<'a> States<'a> {
+    fn number(&mut self, held: Held<'a>) -> u32 {
+        let merged = held.map(|(tag, value)| match self.untagged.contains(value) {
+            true => (&Value::Null, value),
+            false => (tag, value),
+        });
+        let known = self.numbers.len();
+        let number = intern(&mut self.numbers, merged);
+        if let Some((tag, _)) = held.filter(|_| self.numbers.len() > known || merged != held) {
+            let (last, is_only) = self.with_tag.entry(tag).or_insert((number, true));
+            *is_only &= *last == number;
+            *last = number;
+        }
+        number
+    }
+}
+
+/// None if the specification is another one.
 pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> Option<Box<dyn Monitor>> {
-    let initial = specification.initial();
-    let (steps, values) = steps(classes, &initial);
-    steps.iter().all(Option::is_some).then(|| {
-        Box::new(Tagged {
-            classes: classes.iter().cloned().collect(),
-            initial,
-            steps,
-            values,
-        }) as Box<dyn Monitor>
-    })
+    let (initial, owners) = (specification.initial(), owners(specification)?);
+    let untagged = |states: fn(&OpClass) -> Option<Held<'_>>| {
+        let all = classes
+            .iter()
+            .filter_map(states)
+            .flatten()
+            .chain(initial.as_pair());
+        FxHashSet::from_iter(all.filter(|(tag, _)| tag.is_null()).map(|(_, value)| value))
+    };
+    let has_unknown_tags = !untagged(left).is_empty();
+    let mut states = States {
+        untagged: untagged(state),
+        numbers: FxHashMap::with_capacity_and_hasher(classes.len() / 2, Default::default()),
+        with_tag: FxHashMap::with_capacity_and_hasher(classes.len() / 2, Default::default()),
+    };
+    let first = states.number(initial.as_pair());
+    debug_assert_eq!(first, INITIAL);
+    let absent = states.number(None);
+    let own = Vec::from_iter(
+        classes
+            .iter()
+            .map(|it| state(it).map_or(NONE, |held| states.number(held))),
+    );
+    // A state that nothing leaves.
+    let nothing = states.numbers.len() as u32;
+    let mut is_merged = vec![false; nothing as usize + 1];
+    for value in &states.untagged {
+        is_merged[states.numbers[&Some((&Value::Null, *value))] as usize] = true;
+    }
+    let steps = |(class, &own): (&OpClass, &u32)| {
+        let Some(wanted) = condition(class) else {
+            let step = if class.action == READ {
+                Step::Read(own)
+            } else {
+                Step::Write(own)
+            };
+            return (step, step);
+        };
+        // The state that is meant, and whether no other will do.
+        let (from, is_certain) = match wanted {
+            Value::Null => (absent, true),
+            any if is_any(any) => {
+                let step = if own == NONE {
+                    Step::Read(absent)
+                } else {
+                    Step::Write(own)
+                };
+                return (step, step);
+            }
+            tag => {
+                let (from, is_only) = states.with_tag.get(tag).copied().unwrap_or((nothing, true));
+                (from, is_only && (!has_unknown_tags || owners.of(tag).is_some()))
+            }
+        };
+        match own {
+            // Whatever else has the tag, this state has it.
+            NONE if !is_merged[from as usize] => (Step::Differs(from), Step::Differs(from)),
+            NONE => (Step::Differs(nothing), Step::Differs(from)),
+            to if to == from => (Step::Write(to), Step::Write(to)),
+            to if is_certain => (Step::Swap { from, to }, Step::Swap { from, to }),
+            to if from == nothing => (Step::Write(to), Step::Write(to)),
+            to => (Step::Write(to), Step::Swap { from, to }),
+        }
+    };
+    let (lenient, guessed): (Vec<Step>, Vec<Step>) = classes.iter().zip(&own).map(steps).unzip();
+    let register = |steps| Register {
+        steps,
+        values: nothing + 1,
+    };
+    let guessed = (guessed != lenient).then(|| register(guessed));
+    Some(Box::new(Tagged {
+        classes: classes.iter().cloned().collect(),
+        initial: specification.initial(),
+        owners: Arc::clone(&owners),
+        lenient: register(lenient),
+        guessed,
+    }))
+}
+
+impl Tagged {
+    fn replays(&self, entries: &[Entry], order: &[u32]) -> bool {
+        let mut held = self.initial.as_pair();
+        order.iter().all(|&at| {
+            let class = &self.classes[entries[at as usize].class as usize];
+            let before = held;
+            held = left(class).unwrap_or(before);
+            allows(&self.owners, before, class)
+        })
+    }
+
+    /// Adds the last changes that may have met the conditions which the translation dropped. Without them, a compare-and-set would be
+    /// wrong for another reason than in the whole history.
+    fn with_sources(&self, entries: &[Entry], mut core: Vec<u32>) -> Vec<u32> {
+        let class = |at: u32| &self.classes[entries[at as usize].class as usize];
+        let is_dropped = |&at: &u32| {
+            let step = self.lenient.steps[entries[at as usize].class as usize];
+            class(at).action == CAS && step.requires().is_none()
+        };
+        let mut work = Vec::from_iter(core.iter().copied().filter(is_dropped));
+        if work.is_empty() {
+            return core;
+        }
+        // By the tag that they leave: null if it is not known, and none for a delete.
+        let mut changes: FxHashMap<Option<&Value>, Vec<u32>> = FxHashMap::default();
+        let mut writes = Vec::new();
+        for at in 0..entries.len() as u32 {
+            let Some(held) = left(class(at)) else { continue };
+            changes.entry(held.map(|(tag, _)| tag)).or_default().push(at);
+            writes.extend(held.map(|_| at));
+        }
+        let leaving = |tag| changes.get(&tag).map_or(&[][..], Vec::as_slice);
+        let mut is_in = FxHashSet::from_iter(core.iter().copied());
+        while let Some(at) = work.pop() {
+            let lists = match condition(class(at)) {
+                None => continue,
+                Some(Value::Null) => [leaving(None), &[]],
+                Some(any) if is_any(any) => [&writes[..], &[]],
+                Some(tag) => [leaving(Some(tag)), leaving(Some(&Value::Null))],
+            };
+            let end = entries[at as usize].deadline.unwrap_or(u32::MAX);
+            for list in lists {
+                let begun = &list[..list.partition_point(|&it| entries[it as usize].invoked <= end)];
+                let last = begun.iter().rev().take(SOURCES_MAX).copied();
+                let meets =
+                    |&it: &u32| left(class(it)).is_some_and(|held| allows(&self.owners, held, class(at)));
+                let new = Vec::from_iter(last.filter(meets).filter(|&it| is_in.insert(it)));
+                core.extend(&new);
+                work.extend(new);
+            }
+        }
+        core.sort_unstable();
+        core
+    }
 }
 
 impl Monitor for Tagged {
     fn judge(&self, entries: &[Entry]) -> MonitorResult {
-        let step =
-            |state: Value, &at: &u32| next_state(&state, &self.classes[entries[at as usize].class as usize]);
-        match judge(entries, |class| self.steps[class as usize], self.values) {
-            MonitorResult::Pass(order) if order.iter().try_fold(self.initial.clone(), step).is_some() => {
-                MonitorResult::Pass(order)
-            }
-            _ => MonitorResult::NotApplicable(UNCLEAR),
+        match self.lenient.judge(entries) {
+            MonitorResult::Pass(order) if self.replays(entries, &order) => MonitorResult::Pass(order),
+            MonitorResult::Fail(core) => MonitorResult::Fail(self.with_sources(entries, core)),
+            _ => match self.guessed.as_ref().map(|guessed| guessed.judge(entries)) {
+                Some(MonitorResult::Pass(order)) if self.replays(entries, &order) => {
+                    MonitorResult::Pass(order)
+                }
+                _ => MonitorResult::NotApplicable(UNCLEAR),
+            },
         }
     }
 }

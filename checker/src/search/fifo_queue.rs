@@ -10,16 +10,21 @@
 //!   does, if that is later. Earlier is never worse, but for what finds the queue empty: that is a moment which all that
 //!   goes in later comes after.
 //! - An item that was put in by an operation of unknown outcome matters until the last operation that names it ends.
+//!   Several of those with one item are only counted.
 //! - Of operations that do the same the first one is used first, if it also ends first. A removal of unknown outcome takes
 //!   whatever is at the front.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::Value;
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::crashed_operations_used::Usages;
 use super::hash_table::GrowingMap;
 use super::history_layout::Layout;
 use super::{Budget, SearchResult};
 use crate::models::queue_and_stack_common::{self, Effect};
+use crate::monitor::frontier::Frontier;
 use crate::subhistory::{Subhistory, intern};
 
 /// No item.
@@ -28,9 +33,11 @@ const NONE: u32 = u32::MAX;
 const SLOTS_MAX: u32 = 128;
 /// How many times the operations may be listed as open, on average and besides.
 const LISTED: (usize, usize) = (64, 1 << 20);
+/// How many operations are tried in all other orders before one of unknown outcome is used.
+const UNKNOWN_COST: i64 = 11;
 
 /// What an operation does at its end of the queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum QueueOp {
     Put(u32),
     Take(u32),
@@ -88,7 +95,7 @@ impl End {
         let (listed, besides) = LISTED;
         let listed_max = listed * end.operations.len() + besides;
         let (mut free, mut slots, mut begun) = (Vec::new(), 0, 0);
-        let mut open: std::collections::BTreeSet<u32> = std::collections::BTreeSet::new();
+        let mut open: BTreeSet<u32> = BTreeSet::new();
         for i in 0..end.operations.len() as u32 {
             let deadline = end.operations[i as usize].deadline;
             while let Some(&next) = by_invocation.get(begun)
@@ -198,6 +205,8 @@ struct Configuration {
     /// How many of the first contents came to the front.
     initial: u32,
     removals: u32,
+    /// How many of each of [`Queue::spare_puts`] are used, as a number of [`Usages`].
+    spare_puts: u32,
 }
 
 /// An operation takes effect.
@@ -219,10 +228,11 @@ impl Operation {
     }
 }
 
-/// A configuration on the current path, what led to it, and what may come next.
-struct Frame {
+/// What led to a configuration that was visited.
+struct Step {
+    /// The step before; none for the first.
+    before: Option<u32>,
     events: Vec<Event>,
-    next: Vec<(Configuration, Vec<Event>)>,
 }
 
 struct Queue {
@@ -231,6 +241,8 @@ struct Queue {
     initial: Vec<u32>,
     /// The removals of unknown outcome, in the order of invocations.
     removals: Vec<(u32, u32)>,
+    /// For each item that several operations of unknown outcome put in, these in the same order. They take no slots.
+    spare_puts: Vec<Vec<Operation>>,
 }
 
 /// Searches, if not too many operations are open at a time; returns the number of configurations
@@ -246,44 +258,46 @@ pub(crate) fn search(
         ..Configuration::default()
     };
     let mut seen: GrowingMap<Configuration, ()> = GrowingMap::new();
-    let mut path: Vec<Frame> = Vec::new();
-    let (mut steps, mut visited, mut furthest) = (0, 0, 0);
-    let mut arrived = queue.settle(start, Vec::new());
-    let level = |furthest: u32| layout.levels.partition_point(|level| level.position < furthest);
-    loop {
-        if let Some((configuration, events)) = arrived {
-            furthest = furthest.max(queue.reached(&configuration));
-            if queue.outs.is_over(configuration.outs) {
-                let order = queue.order(&path, events, &configuration);
-                return Some((SearchResult::Linearizable(Some(order)), visited));
-            }
-            steps += 1;
-            let before = seen.len();
-            seen.get_or_default(configuration);
-            let is_new = seen.len() > before;
-            visited += u64::from(is_new);
-            let frame = (size_of::<Frame>() + 4 * size_of::<(Configuration, Vec<Event>)>()) as u64;
-            if budget.is_spent(steps, visited, || seen.bytes() + path.len() as u64 * frame) {
-                let level = level(furthest).min(layout.levels.len().saturating_sub(1));
-                return Some((SearchResult::Spent { level }, visited));
-            }
-            if is_new {
-                let mut next = queue.next(&configuration);
-                next.reverse();
-                path.push(Frame { events, next });
+    let (mut visited, mut frontier) = (Vec::<Step>::new(), Frontier::new(UNKNOWN_COST));
+    let (mut steps, mut furthest, mut usages) = (0, 0, Usages::new());
+    if let Some((start, events)) = queue.settle(start, Vec::new()) {
+        frontier.push(0, false, (start, Step { before: None, events }));
+    }
+    let level = |furthest: u32| {
+        let level = layout.levels.partition_point(|level| level.position < furthest);
+        level.min(layout.levels.len().saturating_sub(1))
+    };
+    while let Some((depth, (configuration, step))) = frontier.pop() {
+        furthest = furthest.max(queue.reached(&configuration));
+        if queue.outs.is_over(configuration.outs) {
+            let before = |step: &&Step| Some(&visited[step.before? as usize]);
+            let path = Vec::from_iter(std::iter::successors(Some(&step), before));
+            let order = queue.order(path.iter().rev().flat_map(|step| &step.events), &configuration);
+            return Some((SearchResult::Linearizable(Some(order)), seen.len() as u64));
+        }
+        steps += 1;
+        seen.get_or_default(configuration);
+        // A vector may have the double of its memory and the old one at a time.
+        let bytes = || {
+            let each = 3 * size_of::<Step>() + 4 * size_of::<Event>();
+            seen.bytes() + usages.bytes() + (visited.len() * each + 3 * frontier.bytes()) as u64
+        };
+        if budget.is_spent(steps, seen.len() as u64, bytes) {
+            let level = level(furthest);
+            return Some((SearchResult::Spent { level }, seen.len() as u64));
+        }
+        if seen.len() > visited.len() {
+            let before = Some(visited.len() as u32);
+            visited.push(step);
+            for (next, events) in queue.next(&configuration, &mut usages).into_iter().rev() {
+                let is_unknown = |event: &Event| ops.entries[event.entry as usize].deadline.is_none();
+                let (depth, uses_unknown) = (depth + events.len() as i64, events.iter().any(is_unknown));
+                frontier.push(depth, uses_unknown, (next, Step { before, events }));
             }
         }
-        arrived = loop {
-            let Some(frame) = path.last_mut() else {
-                let level = level(furthest).min(layout.levels.len().saturating_sub(1));
-                return Some((SearchResult::Violation { level }, visited));
-            };
-            match frame.next.pop() {
-                Some(next) => break Some(next),
-                None => drop(path.pop()),
-            }
-        };
     }
+    let level = level(furthest);
+    Some((SearchResult::Violation { level }, seen.len() as u64))
 }
 
 impl Queue {
@@ -340,7 +354,17 @@ impl Queue {
                 _ => outs.push(operation),
             }
         }
+        let mut by_item: BTreeMap<QueueOp, Vec<Operation>> = BTreeMap::new();
+        for put in puts.iter().filter(|put| put.may_never_happen) {
+            by_item.entry(put.does).or_default().push(*put);
+        }
+        by_item.retain(|_, same| same.len() > 1);
+        puts.retain(|put| !(put.may_never_happen && by_item.contains_key(&put.does)));
+        if by_item.len() > SLOTS_MAX as usize {
+            return None;
+        }
         Some(Queue {
+            spare_puts: by_item.into_values().collect(),
             puts: End::new(puts)?,
             outs: End::new(outs)?,
             initial,
@@ -387,7 +411,7 @@ impl Queue {
     }
 
     /// What may come next, the likeliest first.
-    fn next(&self, configuration: &Configuration) -> Vec<(Configuration, Vec<Event>)> {
+    fn next(&self, configuration: &Configuration, usages: &mut Usages) -> Vec<(Configuration, Vec<Event>)> {
         let mut next = Vec::new();
         let mut add = |configuration, events: Vec<Event>| next.extend(self.settle(configuration, events));
         let outs = |is_meant: &dyn Fn(QueueOp) -> bool| {
@@ -444,19 +468,32 @@ impl Queue {
             };
             let is_wanted =
                 |operation: &Operation| matches!(operation.does, QueueOp::Put(item) if is_wanted(item));
-            for operation in self.puts.choices(configuration.puts, is_wanted) {
+            let mut put = |operation: &Operation, puts, spare_puts| {
                 let QueueOp::Put(item) = operation.does else {
-                    continue;
+                    return;
                 };
                 let at = configuration.put_at.max(operation.invoked);
                 let after = Configuration {
-                    puts: configuration.puts.with(&operation),
+                    puts,
+                    spare_puts,
                     put_at: at,
                     out_at: configuration.out_at.max(at),
                     front: item,
                     ..*configuration
                 };
                 add(after, vec![operation.at(at)]);
+            };
+            let Configuration { puts, spare_puts, .. } = *configuration;
+            for operation in self.puts.choices(puts, is_wanted) {
+                put(&operation, puts.with(&operation), spare_puts);
+            }
+            for (kind, same) in (0..).zip(&self.spare_puts) {
+                if let Some(operation) = same.get(usages.count(spare_puts, kind) as usize)
+                    && operation.invoked <= self.reached(configuration)
+                    && is_wanted(operation)
+                {
+                    put(operation, puts, usages.add(spare_puts, kind));
+                }
             }
             for operation in outs(&|does| does == QueueOp::FindNothing) {
                 let at = configuration
@@ -489,11 +526,11 @@ impl Queue {
     }
 
     /// All operations in order: by time, those that put something in first, unless the queue was found empty in between.
-    fn order(&self, path: &[Frame], last: Vec<Event>, end: &Configuration) -> Vec<u32> {
+    fn order<'e>(&self, events: impl Iterator<Item = &'e Event>, end: &Configuration) -> Vec<u32> {
         let mut used = FxHashSet::default();
         let mut times_empty = 0;
         let mut order: Vec<(u32, u32, bool, usize, u32)> = Vec::new();
-        for event in path.iter().flat_map(|frame| &frame.events).chain(&last) {
+        for event in events {
             let is_put = matches!(event.does, Some(QueueOp::Put(_)));
             used.insert(event.entry);
             order.push((times_empty, event.at, !is_put, order.len(), event.entry));

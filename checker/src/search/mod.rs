@@ -11,6 +11,7 @@ mod hash_table;
 pub(crate) mod history_layout;
 pub(crate) mod kv;
 mod register_pruning;
+pub(crate) mod register_sources;
 pub(crate) mod set;
 mod transition_cache;
 

@@ -153,6 +153,16 @@ pub trait Specification: Typed + Send + Sync {
         None
     }
 
+    /// A stricter specification for the object that has just these operations, if they rule out what this one must allow.
+    #[doc(hidden)]
+    fn informed_by(
+        &self,
+        operations: &mut dyn Iterator<Item = Operation<'_>>,
+    ) -> Option<Box<dyn Specification>> {
+        let _ = operations;
+        None
+    }
+
     /// The class of an operation; none if its outcome says nothing about the object (a read that crashed, a write that
     /// certainly failed). Classify a change with unknown outcome as if it had succeeded.
     ///

@@ -11,22 +11,23 @@ use crate::{Verdict, check_with_witness, verify};
 
 const OPERATIONS: u64 = 4_000;
 
-/// About eight operations are open at a time, and every fiftieth times out. `act` makes each take effect.
+/// About `open` operations are open at a time, and one in `every` times out. `act` makes each take effect.
 fn verdict(
     model: &str,
+    (open, every): (u64, u64),
     mut act: impl FnMut(&mut ChaCha8Rng, u64) -> (&'static str, Value, Value),
 ) -> Verdict {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     let calls = (1..=OPERATIONS).map(|number| {
         let (f, argument, result) = act(&mut rng, number);
-        let now = 100 + 10 * number;
+        let now = 10 * (open + number);
         let call = Call::new(
             number,
-            now - rng.random_range(1..80)..now + rng.random_range(1..80),
+            now - rng.random_range(1..10 * open)..now + rng.random_range(1..10 * open),
             f,
             argument,
         );
-        if number % 50 == 7 {
+        if number % every == 7 {
             call.unknown()
         } else {
             call.returned(result)
@@ -49,7 +50,7 @@ fn verdict(
 fn a_tagged_register_is_decided_with_or_without_a_stale_read() {
     for (stale_at, expected) in [(0, Verdict::Valid), (OPERATIONS - 10, Verdict::Invalid)] {
         let mut past = vec![Value::Null];
-        let found = verdict("tagged-register", |rng, number| {
+        let found = verdict("tagged-register", (8, 50), |rng, number| {
             let (now, tag) = (past[past.len() - 1].clone(), Value::Str(format!("t{number}")));
             let (kind, value) = (rng.random_range(0..4), Value::Int(number as i64));
             if number == stale_at || kind < 2 {
@@ -71,9 +72,69 @@ fn a_tagged_register_is_decided_with_or_without_a_stale_read() {
 }
 
 #[test]
+fn a_register_with_repeated_values_and_many_clients_is_decided_by_guessing_sources() {
+    let mut held = Value::Null;
+    let found = verdict("cas-register", (70, 50), |rng, number| {
+        let (before, new) = (held.clone(), Value::Int(rng.random_range(0..50)));
+        if rng.random_bool(0.5) {
+            return ("read", Value::Null, before);
+        }
+        held = new.clone();
+        match number % 40 {
+            0 => ("cas", Value::pair(before, new), Value::Null),
+            _ => ("write", new, Value::Null),
+        }
+    });
+    assert_eq!(found, Verdict::Valid);
+}
+
+/// More enqueues time out than the search has slots, and most of them never happen.
+#[test]
+fn a_queue_with_repeated_items_and_many_timeouts_is_decided() {
+    let mut queue = std::collections::VecDeque::new();
+    let found = verdict("fifo-queue", (8, 10), |rng, number| {
+        let happens = number % 10 != 7 || rng.random_bool(0.3);
+        if rng.random_bool(0.5) {
+            let taken = happens.then(|| queue.pop_front()).flatten();
+            return ("dequeue", Value::Null, taken.unwrap_or_default());
+        }
+        let item = Value::Int(rng.random_range(0..5));
+        queue.extend(happens.then(|| item.clone()));
+        ("enqueue", item, Value::Null)
+    });
+    assert_eq!(found, Verdict::Valid);
+}
+
+#[test]
+fn a_token_that_comes_again_after_many_timeouts_is_shown_by_two_holders() {
+    let mut calls = Vec::new();
+    for token in 1..=2_000 {
+        let (now, given) = (10 * token, if token == 1_500 { 1_470 } else { token as i64 });
+        let acquire = Call::new(token, now..now + 1, "acquire", Value::Null);
+        calls.push(if token % 7 == 3 {
+            acquire.unknown()
+        } else {
+            acquire.returned(given)
+        });
+        calls.push(Call::new(0, now + 2..now + 3, "release", given));
+    }
+    let (history, model) = (
+        History::from_calls(calls).unwrap(),
+        Model::by_name("fenced-lock").unwrap(),
+    );
+    let analysis = crate::check(&history, model, &Options::default(), &|| false).unwrap();
+    let anomaly = &analysis.anomalies[0];
+    assert!(
+        anomaly.name.starts_with("fencing token") && anomaly.confirmed,
+        "{anomaly:?}"
+    );
+    assert_eq!(anomaly.operations.len(), 3);
+}
+
+#[test]
 fn the_elements_of_a_set_are_searched_apart() {
     let mut has = [false; 20];
-    let found = verdict("set", |rng, _| {
+    let found = verdict("set", (8, 50), |rng, _| {
         let element = rng.random_range(0..has.len());
         let f = ["contains", "add", "remove"][rng.random_range(0..3)];
         let result = if f == "contains" {

@@ -3,6 +3,7 @@
 mod collections;
 mod corpora;
 mod custom_generator;
+mod deletes;
 mod differential;
 mod eventual;
 mod explanations;
@@ -21,10 +22,13 @@ mod simple_cases;
 mod strings;
 mod sweeps;
 mod sweeps_long;
+mod tags;
+
+use partita_history::History;
 
 use crate::engine::Algorithms;
 use crate::registry::{self, ALL, Registration};
-use crate::specification::{Engine, Model, Specification};
+use crate::specification::{Engine, Model, Options, Specification};
 
 /// Somewhat more random histories than the mutation tests ask for (checker/README.md).
 pub(crate) const ENOUGH: u64 = 5_000;
@@ -41,6 +45,12 @@ pub(crate) fn histories(normally: u64) -> u64 {
 pub(crate) fn without_levels() -> impl Iterator<Item = &'static Model> + Clone {
     ALL.iter()
         .filter(|model| model.has_specification() && !model.has_levels())
+}
+
+/// The specification by which a history without keys is checked.
+pub(crate) fn specification(history: &History, model: &Model, options: &Options) -> Box<dyn Specification> {
+    let general = (model.specification)(options);
+    general.informed_by(&mut history.operations()).unwrap_or(general)
 }
 
 /// What the registry has for a built-in specification.

@@ -58,7 +58,7 @@ pub(super) fn compare(
     explain: bool,
     tally: &mut Tally,
 ) -> Result<(), String> {
-    let specification = (model.specification)(options);
+    let specification = super::specification(history, model, options);
     let object = object(history, &*specification);
     let expected = is_linearizable(&object, &object.entries);
     let monitor = object.monitor.as_ref().ok_or("no monitor")?;
@@ -293,6 +293,8 @@ fn a_monitor_alone_says_why_it_cannot_judge() {
 {"process":2,"type":"invoke","f":"write","value":1}
 {"process":1,"type":"ok","f":"write","value":1}
 {"process":2,"type":"ok","f":"write","value":1}
+{"process":1,"type":"invoke","f":"write","value":0}
+{"process":1,"type":"ok","f":"write","value":0}
 "#;
     let history = partita_history::jsonl::read(lines.as_bytes(), false).unwrap();
     let judge = |model: &str, engine, initial: i64| {
@@ -307,12 +309,12 @@ fn a_monitor_alone_says_why_it_cannot_judge() {
     assert_eq!(analysis.verdict, Verdict::Unknown);
     assert_eq!(
         analysis.reason,
-        "No monitor applies, because a value is written more than once, and no search was allowed."
+        "No monitor applies, because several values are written more than once, and no search was allowed."
     );
-    let analysis = judge("cas-register", Engine::Monitor, 1);
+    // One such value is what deletes leave.
     assert_eq!(
-        analysis.reason,
-        "No monitor applies, because the initial value is written again, and no search was allowed."
+        judge("cas-register", Engine::Monitor, 1).keys[0].verdict,
+        Verdict::Valid
     );
     for engine in [Engine::Auto, Engine::Search] {
         let analysis = judge("register", engine, 0);

@@ -400,12 +400,24 @@ fn opaque_versions_and_put_if_absent_need_no_script() {
             events(
                 &[
                     &tagged[..],
-                    &[("write", "3", "null"), ("cas", r#"["z",4]"#, r#""d""#)],
+                    &[("write", "3", "null"), ("cas", r#"["y",4]"#, r#""d""#)],
                 ]
                 .concat(),
             ),
             0,
             "weak",
+        ),
+        // That tag belongs to another value.
+        (
+            events(
+                &[
+                    &tagged[..],
+                    &[("write", "3", "null"), ("cas", r#"["z",4]"#, r#""d""#)],
+                ]
+                .concat(),
+            ),
+            1,
+            "it needs the tag \"z\"",
         ),
         // A compare-and-set of values that returns what it found.
         (

@@ -4,27 +4,25 @@ use super::version_chains::{Bound, Chains, at, successors, written};
 use super::version_predecessors::Versions;
 use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
 
-/// Puts them into an order of all other operations, each at the first place where it may be.
-pub(super) fn insert(
-    operations: &[Operation],
-    versions: &Versions,
-    chains: &Chains,
-    order: Vec<u32>,
-) -> Result<Vec<u32>, Failure> {
-    let refusals: Vec<Refusal> = (0..)
+/// In the order of their invocations.
+fn refusals(operations: &[Operation]) -> Vec<Refusal> {
+    (0..)
         .zip(operations)
         .filter(|(_, operation)| !operation.is_pending())
         .filter_map(|(i, operation)| match operation.step {
             Step::Differs(value) => Some(Refusal { operation: i, value }),
             _ => None,
         })
-        .collect();
+        .collect()
+}
+
+/// Puts them into an order of all other operations, each at the first place where it may be; none if one has no place.
+pub(super) fn insert(operations: &[Operation], order: Vec<u32>) -> Option<Vec<u32>> {
+    let refusals = refusals(operations);
     if refusals.is_empty() {
-        return Ok(order);
+        return Some(order);
     }
-    contradict(operations, versions, chains, &refusals)?;
-    let places = Places::new(operations, versions, chains, &order);
-    let gaps = places.choose(operations, &refusals)?;
+    let gaps = Places::new(operations, &order).choose(operations, &refusals)?;
     let mut placed: Vec<(usize, u32)> = gaps
         .into_iter()
         .zip(refusals.iter().map(|refusal| refusal.operation))
@@ -39,7 +37,7 @@ pub(super) fn insert(
         }
         complete.extend(next);
     }
-    Ok(complete)
+    Some(complete)
 }
 
 #[derive(Clone, Copy)]
@@ -50,15 +48,18 @@ struct Refusal {
 }
 
 /// Fails if some value was certainly there all the while that it was found missing.
-fn contradict(
+pub(super) fn contradict(
     operations: &[Operation],
     versions: &Versions,
     chains: &Chains,
-    refusals: &[Refusal],
 ) -> Result<(), Failure> {
+    let refusals = refusals(operations);
+    if refusals.is_empty() {
+        return Ok(());
+    }
     // For each value that was there, the moments between which it certainly was.
     let mut periods: Vec<(Bound, Bound)> = vec![((NEVER, 0), (BEGINNING, 0)); versions.len()];
-    for root in chains.roots() {
+    for root in chains.all().iter().map(|chain| chain.root) {
         let chain: Vec<u32> = successors(versions, root).collect();
         // It was there once something had ended that came after its write ...
         let mut first_end = (NEVER, root);
@@ -89,7 +90,7 @@ fn contradict(
         if since.0 < began && ended < until.0 {
             let bounds = [at(operations, since, false), at(operations, until, true)];
             let found = bounds.into_iter().flatten().chain([refusal.operation]);
-            let possible = breakers(operations, versions, *refusal);
+            let possible = breakers(operations, versions, refusal);
             return Err(Failure::Violation(found.chain(possible).collect()));
         }
     }
@@ -116,12 +117,12 @@ struct Places {
     begun: Vec<Time>,
     /// For each gap, when the first operation after it ended.
     ends: Vec<Time>,
-    /// For each value that was there, the first gap and the last in which it is.
-    held: Vec<Option<(usize, usize)>>,
+    /// For each gap, the value there, and the next gap with another one.
+    held: Vec<(u32, usize)>,
 }
 
 impl Places {
-    fn new(operations: &[Operation], versions: &Versions, chains: &Chains, order: &[u32]) -> Places {
+    fn new(operations: &[Operation], order: &[u32]) -> Places {
         let mut begun = vec![BEGINNING; order.len() + 1];
         let mut ends = vec![NEVER; order.len() + 1];
         for (gap, &i) in order.iter().enumerate() {
@@ -130,21 +131,20 @@ impl Places {
         for (gap, &i) in order.iter().enumerate().rev() {
             ends[gap] = ends[gap + 1].min(operations[i as usize].ended);
         }
-        let mut held = vec![None; versions.len()];
-        let mut gap = 0;
-        for value in chains.values(versions) {
-            let version = versions.get(value);
-            gap += usize::from(value != INITIAL);
-            let last = gap + version.reads as usize;
-            held[value as usize] = Some((gap, last));
-            gap = last;
+        let mut held = vec![(INITIAL, order.len() + 1); order.len() + 1];
+        for (gap, &i) in order.iter().enumerate() {
+            held[gap + 1].0 = operations[i as usize].step.produces().unwrap_or(held[gap].0);
+        }
+        for gap in (0..order.len()).rev() {
+            let (value, next) = held[gap + 1];
+            held[gap].1 = if value == held[gap].0 { next } else { gap + 1 };
         }
         Places { begun, ends, held }
     }
 
     /// A gap for each, none before that of one that ended before it began. (The refusals are in the order of
     /// their invocations; gaps found are in the same order only where they must be.)
-    fn choose(&self, operations: &[Operation], refusals: &[Refusal]) -> Result<Vec<usize>, Failure> {
+    fn choose(&self, operations: &[Operation], refusals: &[Refusal]) -> Option<Vec<usize>> {
         let mut gaps: Vec<usize> = Vec::with_capacity(refusals.len());
         let mut by_end: Vec<usize> = (0..refusals.len()).collect();
         by_end.sort_unstable_by_key(|&i| operations[refusals[i].operation as usize].ended);
@@ -158,18 +158,14 @@ impl Places {
                 over += 1;
             }
             let mut gap = self.ends.partition_point(|&end| end < began).max(least);
-            if let Some((first, last)) = self.held[refusal.value as usize]
-                && (first..=last).contains(&gap)
-            {
-                gap = last + 1;
+            if self.held[gap].0 == refusal.value {
+                gap = self.held[gap].1;
             }
-            if self.begun.get(gap).is_none_or(|&begun| begun > ended) {
-                return Err(Failure::NotApplicable(
-                    "refused compare-and-sets that did not say what they saw leave too many orders",
-                ));
+            if *self.begun.get(gap)? > ended {
+                return None;
             }
             gaps.push(gap);
         }
-        Ok(gaps)
+        Some(gaps)
     }
 }

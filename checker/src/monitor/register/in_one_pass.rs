@@ -23,6 +23,7 @@ pub(crate) fn linearization(
     };
     values.number(&specification.initial());
     let (mut operations, mut kept) = (Vec::with_capacity(ids.len()), Vec::with_capacity(ids.len()));
+    let mut repeated = None;
     for &id in ids {
         interruption.before(1).ok()?;
         let operation = history.row(id).operation();
@@ -34,9 +35,10 @@ pub(crate) fn linearization(
             continue;
         }
         let step = Step::of(specification.access(&class)?, |value| values.number(value));
-        // With repeated values, give up before much is wasted.
+        // With several repeated values, give up before much is wasted.
         if let Some(value) = step.produces()
             && std::mem::replace(&mut values.is_written[value as usize], true)
+            && *repeated.get_or_insert(value) != value
         {
             return None;
         }

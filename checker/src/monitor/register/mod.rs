@@ -1,5 +1,5 @@
-//! A register with reads, writes and compare-and-sets, every value written at most once (docs/algorithms.md,
-//! Registers, Compare-and-set, Refusals; after Gibbons and Korach, Testing shared memories, 1997).
+//! A register with reads, writes and compare-and-sets, all values but one written at most once (docs/algorithms.md,
+//! Registers, Compare-and-set, Deletes, Refusals; after Gibbons and Korach, Testing shared memories, 1997).
 //!
 //! Each written value is a *version*. A compare-and-set from u to v makes v the immediate successor of u, so that
 //! versions form *chains*, each begun by a plain write (or by the initial value). Nothing can come between the
@@ -8,11 +8,16 @@
 //! operation of A ends before one of B begins, and a linearization exists unless two chains must each precede
 //! the other, or a chain contradicts itself.
 //!
+//! The one value that may come again is what deletes leave. Chains then also need it or leave it, and a sweep orders them.
+//!
 //! A pending write that nothing completed depends on is left out. A refused compare-and-set of which only the
-//! refusal is known ("not u") makes the problem NP-complete. It is judged here if the linearization of all else
-//! happens to have room for it, or if u was certainly there all the while.
+//! refusal is known ("not u") makes the problem NP-complete. It is judged here if a short search finds an order of the
+//! chains that has room for it, or if u was certainly there all the while.
 
+mod block_search;
+mod blocks;
 mod counterexample;
+mod deletes;
 mod failed_cas;
 pub(crate) mod in_one_pass;
 pub(crate) mod version_chains;
@@ -23,7 +28,8 @@ use std::collections::BTreeMap;
 use partita_history::Value;
 use rustc_hash::FxHashMap;
 
-use self::version_chains::Chains;
+use self::blocks::{Block, Renamed};
+use self::version_chains::{Chains, successors};
 use self::version_predecessors::Versions;
 use super::{Failure, Monitor, MonitorResult};
 use crate::specification::{Access, Specification};
@@ -118,31 +124,86 @@ impl Operation {
 }
 
 /// Judges operations in the order of their invocations on values below `values`; returns a linearization.
-pub(super) fn judge(operations: &[Operation], values: u32) -> MonitorResult {
-    let versions = match Versions::new(operations, values) {
-        Ok(versions) => versions,
-        Err((versions, Failure::Violation(found))) => {
-            return MonitorResult::Fail(counterexample::closed(operations, &versions, found));
-        }
-        Err((_, Failure::NotApplicable(why))) => return MonitorResult::NotApplicable(why),
+pub(crate) fn judge(operations: &[Operation], values: u32) -> MonitorResult {
+    let absent = match blocks::absent(operations, values) {
+        Ok(absent) => absent,
+        Err(why) => return MonitorResult::NotApplicable(why),
     };
-    let found = Chains::new(operations, &versions).and_then(|chains| {
-        let order = chains.order(operations, &versions);
-        failed_cas::insert(operations, &versions, &chains, order)
-    });
-    match found {
+    let unique = (absent != NONE).then(|| blocks::with_unique_values(operations, values, absent));
+    let (unique, values) = unique
+        .as_ref()
+        .map_or((operations, values), |it| (&it.0[..], it.1));
+    let (versions, found) = match Versions::new(unique, values) {
+        Ok(versions) => (versions, Ok(())),
+        Err((versions, failure)) => (versions, Err(failure)),
+    };
+    let renamed = Renamed {
+        original: operations,
+        unique,
+        versions: &versions,
+        absent,
+    };
+    match found.and_then(|()| linearization(renamed)) {
         Ok(order) => MonitorResult::Pass(order),
-        Err(Failure::Violation(found)) => {
-            MonitorResult::Fail(counterexample::closed(operations, &versions, found))
-        }
+        Err(Failure::Violation(found)) => MonitorResult::Fail(counterexample::closed(renamed, found)),
         Err(Failure::NotApplicable(why)) => MonitorResult::NotApplicable(why),
     }
 }
 
+fn linearization(renamed: Renamed<'_>) -> Result<Vec<u32>, Failure> {
+    let Renamed {
+        original,
+        unique,
+        versions,
+        absent,
+    } = renamed;
+    let chains = Chains::new(unique, versions)?;
+    let values = match absent {
+        NONE => Some(chains.values(versions).collect()),
+        _ => with_deletes(renamed, &chains)?,
+    };
+    failed_cas::contradict(unique, versions, &chains)?;
+    let why = match values {
+        Some(_) => "refused compare-and-sets that did not say what they saw leave too many orders",
+        None => "conditional deletes of unknown outcome leave too many orders",
+    };
+    let complete =
+        |values: Vec<u32>| failed_cas::insert(original, version_chains::order(unique, versions, &values));
+    (values.and_then(complete))
+        .or_else(|| complete(block_search::versions(renamed, &chains)?).filter(|it| replays(original, it)))
+        .ok_or(Failure::NotApplicable(why))
+}
+
+/// Whether real time and the values allow this order.
+fn replays(operations: &[Operation], order: &[u32]) -> bool {
+    let (mut held, mut now) = (INITIAL, BEGINNING);
+    order.iter().all(|&i| {
+        let Operation { step, began, ended } = operations[i as usize];
+        let is_possible = step.requires().is_none_or(|it| it == held) && step != Step::Differs(held);
+        (held, now) = (step.produces().unwrap_or(held), now.max(began));
+        is_possible && now <= ended
+    })
+}
+
+/// The versions in order. A pending delete is taken to have no condition, so that a violation is real. None if the order needs that.
+fn with_deletes(renamed: Renamed<'_>, chains: &Chains) -> Result<Option<Vec<u32>>, Failure> {
+    let versions = renamed.versions;
+    let spare = renamed.spares().filter(Block::deletes);
+    let blocks = Vec::from_iter(renamed.blocks(chains).chain(spare));
+    let order = deletes::sweep(&blocks).map_err(|stuck| {
+        let starved = deletes::starved(&blocks, &stuck);
+        Failure::Violation(starved.iter().map(|it| versions.get(it.last).writer).collect())
+    })?;
+    let roots = order.iter().map(|&block| blocks[block as usize].root);
+    let values = Vec::from_iter(roots.flat_map(|root| successors(versions, root)));
+    let follows = |pair: &[u32]| [NONE, pair[0]].contains(&versions.get(pair[1]).predecessor);
+    Ok(values.windows(2).all(follows).then_some(values))
+}
+
 /// The operations' classes as steps.
-struct Register {
-    steps: Vec<Step>,
-    values: u32,
+pub(super) struct Register {
+    pub(super) steps: Vec<Step>,
+    pub(super) values: u32,
 }
 
 /// None if some class is no access to a single value.

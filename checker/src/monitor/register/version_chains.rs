@@ -8,13 +8,14 @@ pub(super) type Bound = (Time, u32);
 
 /// Versions that follow each other by compare-and-set.
 #[derive(Clone, Copy, Debug)]
-struct Chain {
-    /// Its first version.
-    root: u32,
+pub(super) struct Chain {
+    /// Its first version and its last.
+    pub(super) root: u32,
+    pub(super) last: u32,
     /// When its first operation ended.
-    first_end: Bound,
+    pub(super) first_end: Bound,
     /// When its last operation began.
-    last_begin: Bound,
+    pub(super) last_begin: Bound,
 }
 
 impl Chain {
@@ -97,35 +98,34 @@ impl Chains {
             .flat_map(|chain| successors(versions, chain.root))
     }
 
-    /// The first values of all chains.
-    pub(super) fn roots(&self) -> impl Iterator<Item = u32> {
-        self.chains.iter().map(|chain| chain.root)
+    pub(super) fn all(&self) -> &[Chain] {
+        &self.chains
     }
+}
 
-    /// The operations in order, apart from those that found "not u".
-    pub(super) fn order(&self, operations: &[Operation], versions: &Versions) -> Vec<u32> {
-        let mut order = Vec::with_capacity(operations.len());
-        // Where the next read of a value goes.
-        let mut next = vec![0; versions.len()];
-        for value in self.values(versions) {
-            let version = versions.get(value);
-            if version.writer != NONE {
-                order.push(version.writer);
-            }
-            next[value as usize] = order.len();
-            order.resize(order.len() + version.reads as usize, NONE);
+/// The operations in the order of these versions, apart from those that found "not u".
+pub(super) fn order(operations: &[Operation], versions: &Versions, values: &[u32]) -> Vec<u32> {
+    let mut order = Vec::with_capacity(operations.len());
+    // Where the next read of a value goes.
+    let mut next = vec![0; versions.len()];
+    for &value in values {
+        let version = versions.get(value);
+        if version.writer != NONE {
+            order.push(version.writer);
         }
-        for (i, operation) in (0..).zip(operations) {
-            if let Step::Read(value) = operation.step
-                && !operation.is_pending()
-            {
-                let next = &mut next[value as usize];
-                order[*next] = i;
-                *next += 1;
-            }
-        }
-        order
+        next[value as usize] = order.len();
+        order.resize(order.len() + version.reads as usize, NONE);
     }
+    for (i, operation) in (0..).zip(operations) {
+        if let Step::Read(value) = operation.step
+            && !operation.is_pending()
+        {
+            let next = &mut next[value as usize];
+            order[*next] = i;
+            *next += 1;
+        }
+    }
+    order
 }
 
 /// A value and what was swapped in for it, again and again.
@@ -141,6 +141,7 @@ pub(crate) fn successors(versions: &Versions, root: u32) -> impl Iterator<Item =
 fn walk(operations: &[Operation], versions: &Versions, root: u32) -> Result<(Chain, usize), Failure> {
     let mut chain = Chain {
         root,
+        last: root,
         first_end: (NEVER, root),
         last_begin: (BEGINNING, root),
     };
@@ -157,6 +158,7 @@ fn walk(operations: &[Operation], versions: &Versions, root: u32) -> Result<(Cha
             chain.last_begin = chain.last_begin.max((began, value));
             chain.first_end = chain.first_end.min((ended, value));
         }
+        chain.last = value;
         length += 1;
     }
     Ok((chain, length))

@@ -1,0 +1,136 @@
+//! Chains as blocks that need and leave a register absent or not (docs/algorithms.md, Deletes).
+//!
+//! One value may be written again and again. It is called *absent*, because that is mostly what it means.
+
+use super::version_chains::{Chains, written};
+use super::version_predecessors::Versions;
+use super::{INITIAL, NEVER, NONE, Operation, Step, Time};
+
+/// The value that is written more than once; the initial value counts as written. [`NONE`] if there is no such value.
+///
+/// # Errors
+/// When there are several.
+pub(super) fn absent(operations: &[Operation], values: u32) -> Result<u32, &'static str> {
+    let mut is_written = vec![false; values as usize];
+    is_written[INITIAL as usize] = true;
+    let mut absent = NONE;
+    for value in operations.iter().filter_map(|it| it.step.produces()) {
+        if std::mem::replace(&mut is_written[value as usize], true) && value != absent {
+            if absent != NONE {
+                return Err("several values are written more than once");
+            }
+            absent = value;
+        }
+    }
+    Ok(absent)
+}
+
+/// The same operations on unique values, and how many values there are then. What needs `absent` becomes a plain write, and what
+/// leaves or reads it writes a new value. That is linearizable if the original is.
+pub(super) fn with_unique_values(
+    operations: &[Operation],
+    values: u32,
+    absent: u32,
+) -> (Vec<Operation>, u32) {
+    let mut values = values;
+    let mut fresh = || {
+        values += 1;
+        values - 1
+    };
+    let rename = |operation: &Operation| {
+        let step = match operation.step {
+            Step::Read(value) | Step::Write(value) if value == absent => Step::Write(fresh()),
+            Step::Swap { from, to } if from == absent => Step::Write(to),
+            Step::Swap { from, to } if to == absent => Step::Swap { from, to: fresh() },
+            // A value that nothing writes.
+            Step::Differs(value) if value == absent => Step::Differs(fresh()),
+            step => step,
+        };
+        Operation { step, ..*operation }
+    };
+    (operations.iter().map(rename).collect(), values)
+}
+
+/// A register's operations in both forms, and the versions of the second.
+#[derive(Clone, Copy)]
+pub(super) struct Renamed<'a> {
+    pub(super) original: &'a [Operation],
+    pub(super) unique: &'a [Operation],
+    pub(super) versions: &'a Versions,
+    pub(super) absent: u32,
+}
+
+/// A chain, or a pending operation that nothing depends on.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Block {
+    /// Its first version and its last.
+    pub(super) root: u32,
+    pub(super) last: u32,
+    /// When its first operation ended; [`NEVER`] if it need not happen.
+    pub(super) first_end: Time,
+    /// When its last operation began.
+    pub(super) last_begin: Time,
+    pub(super) needs_absent: bool,
+    pub(super) leaves_absent: bool,
+}
+
+impl Block {
+    pub(super) fn is_forward(&self) -> bool {
+        self.first_end < self.last_begin
+    }
+
+    /// Whether it can make a register absent that was not.
+    pub(super) fn deletes(&self) -> bool {
+        self.leaves_absent && !self.needs_absent
+    }
+}
+
+impl Renamed<'_> {
+    fn writer(&self, value: u32) -> Option<Step> {
+        Some(self.original.get(self.versions.get(value).writer as usize)?.step)
+    }
+
+    pub(super) fn needs_absent(&self, value: u32) -> bool {
+        self.writer(value).and_then(Step::requires) == Some(self.absent)
+    }
+
+    /// Whether the register is absent after the operation that wrote this version.
+    pub(super) fn is_absent(&self, value: u32) -> bool {
+        self.writer(value).map_or(Some(value), Step::version) == Some(self.absent)
+    }
+
+    /// When the operation that wrote this version began, and when it ended.
+    pub(super) fn written(&self, value: u32) -> (Time, Time) {
+        written(self.unique, self.versions.get(value))
+    }
+
+    pub(super) fn blocks<'c>(&'c self, chains: &'c Chains) -> impl Iterator<Item = Block> + 'c {
+        chains.all().iter().map(|chain| Block {
+            root: chain.root,
+            last: chain.last,
+            first_end: chain.first_end.0,
+            last_begin: chain.last_begin.0,
+            needs_absent: self.needs_absent(chain.root),
+            leaves_absent: self.is_absent(chain.last),
+        })
+    }
+
+    /// The pending changes that nothing depends on, in the order of their invocations.
+    pub(super) fn spares(&self) -> impl Iterator<Item = Block> {
+        let pending = self.unique.iter().filter(|it| it.is_pending());
+        pending.filter_map(|operation| {
+            let value = operation
+                .step
+                .produces()
+                .filter(|&it| !self.versions.happened(it))?;
+            Some(Block {
+                root: value,
+                last: value,
+                first_end: NEVER,
+                last_begin: operation.began,
+                needs_absent: self.needs_absent(value),
+                leaves_absent: self.is_absent(value),
+            })
+        })
+    }
+}

@@ -1,0 +1,196 @@
+//! A special search for registers with repeated values and many clients (docs/algorithms.md, Guessing sources).
+//!
+//! If each operation is told which change it saw, values are unique, and the monitor decides. So sources are guessed, and where
+//! the monitor objects, one is guessed again. A wrong guess costs only its neighbourhood, where a depth-first search tries all orders
+//! of what is open. It can only find an order, so it takes turns with that search.
+
+use super::history_layout::Layout;
+use super::{Budget, SearchResult, Strategy};
+use crate::monitor::MonitorResult;
+use crate::monitor::register::{self, BEGINNING, INITIAL, NEVER, Operation, Step, Time};
+use crate::subhistory::Subhistory;
+
+/// With fewer open operations the depth-first search is as good.
+const SLOTS_MIN: usize = 24;
+/// The configurations of that search's first turn: a fixed number, and more for each operation.
+const FIRST_TURN: u64 = 50_000;
+const FIRST_TURN_EACH: u64 = 16;
+/// How many times as many in each further turn.
+const GROWTH: u64 = 8;
+/// The monitor takes as long for so many operations as the search for one configuration.
+const OPERATIONS_EACH: u64 = 16;
+/// Where a completed change may be the source, one of unknown outcome is tried once in so many times.
+const PENDING_ODDS: usize = 8;
+
+pub(crate) fn search(
+    layout: &Layout,
+    ops: Subhistory<'_>,
+    budget: Budget<'_>,
+) -> Option<(SearchResult, u64)> {
+    if layout.slots < SLOTS_MIN {
+        return None;
+    }
+    let (size, mut guess, mut visited) = (ops.entries.len() as u64, None, 0);
+    let mut turn = FIRST_TURN + FIRST_TURN_EACH * size;
+    loop {
+        let part = Budget {
+            configurations: turn.min(budget.configurations - visited),
+            ..budget
+        };
+        let (found, more) = super::run(Strategy::DepthFirst { foresight: true }, layout, ops, None, part);
+        visited += more;
+        if !matches!(found, SearchResult::Spent { .. }) {
+            return Some((found, visited));
+        }
+        let until = budget.configurations.min(visited + more / 2);
+        while visited < until
+            && !(budget.stop)()
+            && let Some(guess) = guess.get_or_insert_with(|| Guess::new(ops))
+        {
+            visited += size.div_ceil(OPERATIONS_EACH);
+            if let Some(order) = guess.judge_and_change() {
+                return Some((SearchResult::Linearizable(Some(order)), visited));
+            }
+        }
+        // The search ended for another reason than its turn.
+        if more <= turn || visited > budget.configurations {
+            return Some((found, visited));
+        }
+        turn = turn.saturating_mul(GROWTH);
+    }
+}
+
+/// A change: the version that it makes, when it began, and when it ended.
+type Source = (u32, Time, Time);
+
+/// The changes that leave one value, in the order of their invocations.
+#[derive(Clone, Default)]
+struct Sources {
+    /// Each with the last end so far.
+    completed: Vec<(Source, Time)>,
+    pending: Vec<Source>,
+}
+
+struct Guess {
+    /// Operation `i` makes version `i + 1`, and needs the version that is guessed.
+    operations: Vec<Operation>,
+    /// The value that each needs.
+    needs: Vec<Option<u32>>,
+    by_value: Vec<Sources>,
+    /// The ends of completed changes, ascending, each with the last beginning so far.
+    overwrites: Vec<(Time, Time)>,
+    dice: u64,
+}
+
+impl Guess {
+    /// None if there are refusals, which no source explains.
+    fn new(ops: Subhistory<'_>) -> Option<Guess> {
+        let (steps, values) = register::steps(ops.classes, ops.specification)?;
+        let mut this = Guess {
+            operations: Vec::new(),
+            needs: Vec::new(),
+            by_value: vec![Sources::default(); values as usize],
+            overwrites: Vec::new(),
+            dice: 1,
+        };
+        let initial = ((INITIAL, BEGINNING, BEGINNING), BEGINNING);
+        this.by_value[INITIAL as usize].completed.push(initial);
+        for (to, entry) in (1..).zip(ops.entries) {
+            let (began, ended) = (entry.invoked + 1, entry.deadline.map_or(NEVER, |end| end + 1));
+            let given = steps[entry.class as usize];
+            // Its own version stands for one that is not chosen yet.
+            let step = match given {
+                Step::Read(_) => Step::Read(to),
+                Step::Write(_) => Step::Write(to),
+                Step::Swap { .. } => Step::Swap { from: to, to },
+                Step::Differs(_) | Step::Never => return None,
+            };
+            this.operations.push(Operation { step, began, ended });
+            this.needs.push(given.requires());
+            let Some(value) = given.produces() else { continue };
+            let sources = &mut this.by_value[value as usize];
+            if ended == NEVER {
+                sources.pending.push((to, began, ended));
+            } else {
+                let last = sources
+                    .completed
+                    .last()
+                    .map_or(ended, |&(_, last)| last.max(ended));
+                sources.completed.push(((to, began, ended), last));
+                this.overwrites.push((ended, began));
+            }
+        }
+        this.overwrites.sort_unstable();
+        for at in 1..this.overwrites.len() {
+            this.overwrites[at].1 = this.overwrites[at].1.max(this.overwrites[at - 1].1);
+        }
+        for at in 0..this.operations.len() {
+            let Operation { began, ended, .. } = this.operations[at];
+            let until = if ended == NEVER { began } else { ended };
+            let overlap = |it: &&Source| i64::from(it.2.min(until)) - i64::from(it.1.max(began));
+            let (completed, pending) = this.candidates(at);
+            if let Some(&(version, ..)) = completed.iter().max_by_key(overlap).or(pending.last()) {
+                this.choose(at, version);
+            }
+        }
+        Some(this)
+    }
+
+    /// The completed changes and the pending ones that an operation may have seen.
+    fn candidates(&self, at: usize) -> (Vec<Source>, &[Source]) {
+        let Some(value) = self.needs[at] else {
+            return (Vec::new(), &[]);
+        };
+        let Operation { began, ended, .. } = self.operations[at];
+        let over = self.overwrites.partition_point(|&(end, _)| end < began);
+        let since = self.overwrites[..over]
+            .last()
+            .map_or(BEGINNING, |&(_, begin)| begin);
+        let Sources { completed, pending } = &self.by_value[value as usize];
+        let begun = &completed[..completed.partition_point(|(it, _)| it.1 <= ended)];
+        let recent = begun[begun.partition_point(|&(_, last)| last < since)..].iter();
+        (
+            recent.map(|&(it, _)| it).filter(|it| it.2 >= since).collect(),
+            &pending[..pending.partition_point(|it| it.1 <= ended)],
+        )
+    }
+
+    fn choose(&mut self, at: usize, version: u32) {
+        if let Step::Read(from) | Step::Swap { from, .. } = &mut self.operations[at].step {
+            *from = version;
+        }
+    }
+
+    fn below(&mut self, bound: usize) -> usize {
+        self.dice = self.dice.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1);
+        (self.dice >> 33) as usize % bound.max(1)
+    }
+
+    /// A linearization, if the guess has one. Otherwise one of the operations that contradict each other gets another source.
+    fn judge_and_change(&mut self) -> Option<Vec<u32>> {
+        let mut core = match register::judge(&self.operations, self.operations.len() as u32 + 1) {
+            MonitorResult::Pass(order) => return Some(order),
+            MonitorResult::Fail(core) => core,
+            MonitorResult::NotApplicable(_) => return None,
+        };
+        while !core.is_empty() {
+            let place = self.below(core.len());
+            let at = core.swap_remove(place) as usize;
+            let (prefers_pending, pick) = (self.below(PENDING_ODDS) == 0, self.below(usize::MAX));
+            let (completed, pending) = self.candidates(at);
+            let others = |sources: &[Source]| {
+                let versions = sources.iter().map(|it| it.0);
+                Vec::from_iter(versions.filter(|&it| Some(it) != self.operations[at].step.requires()))
+            };
+            let others = match prefers_pending && !pending.is_empty() || completed.is_empty() {
+                true => others(pending),
+                false => others(&completed),
+            };
+            if !others.is_empty() {
+                self.choose(at, others[pick % others.len()]);
+                break;
+            }
+        }
+        None
+    }
+}
