@@ -13,7 +13,7 @@ use partita_history::{History, Outcome, Value};
 
 use self::evidence::Evidence;
 use super::differential::UNLIMITED;
-use super::{algorithms, histories, registration, without_levels};
+use super::{algorithms, histories, registration, specification, without_levels};
 use crate::engine::Object;
 use crate::engine::one_key::{self, KeyOutcome};
 use crate::explain::anomaly_builder;
@@ -187,7 +187,7 @@ fn verify_all(
     options: &Options,
     story: Option<&Story>,
 ) -> Result<(), String> {
-    let specification = (model.specification)(options);
+    let specification = specification(history, model, options);
     let result = whole_result(history, model, options);
     for anomaly in &result.0.anomalies {
         let verified =
@@ -225,9 +225,8 @@ fn every_claim_is_true_and_none_contradicts_another() {
     for model in without_levels() {
         let first_wrong = (0..histories(2_000)).find_map(|seed| {
             let options = options(model.name, seed);
-            let specification = (model.specification)(&options);
-            let history = faulty_store::history(seed, model.name, &*specification);
-            let (anomaly, story) = told(&history, &*specification)?;
+            let history = faulty_store::history(seed, model.name, &*(model.specification)(&options));
+            let (anomaly, story) = told(&history, &*specification(&history, model, &options))?;
             kinds.extend(story.claims.iter().map(discriminant));
             let why = verify_all(&history, model, &options, Some(&story)).err()?;
             Some(format!(
