@@ -152,3 +152,27 @@ fn a_read_of_the_initial_value_is_not_confused_with_a_read_of_ones_own_write() {
     let story = first(&history(&txns, false), Objects::Registers, Level::CursorStability).story;
     assert!(story.contains("both read x = null"), "{story}");
 }
+
+#[test]
+fn a_refutation_names_the_transactions_of_all_its_cycles() {
+    let txns = [
+        (2, r#"[["w",4,425],["w",3,426],["w",8,427],["w",7,428]]"#),
+        (2, r#"[["r",3,431],["r",8,427]]"#),
+        (2, r#"[["r",2,446],["r",7,453]]"#),
+        (3, r#"[["r",4,425],["w",2,446],["r",3,426],["r",8,427]]"#),
+        (3, r#"[["w",7,453],["w",3,454],["w",0,455]]"#),
+        (
+            4,
+            r#"[["w",2,429],["w",5,430],["w",3,431],["w",4,432],["w",7,433]]"#,
+        ),
+        (4, r#"[["r",0,455],["r",7,453],["r",5,430]]"#),
+        (4, r#"[["w",9,500]]"#),
+    ];
+    let mut anomaly = first(
+        &history(&txns, true),
+        Objects::Registers,
+        Level::SnapshotIsolation,
+    );
+    anomaly.operations.sort_unstable();
+    assert_eq!(anomaly.operations, [0, 1, 2, 3, 4, 5, 6], "{}", anomaly.story);
+}

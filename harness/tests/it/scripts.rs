@@ -66,7 +66,9 @@ fn a_model_that_breaks_only_in_states_that_never_were_keeps_its_verdict() {
         ["invoke", "ok"].map(|kind| format!(r#"{{"process":1,"type":"{kind}","f":"{f}","value":{value}}}"#))
     });
     fs::write(home.path().join("m.py"), script).unwrap();
-    fs::write(home.path().join("h.jsonl"), calls.concat().join("\n")).unwrap();
+    let lines = calls[..2].iter().cycle().take(40).chain(&calls[2..]).flatten();
+    let lines = Vec::from_iter(lines.map(String::as_str));
+    fs::write(home.path().join("h.jsonl"), lines.join("\n")).unwrap();
     expect(
         home.path(),
         "check h.jsonl --model m.py",

@@ -3,7 +3,7 @@
 //! For the search, a state is the number of the model's state. Where the model leaves several possible, it is the list of their
 //! numbers. A read may then rule some out, so it is no longer an observer, and the key is searched again without that shortcut.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use partita_history::{Operation, Outcome, Value};
@@ -29,6 +29,8 @@ pub(super) struct Effort {
     pub(super) bytes: AtomicU64,
     /// The steps that no verdict rests on.
     tries: AtomicU64,
+    /// One of those got no answer. A small counterexample would be put in all orders, which such a model can't stand.
+    has_broken: AtomicBool,
 }
 
 /// Clones share the table.
@@ -321,6 +323,9 @@ impl Specification for StepTable {
 
     fn try_step(&self, state: &Value, class: &OpClass) -> Option<Option<Value>> {
         let (Shared { model, effort, .. }, known) = (&*self.0, &mut *self.known());
+        if effort.has_broken.load(Relaxed) {
+            return None;
+        }
         let mut next = Vec::new();
         for step in unpacked(state).map(|state| (state, number_of(class))) {
             if let Some(states) = known.steps.get(&step) {
@@ -331,8 +336,7 @@ impl Specification for StepTable {
                 return None;
             }
             let Some(answer) = model.try_step(known.states.get(step.0), &known.classes.get(step.1).0) else {
-                // Each such step costs the model's process.
-                effort.tries.store(TRIES_MAX, Relaxed);
+                effort.has_broken.store(true, Relaxed);
                 return None;
             };
             next.extend(self.numbers(known, Some(answer.unwrap_or_default()))?);

@@ -110,6 +110,10 @@ pub(super) fn tell(anomaly: &mut Anomaly, history: &History, table: &StepTable) 
     if table.is_void() {
         return take_whole_prefix(anomaly, history);
     }
+    // A page opens at the first attempt, so that is the one to tell.
+    let culprit = anomaly.culprit;
+    let is_elsewhere = |partial: &Partial| partial.stuck.iter().all(|it| it.operation != culprit);
+    anomaly.partials.sort_by_key(is_elsewhere);
     let story = Story::of(anomaly);
     anomaly.story = story.text(history);
     // Of so many operations nobody has found out which orders matter.

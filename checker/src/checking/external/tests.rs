@@ -321,3 +321,15 @@ fn an_operation_without_a_key_beside_others_is_refused() {
     let error = judged(&History::from_calls(calls).unwrap(), register).unwrap_err();
     assert!(error.contains("`read` by process 1): it has no key"), "{error}");
 }
+
+#[test]
+fn a_model_that_breaks_in_a_state_that_never_was_still_tells_its_story() {
+    let calls = [write(1), ("take", Value::Null, Value::Null)].into_iter().cycle();
+    let calls = Vec::from_iter(calls.take(40).chain([read(1)]));
+    let found = judged(&in_a_row(&calls), |state, f, input, result| match f {
+        "take" => (!state.is_null()).then(|| Ok(vec![Value::Null])),
+        _ => register(state, f, input, result),
+    });
+    let story = found.unwrap().anomalies.remove(0).story;
+    assert!(story.ends_with("the model says: it holds null."), "{story}");
+}
