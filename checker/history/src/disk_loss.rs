@@ -1,13 +1,13 @@
 //! What a node's disk lost at a power cut, by name, and how that is worded.
 //!
-//! In a file it is the member `disk_losses` of a fault's `value`. In memory it lies beside the [`FaultEvent`], which users can
-//! build and which therefore gets no new field: see [`History::disk_losses`].
+//! In a file it is the member `disk_losses` of a fault's `value`. In memory it lies beside the `FaultEvent`, which users can
+//! build and which therefore gets no new field: see `History::disk_losses`.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{FaultEvent, History, counted, printable};
+use crate::{counted, printable};
 
 /// How many changes are stored for one node and one cut.
 const STORED_MAX: usize = 32;
@@ -75,30 +75,6 @@ impl DiskLoss {
     /// Whether the node found its files as it had left them.
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty()
-    }
-}
-
-impl History {
-    /// What the disks lost in this phase of a fault: an entry for each node that lost its power, even if it lost no data. The
-    /// phase `healed` has those of crashes during the restart. Empty for other faults, and in runs of older versions.
-    #[doc(hidden)]
-    pub fn disk_losses(&self, fault: &FaultEvent) -> &[DiskLoss] {
-        let losses = self.losses.get(&(fault.value.id, fault.value.phase));
-        losses.map_or(&[], Vec::as_slice)
-    }
-
-    /// Sets what [`History::disk_losses`] returns for this event.
-    #[doc(hidden)]
-    pub fn set_disk_losses(&mut self, fault: &FaultEvent, losses: Vec<DiskLoss>) {
-        if !losses.is_empty() {
-            self.losses.insert((fault.value.id, fault.value.phase), losses);
-        }
-    }
-
-    /// Replaces the faults with those of another history.
-    #[doc(hidden)]
-    pub fn take_faults_of(&mut self, other: History) {
-        (self.faults, self.losses) = (other.faults, other.losses);
     }
 }
 

@@ -1,5 +1,6 @@
 //! Events paired into operations.
 
+mod disk_losses;
 pub(crate) mod final_marks;
 mod from_calls;
 mod independent_keys;

@@ -17,7 +17,7 @@ const ENTRIES_MAX: usize = 16_384;
 const CRASHES_MAX: usize = 256;
 
 #[derive(Debug)]
-struct Copy {
+struct Kept {
     number: usize,
     /// Of the files that no later copy has.
     bytes: u64,
@@ -27,7 +27,7 @@ struct Copy {
 #[derive(Debug)]
 pub(super) struct EarlierCrashes {
     folder: PathBuf,
-    copies: VecDeque<Copy>,
+    copies: VecDeque<Kept>,
 }
 
 impl EarlierCrashes {
@@ -58,7 +58,7 @@ impl EarlierCrashes {
             };
             linked.inspect_err(|_| _ = fs::remove_dir_all(&folder))?;
         }
-        self.copies.push_back(Copy {
+        self.copies.push_back(Kept {
             number,
             bytes: 0,
             entries: count,
