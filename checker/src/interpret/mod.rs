@@ -145,6 +145,13 @@ fn normalise(
         Some(_) => history = etcd_robustness_to_registers::registers(&history)?,
         None => {}
     }
+    // Keywords that were turned into JSON may keep their colon. Other models know their functions in any spelling.
+    history.rename_functions(|f| {
+        let bare = f.strip_prefix(':')?;
+        ["send", "poll", "txn", "assign", "subscribe"]
+            .into_iter()
+            .find(|&it| it == bare)
+    })?;
     // Logs have one shape in all tools, and offsets must not be mistaken for keys or values.
     if model.map_or_else(
         || kafka_log::fits(&history),

@@ -222,8 +222,6 @@ impl Builder {
         if let Some(f) = self.functions.get(record.f) {
             record.f = f;
         }
-        // Keywords that were turned into JSON may keep their colon.
-        record.f = record.f.strip_prefix(':').unwrap_or(record.f);
         let process = record.process;
         // What somebody says who never began anything is a remark, as a nemesis makes them.
         if process >= FIRST_NAMED && record.kind == EventType::Info && self.open_operation(process).is_none()

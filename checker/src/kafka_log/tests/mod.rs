@@ -238,6 +238,10 @@ fn jepsens_histories_are_recognised_with_their_extra_fields() {
             found(&it.history)
         };
         assert_eq!(judged(text), "valid");
+        let with_colons = text
+            .replace(r#""send""#, r#"":send""#)
+            .replace(r#""poll""#, r#"":poll""#);
+        assert_eq!(judged(&with_colons), "valid");
         assert_eq!(
             judged(&text.replace("rebalance-log", "note")),
             "invalid int-nonmonotonic-poll"
