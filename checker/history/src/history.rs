@@ -31,7 +31,7 @@ pub use pairing_error::PairingError;
 pub use passed_over::{Meaning, Suspect};
 
 use interner::{ABSENT, Interner, NULL};
-use passed_over::PassedOver;
+pub(crate) use passed_over::{Mark, PassedOver};
 use value_store::ValueStore;
 use value_tokens::{Token, Tokens};
 

@@ -92,14 +92,18 @@ fn in_words(suspect: &Suspect) -> (String, String) {
             ),
         };
     };
-    let (word, meaning) = match outcome {
-        Outcome::Fail => ("fail", "had no effect"),
-        _ => ("info", "have an unknown outcome"),
+    let (word, meaning, or_unknown) = match outcome {
+        Outcome::Fail => (
+            "fail",
+            "had no effect",
+            " (with `info` for `fail`, that nobody knows)",
+        ),
+        _ => ("info", "have an unknown outcome", ""),
     };
     let marks: Vec<String> = values.iter().map(|it| format!("{word}={column}:{it}")).collect();
     let remedy = match values.iter().any(|it| it.contains(',')) {
         true => format!("if so, record them as `{word}`"),
-        false => format!("--columns {} says so", quoted(&marks.join(","))),
+        false => format!("--columns {} says so{or_unknown}", quoted(&marks.join(","))),
     };
     let values = values.join(" or ");
     (

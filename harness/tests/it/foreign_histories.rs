@@ -352,7 +352,7 @@ fn a_result_that_is_not_ok_hides_no_loss() {
 fn an_odd_column_is_refused_only_if_it_may_matter() {
     for name in ["hung", "client_timeout"] {
         let rows = format!("op,value,{name} put,1,false put,2,true get,1,false");
-        expect_table(&rows, "", 254, &format!("unknown={name}"));
+        expect_table(&rows, "", 254, &format!("fail={name}:true"));
         expect_table(&rows, &format!("--columns unknown={name}"), 0, "");
     }
     expect_table("op,value,hit put,1,false get,1,true get,1,false", "", 0, "");
@@ -362,7 +362,7 @@ fn an_odd_column_is_refused_only_if_it_may_matter() {
         0,
         "",
     );
-    expect_table("op,value,rev put,1,0 put,2,0 get,2,", "", 254, "`rev`");
+    expect_table("op,value,rev put,1,0 put,2,0 get,2,", "", 0, "not read: `rev`");
     let lost = "op,value,status,message put,1,ok, get,1,ok, get,,error,NotFound";
     expect_table(lost, "", 254, "error=message");
     expect_table(lost, "--columns error=message", 1, "");

@@ -379,7 +379,8 @@ fn data_that_a_model_ignores_is_judged_too() {
         Refused,
         "`result.entries.val`",
     );
-    let log = "send [[:send :k 5]] > ok [[:send :k [0 5]]]; assign {:keys [:k] :from 1} > ok nil";
+    let log = "send [[:send :k 5]] > ok [[:send :k [0 5]]]; assign {:keys [:k] :from 1} > ok nil; \
+               poll [[:poll]] > ok [[:poll {:k [[0 5]]}]]";
     expect(&edn(log), "", Weak, "`input.from`");
     expect(
         &edn("write 1 > ok nil; write 2 > ok 1; write 3 > ok 1; read nil > ok 3"),

@@ -5,6 +5,7 @@ mod known;
 use self::known::ALL;
 use super::time::Unit;
 use crate::Outcome;
+use crate::history::{Mark, PassedOver};
 
 pub(super) use self::known::{COLUMNS, Column, all};
 
@@ -33,23 +34,13 @@ pub struct Columns {
     named: Vec<(Column, String, Option<Unit>)>,
     /// Those that mean nothing, whatever they are called: `ignore=revision`.
     ignored: Vec<String>,
-    pub(crate) marks: Vec<Mark>,
+    marks: Vec<Mark>,
 }
 
-/// A value that says how an operation ended: `fail=committed:false`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Mark {
-    pub(crate) name: String,
-    pub(super) value: String,
-    pub(super) outcome: Outcome,
-}
-
-impl Mark {
-    /// `Unknown` also names `Output.Unknown`.
-    fn is_of(&self, name: &str) -> bool {
-        let last = name.rsplit('.').next().unwrap_or(name);
-        [plain(name), plain(last)].contains(&plain(&self.name))
-    }
+/// Whether a mark is of this column. `Unknown` also names `Output.Unknown`.
+pub(super) fn is_mark_of(mark: &Mark, name: &str) -> bool {
+    let last = name.rsplit('.').next().unwrap_or(name);
+    [plain(name), plain(last)].contains(&plain(&mark.name))
 }
 
 impl Columns {
@@ -68,18 +59,22 @@ impl Columns {
         }
     }
 
-    /// Takes out the marks of this column, so that those which name no column are left.
-    pub(super) fn take_marks(&mut self, name: &str) -> Vec<Mark> {
-        self.marks.extract_if(.., |it| it.is_of(name)).collect()
+    pub(super) fn ignoring(ignored: &[String]) -> Columns {
+        Columns {
+            ignored: ignored.to_vec(),
+            ..Columns::default()
+        }
+    }
+
+    /// Leaves what it says of unread columns with the history, where models find it too.
+    pub(super) fn tell(&self, passed_over: &mut PassedOver) {
+        passed_over.ignored.clone_from(&self.ignored);
+        passed_over.marks.clone_from(&self.marks);
     }
 
     /// Whether to ignore `outer` is to ignore `name` too.
     pub(super) fn is_within(name: &str, outer: &str) -> bool {
-        let columns = Columns {
-            ignored: vec![plain(outer)],
-            ..Columns::default()
-        };
-        columns.ignores(name)
+        Columns::ignoring(&[plain(outer)]).ignores(name)
     }
 
     /// Whether the user said which column this is.
@@ -286,7 +281,7 @@ impl Assignment {
         }
         if let Some((place, _)) = assignment.places[Column::Status as usize] {
             let name = names[place].to_string();
-            let marks = configured.marks.iter().filter(|it| it.is_of(&name));
+            let marks = configured.marks.iter().filter(|it| is_mark_of(it, &name));
             assignment.status_marks = marks.cloned().collect();
             assignment.is_status_explicit |= !assignment.status_marks.is_empty();
         }

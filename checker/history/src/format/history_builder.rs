@@ -131,7 +131,7 @@ impl Builder {
                 .take_keys_out_of_values()
                 .expect("memory ends long before the numbers of values do");
         }
-        self.history.passed_over.columns = self.columns;
+        self.columns.tell(&mut self.history.passed_over);
         self.history.doubts.extend(self.missing.doubts());
         super::unread::judge_observed(&mut self.history);
         self.unread.keep_first(self.history.len());

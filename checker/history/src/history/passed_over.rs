@@ -1,17 +1,26 @@
 //! What of the input was not read, and how the history would look if it meant something.
 
 use super::{History, OpId};
-use crate::format::Columns;
 use crate::{Outcome, Value};
 
 /// What readers and models passed over.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PassedOver {
-    /// What the user said of it.
-    pub(crate) columns: Columns,
+    /// The names that the user declared to mean nothing, at any depth.
+    pub(crate) ignored: Vec<String>,
+    /// The user's marks that were not applied yet.
+    pub(crate) marks: Vec<Mark>,
     /// The outermost names of all that the user said nothing of, those in doubt first.
     pub(crate) names: Vec<String>,
     pub(crate) suspects: Vec<Suspect>,
+}
+
+/// A value that says how an operation ended: `--columns fail=committed:false`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Mark {
+    pub(crate) name: String,
+    pub(crate) value: String,
+    pub(crate) outcome: Outcome,
 }
 
 /// A column that was not read, with a meaning that could explain a violation.
@@ -65,7 +74,7 @@ impl History {
     /// A name in `--columns fail=NAME:VALUE` or `info=NAME:VALUE` that had no effect.
     #[doc(hidden)]
     pub fn unused_outcome_column(&self) -> Option<&str> {
-        self.passed_over.columns.marks.first().map(|it| it.name.as_str())
+        self.passed_over.marks.first().map(|it| it.name.as_str())
     }
 
     /// The columns that were not read, and could explain a violation.

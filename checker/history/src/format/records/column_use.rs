@@ -6,9 +6,10 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::operation_fields::Record;
 use super::unordered_operations::{Row, Rows};
-use crate::format::columns::{self, Assignment, COLUMNS, Column, Columns, Name};
+use crate::format::columns::{self, Assignment, COLUMNS, Column, Name};
 use crate::format::outcome_words;
 use crate::format::unread::{Place, Unread};
+use crate::history::Mark;
 use crate::{Outcome, Value};
 
 #[derive(Default)]
@@ -119,9 +120,9 @@ impl ColumnUse {
     }
 
     /// All that was not read, under names that `--columns ignore` can take. The marks of the status have been applied.
-    pub(super) fn into_unread(mut self, said: &mut Columns) -> Unread {
+    pub(super) fn into_unread(mut self, marks: &mut Vec<Mark>) -> Unread {
         for (_, name) in self.used.iter().filter(|(column, _)| *column == Column::Status) {
-            said.take_marks(name);
+            marks.retain(|it| !columns::is_mark_of(it, name));
         }
         let used: Vec<&str> = self.used.iter().map(|(_, name)| name.as_str()).collect();
         self.unread.set_apart(&used);

@@ -117,9 +117,9 @@ impl Rows {
         history.notes = self.notes;
         history.dialect = self.dialect;
         history.doubts.extend(doubts);
-        history.passed_over.columns = options.columns.clone();
+        options.columns.tell(&mut history.passed_over);
         drop(self.rows);
-        let mut unread = columns.into_unread(&mut history.passed_over.columns);
+        let mut unread = columns.into_unread(&mut history.passed_over.marks);
         unread.renumber(&numbers);
         let remedy = "--columns OURS=THEIRS uses it, if it is one of ours (docs/histories.md)";
         unread

@@ -18,7 +18,7 @@ use self::datum::{Datum, Texts};
 use self::operations::Operations;
 use self::profile::{Member, Profile};
 use self::rules::Judgement;
-use super::columns::{Column, Columns, Name, pasteable};
+use super::columns::{Column, Columns, Name, is_mark_of, pasteable};
 use crate::history::{Meaning, Suspect};
 use crate::{History, OpId, Outcome, Value, counted};
 
@@ -211,7 +211,7 @@ impl Unread {
             history,
             inside.filter_map(|it| it.root.rsplit('.').next()).collect(),
         );
-        let said = &history.passed_over.columns;
+        let said = Columns::ignoring(&history.passed_over.ignored);
         let open: Vec<&Member> = self.members.iter().filter(|it| !said.ignores(&it.name)).collect();
         let (mut evidence, mut doubts, mut suspects) = (Vec::new(), Vec::new(), Vec::new());
         for &member in &open {
@@ -298,7 +298,8 @@ fn remedy_for(it: &Profile<'_, '_>, column: Option<Column>, can_name: fn(Column)
 
 /// Applies what `--columns fail=NAME:VALUE` and `info=NAME:VALUE` say of a member. Returns whether any names it.
 fn apply_marks(member: &Member, history: &mut History) -> bool {
-    let marks = history.passed_over.columns.take_marks(&member.name);
+    let all = &mut history.passed_over.marks;
+    let marks: Vec<_> = all.extract_if(.., |it| is_mark_of(it, &member.name)).collect();
     for mark in &marks {
         let (datum, mut count) = (Datum::of_text(&mark.value), 0);
         for &(op, _) in member.last_samples().filter(|it| Some(it.1) == datum) {
@@ -363,7 +364,7 @@ pub(super) fn judge_surroundings(history: &mut History, members: &[(&str, Value)
     let operations = Operations::new(history, Vec::new());
     let open = members
         .iter()
-        .filter(|(name, _)| !history.passed_over.columns.ignores(name));
+        .filter(|(name, _)| !Columns::ignoring(&history.passed_over.ignored).ignores(name));
     let doubtful = open.filter(|(_, value)| mentions(value, &operations));
     let doubtful: Vec<&str> = doubtful.map(|(name, _)| *name).collect();
     drop(operations);
@@ -379,7 +380,7 @@ pub(super) fn judge_observed(history: &mut History) {
     let is_unread = history
         .rows()
         .any(|row| row.has_observed() && row.outcome() == Outcome::Ok);
-    if is_unread && !history.passed_over.columns.ignores(observed) {
+    if is_unread && !Columns::ignoring(&history.passed_over.ignored).ignores(observed) {
         history
             .doubts
             .push(doubt(observed, "it stands beside the result of an ok operation"));
