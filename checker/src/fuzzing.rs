@@ -220,7 +220,7 @@ fn agree(a: Verdict, b: Verdict) {
 }
 
 fn exhaustively(history: &History, ids: &[OpId], specification: &dyn Specification) -> Option<bool> {
-    let informed = specification.informed_by(&mut ids.iter().map(|&id| history.operation(id)));
+    let informed = specification.informed_by(history, ids);
     let specification = informed.as_deref().unwrap_or(specification);
     let (entries, classes) = subhistory::classify(history, ids, specification).ok()?;
 

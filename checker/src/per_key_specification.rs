@@ -40,9 +40,7 @@ impl KeySpecifications {
                     origins.iter().map(make).collect()
                 }
             };
-            let informed = |specification: &dyn Specification| {
-                specification.informed_by(&mut operations.iter().map(|&id| history.row(id).operation()))
-            };
+            let informed = |it: &dyn Specification| it.informed_by(history, operations);
             let own = match own.is_empty() {
                 true => Vec::from_iter(informed(&*this.shared)),
                 false => Vec::from_iter(own.into_iter().map(|it| informed(&*it).unwrap_or(it))),

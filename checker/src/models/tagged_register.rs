@@ -16,7 +16,7 @@
 
 use std::sync::Arc;
 
-use partita_history::{Operation, Outcome, Value};
+use partita_history::{History, OpId, Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, false_as_fail, function, last_need, wrong};
 use super::tag_owners::{Change, Owners};
@@ -229,13 +229,18 @@ impl Specification for TaggedRegister {
         allows(&self.1, state.as_pair(), class).then(|| state_after(class).unwrap_or_else(|| state.clone()))
     }
 
-    fn informed_by(
-        &self,
-        operations: &mut dyn Iterator<Item = Operation<'_>>,
-    ) -> Option<Box<dyn Specification>> {
-        let classified =
-            |it: Operation<'_>| Some((self.classify(&it).ok()??, it.invoked.position, it.deadline()));
-        let all = Vec::from_iter(operations.filter_map(classified));
+    fn informed_by(&self, history: &History, operations: &[OpId]) -> Option<Box<dyn Specification>> {
+        let classified = || {
+            operations.iter().filter_map(|&id| {
+                let it = history.row(id).operation();
+                Some((self.classify(&it).ok()??, it.invoked.position, it.deadline()))
+            })
+        };
+        let is_untagged = |class: &OpClass| matches!(left(class), Some(Some((Value::Null, _))));
+        if self.initial().is_null() && !classified().any(|(class, ..)| is_untagged(&class)) {
+            return None;
+        }
+        let all = Vec::from_iter(classified());
         let changes = all.iter().filter_map(|(class, invoked, deadline)| {
             Some(Change {
                 tag: left(class)?.map(|(tag, _)| tag),
@@ -244,9 +249,6 @@ impl Specification for TaggedRegister {
             })
         });
         let changes = Vec::from_iter(changes);
-        if self.initial().is_null() && changes.iter().all(|it| !it.tag.is_some_and(Value::is_null)) {
-            return None;
-        }
         let states = all
             .iter()
             .filter_map(|(class, ..)| left(class).unwrap_or_else(|| class.result.as_pair()));

@@ -8,7 +8,7 @@ pub(crate) mod function_names;
 
 use std::any::Any;
 
-use partita_history::{Operation, Outcome, Value};
+use partita_history::{History, OpId, Operation, Outcome, Value};
 
 use self::description_phrases::{Name, Quoted};
 
@@ -155,11 +155,8 @@ pub trait Specification: Typed + Send + Sync {
 
     /// A stricter specification for the object that has just these operations, if they rule out what this one must allow.
     #[doc(hidden)]
-    fn informed_by(
-        &self,
-        operations: &mut dyn Iterator<Item = Operation<'_>>,
-    ) -> Option<Box<dyn Specification>> {
-        let _ = operations;
+    fn informed_by(&self, history: &History, operations: &[OpId]) -> Option<Box<dyn Specification>> {
+        let _ = (history, operations);
         None
     }
 

@@ -50,7 +50,8 @@ pub(crate) fn without_levels() -> impl Iterator<Item = &'static Model> + Clone {
 /// The specification by which a history without keys is checked.
 pub(crate) fn specification(history: &History, model: &Model, options: &Options) -> Box<dyn Specification> {
     let general = (model.specification)(options);
-    general.informed_by(&mut history.operations()).unwrap_or(general)
+    let operations = Vec::from_iter(0..history.len());
+    general.informed_by(history, &operations).unwrap_or(general)
 }
 
 /// What the registry has for a built-in specification.
