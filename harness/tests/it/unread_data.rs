@@ -207,7 +207,7 @@ fn flags_and_few_values_make_a_pass_weak_until_one_option_settles_them() {
     let members: [fn(usize) -> String; 6] = [
         |n| only(n == 8, "\"nx\""),
         |n| (n == 8).to_string(),
-        |n| (scattered(n) % 3 == 0).to_string(),
+        |n| scattered(n).is_multiple_of(3).to_string(),
         |n| (1 + scattered(n) % 3).to_string(),
         |n| format!("\"db{}\"", scattered(n) % 3),
         |n| (100 + n / 2).to_string(),

@@ -392,13 +392,13 @@ impl<'de> Visitor<'de> for FieldsSeed<'_> {
             TRANSACTION.clone_into(&mut fields.f);
             seen.f = true;
         }
-        let is_remark = !(seen.process || seen.f || seen.value || seen.key)
-            && !(seen.kind
-                && matches!(
-                    fields.kind,
-                    Kind::Fault | Kind::Of(EventType::Invoke | EventType::Ok | EventType::Fail)
-                ))
-            && is_remark(&fields.others);
+        let has_our_type = seen.kind
+            && matches!(
+                fields.kind,
+                Kind::Fault | Kind::Of(EventType::Invoke | EventType::Ok | EventType::Fail)
+            );
+        let is_remark =
+            !(seen.process || seen.f || seen.value || seen.key || has_our_type) && is_remark(&fields.others);
         for (there, name) in [(seen.process, "process"), (seen.kind, "type"), (seen.f, "f")] {
             if !there && !is_remark {
                 return Err(de::Error::missing_field(name));

@@ -6,10 +6,10 @@ mod faulty_store;
 pub(crate) mod mentions;
 mod verify;
 
-use std::collections::HashSet;
 use std::mem::discriminant;
 
 use partita_history::{History, Outcome, Value};
+use rustc_hash::FxHashSet;
 
 use self::evidence::Evidence;
 use super::differential::UNLIMITED;
@@ -221,7 +221,7 @@ fn listing(history: &History) -> String {
 
 #[test]
 fn every_claim_is_true_and_none_contradicts_another() {
-    let (mut kinds, mut wrong) = (HashSet::new(), Vec::new());
+    let (mut kinds, mut wrong) = (FxHashSet::default(), Vec::new());
     for model in without_levels() {
         let first_wrong = (0..histories(2_000)).find_map(|seed| {
             let options = options(model.name, seed);

@@ -1,6 +1,6 @@
 //! Verifies every claim about nodes on random runs, against the faults as they were drawn, with code of its own.
 
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 use partita_checker::{Model, Options};
@@ -299,7 +299,7 @@ impl Truth<'_> {
 
 #[test]
 fn every_claim_about_nodes_is_true_and_no_fault_is_told_twice() {
-    let (mut claim_kinds, mut gist_kinds) = (HashSet::new(), HashSet::new());
+    let (mut claim_kinds, mut gist_kinds) = (BTreeSet::new(), BTreeSet::new());
     for seed in 0..3_000 {
         let (run, faults, lost) = random_run(seed);
         let anomaly = &run.summary.checks[0].anomalies[0];
@@ -315,7 +315,7 @@ fn every_claim_about_nodes_is_true_and_no_fault_is_told_twice() {
             labels: OpLabels::of(&run, anomaly),
         };
         let (gist, claims) = context.claims(anomaly);
-        let mut told = HashSet::new();
+        let mut told = BTreeSet::new();
         for (at, claim) in claims.iter().enumerate() {
             let previous = at.checked_sub(1).map(|at| &claims[at]);
             assert!(
