@@ -39,7 +39,7 @@ pub fn crash_between<'a>(
         is_crash
             && fault.value.nodes.iter().any(counts)
             && write_began <= fault.time
-            && began(fault) <= read_ended
+            && fault.time <= read_ended
     }));
     let first = between.iter().min_by_key(|fault| {
         let mut losses = history.disk_losses(fault).iter();

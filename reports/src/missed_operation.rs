@@ -27,9 +27,12 @@ pub(crate) fn missed(history: &History, anomaly: &Anomaly) -> Option<OpId> {
             && earlier.iter().any(|(id, _)| *id == edge.after)
     });
     // A loss that final reads show has the write, the read, and at most the value that came back.
+    // A wrong count comes with the last change, whichever was lost.
+    let is_of_count = ["lost increment", "lost or repeated change"].contains(&anomaly.name.as_str());
     let is_plain =
         anomaly.operations.len() == 2 || anomaly.operations.len() == 3 && anomaly.name == "lost write";
-    by_cycle
-        .map(|edge| edge.after)
-        .or(earlier.first().filter(|_| is_plain).map(|(id, _)| *id))
+    by_cycle.map(|edge| edge.after).or(earlier
+        .first()
+        .filter(|_| is_plain && !is_of_count)
+        .map(|(id, _)| *id))
 }

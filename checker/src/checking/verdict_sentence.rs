@@ -99,7 +99,7 @@ fn invalid(keys: &[KeyResult], anomalies: &[Anomaly]) -> String {
         Some(Anomaly {
             name, key: Some(key), ..
         }) if violated.len() > 1 => {
-            format!(" (the clearest: {name} on key {})", printable(&key.to_string()))
+            format!(" (for example, {name} on key {})", printable(&key.to_string()))
         }
         Some(Anomaly { name, .. }) => format!(" ({name})"),
         None => String::new(),

@@ -161,8 +161,18 @@ impl<'h> Evidence<'h> {
             .groups()
             .iter()
             .filter(|it| it.kind.is_loss() == losses);
+        // Dequeues of unknown outcome are given the benefit of the doubt, and of a node's final reads only the last counts.
+        let is_lower_bound =
+            |kind: &Kind| [loss::ITEM, loss::INCREMENT, loss::CHANGE_OR_REPEAT].contains(&kind.name);
         let counts: Vec<String> = counts
-            .map(|it| format!("{} {}", counted(it.count as u64, it.kind.noun), it.kind.said))
+            .map(|it| {
+                let at_least = if is_lower_bound(it.kind) { "at least " } else { "" };
+                format!(
+                    "{at_least}{} {}",
+                    counted(it.count as u64, it.kind.noun),
+                    it.kind.said
+                )
+            })
             .collect();
         (!counts.is_empty()).then(|| list(&counts))
     }

@@ -1,6 +1,7 @@
 //! Says whether anything was lost for good: in a history that is not linearizable, and in one that ended too soon.
 
 use partita_history::{History, Outcome};
+use rustc_hash::FxHashSet;
 
 use super::checkers::{EventualChecker, named, weakening};
 use super::evidence::Evidence;
@@ -90,11 +91,24 @@ impl<'h> Losses<'h> {
             _ if checker.eventual.model.name == QUEUE.model.name => {
                 format!("{NOT_LOST}, as far as the drained queue shows.")
             }
+            _ if changes_an_element_twice(history) => {
+                format!(
+                    "{NONE_SHOWN}, but they can't show that of an element which was added again or removed."
+                )
+            }
             _ => format!("{NOT_LOST}, and the final reads agree."),
         };
         analysis.reason = format!("{} {sentence}", analysis.reason);
         Some(sentence)
     }
+}
+
+/// Whether a later change of a set or list can have hidden the loss of an earlier one.
+fn changes_an_element_twice(history: &History) -> bool {
+    let mut changed = FxHashSet::default();
+    let mut changes = history.operations().filter(|it| it.outcome != Outcome::Fail);
+    changes
+        .any(|it| it.f == "remove" || matches!(it.f, "add" | "append") && !changed.insert((it.key, it.input)))
 }
 
 /// For a test that knows that its system had not settled in the end; `why` says so, as a clause. Makes an invalid result of an

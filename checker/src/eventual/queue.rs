@@ -251,8 +251,8 @@ fn judge<'h>(
                 .ops()
                 .any(|op| op.f == "dequeue" && op.is_ok() && op.output == value)
             {
-                true => "came out less often than it went in",
-                false => "was never dequeued",
+                true => "It came out less often than it went in",
+                false => "No dequeue returned it",
             };
             let (put, value) = (put.map(|id| object.op(id)), shown(value));
             let went_in = put.map_or_else(
@@ -260,7 +260,7 @@ fn judge<'h>(
                 |put| words.write(&put, "enqueued", &value),
             );
             let mut story = format!(
-                "{went_in}. It {came_out}, and {} that nothing was left.{}",
+                "{went_in}. {came_out}, and {} that nothing was left.{}",
                 words.answer(&drain),
                 the_same(missing[1..].iter().map(|it| it.0).collect())
             );

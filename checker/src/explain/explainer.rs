@@ -1,6 +1,8 @@
 //! What a template is given: the counterexample, and the history around it.
 
-use partita_history::{OpId, Operation};
+use std::collections::BTreeSet;
+
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, OpId, Operation};
 
 use crate::engine::Object;
 use crate::specification::{Access, OpClass};
@@ -54,6 +56,22 @@ impl<'a> Explainer<'a> {
         suspects.sort_by_key(|entry| (entry.id != self.culprit, !self.is_observer(entry)));
         suspects.truncate(SUSPECTS_MAX);
         suspects
+    }
+
+    /// Whether the last operations can stand for the final state. A simulation stops at its violation, in the middle of a
+    /// fault, when what is missing may just be on the other side of a partition.
+    pub(super) fn has_ended_healed(&self) -> bool {
+        let history = self.object.history;
+        let in_phase = |phase| history.faults.iter().filter(move |it| it.value.phase == phase);
+        let healed: BTreeSet<u64> = in_phase(FaultPhase::Healed).map(|it| it.value.id).collect();
+        let is_over = |it: &FaultEvent| {
+            it.value.outcome == Some(FaultOutcome::Skipped) || healed.contains(&it.value.id)
+        };
+        self.object
+            .entries
+            .last()
+            .is_some_and(|it| history.is_final(it.id))
+            || in_phase(FaultPhase::Injected).all(is_over)
     }
 
     /// The entries of the prefix that had begun when this one ended.

@@ -71,7 +71,9 @@ impl Severity {
                 "Client clocks less than {} apart could not explain this.",
                 self.length(*length)
             )),
-            Extent::Boundless(_) => Some("No clock error could explain this.".to_owned()),
+            Extent::Boundless(_) => {
+                Some("No clock error could explain all answers on this object.".to_owned())
+            }
             Extent::NotKnown(_) => None,
         }
     }
@@ -92,16 +94,23 @@ impl Severity {
             .iter()
             .map(|offender| format!("{} ({} of {})", offender.name, offender.stale, offender.of))
             .collect();
+        // The headline also counts what only other answers show to be stale, so it may give more.
+        let is_less = matches!(self.stale_by, Extent::Exactly(most) if most > reads.time.max);
+        let certainly = if is_less {
+            "stale by the acknowledged writes alone"
+        } else {
+            "certainly stale"
+        };
         if reads.stale == 1 {
             return Some(format!(
-                "1 of {} was certainly stale, by {}; from {}.{nowhere}",
+                "1 of {} was {certainly}, by {}; from {}.{nowhere}",
                 counted(reads.of as u64, "answer"),
                 self.length(reads.time.max),
                 list(&from),
             ));
         }
         Some(format!(
-            "{} of {} answers were certainly stale, half of them by {} or less, the worst by {}; from {}.{nowhere}",
+            "{} of {} answers were {certainly}, half of them by {} or less, the worst by {}; from {}.{nowhere}",
             reads.stale,
             reads.of,
             self.length(reads.time.p50),

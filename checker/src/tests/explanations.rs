@@ -492,6 +492,35 @@ fn a_violation_among_many_values_is_reported_as_if_it_were_alone() {
     assert!(anomaly.operations.len() <= 4, "{anomaly:?}");
 }
 
+/// A simulation stops at its violation, so its last read is no final read.
+#[test]
+fn a_history_that_stops_during_a_fault_shows_no_loss() {
+    let events = "10 1 invoke append 7; 20 1 ok append 7; 500 3 invoke read; 510 3 ok read []";
+    let name = |phases: &[&str]| {
+        let mut history = history(events);
+        for phase in phases {
+            let fault = format!(
+                r#"{{"process":"nemesis","type":"fault","f":"partition","value":{{"phase":"{phase}"}}}}"#
+            );
+            history.faults.extend(
+                partita_history::jsonl::read(fault.as_bytes(), false)
+                    .unwrap()
+                    .faults,
+            );
+        }
+        let list = Model::by_name("list").unwrap();
+        crate::check(&history, list, &Options::default(), &|| false)
+            .unwrap()
+            .anomalies
+            .remove(0)
+            .name
+    };
+    assert_eq!(
+        [name(&["injected"]), name(&["injected", "healed"])],
+        ["stale read", "lost write"]
+    );
+}
+
 /// The first events of all may overwrite the initial value.
 #[test]
 fn the_initial_value_read_late_is_stale() {

@@ -196,7 +196,8 @@ impl Anomaly {
     }
 
     /// Whether it says that acknowledged data of a single object is gone.
-    pub(crate) fn is_loss(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_loss(&self) -> bool {
         loss::ALL.contains(&self.name.as_str())
     }
 

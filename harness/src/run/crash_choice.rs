@@ -84,7 +84,7 @@ fn choose(
         1 => "the crash".to_owned(),
         count => format!("one of {count} crashes"),
     };
-    let [at, from, to] = [fault.value.started, *from, *to].map(|time| clock(time, 3));
+    let [at, from, to] = [fault.time, *from, *to].map(|time| clock(time, 3));
     Choice {
         number: crashes.iter().position(|time| during.contains(time)),
         crash: Some(format!(

@@ -183,6 +183,26 @@ fn a_number_with_a_few_values_makes_a_pass_weak() {
 }
 
 #[test]
+fn what_a_refused_compare_and_set_saw_is_no_reason_to_refuse_a_file() {
+    let text = |seen: u8| {
+        let events = [
+            ":invoke :f :write :value 1".to_owned(),
+            ":ok :f :write :value 1".to_owned(),
+            ":invoke :f :cas :value [3 2]".to_owned(),
+            format!(":fail :f :cas :value [3 2] :error :precondition :current {seen}"),
+            ":invoke :f :read".to_owned(),
+            ":ok :f :read :value 1".to_owned(),
+        ];
+        events
+            .map(|event| format!("{{:process 0 :type {event}}}\n"))
+            .concat()
+    };
+    expect(&text(1), "", Weak, "--columns observed=");
+    expect(&text(1), "--columns observed=current", Plain, "");
+    expect(&text(2), "--columns observed=current", Invalid, "");
+}
+
+#[test]
 fn rare_retries_and_what_an_ok_operation_observed_make_a_pass_weak() {
     for (member, why) in [("retries", "a few values"), ("observed", "beside the result")] {
         let mut text = String::new();

@@ -40,11 +40,11 @@ pub(super) enum Claim<'r> {
         fault: &'r FaultEvent,
         change: &'r ClockChange,
     },
-    /// A node lost the majority after this operation, and before the culprit ended.
+    /// A node had no majority for some of the time between the two operations. That may have been over when the culprit ended.
     Isolated {
         node: &'r str,
         during: NoMajority,
-        after: OpId,
+        is_over: bool,
     },
     /// A link that an element had to take was cut.
     LinkCut(LinkCut<'r>),
@@ -93,6 +93,11 @@ pub(super) enum Gist<'r> {
     HitBetween {
         fault: &'r FaultEvent,
         missed: Option<OpId>,
+    },
+    /// The culprit's node was under this fault, or else cut off, all the time that the missed operation ran on another.
+    Away {
+        of: OpId,
+        fault: Option<&'r FaultEvent>,
     },
     /// The clock of the culprit's node was wrong all the time that it ran.
     WrongClock,

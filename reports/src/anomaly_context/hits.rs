@@ -6,6 +6,7 @@ use super::claim::{Claim, Gist, Order};
 use super::context::Context;
 use crate::crash_between::{crash_between, ends_node};
 use crate::history_queries::{began, ended, injected, phase_of, were};
+use crate::roles::is_pause;
 
 /// The most faults that are told of those between the operations.
 const BETWEEN_MAX: usize = 3;
@@ -148,6 +149,23 @@ impl<'r> Context<'r> {
             before: previous
                 .filter(|fault| self.has_lost(fault) && !between.iter().any(|it| self.has_lost(it))),
             faults: [first].into_iter().chain(later.copied()).collect(),
+        })
+    }
+
+    /// The culprit's node was down or paused while another answered the missed operation.
+    pub(super) fn down_during(&self, of: OpId) -> Option<Gist<'r>> {
+        let (faults, end) = (&self.run.history.faults, ended(&self.operation(of)));
+        let fault = self.hits().rfind(|fault| {
+            (ends_node(fault) || is_pause(fault))
+                && is_confirmed(fault)
+                && self.is_on(fault, self.culprit)
+                && !self.is_on(fault, of)
+                && self.order(fault, of) == Order::Before(of)
+                && phase_of(faults, fault, FaultPhase::Healed).is_some_and(|it| began(it) >= end)
+        })?;
+        Some(Gist::Away {
+            of,
+            fault: Some(fault),
         })
     }
 

@@ -91,19 +91,39 @@ impl<'r> Context<'r> {
         let other_answering = other.and_then(|id| self.answering_claim(id, &roles));
         let isolated = other.map_or(Vec::new(), |id| self.isolated(id));
         let undelivered = undelivered::claims(self.run, anomaly);
+        let link_cut = undelivered.iter().find_map(|claim| match claim {
+            Claim::LinkCut(cut) => Some(Gist::LinkCut(*cut)),
+            _ => None,
+        });
+        let cut_off = |claim: &Option<Claim<'r>>| self.cut_off_gist(claim.as_ref()?);
+        let by_isolation = |on: OpId| {
+            isolated
+                .iter()
+                .find_map(|claim| self.isolation_gist(claim, missed?, on))
+        };
+        let hit_between = || {
+            let fault = *self.between_on(other?, culprit).first()?;
+            Some(Gist::HitBetween { fault, missed })
+        };
+        let at_writer = missed.and_then(|id| self.then_hit(id).or_else(|| by_isolation(id)));
+        let at_reader = missed
+            .and_then(|id| self.down_during(id))
+            .or_else(|| by_isolation(culprit))
+            .or_else(hit_between);
+        // A loss is looked for where the write was; an old answer where it was given, if that is another node.
+        let is_elsewhere = missed.is_some_and(|id| self.operation(id).node != self.operation(culprit).node);
+        let [likelier, other_end] = match is_elsewhere && !anomaly.is_loss() {
+            true => [at_reader, at_writer],
+            false => [at_writer, at_reader],
+        };
         let gists = [
-            undelivered.iter().find_map(|claim| match claim {
-                Claim::LinkCut(cut) => Some(Gist::LinkCut(*cut)),
-                _ => None,
-            }),
-            answering.as_ref().and_then(|claim| self.cut_off_gist(claim)),
-            missed.and(other_answering.as_ref()).and_then(|claim| self.cut_off_gist(claim)),
+            link_cut,
+            cut_off(&answering),
+            missed.and_then(|_| cut_off(&other_answering)),
             answering.as_ref().and_then(|claim| self.deposed(claim)),
-            missed.and_then(|id| self.then_hit(id)),
-            missed.filter(|&id| isolated.iter().any(|it| matches!(it, Claim::Isolated { node, .. } if Some(*node) == self.operation(id).node)))
-                .map(|of| Gist::ThenCutOff { of, is_after: true }),
+            likelier,
+            other_end,
             self.wrong_clock(),
-            other.and_then(|id| self.between_on(id, culprit).first().map(|&fault| Gist::HitBetween { fault, missed })),
         ];
         let first = other.unwrap_or(culprit);
         let mut claims = undelivered;
@@ -176,24 +196,42 @@ impl<'r> Context<'r> {
         }
     }
 
-    /// The first time after an operation that its node lost the majority, and the same for the culprit's node, unless
-    /// that lasted until it answered, which another claim says.
+    /// The first time between an operation and the culprit's end that the node of either had no majority, unless it had none
+    /// when it answered, which another claim says.
     fn isolated(&self, after: OpId) -> Vec<Claim<'r>> {
-        let (run, [other, culprit]) = (self.run, [after, self.culprit].map(|id| self.operation(id)));
-        let (from, until) = (ended(&other), ended(&culprit));
-        let nodes = other
-            .node
-            .into_iter()
-            .chain(culprit.node.filter(|_| culprit.node != other.node));
+        let (run, both) = (self.run, [after, self.culprit].map(|id| self.operation(id)));
+        let [from, until] = both.each_ref().map(ended);
         let first = |node| {
+            let answers = [(both[0].node, from), (both[1].node, until)];
+            let is_told = |it: &NoMajority| {
+                answers
+                    .iter()
+                    .any(|(by, at)| *by == Some(node) && (it.from..=it.to).contains(at))
+            };
             let mut times =
                 without_majority(&run.history.faults, &run.summary.nodes, node, until).into_iter();
-            let during = times.find(|it| {
-                it.from >= from && it.sure <= it.to && (it.to < until || Some(node) != culprit.node)
-            })?;
-            Some(Claim::Isolated { node, during, after })
+            let during = times.find(|it| it.to > from && it.sure <= it.to && !is_told(it))?;
+            Some(Claim::Isolated {
+                node,
+                during,
+                is_over: during.to < until,
+            })
         };
-        nodes.filter_map(first).collect()
+        let mut nodes = Vec::from_iter(both.iter().filter_map(|it| it.node));
+        nodes.dedup();
+        nodes.into_iter().filter_map(first).collect()
+    }
+
+    /// What it says of the missed operation that the node of `on` was isolated.
+    fn isolation_gist(&self, claim: &Claim<'r>, of: OpId, on: OpId) -> Option<Gist<'r>> {
+        let (missed, Claim::Isolated { node, during, .. }) = (self.operation(of), claim) else {
+            return None;
+        };
+        match (Some(*node) == self.operation(on).node, Some(*node) == missed.node) {
+            (true, true) => Some(Gist::ThenCutOff { of, is_after: true }),
+            (true, false) if during.sure <= missed.invoked.time => Some(Gist::Away { of, fault: None }),
+            _ => None,
+        }
     }
 }
 

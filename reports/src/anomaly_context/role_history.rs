@@ -81,7 +81,11 @@ impl<'a> Roles<'a> {
         let heard = self.nodes.get(node)?;
         let after = heard.partition_point(|heard| heard.time <= now);
         let last = heard.get(after.checked_sub(1)?)?;
-        let said = last.said.as_ref()?;
+        // Adapters call a node a candidate if its status names no leader, which a follower's does too.
+        let said = last
+            .said
+            .as_ref()
+            .filter(|it| it.role != "candidate" || self.logged.contains(node))?;
         let agrees = heard
             .get(after)
             .is_some_and(|next| next.said.as_ref() == Some(said));

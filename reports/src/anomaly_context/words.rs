@@ -21,7 +21,7 @@ impl Context<'_> {
                 self.answering(*of, cut.as_ref(), role.as_ref(), newer.as_ref())
             }
             Claim::Hit { faults, order } => {
-                let when = match *order {
+                let order = match *order {
                     Some(Order::Before(id)) => format!("Before {}, ", self.whose(id)),
                     Some(Order::Around(id)) => format!("At about the time of {}, ", self.whose(id)),
                     Some(Order::After(id)) => self.between(id),
@@ -33,9 +33,9 @@ impl Context<'_> {
                     (_, 1) => "was",
                     _ => "were",
                 };
-                let times: Vec<String> = faults.iter().map(|fault| at(fault)).collect();
+                let times: Vec<String> = faults.iter().map(|fault| format!("at {}", when(fault))).collect();
                 format!(
-                    "{when}{} {verb} {} {}.",
+                    "{order}{} {verb} {} {}.",
                     names(nodes),
                     were(faults[0]),
                     times.join(" and ")
@@ -47,14 +47,19 @@ impl Context<'_> {
                     "The {} clock of {} {}.",
                     change.clock,
                     change.node,
-                    changed(change, &moment(fault.time))
+                    changed(change, &when(fault))
                 )
             }
-            Claim::Isolated { node, during, after } => {
+            Claim::Isolated {
+                node,
+                during,
+                is_over,
+            } => {
+                let until = is_over.then(|| format!(" to {}", moment(during.to)));
                 format!(
-                    "{}{node} was cut off from the majority, at {}.",
-                    self.between(*after),
-                    moment(during.sure)
+                    "{node} was cut off from the majority from {}{}.",
+                    moment(during.sure),
+                    until.as_deref().unwrap_or(" on")
                 )
             }
             Claim::LinkCut(cut) => {
@@ -133,6 +138,12 @@ impl Context<'_> {
                     were(fault)
                 )
             }
+            Gist::Away { of, fault } => format!(
+                "{culprit} was {} while {} {}",
+                fault.map_or("cut off".to_owned(), were),
+                self.node(*of),
+                self.accepted(*of)
+            ),
             Gist::WrongClock => format!("{culprit} answered while its clock was wrong"),
             Gist::LinkCut(cut) => self.link_cut(cut),
         }
@@ -170,10 +181,11 @@ impl Context<'_> {
         match of == self.culprit {
             true => format!("{} {state}{newer}.", self.node(of)),
             false => format!(
-                "{}, which {} {}, {state}.",
+                "{}, which {} {} at {}, {state}.",
                 self.node(of),
                 self.verb(of),
-                self.whose(of)
+                self.whose(of),
+                moment(now)
             ),
         }
     }
@@ -226,7 +238,18 @@ pub(super) fn cut_off(cut: &CutOff<'_>, now: u64) -> String {
     let tell = |part: &Unreachable<'_>| match part.since {
         // It takes a moment to cut links, and its end is when a probe saw it.
         (_, complete) if complete <= now => format!("{} since {}", unreachable(part, true), moment(complete)),
-        (began, _) => format!("{} since about {}", unreachable(part, true), moment(began)),
+        (began, complete) => {
+            let peers = if part.is_majority {
+                "the majority".to_owned()
+            } else {
+                part.peers.join(", ")
+            };
+            format!(
+                "was just being cut off from {peers}, at some time between {} and {}",
+                moment(began),
+                moment(complete)
+            )
+        }
     };
     Vec::from_iter(cut.parts.iter().map(tell)).join(", ")
 }
@@ -262,15 +285,15 @@ fn names(nodes: &[String]) -> String {
     }
 }
 
-/// When a fault struck, as exactly as that is known.
-fn at(fault: &FaultEvent) -> String {
+/// When a fault struck, as exactly as that is known: `2.068 s`, or `some time between 1.800 s and 2.321 s`.
+fn when(fault: &FaultEvent) -> String {
     match fault.time - began(fault) > AT_ONCE_NS {
         true => format!(
-            "in the time from {} to {}",
+            "some time between {} and {}",
             moment(began(fault)),
             moment(fault.time)
         ),
-        false => format!("at {}", moment(fault.time)),
+        false => moment(fault.time),
     }
 }
 

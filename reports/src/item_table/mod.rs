@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use partita_checker::findings::{Fate, Item};
-use partita_checker::{Analysis, Anomaly};
+use partita_checker::{Analysis, Anomaly, Model};
 use partita_history::{History, OpId, Operation, Outcome, Value, clock};
 use serde::Serialize;
 
@@ -69,10 +69,16 @@ pub(crate) fn of(
         .into_iter()
         .map(|(fate, count)| format!("{count} more {fate}"));
     let timed = history_queries::is_timed(&run.history);
+    // A script need not name these operations, so their absence says nothing.
+    let absent = if Model::by_name(&check.model).is_some() {
+        "never"
+    } else {
+        "not recorded"
+    };
     let rows = items.iter().take(rows_max);
     Some(ItemTable {
         rows: rows
-            .map(|item| describe(item, anomaly, &run.history, timed))
+            .map(|item| describe(item, anomaly, &run.history, timed, absent))
             .collect(),
         more: more.collect::<Vec<_>>().join(", "),
     })
@@ -84,7 +90,7 @@ pub(crate) fn name_with_key(item: &Item) -> String {
     display::value(&item.value) + &key.unwrap_or_default()
 }
 
-fn describe(item: &Item, anomaly: &Anomaly, history: &History, timed: bool) -> Line {
+fn describe(item: &Item, anomaly: &Anomaly, history: &History, timed: bool, absent: &str) -> Line {
     let operation = |id: Option<OpId>| history.get(id?);
     let missed = operation(item.contradicted_by).map(|missed| match item.contradictions {
         Some(count @ 2..) => format!("{} (and {} more)", done(&missed, timed), count - 1),
@@ -92,7 +98,7 @@ fn describe(item: &Item, anomaly: &Anomaly, history: &History, timed: bool) -> L
     });
     let against: Vec<String> = missed.into_iter().chain(item.note.clone()).collect();
     let cell =
-        |text: Option<String>| display::clip(text.as_deref().unwrap_or("never"), display::WHY_CHARS_MAX);
+        |text: Option<String>| display::clip(text.as_deref().unwrap_or(absent), display::WHY_CHARS_MAX);
     Line {
         fate: item.fate.to_string(),
         item: match anomaly.key {

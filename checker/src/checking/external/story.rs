@@ -66,9 +66,9 @@ impl Story {
         };
         let told = Vec::from_iter(attempt.told().iter().map(name)).join(", then ");
         let when = match attempt.steps.len() {
-            0 => "At the start".to_owned(),
-            1..=TOLD_MAX => format!("After {told},"),
-            all => format!("After {all} steps that end with {told},"),
+            0 => "In one attempt, at the start".to_owned(),
+            1..=TOLD_MAX => format!("In one attempt, after {told},"),
+            all => format!("In one attempt, after {all} steps of the counterexample that end with {told},"),
         };
         match attempt.refused == self.culprit {
             true => format!("{opening} {when} {}.", attempt.why),

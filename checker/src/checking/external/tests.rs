@@ -106,8 +106,8 @@ fn the_story_ends_with_the_sentence_of_the_model() {
     assert_eq!(anomaly.operations, [0, 2, 3], "the first read is not needed");
     assert_eq!(
         anomaly.story,
-        "No order of the operations explains read = 1 by client 1, which ended at 0.000 s. After write 1 by client 1, then \
-         write 2 by client 1, the state is 2, and the model says: it holds 2."
+        "No order of the operations explains read = 1 by client 1, which ended at 0.000 s. In one attempt, after \
+         write 1 by client 1, then write 2 by client 1, the state is 2, and the model says: it holds 2."
     );
 }
 
@@ -148,7 +148,9 @@ fn of_a_counterexample_that_stays_long_the_end_is_told() {
     let edges = Vec::from_iter(anomaly.edges.iter().map(|edge| (edge.before, edge.after)));
     assert_eq!(edges, [(97, 98), (98, 99), (99, 100)]);
     assert!(
-        anomaly.story.contains("After 100 steps that end with"),
+        anomaly
+            .story
+            .contains("after 100 steps of the counterexample that end with"),
         "{}",
         anomaly.story
     );

@@ -42,6 +42,8 @@ pub(super) fn rows<'a>(operations: &[Operation<'a>], starts_empty: bool) -> Vec<
                 }
             }
             ("add", Outcome::Fail) => elements.entry(operation.input).or_default().failed = Some(*operation),
+            // It says that it changed nothing.
+            ("add" | "remove", Outcome::Ok) if was_present(operation) == Some(operation.f == "add") => {}
             ("add", _) => elements.entry(operation.input).or_default().adds.push(*operation),
             ("remove", Outcome::Ok | Outcome::Info) => {
                 elements
@@ -90,27 +92,23 @@ fn was_present(operation: &Operation<'_>) -> Option<bool> {
         _ => operation.output,
     };
     match (operation.f, answer) {
-        ("contains" | "remove", Value::Int(1)) | ("add", Value::Int(0)) => Some(true),
-        ("contains" | "remove", Value::Int(0)) | ("add", Value::Int(1)) => Some(false),
+        ("contains" | "remove", Value::Int(1) | Value::Bool(true))
+        | ("add", Value::Int(0) | Value::Bool(false)) => Some(true),
+        ("contains" | "remove", Value::Int(0) | Value::Bool(false))
+        | ("add", Value::Int(1) | Value::Bool(true)) => Some(false),
         _ => None,
     }
 }
 
 impl<'a> Element<'a> {
     fn row(&self, item: &'a Value, starts_empty: bool) -> Option<Row<'a>> {
-        let seen = self
-            .looks
-            .iter()
-            .rev()
-            .find(|(_, there)| *there)
-            .map(|(look, _)| *look);
-        let row = |fate, added, missed, missed_count, note| Row {
+        let row = |fate, added, missed: Option<Operation<'a>>, missed_count, note| Row {
             fate,
             item,
             added,
             missed,
             missed_count,
-            seen,
+            seen: missed.and_then(|missed| self.last_seen(added, &missed, fate)),
             note,
         };
         if let Some(twice) = self.twice {
@@ -137,7 +135,7 @@ impl<'a> Element<'a> {
         Some(match because {
             Because::Change(removal) => {
                 let note = format!("its removal by client {} had been acknowledged", removal.process);
-                let added = self.adds.iter().rfind(|add| add.precedes(first)).copied();
+                let added = self.adds.iter().rfind(|add| add.precedes(removal)).copied();
                 row(Fate::Returned, added, Some(*first), present.len(), Some(note))
             }
             Because::Beginning => {
@@ -145,6 +143,28 @@ impl<'a> Element<'a> {
                 row(Fate::Unexpected, added, Some(*first), present.len(), None)
             }
         })
+    }
+
+    /// The last sighting that a row is about: none before its addition, and none that a later addition may explain.
+    fn last_seen(
+        &self,
+        added: Option<Operation<'a>>,
+        wrong: &Operation<'a>,
+        fate: Fate,
+    ) -> Option<Operation<'a>> {
+        let again = self
+            .adds
+            .iter()
+            .find(|it| fate != Fate::Duplicated && wrong.precedes(it));
+        let is_of_row = |look: &Operation<'a>| {
+            look.invoked == wrong.invoked
+                || added.is_none_or(|add| !look.precedes(&add))
+                    && again.is_none_or(|again| look.precedes(again))
+        };
+        self.looks
+            .iter()
+            .rfind(|(look, there)| *there && is_of_row(look))
+            .map(|(look, _)| *look)
     }
 
     /// What became of an addition that was missed, for the last time by `last`.

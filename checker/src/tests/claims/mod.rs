@@ -161,7 +161,7 @@ fn verify_final_reads(history: &History, anomaly: &Anomaly) -> Result<(), String
         ),
         ("lacks it", !is_added || !has_it(&read)),
         (
-            "It was never dequeued",
+            "No dequeue returned it",
             !history
                 .operations()
                 .any(|it| it.f == "dequeue" && it.outcome == Outcome::Ok && it.output == first.input)

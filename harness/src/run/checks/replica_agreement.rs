@@ -35,9 +35,11 @@ impl AppliedBlocks {
             match self.blocks.get(&position) {
                 None => drop(self.blocks.insert(position, (sum, node.to_owned()))),
                 Some((first, by)) if *first != sum && self.divergence.is_none() => {
-                    self.divergence = Some(format!(
-                        "{by} and {node} applied different operations, at position {position} or just before it"
-                    ));
+                    let who = match by == node {
+                        true => format!("{node} applied different operations at different times"),
+                        false => format!("{by} and {node} applied different operations"),
+                    };
+                    self.divergence = Some(format!("{who}, at position {position} or just before it"));
                 }
                 Some(_) => {}
             }

@@ -116,7 +116,7 @@ fn a_deposed_leader_that_was_cut_off_is_reported() {
         [
             "n3 had been cut off from the majority since 12.000 s and still considered itself the leader of term 3, \
              although n1 had become the leader of term 4 by 12.200 s.",
-            "n1, which answered client 4's write, was the leader of term 4.",
+            "n1, which answered client 4's write at 12.402 s, was the leader of term 4.",
         ]
     );
 }
@@ -247,7 +247,7 @@ fn a_clock_is_wrong_until_it_is_healed() {
     run.metrics.clear();
     let fault = &mut run.history.faults[0];
     fault.f = "clock-skew".into();
-    fault.time = 1_000 * MS;
+    (fault.value.started, fault.time) = (990 * MS, 1_000 * MS);
     fault.value.links.clear();
     fault.value.effect = Some(FaultEffect {
         clocks: vec![ClockChange {
@@ -380,7 +380,7 @@ fn the_headline_names_the_node_that_accepted_the_missed_write() {
     assert_eq!(
         told.sentences,
         [
-            "n1, which accepted client 2's write, had been cut off from the majority since 2.500 s.",
+            "n1, which accepted client 2's write at 3.060 s, had been cut off from the majority since 2.500 s.",
             "Before client 2's write, n2 was paused at 2.000 s.",
         ]
     );

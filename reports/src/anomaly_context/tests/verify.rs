@@ -250,13 +250,15 @@ impl Truth<'_> {
                     && it.healed.0 >= self.of(self.lost).1
                     && it.injected.1 <= self.of(self.read).2
             }
-            Claim::Isolated { node, during, after } => {
-                let is_between =
-                    |it: &Drawn| it.injected.0 >= self.of(*after).2 && it.injected.1 <= self.of(self.read).2;
-                self.any("partition", node, |it| {
-                    it.injected.1 == during.sure && is_between(it)
-                })
-            }
+            Claim::Isolated {
+                node,
+                during,
+                is_over,
+            } => self.any("partition", node, |it| {
+                let end = self.of(self.read).2;
+                (it.injected.1, it.healed.0.min(end), it.healed.0 < end) == (during.sure, during.to, *is_over)
+                    && it.healed.0 > self.of(self.lost).2
+            }),
             // They need a lost element and a diagram, which the tests of Maelstrom's nodes have.
             Claim::LinkCut(_) | Claim::Dropped { .. } => false,
         }
@@ -290,6 +292,14 @@ impl Truth<'_> {
             }
             Gist::HitBetween { fault, missed } => {
                 is_on(fault, self.read) && self.is_in_order(fault, Order::After(missed.unwrap()))
+            }
+            Gist::Away { of, fault } => {
+                let (_, begin, end) = self.of(*of);
+                let f = fault.map_or("partition", |it| self.drawn(it).f);
+                *of == self.lost
+                    && self.any(f, self.of(self.read).0, |it| {
+                        it.injected.1 <= begin && end <= it.healed.0
+                    })
             }
             Gist::WrongClock => throughout("clock-skew", self.read),
             Gist::LinkCut(_) => false,
@@ -342,7 +352,7 @@ fn every_claim_about_nodes_is_true_and_no_fault_is_told_twice() {
     }
     assert_eq!(
         (claim_kinds.len(), gist_kinds.len()),
-        (5, 6),
+        (5, 7),
         "all but those of undelivered elements"
     );
 }

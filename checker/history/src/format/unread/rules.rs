@@ -99,7 +99,9 @@ fn holds_values_of_others(it: &Profile<'_, '_>) -> Option<Judgement> {
     if it.count() == 0 {
         let is_seen = |(row, datum)| operations.f(row) == "cas" && operations.is_given(datum);
         let is_so = it.member.depth == 0 && it.failed().all(is_seen);
-        return is_so.then_some(Evidence(HOLDS_VALUES, Some(Column::Observed)));
+        // Without it a refusal says less, so no violation rests on it.
+        let why = "it may be what a refused compare-and-set saw, which --columns observed=NAME would check";
+        return is_so.then_some(Doubt(why));
     }
     let set = || it.set().filter(|(_, datum)| !datum.is_flag());
     let is_most = |count: usize| count > 0 && 2 * count >= set().count();
