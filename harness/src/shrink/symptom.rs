@@ -39,14 +39,17 @@ impl Family {
             | "phantom element" | "phantom item" | "phantom offset" | "phantom version"
             | "unexpected item" | "changed payload" | "unreadable answer" => Family::Invented,
             "write applied twice"
-            | "element added twice"
             | "element read twice"
             | "duplicate"
             | "duplicate append"
             | "duplicate event"
             | "duplicate item"
             | "duplicate-elements" => Family::Repeated,
-            "failed write visible" | "failed addition seen" | "G1a" | "dirty-update" => Family::FailedButSeen,
+            "read of a failed write"
+            | "failed write visible"
+            | "failed addition seen"
+            | "G1a"
+            | "dirty-update" => Family::FailedButSeen,
             "write-skew" | "G2-item" => Family::WriteSkew,
             _ => Family::Order,
         }

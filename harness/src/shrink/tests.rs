@@ -132,6 +132,18 @@ fn fails(sighting: Option<Sighting>, is_lucky: bool) -> Tried {
 }
 
 #[test]
+fn a_plan_that_failed_when_time_ran_out_is_delivered_as_having_failed_once() {
+    let system = |plan: &Plan, _| fails(loss(plan, &[6]), true);
+    let fake = Fake::new(&system, 1, 0);
+    fake.left.set(1);
+    let delivered = fake.shrink(&fourteen("raft")).unwrap();
+    assert_eq!(
+        (fake.hits(&delivered.plan), delivered.again),
+        (1, Tally::default())
+    );
+}
+
+#[test]
 fn the_faults_around_the_lost_write_come_first_and_those_after_the_read_not_at_all() {
     let plan = &fourteen("raft");
     let mut sighting = loss(plan, &[6]).unwrap();

@@ -119,6 +119,8 @@ pub(super) struct Trials<'a> {
     best: Failing,
     /// The best plans before it, from the original on.
     earlier: Vec<Failing>,
+    /// A plan that failed when time ran out, before any other had failed twice.
+    unconfirmed: Option<Failing>,
     records: Vec<Record>,
     pub(super) totals: Totals,
     broken_in_a_row: u32,
@@ -144,6 +146,7 @@ impl<'a> Trials<'a> {
                 again: Tally::default(),
             },
             earlier: Vec::new(),
+            unconfirmed: None,
             records: Vec::new(),
             totals: Totals::default(),
             broken_in_a_row: 0,
@@ -272,6 +275,15 @@ impl<'a> Trials<'a> {
                 Purpose::Confirm,
                 &is_decided,
             );
+            if again.runs == 0 && !self.is_repeated() {
+                let plan = plan.clone();
+                self.unconfirmed.get_or_insert(Failing {
+                    plan,
+                    sighting,
+                    again,
+                });
+                return Ok(false);
+            }
             if again.hits < needed {
                 return Ok(false);
             }
@@ -358,7 +370,10 @@ impl<'a> Trials<'a> {
         if !self.is_repeated() {
             // Without a run, nothing speaks against the original.
             let is_untried = self.totals.tally.runs == 0 && self.totals.broken.is_empty();
-            return is_untried.then(|| self.best.clone());
+            return self
+                .unconfirmed
+                .take()
+                .or_else(|| is_untried.then(|| self.best.clone()));
         }
         let (mut doubtful, mut is_exact) = (None, self.best.plan.virtual_time);
         loop {

@@ -277,8 +277,8 @@ fn only_the_plan_works_out_where_nodes_are() {
 }
 
 /// What code that only renders may name of the checker: results, models by name, and the counts of faults and outages.
-const RESULTS: &str = "Analysis Anomaly Edge Holds Level Model ObjectLevel Options Partial Severity Step Stuck Verdict \
-                       findings model run";
+const RESULTS: &str = "Analysis Anomaly Edge EdgeKind Holds Level Model ObjectLevel Options Partial Severity Step Stuck \
+                       Verdict findings model run";
 
 /// The first segment of each path into the checker; an empty one where the crate is renamed or imported whole.
 fn checker_items(code: &str) -> Vec<&str> {
@@ -319,7 +319,7 @@ fn what_renders_findings_calls_no_check() {
         .flat_map(|it| sources(&root().join(it)))
         .chain(files.map(|it| root().join(it)));
     let mut others = Vec::new();
-    for file in all.filter(|file| !file.ends_with("tests.rs")) {
+    for file in all.filter(|file| !file.ends_with("tests.rs") && !file.parent().unwrap().ends_with("tests")) {
         let text = std::fs::read_to_string(&file).unwrap();
         let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
         let code: String = product

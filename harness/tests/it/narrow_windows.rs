@@ -85,7 +85,12 @@ fn a_crash_point_in_words_replays_and_is_shrunk_to_one_crash() {
         );
         exited_with(1, in_folder(home.path(), &run))?;
         let shrink = format!("shrink --tries 1 --final-runs 1 --time-budget {}s", 12 * factor);
-        let shrunk = json(&exited_with(1, in_folder(home.path(), &shrink))?);
+        let output = in_folder(home.path(), &shrink);
+        // With one try and little time, each plan that it gets to may pass.
+        if printed(&output).contains("try a larger --tries or --time-budget") {
+            return Err(printed(&output));
+        }
+        let shrunk = json(&exited_with(1, output)?);
         let kept = std::fs::read_to_string(home.path().join("runs/latest/small-plan.toml")).unwrap();
         assert!(kept.contains("after rename of snapshot"), "{kept}");
         (shrunk["after"]["faults"] == 1)

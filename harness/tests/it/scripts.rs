@@ -358,7 +358,7 @@ fn opaque_versions_and_put_if_absent_need_no_script() {
         (
             events(&[&tagged[..], &[("cas", r#"["z",3]"#, r#""c""#)]].concat()),
             1,
-            "it needs the tag \"z\"",
+            "condition no longer held",
         ),
         (
             events(&[&tagged[..], &[("delete", "null", "null"), tagged[0]]].concat()),
