@@ -11,7 +11,16 @@ import tempfile
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from histories import Deletes, History, Lagging, Registers, Strings, Transactions, Watches, file
+from histories import (
+    Deletes,
+    History,
+    Lagging,
+    Registers,
+    Strings,
+    Transactions,
+    Watches,
+    file,
+)
 
 CPU_SECONDS_MAX = 60
 BYTES_MAX = 4 << 30
