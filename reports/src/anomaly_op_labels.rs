@@ -46,6 +46,11 @@ impl OpLabels {
         Some(class.result).filter(|result| !result.is_null())
     }
 
+    /// Whether the model is a built-in one.
+    pub(crate) fn knows_model(&self) -> bool {
+        self.specification.is_some()
+    }
+
     /// Whether it changed something, or would have.
     pub(crate) fn is_write(&self, operation: &Operation<'_>) -> bool {
         let specification = self.specification.as_ref();

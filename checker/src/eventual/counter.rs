@@ -279,17 +279,18 @@ fn judge<'h>(
         if let Some(read) = wrong.iter().min_by_key(|read| count_of(read)) {
             let missing = least - i128::from(count_of(read));
             let (kind, ending) = match down == 0 && missing > 0 {
-                true => (&TOO_LOW, format!("{missing} of it was lost")),
+                true => (&TOO_LOW, format!("at least {missing} too few")),
                 false => (&NO_SUM, "a change was lost, or counted twice".to_owned()),
             };
             let story = format!(
-                "{} acknowledged, so the count must end as {}. But the final read of {}{}, returns {}: {ending}.{}",
+                "{} acknowledged, so the count must end as {}. But the {} read of {}{}, returns {}: {ending}.{}",
                 if acknowledged == 1 {
                     "1 change was".to_owned()
                 } else {
                     format!("{acknowledged} changes were")
                 },
                 wanted(initial + sum, unknown.len(), &acceptable),
+                finals.adjective(),
                 words.read(read),
                 last.map_or(String::new(), |last| words.later(&last, read)),
                 count_of(read),

@@ -162,8 +162,11 @@ impl<'h> Evidence<'h> {
             .iter()
             .filter(|it| it.kind.is_loss() == losses);
         // Dequeues of unknown outcome are given the benefit of the doubt, and of a node's final reads only the last counts.
-        let is_lower_bound =
-            |kind: &Kind| [loss::ITEM, loss::INCREMENT, loss::CHANGE_OR_REPEAT].contains(&kind.name);
+        // So are writes just before the end of a test that did not wait.
+        let is_lower_bound = |kind: &Kind| {
+            [loss::ITEM, loss::INCREMENT, loss::CHANGE_OR_REPEAT].contains(&kind.name)
+                || losses && !self.is_settled
+        };
         let counts: Vec<String> = counts
             .map(|it| {
                 let at_least = if is_lower_bound(it.kind) { "at least " } else { "" };

@@ -46,6 +46,11 @@ pub(super) struct FinalReads<'h> {
 }
 
 impl FinalReads<'_> {
+    /// What a story calls them. A test that just stopped has made no final reads.
+    pub(super) fn adjective(&self) -> &'static str {
+        if self.is_settled { "final" } else { "last" }
+    }
+
     /// Whether a read began so soon after a write had ended that the write may still have been on its way.
     pub(super) fn is_too_soon(&self, read: &Op<'_>, written: u64) -> bool {
         self.grace > 0 && read.invoked.time < written.saturating_add(self.grace)

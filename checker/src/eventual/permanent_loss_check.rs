@@ -12,7 +12,7 @@ use crate::verdict::{Analysis, Anomaly, Verdict};
 
 /// How the sentences begin.
 const LOST: &str = "Something was lost for good";
-const SEEMS_LOST: &str = "Something was lost, unless the final reads came too soon";
+const SEEMS_LOST: &str = "Something was lost, unless the";
 const NOT_LOST: &str = "Nothing was lost for good";
 const NONE_SHOWN: &str = "The final reads show no loss";
 const NO_MORE: &str = "The final reads show no further loss";
@@ -70,7 +70,10 @@ impl<'h> Losses<'h> {
                 {
                     analysis.anomalies.insert(0, loss);
                 }
-                format!("{}: {lost}.", if evidence.is_settled { LOST } else { SEEMS_LOST })
+                match evidence.is_settled {
+                    true => format!("{LOST}: {lost}."),
+                    false => format!("{SEEMS_LOST} last reads came too soon: {lost}."),
+                }
             }
             _ if !is_final || evidence.unexercised().is_some() => match is_loss_reported {
                 true => return None,
@@ -92,9 +95,7 @@ impl<'h> Losses<'h> {
                 format!("{NOT_LOST}, as far as the drained queue shows.")
             }
             _ if changes_an_element_twice(history) => {
-                format!(
-                    "{NONE_SHOWN}, but they can't show that of an element which was added again or removed."
-                )
+                format!("{NONE_SHOWN} among the elements that nobody tried to add again or to remove.")
             }
             _ => format!("{NOT_LOST}, and the final reads agree."),
         };

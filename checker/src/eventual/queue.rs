@@ -221,7 +221,7 @@ fn judge<'h>(
     let the_same = |values: Vec<&Value>| match values.len() {
         0 => String::new(),
         _ => format!(
-            " The same holds for {}.",
+            " Others of this kind: {}.",
             list_first(values.into_iter().map(shown), NAMED_MAX)
         ),
     };

@@ -63,9 +63,17 @@ impl<'a> Explainer<'a> {
     pub(super) fn has_ended_healed(&self) -> bool {
         let history = self.object.history;
         let in_phase = |phase| history.faults.iter().filter(move |it| it.value.phase == phase);
-        let healed: BTreeSet<u64> = in_phase(FaultPhase::Healed).map(|it| it.value.id).collect();
+        let end = self
+            .object
+            .entries
+            .last()
+            .map_or(0, |it| self.operation(it).invoked.time);
+        let healed = in_phase(FaultPhase::Healed).filter(|it| it.time <= end);
+        let healed: BTreeSet<u64> = healed.map(|it| it.value.id).collect();
         let is_over = |it: &FaultEvent| {
-            it.value.outcome == Some(FaultOutcome::Skipped) || healed.contains(&it.value.id)
+            it.value.started > end
+                || it.value.outcome == Some(FaultOutcome::Skipped)
+                || healed.contains(&it.value.id)
         };
         self.object
             .entries

@@ -104,12 +104,11 @@ fn sent(index: &Index<'_>, words: Words<'_>, message: MessageId, send: OpId) -> 
         .ranks
         .map(|(_, last)| format!(" with offset {}", index.at(last).offset));
     let outcome = match index.history.operation(send).outcome {
-        Outcome::Ok => "it was acknowledged",
-        _ => "the transaction committed, as another of its messages was polled, and stored it",
+        Outcome::Ok => format!("it was acknowledged {}", words.when(send)),
+        _ => "the transaction committed, as another of its messages was polled, and stored it".to_owned(),
     };
     format!(
-        "{} {} sent {} to {}, and {outcome}{}.",
-        words.when(send),
+        "{} sent {} to {}, and {outcome}{}.",
         words.who(send),
         words.message(message),
         words.key(facts.key),

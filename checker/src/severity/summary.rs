@@ -63,11 +63,8 @@ impl Severity {
         match &self.clock_error {
             // A history without times was ordered by no clock.
             _ if self.unit == Unit::Events => None,
-            Extent::Exactly(length) => Some(format!(
-                "Only client clocks {} or more apart could explain this.",
-                self.length(*length)
-            )),
-            Extent::AtLeast(length) => Some(format!(
+            // Larger ones need not explain it either: no error reorders the operations of one client.
+            Extent::Exactly(length) | Extent::AtLeast(length) => Some(format!(
                 "Client clocks less than {} apart could not explain this.",
                 self.length(*length)
             )),

@@ -224,7 +224,7 @@ impl Consistency {
                 "Every client sees the writes of each client in the order in which they were made, and never goes back."
             }
             Consistency::MonotonicReads => {
-                "Once a client has read a newer value, it never reads an older one."
+                "Once a client has gone on to read another value, it never reads the former one again, nor the initial one."
             }
             Consistency::ReadYourWrites => "A client sees its own last write, or something newer.",
             Consistency::MonotonicWrites => {

@@ -39,6 +39,8 @@ pub(super) enum Claim<'r> {
     Clock {
         fault: &'r FaultEvent,
         change: &'r ClockChange,
+        /// When healing began, if that was before the culprit ended.
+        healed: Option<u64>,
     },
     /// A node had no majority for some of the time between the two operations. That may have been over when the culprit ended.
     Isolated {

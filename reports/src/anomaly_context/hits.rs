@@ -140,7 +140,7 @@ impl<'r> Context<'r> {
         let later = crash
             .into_iter()
             .chain(between.last())
-            .find(|fault| fault.f != first.f);
+            .find(|fault| fault.f != first.f && ends_node(fault));
         let previous = self
             .hits()
             .rfind(|fault| self.is_on(fault, of) && self.order(fault, of) == Order::Before(of));
@@ -193,7 +193,15 @@ impl<'r> Context<'r> {
         let changes = changes.filter(|(_, change)| nodes.contains(&Some(&change.node)));
         changes
             .take(BETWEEN_MAX)
-            .map(|(fault, change)| Claim::Clock { fault, change })
+            .map(|(fault, change)| {
+                let healed = phase_of(&self.run.history.faults, fault, FaultPhase::Healed).map(began);
+                let healed = healed.filter(|&at| at < ended(&self.operation(self.culprit)));
+                Claim::Clock {
+                    fault,
+                    change,
+                    healed,
+                }
+            })
             .collect()
     }
 

@@ -74,7 +74,8 @@ impl<'r> Context<'r> {
         let roles = Roles::of(&samples);
         let missed = missed_operation::missed(history, anomaly)
             .filter(|&id| self.operation(id).outcome == Outcome::Ok);
-        // Without one, faults are placed by the last operation that a fault on the culprit's node came after.
+        // Without one, faults are placed by the last earlier operation. A script's story tells only some of the steps that
+        // matter, so there it is the last that a fault on the culprit's node came after.
         let earlier = Vec::from_iter(
             missed_operation::earlier(history, anomaly)
                 .into_iter()
@@ -83,7 +84,7 @@ impl<'r> Context<'r> {
         let before_fault = || {
             earlier
                 .iter()
-                .find(|&&id| !self.between_on(id, culprit).is_empty())
+                .find(|&&id| !self.labels.knows_model() && !self.between_on(id, culprit).is_empty())
         };
         let other = missed.or_else(|| before_fault().or(earlier.first()).copied());
 

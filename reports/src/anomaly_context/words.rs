@@ -42,14 +42,20 @@ impl Context<'_> {
                 )
             }
             Claim::DiskLost(loss) => format!("On the disk of {}, {loss}.", loss.node),
-            Claim::Clock { fault, change } => {
-                format!(
-                    "The {} clock of {} {}.",
-                    change.clock,
-                    change.node,
-                    changed(change, &when(fault))
-                )
-            }
+            Claim::Clock {
+                fault,
+                change,
+                healed,
+            } => format!(
+                "The {} clock of {} {}{}.",
+                change.clock,
+                change.node,
+                changed(change, &when(fault)),
+                healed.map_or(String::new(), |at| format!(
+                    "; that fault was healed from {} on",
+                    moment(at)
+                ))
+            ),
             Claim::Isolated {
                 node,
                 during,

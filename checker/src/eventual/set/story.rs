@@ -45,7 +45,11 @@ impl<'h> Set<'h, '_> {
                     ),
                     false => format!("lacks it{}", self.elsewhere(place, evidence)),
                 };
-                text + &format!(". The final read of {}{later}, {lacks}.", words.read(&read))
+                text + &format!(
+                    ". The {} read of {}{later}, {lacks}.",
+                    self.finals.adjective(),
+                    words.read(&read)
+                )
             }
             _ if *kind == TWICE && self.is_list => {
                 format!("{answer} that {value} is in the list more often than it was appended.")
@@ -77,7 +81,7 @@ impl<'h> Set<'h, '_> {
             story += &match (*kind == LOST && self.finals.certain.len() > 1, all.count - 1) {
                 (true, 1) => format!(" 1 more is missing on some node: {named}."),
                 (true, more) => format!(" {more} more are missing on some node: {named}."),
-                (false, _) => format!(" The same holds for {named}."),
+                (false, _) => format!(" Others of this kind: {named}."),
             };
         }
         ops.push(read);
@@ -94,7 +98,7 @@ impl<'h> Set<'h, '_> {
         let names = |reads: &[&Op<'h>]| list_first(reads.iter().rev().map(|read| reader(read)), NAMED_MAX);
         let mut text = match lacking.len() {
             0 | 1 => String::new(),
-            all if having.is_empty() => format!(", as do all {all} final reads"),
+            all if having.is_empty() => format!(", as do all {all} {} reads", self.finals.adjective()),
             _ => format!(", like that of {}", names(&lacking[1..])),
         };
         let last_present = self.elements[place as usize]

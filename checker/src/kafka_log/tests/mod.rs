@@ -180,7 +180,7 @@ fn loss_is_told_first() {
     assert_eq!(analysis.anomalies[0].operations, [0, 3]);
     assert_eq!(
         analysis.anomalies[0].story,
-        "At 0.000 s client 0 sent message 1 to key x, and it was acknowledged with offset 10. No poll ever returned it, \
+        "Client 0 sent message 1 to key x, and it was acknowledged at 0.000 s with offset 10. No poll ever returned it, \
          though at 0.000 s client 1 polled message 2 at offset 20, beyond it."
     );
 }

@@ -521,7 +521,7 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
     fn lost_update(&mut self, version: u32, first: Txn, second: Txn) {
         let read = display::list(&self.longest.elements[..version as usize]);
         self.report(AnomalyKind::LostUpdate, [first, second], |name, [first, second]| {
-            format!("{second} read {name} = {read} and appended to it, without seeing that {first} had changed {name} in between.")
+            format!("{second} read {name} = {read} and appended to it, but in the list an element of {first} comes between.")
         });
     }
 }

@@ -335,7 +335,7 @@ impl Facts<'_> {
                         .all(|txn| self.read(txn, k, v) && !self.writes(txn, k).is_empty())
             } else if let Some([a, v, b]) = self.keyed(
                 text,
-                "_ read K = _ and appended to it, without seeing that _ had changed K in between",
+                "_ read K = _ and appended to it, but in the list an element of _ comes between",
             ) {
                 let (found, own) = (self.found(a, k, v)?, *self.writes(a, k).first()?);
                 self.writes(b, k)

@@ -244,9 +244,14 @@ impl Truth<'_> {
             }),
             Claim::DiskLost(loss) => matches!(previous, Some(Claim::Hit { faults, .. })
                 if faults.len() == 1 && faults[0].f == "power-cut" && self.drawn(faults[0]).node == loss.node),
-            Claim::Clock { fault, change } => {
+            Claim::Clock {
+                fault,
+                change,
+                healed,
+            } => {
                 let it = self.drawn(fault);
                 it.node == change.node
+                    && *healed == Some(it.healed.0).filter(|&at| at < self.of(self.read).2)
                     && it.healed.0 >= self.of(self.lost).1
                     && it.injected.1 <= self.of(self.read).2
             }
