@@ -185,9 +185,10 @@ fn judge<'h>(object: &Object<'h, '_>, evidence: &mut Evidence<'h>) -> Result<boo
                 format!("what client {} had written", writer.process)
             });
             let story = format!(
-                "{}. That replaced {replaced}, {}. Yet the final read of {}{}, returns that older value.",
+                "{}. That replaced {replaced}, {}. Yet the {} read of {}{}, returns that older value.",
                 words.write(&by, "wrote", &shown(value)),
                 shown(read.output),
+                finals.adjective(),
                 words.read(read),
                 words.later(&by, read),
             );
