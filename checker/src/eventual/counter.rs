@@ -283,7 +283,7 @@ fn judge<'h>(
                 false => (&NO_SUM, "a change was lost, or counted twice".to_owned()),
             };
             let story = format!(
-                "{} acknowledged, so the count must end as {}. But the {} read of {}{}, returns {}: {ending}.{}",
+                "{} acknowledged, so the count must end as {}. But the {} read of {} returns {}: {ending}.{}",
                 if acknowledged == 1 {
                     "1 change was".to_owned()
                 } else {
@@ -292,7 +292,6 @@ fn judge<'h>(
                 wanted(initial + sum, unknown.len(), &acceptable),
                 finals.adjective(),
                 words.read(read),
-                last.map_or(String::new(), |last| words.later(&last, read)),
                 count_of(read),
                 others(
                     finals.certain.iter().rev().filter(|other| other.id != read.id),

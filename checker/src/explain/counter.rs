@@ -137,7 +137,7 @@ impl Counter<'_, '_> {
             .filter(|last| last.id == read.id || precedes(read, last))?;
         let (count, (least, _)) = (self.count(last)?, self.bounds(last));
         let is_last_word = counts().all(|other| precedes(other, last) || self.count(other) < Some(least));
-        (count < least && is_last_word && self.explainer.has_ended_healed()).then_some(Claim::ShortInTheEnd {
+        (count < least && is_last_word && self.explainer.has_settled()).then_some(Claim::ShortInTheEnd {
             last: last.id,
             by: least - count,
         })

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, OpId, Operation};
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, OpId, Operation};
 
 use crate::engine::Object;
 use crate::specification::{Access, OpClass};
@@ -58,34 +58,34 @@ impl<'a> Explainer<'a> {
         suspects
     }
 
-    /// Whether the last operations can stand for the final state. A simulation stops at its violation, in the middle of a
-    /// fault, when what is missing may just be on the other side of a partition.
-    pub(super) fn has_ended_healed(&self) -> bool {
-        let history = self.object.history;
-        let in_phase = |phase| history.faults.iter().filter(move |it| it.value.phase == phase);
-        let end = self
-            .object
-            .entries
-            .last()
-            .map_or(0, |it| self.operation(it).invoked.time);
-        let healed = in_phase(FaultPhase::Healed).filter(|it| it.time <= end);
-        let healed: BTreeSet<u64> = healed.map(|it| it.value.id).collect();
-        let is_over = |it: &FaultEvent| {
-            it.value.started > end
-                || it.value.outcome == Some(FaultOutcome::Skipped)
-                || healed.contains(&it.value.id)
-        };
+    /// Whether the object's last operations can stand for its final state.
+    pub(super) fn has_settled(&self) -> bool {
         self.object
             .entries
             .last()
-            .is_some_and(|it| history.is_final(it.id))
-            || in_phase(FaultPhase::Injected).all(is_over)
+            .is_some_and(|last| has_settled(self.object.history, last.id))
     }
 
     /// The entries of the prefix that had begun when this one ended.
     pub(super) fn begun_by(&self, entry: &Entry) -> &[Entry] {
         &self.prefix[..self.prefix.partition_point(|other| !precedes(entry, other))]
     }
+}
+
+/// Whether the last operation on an object shows how it ends. A run that stops at its violation leaves faults in force or
+/// operations open, and what is missing then may just be on its way.
+pub(super) fn has_settled(history: &History, last: OpId) -> bool {
+    let end = history.operation(last).invoked.time;
+    let in_phase = |phase| history.faults.iter().filter(move |it| it.value.phase == phase);
+    let healed = in_phase(FaultPhase::Healed).filter(|it| it.time <= end);
+    let healed: BTreeSet<u64> = healed.map(|it| it.value.id).collect();
+    let is_over = |it: &FaultEvent| {
+        it.value.started > end
+            || it.value.outcome == Some(FaultOutcome::Skipped)
+            || healed.contains(&it.value.id)
+    };
+    history.is_final(last)
+        || in_phase(FaultPhase::Injected).all(is_over) && history.rows().all(|it| it.completed().is_some())
 }
 
 /// Whether one operation had ended when the other began.

@@ -105,7 +105,7 @@ pub(super) fn of_item(
         looks.retain(|(look, _)| precedes(look, again));
     }
     let removal = since().find(|entry| (trace.may_remove)(explainer.class(entry)));
-    let is_the_end = again.is_none() && removal.is_none() && explainer.has_ended_healed();
+    let is_the_end = again.is_none() && removal.is_none() && explainer.has_settled();
     let sightings = || looks.iter().filter(|(_, has)| *has).map(|(look, _)| *look);
     if let Some(after) = sightings().find(|look| precedes(read, look)) {
         let last_looks: BTreeMap<_, _> = looks
@@ -209,7 +209,7 @@ pub(super) fn of_value(explainer: &Explainer<'_>, change: &Entry, read: &Entry, 
         Some(change),
         read,
         &later,
-        after_read().count() == later.len() && explainer.has_ended_healed(),
+        after_read().count() == later.len() && explainer.has_settled(),
     );
     let not_seen = Claim::NotSeenAgain {
         datum: datum.clone(),

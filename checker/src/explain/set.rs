@@ -3,7 +3,7 @@
 //! Each element is an object by itself (docs/algorithms.md, Switches), so it is looked at alone.
 
 use partita_history::Value;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::claim::{Claim, Datum, Said, Story};
 use super::explainer::{Explainer, may_come_between, precedes};
@@ -62,6 +62,13 @@ fn elements<'t>(explainer: &Explainer<'t>, entry: &Entry, changes: &Changes<'t>)
         .collect();
     elements.sort_unstable();
     elements.dedup();
+    // The story must be about what the drawing shows.
+    let changed: FxHashSet<&Value> = explainer
+        .core
+        .iter()
+        .map(|it| &explainer.class(it).argument)
+        .collect();
+    elements.sort_by_key(|element| !changed.contains(element));
     elements
 }
 

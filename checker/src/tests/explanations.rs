@@ -459,6 +459,7 @@ fn a_history_that_stops_during_a_fault_shows_no_loss() {
         [name(&["injected"]), name(&["injected", "healed"])],
         ["stale read", "lost write"]
     );
+    story("list", "stale read", &format!("{events}; 520 4 invoke read"));
 }
 
 /// The first events of all may overwrite the initial value.

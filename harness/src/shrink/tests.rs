@@ -132,15 +132,12 @@ fn fails(sighting: Option<Sighting>, is_lucky: bool) -> Tried {
 }
 
 #[test]
-fn a_plan_that_failed_when_time_ran_out_is_delivered_as_having_failed_once() {
-    let system = |plan: &Plan, _| fails(loss(plan, &[6]), true);
+fn the_original_stands_if_time_runs_out_before_a_smaller_plan_has_failed_twice() {
+    let (original, system) = (fourteen("raft"), |plan: &Plan, _| fails(loss(plan, &[6]), true));
     let fake = Fake::new(&system, 1, 0);
     fake.left.set(1);
-    let delivered = fake.shrink(&fourteen("raft")).unwrap();
-    assert_eq!(
-        (fake.hits(&delivered.plan), delivered.again),
-        (1, Tally::default())
-    );
+    let delivered = fake.shrink(&original).unwrap();
+    assert!(delivered.plan == original && delivered.again == Tally::default());
 }
 
 #[test]
@@ -245,6 +242,8 @@ fn however_flaky_the_bug_and_short_the_time_only_plans_that_failed_again_are_kep
         // The plan without what followed the violation has failed before, as the original.
         let is_proven = |plan: &Plan| fake.hits(plan) >= if plan.faults.len() >= 7 { 1 } else { 2 };
         assert!(fake.kept.borrow().iter().all(is_proven), "seed {seed}");
+        // The original stands as long as it was not run again.
+        let found = found.filter(|it| it.plan != original || it.again.runs > 0);
         if let Some(Failing { plan, again, .. }) = found {
             assert!(again.hits > 0 && is_proven(&plan), "seed {seed}");
             assert!(again.hits as usize <= fake.hits(&plan), "seed {seed}");

@@ -119,8 +119,6 @@ pub(super) struct Trials<'a> {
     best: Failing,
     /// The best plans before it, from the original on.
     earlier: Vec<Failing>,
-    /// A plan that failed when time ran out, before any other had failed twice.
-    unconfirmed: Option<Failing>,
     records: Vec<Record>,
     pub(super) totals: Totals,
     broken_in_a_row: u32,
@@ -146,7 +144,6 @@ impl<'a> Trials<'a> {
                 again: Tally::default(),
             },
             earlier: Vec::new(),
-            unconfirmed: None,
             records: Vec::new(),
             totals: Totals::default(),
             broken_in_a_row: 0,
@@ -275,15 +272,6 @@ impl<'a> Trials<'a> {
                 Purpose::Confirm,
                 &is_decided,
             );
-            if again.runs == 0 && !self.is_repeated() {
-                let plan = plan.clone();
-                self.unconfirmed.get_or_insert(Failing {
-                    plan,
-                    sighting,
-                    again,
-                });
-                return Ok(false);
-            }
             if again.hits < needed {
                 return Ok(false);
             }
@@ -368,12 +356,19 @@ impl<'a> Trials<'a> {
     /// turn. No plan is delivered of which all further runs passed.
     pub(super) fn deliver(&mut self, final_runs: u64) -> Option<Failing> {
         if !self.is_repeated() {
-            // Without a run, nothing speaks against the original.
-            let is_untried = self.totals.tally.runs == 0 && self.totals.broken.is_empty();
-            return self
-                .unconfirmed
-                .take()
-                .or_else(|| is_untried.then(|| self.best.clone()));
+            // The original has failed, and only a run of its own speaks against it. If smaller plans have only passed,
+            // though, nothing shows that the violation can come again.
+            let Totals { tally, broken, .. } = &self.totals;
+            let is_original =
+                |record: &&Record| self.unchanged.iter().any(|it| it.to_request() == record.request);
+            let was_run = self.best.again.runs > 0
+                || self
+                    .records
+                    .iter()
+                    .filter(is_original)
+                    .any(|it| it.tally.runs > 0);
+            let stands = !was_run && broken.is_empty() && (tally.runs == 0 || tally.hits > 0);
+            return stands.then(|| self.best.clone());
         }
         let (mut doubtful, mut is_exact) = (None, self.best.plan.virtual_time);
         loop {

@@ -62,6 +62,9 @@ fn a_hunt_finds_the_crash_point_and_its_plan_names_it() {
         "after rename of snapshot",
         "of . following rename of snapshot",
         "before truncate",
+        // A power cut undoes a truncation that was not synced, so the window ends only with the fsync.
+        "after truncate",
+        "before fsync of log following truncate",
     ];
     let without_numbers = plan.replace(char::is_numeric, "").replace("  ", " ");
     assert!(window.iter().any(|it| without_numbers.contains(it)), "{plan}");

@@ -441,7 +441,7 @@ fn opaque_versions_and_put_if_absent_need_no_script() {
                 .concat(),
             ),
             1,
-            "it needs the tag \"z\"",
+            "condition no longer held",
         ),
         // A compare-and-set of values that returns what it found.
         (

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use partita_history::{History, OpId, Operation, Value};
 
+use super::explainer::has_settled;
 use crate::findings::{Fate, Item};
 use crate::specification::{InitialState, Items, Options};
 use crate::verdict::Anomaly;
@@ -52,13 +53,21 @@ pub(crate) fn of(
         let id = |wanted: Operation<'_>| {
             ids[operations.partition_point(|it| it.invoked.position < wanted.invoked.position)]
         };
+        let is_settled = ids.last().is_some_and(|&last| has_settled(history, last));
+        let proved = |fate| {
+            if fate == Fate::Lost && !is_settled {
+                Fate::LateOrLost
+            } else {
+                fate
+            }
+        };
         items.extend(rows.into_iter().map(|row| Item {
             added: row.added.map(id),
             contradicted_by: row.missed.map(id),
             contradictions: (row.missed_count > 1).then_some(row.missed_count),
             seen: row.seen.map(id),
             note: row.note,
-            ..Item::new(key, row.item.clone(), row.fate)
+            ..Item::new(key, row.item.clone(), proved(row.fate))
         }));
     }
     items.sort_by_key(|item| (item.fate, item.contradicted_by));
