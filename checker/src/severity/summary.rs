@@ -65,7 +65,7 @@ impl Severity {
             _ if self.unit == Unit::Events => None,
             // Larger ones need not explain it either: no error reorders the operations of one client.
             Extent::Exactly(length) | Extent::AtLeast(length) => Some(format!(
-                "Client clocks less than {} apart could not explain this.",
+                "Client clocks less than {} apart could not explain all answers on this object.",
                 self.length(*length)
             )),
             Extent::Boundless(_) => {
