@@ -2,7 +2,7 @@
 //!
 //! Readers and models hand all that they pass over to [`Unread`]. It judges each member by its data, as no list of names is
 //! ever complete. A member is harmless, and named; or in doubt, and a pass is weak; or evidence, and the history is refused.
-//! [`rules`] decide that. [`suspects`] say what to try before a violation is believed.
+//! `rules` decide that. `suspects` say what to try before a violation is believed.
 
 mod datum;
 mod operations;
