@@ -26,11 +26,11 @@ use partita_target::Target;
 use partita_workloads::Workload;
 
 use crate::cli;
-use crate::own_executable;
-use crate::own_executable::quoted;
+use crate::os::own_executable;
+use crate::os::own_executable::quoted;
 use crate::plan::{RunRequest, node_names};
-use crate::run_subprocess::{self, Outcome};
-use crate::target_and_fault_lookup::{self, Added};
+use crate::registry::target_and_fault_lookup::{self, Added};
+use crate::run::subprocess::{self, Outcome};
 
 /// Prefixes each word of our command line among the arguments of a test program, which takes them for test names that match
 /// nothing.
@@ -187,13 +187,13 @@ impl Test {
         let request = self.request()?;
         // Run through `/bin/sh`: another test that starts a process may briefly hold the new file open, and the kernel refuses
         // to execute a file that is open for writing.
-        let mut command = run_subprocess::ours(Command::new("/bin/sh"), &[starter.as_os_str()]);
+        let mut command = subprocess::ours(Command::new("/bin/sh"), &[starter.as_os_str()]);
         command
             .args(request.words())
             .arg("--json")
             .arg("--runs-dir")
             .arg(folder.join("runs"));
-        let outcome: Outcome = run_subprocess::json(command, run_subprocess::request_timeout(&request))?;
+        let outcome: Outcome = subprocess::json(command, subprocess::request_timeout(&request))?;
         if outcome.verdict == Verdict::HarnessFailure {
             bail!("{}", outcome.reason);
         }
@@ -249,7 +249,7 @@ fn fork_and_run(added: Added, mut words: Vec<OsString>) -> ! {
         let ours = std::process::id();
         if let Some(at) = words.iter().position(|word| word == "--with-parent") {
             let parent = words.get(at + 1).and_then(|parent| parent.to_str()?.parse().ok());
-            run_subprocess::end_with(parent.expect("a process id"));
+            subprocess::end_with(parent.expect("a process id"));
             words[at + 1] = ours.to_string().into();
         }
         #[expect(
@@ -259,7 +259,7 @@ fn fork_and_run(added: Added, mut words: Vec<OsString>) -> ! {
         )]
         match unsafe { fork() }.expect("a new process") {
             ForkResult::Parent { child } => exit_with(child),
-            ForkResult::Child => run_subprocess::end_with(ours.cast_signed()),
+            ForkResult::Child => subprocess::end_with(ours.cast_signed()),
         }
     }
     target_and_fault_lookup::add(added);

@@ -49,64 +49,28 @@
     expect(dead_code, unused_imports, reason = "the other commands use them")
 )]
 
-#[cfg(target_os = "linux")]
-mod bug_report;
-#[cfg(target_os = "linux")]
-mod calibrate;
+// The table "The harness" in `docs/architecture.md` says what belongs in each folder.
 #[cfg(target_os = "linux")]
 mod cargo_test_api;
 mod check;
-#[cfg(target_os = "linux")]
-mod check_target;
-mod checker_budget;
 mod cli;
 #[cfg(target_os = "linux")]
-mod compare;
-mod consistency;
-mod console;
-#[cfg(test)]
-mod documented_formats;
-#[cfg(target_os = "linux")]
-mod exact_replay;
-mod failure;
-mod files;
-mod html_builder;
-#[cfg(target_os = "linux")]
-mod hunt;
-#[cfg(target_os = "linux")]
-mod maelstrom_repeat;
-#[cfg(target_os = "linux")]
-mod maelstrom_store;
-#[cfg(target_os = "linux")]
-mod matrix;
-mod name_lookup;
-mod night;
-#[cfg(target_os = "linux")]
-mod node_search;
-mod own_executable;
+mod maelstrom;
+mod nights;
+mod os;
 #[cfg(target_os = "linux")]
 mod plan;
+mod registry;
 #[cfg(target_os = "linux")]
-mod progress;
-#[cfg(target_os = "linux")]
-mod remote;
-#[cfg(target_os = "linux")]
-mod replay;
+mod reproduce;
 #[cfg(target_os = "linux")]
 mod run;
-#[cfg(target_os = "linux")]
-mod run_subprocess;
-mod runtime;
-mod safe_open;
 mod script;
-mod serve;
 #[cfg(target_os = "linux")]
-mod shrink;
+mod search;
 mod simulate;
 mod statistics;
-mod tar_archive;
-mod target_and_fault_lookup;
-mod units;
+mod text;
 mod verdict;
 
 use std::process::ExitCode;
@@ -115,6 +79,7 @@ use std::process::ExitCode;
 use fault::Fault;
 use model::Model;
 use partita_target::Target;
+use registry::target_and_fault_lookup;
 use workload::Workload;
 
 #[cfg(target_os = "linux")]
@@ -218,7 +183,7 @@ impl Partita {
     pub fn main(self) -> ExitCode {
         let line: Vec<_> = std::env::args_os().collect();
         if let Some(program) = line.first().filter(|_| !self.added.is_empty()) {
-            own_executable::set_name(program.to_string_lossy().into_owned());
+            os::own_executable::set_name(program.to_string_lossy().into_owned());
         }
         target_and_fault_lookup::add(self.added);
         cli::main(line).into()

@@ -6,7 +6,7 @@ use partita_checker::interpret::{self, Alternative, Interpreted, ModelMismatch, 
 use partita_checker::{Analysis, InputError, Model, Options};
 use partita_history::{History, Value};
 
-use crate::units;
+use crate::text::units;
 
 /// At most this many processes are named.
 const NAMED_MAX: usize = 20;
@@ -95,7 +95,7 @@ impl Interpretation {
 
     /// What the checker of transactions had to assume, a sentence each.
     pub(crate) fn assumed(&self, analysis: &Analysis) -> Vec<String> {
-        if !crate::consistency::is_of_transactions(analysis) {
+        if !crate::registry::consistency::is_of_transactions(analysis) {
             return Vec::new();
         }
         let (mut held, others): (Vec<String>, Vec<String>) = analysis

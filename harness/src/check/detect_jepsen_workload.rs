@@ -11,7 +11,7 @@ use partita_history::{History, PairingError};
 use partita_targets::maelstrom_workloads;
 
 use super::find_history::{is_time, name_of};
-use crate::consistency::Consistency;
+use crate::registry::consistency::Consistency;
 
 /// How much of a `results.edn` is searched. It may list every stale element.
 const RESULTS_BYTES_MAX: u64 = 64 << 20;

@@ -15,10 +15,10 @@ use super::find_history::{self, Location};
 use super::initial::Initial;
 use super::restore_maelstrom_polls;
 use super::run_settings::RunSettings;
-use crate::consistency::Consistency;
-use crate::failure::Failure;
-use crate::name_lookup::{self, unknown};
+use crate::registry::consistency::Consistency;
+use crate::registry::name_lookup::{self, unknown};
 use crate::script;
+use crate::verdict::failure::Failure;
 
 /// The name that stands for standard input.
 const STDIN: &str = "-";

@@ -21,9 +21,9 @@ use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Check, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
 use partita_history::format::unread;
 
-use crate::checker_budget::CheckerBudget;
-use crate::failure::Failure;
-use crate::units;
+use crate::os::checker_budget::CheckerBudget;
+use crate::text::units;
+use crate::verdict::failure::Failure;
 use choose_model::Interpretation;
 
 /// How long to look for options that would make an invalid history valid.

@@ -8,8 +8,10 @@ use partita_checker::transactions::Level;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::consistency::Consistency;
-use crate::{name_lookup, own_executable, script};
+use crate::os::own_executable;
+use crate::registry::consistency::Consistency;
+use crate::registry::name_lookup;
+use crate::script;
 
 /// The settings in a run directory. All are none for a history from elsewhere.
 #[derive(Clone, Debug, Default)]

@@ -10,7 +10,7 @@ use partita_history::history::{Meaning, Suspect};
 
 use super::ALTERNATIVES_MAX;
 use super::choose_model::Interpretation;
-use crate::own_executable::quoted;
+use crate::os::own_executable::quoted;
 
 /// A try may take so many times as long as the check did. Unknown outcomes can make a search endless.
 const TRY_PER_CHECK: u32 = 4;

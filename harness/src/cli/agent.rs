@@ -20,8 +20,8 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     if arguments.wait {
         agent::wait();
     } else if let Some(name) = &arguments.version_of {
-        let program =
-            crate::target_and_fault_lookup::target(name)?.locate(&partita_targets::Options::default());
+        let program = crate::registry::target_and_fault_lookup::target(name)?
+            .locate(&partita_targets::Options::default());
         super::print(&format!("{}\n", program.map_err(anyhow::Error::msg)?.version));
     } else {
         tracing_subscriber::fmt()

@@ -4,9 +4,9 @@ use anyhow::Context;
 use partita_checker::Verdict;
 
 use super::{Failure, print, print_json, say};
-use crate::calibrate::render::markdown;
-use crate::calibrate::{Settings, calibrate};
-use crate::console::json_result;
+use crate::search::calibrate::render::markdown;
+use crate::search::calibrate::{Settings, calibrate};
+use crate::text::console::json_result;
 
 /// Arguments of `calibrate`.
 #[derive(clap::Args)]

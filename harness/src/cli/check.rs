@@ -11,10 +11,10 @@ use super::terminal::{BOLD, WEAK, fitted, painted};
 use super::{Failure, print, print_json, print_painted, say, units};
 use crate::check::input::InputOptions;
 use crate::check::{CheckedFile, Limits, check};
-use crate::console::json_result;
-use crate::failure::usage;
-use crate::files;
-use crate::own_executable;
+use crate::os::files;
+use crate::os::own_executable;
+use crate::text::console::json_result;
+use crate::verdict::failure::usage;
 
 /// Arguments of `check`.
 #[derive(clap::Args)]
@@ -315,7 +315,7 @@ pub(super) mod tests {
 
     use super::*;
     use crate::cli::tests::pretty;
-    use crate::documented_formats::assert_documented;
+    use crate::text::documented_formats::assert_documented;
 
     /// A write, another, and a read of the first, long after.
     fn stale() -> History {

@@ -7,10 +7,10 @@ use partita_history::Outcome;
 use partita_targets::Target;
 
 use super::{Failure, print};
-use crate::check_target::{System, check_target};
-use crate::name_lookup;
 use crate::plan::Plan;
-use crate::run::try_each_function::{Attempt, SmokeTest};
+use crate::registry::name_lookup;
+use crate::run::check_target::try_each_function::{Attempt, SmokeTest};
+use crate::run::check_target::{System, check_target};
 
 pub(super) type Arguments = System;
 

@@ -8,7 +8,7 @@ use partita_nemesis::clean::Removed;
 
 use super::{Failure, print, say, units};
 use crate::run::directory;
-use crate::run::retention::Retention;
+use crate::run::directory::retention::Retention;
 
 /// Arguments of `clean`.
 #[derive(clap::Args)]

@@ -75,7 +75,7 @@ fn names(arg: &Arg) -> Vec<PossibleValue> {
     let rows = lists.iter().flat_map(|list| registered(Some(list)));
     let rows = rows.flat_map(|(list, rows)| rows.into_iter().map(move |row| (list, row)));
     rows.map(|(list, (name, summary))| {
-        PossibleValue::new(crate::name_lookup::spelling(list, &name).to_owned()).help(summary)
+        PossibleValue::new(crate::registry::name_lookup::spelling(list, &name).to_owned()).help(summary)
     })
     .collect()
 }

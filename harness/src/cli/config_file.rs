@@ -23,9 +23,9 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::last_run;
-use crate::files;
-use crate::name_lookup::unknown;
-use crate::own_executable::first_line;
+use crate::os::files;
+use crate::os::own_executable::first_line;
+use crate::registry::name_lookup::unknown;
 
 const FILE: &str = "partita.toml";
 const VARIABLE: &str = "PARTITA_RUNS_DIR";

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::terminal::{BAD, BOLD, hanging, is_verbose, table_width};
 use super::{Failure, print, print_json};
-use crate::own_executable;
+use crate::os::own_executable;
 
 /// Arguments of `doctor`.
 #[derive(clap::Args)]
@@ -217,7 +217,7 @@ fn of_an_ordinary_user() -> anyhow::Result<Vec<FaultSupport>> {
 mod tests {
     use super::*;
     use crate::cli::tests::pretty;
-    use crate::documented_formats::assert_documented;
+    use crate::text::documented_formats::assert_documented;
 
     #[test]
     fn a_machine_as_text_and_json() {

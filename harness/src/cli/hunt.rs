@@ -1,4 +1,4 @@
-//! `partita hunt TARGET`: searches for a violation with many short runs. The work is done in [`crate::hunt`].
+//! `partita hunt TARGET`: searches for a violation with many short runs. The work is done in [`crate::search::hunt`].
 
 mod on_machines;
 mod output;
@@ -15,21 +15,21 @@ use serde_json::json;
 
 use super::shrink::StatusLine;
 use super::{Failure, last_run, print_json, run_options, say, terminal, units};
-use crate::console::json_result;
-use crate::files;
-use crate::hunt::directory::HuntDir;
-use crate::hunt::reproduce::{Reproduction, reproduce};
-use crate::hunt::run_episodes::Search;
-use crate::hunt::saved_state::Corpus;
-use crate::hunt::summary::HuntSummary;
-use crate::hunt::{self, EPISODE_SECONDS, FAULTS, Hunt};
-use crate::night::directory::RESULT;
-use crate::night::shard::Shard;
+use crate::nights::night::directory::RESULT;
+use crate::nights::night::shard::Shard;
+use crate::nights::remote::{Machines, send_results};
+use crate::os::files;
 use crate::plan::{Plan, RunRequest};
-use crate::progress::{self, Progress};
-use crate::remote::{Machines, send_results};
+use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::directory;
-use crate::run::program_fingerprints::Programs;
+use crate::run::progress::{self, Progress};
+use crate::search::hunt::directory::HuntDir;
+use crate::search::hunt::reproduce::{Reproduction, reproduce};
+use crate::search::hunt::run_episodes::Search;
+use crate::search::hunt::saved_state::Corpus;
+use crate::search::hunt::summary::HuntSummary;
+use crate::search::hunt::{self, EPISODE_SECONDS, FAULTS, Hunt};
+use crate::text::console::json_result;
 
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::own_executable;
+use crate::os::own_executable;
 
 const FILE: &str = "last-run.json";
 

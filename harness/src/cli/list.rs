@@ -11,11 +11,11 @@ use partita_nemesis::sandbox::NetworkKind;
 
 use super::terminal::{BOLD, hanging, table_width};
 use super::{Failure, check_target, print, print_json};
-use crate::consistency::Consistency;
-use crate::failure::usage;
-use crate::name_lookup::{self, LISTS, spelling};
 use crate::plan::{Plan, RunRequest};
-use crate::target_and_fault_lookup;
+use crate::registry::consistency::Consistency;
+use crate::registry::name_lookup::{self, LISTS, spelling};
+use crate::registry::target_and_fault_lookup;
+use crate::verdict::failure::usage;
 
 /// Arguments of `list`.
 #[derive(clap::Args)]
@@ -315,7 +315,7 @@ pub(crate) fn registered(only: Option<&str>) -> Vec<(&'static str, Vec<(String, 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::documented_formats::assert_documented;
+    use crate::text::documented_formats::assert_documented;
 
     fn text(only: &str, columns: Option<usize>) -> String {
         anstream::adapter::strip_str(&super::text(Some(only), columns)).to_string()

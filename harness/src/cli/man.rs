@@ -7,8 +7,8 @@ use clap_mangen::Man;
 use partita_checker::Verdict;
 
 use super::{Failure, print};
-use crate::failure::usage;
-use crate::name_lookup::unknown;
+use crate::registry::name_lookup::unknown;
+use crate::verdict::failure::usage;
 
 /// Arguments of `man`.
 #[derive(clap::Args)]

@@ -10,18 +10,18 @@ use partita_checker::Verdict;
 use super::clean::remove_old;
 use super::terminal::{self, BOLD};
 use super::{Failure, print, print_json, run_options, say, simulate, units};
-use crate::console;
-use crate::failure::usage;
-use crate::files;
-use crate::matrix::{self, NightOptions, Parsers, on_machines, scheduler};
-use crate::night::cell::{CellResult, Kind};
-use crate::night::directory::{Night, NightDir};
-use crate::night::summary::{NightSummary, json};
-use crate::night::{self, markdown};
+use crate::nights::matrix::{self, NightOptions, Parsers, on_machines, scheduler};
+use crate::nights::night::cell::{CellResult, Kind};
+use crate::nights::night::directory::{Night, NightDir};
+use crate::nights::night::summary::{NightSummary, json};
+use crate::nights::night::{self, markdown};
+use crate::nights::remote::{Machines, Progress, send_results};
+use crate::os::files;
 use crate::plan::RunRequest;
-use crate::remote::{Machines, Progress, send_results};
-use crate::run::retention::Retention;
-use crate::units::stamp;
+use crate::run::directory::retention::Retention;
+use crate::text::console;
+use crate::text::units::stamp;
+use crate::verdict::failure::usage;
 
 pub(crate) const PARSERS: Parsers = Parsers {
     run: run_options::parse,
@@ -265,8 +265,8 @@ fn line(place: &str, done: &CellResult) -> String {
 mod tests {
     use super::*;
     use crate::cli::tests::pretty;
-    use crate::documented_formats::assert_documented;
-    use crate::night::summary::tests::sample_night;
+    use crate::nights::night::summary::tests::sample_night;
+    use crate::text::documented_formats::assert_documented;
 
     #[test]
     fn a_night_as_text_and_json() {

@@ -6,8 +6,8 @@ use partita_checker::Verdict;
 
 use super::Failure;
 use super::matrix::{conclude, in_new_directory};
-use crate::night::directory::NightDir;
-use crate::night::merge::merge;
+use crate::nights::night::directory::NightDir;
+use crate::nights::night::merge::merge;
 
 /// Arguments of `merge`.
 #[derive(clap::Args)]

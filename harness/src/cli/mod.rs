@@ -65,10 +65,10 @@ use clap::{
 };
 use partita_checker::Verdict;
 
-use crate::console;
-pub(crate) use crate::failure::Failure;
-use crate::own_executable;
-use crate::units;
+use crate::os::own_executable;
+use crate::text::console;
+use crate::text::units;
+pub(crate) use crate::verdict::failure::Failure;
 use config_file::Defaults;
 #[cfg(not(target_os = "linux"))]
 use needs_linux::{
@@ -274,7 +274,7 @@ fn execute(words: &[OsString]) -> Result<u8, Failure> {
     }
     #[cfg(target_os = "linux")]
     if let Some(parent) = arguments.with_parent {
-        crate::run_subprocess::end_with(parent);
+        crate::run::subprocess::end_with(parent);
     }
     let done = match arguments.verb {
         Verb::Run(arguments) => run::main(*arguments),

@@ -13,8 +13,8 @@ use partita_targets::maelstrom_workloads::{self, MaelstromWorkload};
 use partita_targets::{SHIPPED, Shipped};
 
 use super::{Failure, print};
-use crate::failure::usage;
-use crate::own_executable;
+use crate::os::own_executable;
+use crate::verdict::failure::usage;
 
 /// Arguments of `new`.
 #[derive(clap::Args)]

@@ -99,7 +99,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         .with_writer(std::io::stderr)
         .with_ansi(false)
         .init();
-    let runtime = crate::runtime::start(NODE_THREADS, "the node")?;
+    let runtime = crate::os::runtime::start(NODE_THREADS, "the node")?;
     runtime.block_on(partita_replica::run(options))?;
     Ok(Verdict::Valid)
 }

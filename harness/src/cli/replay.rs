@@ -7,12 +7,12 @@ use partita_history::printable;
 use serde_json::json;
 
 use super::{Failure, last_run, print, print_json, say};
-use crate::console::json_result;
-use crate::failure::usage;
 use crate::plan::Until;
-use crate::replay::{Counts, Original, replay, replay_until};
-use crate::run_subprocess::Outcome;
+use crate::reproduce::replay::{Counts, Original, replay, replay_until};
+use crate::run::subprocess::Outcome;
 use crate::statistics::confidence;
+use crate::text::console::json_result;
+use crate::verdict::failure::usage;
 
 /// How many lines `--until` shows. The files have all.
 const LINES: usize = 60;
@@ -142,7 +142,7 @@ fn text(original: Option<&Original>, counts: &Counts) -> String {
 mod tests {
     use super::*;
     use crate::cli::tests::pretty;
-    use crate::documented_formats::assert_documented;
+    use crate::text::documented_formats::assert_documented;
 
     #[test]
     fn it_says_how_often_the_result_was_reproduced() {

@@ -7,7 +7,7 @@ use partita_checker::Verdict;
 use partita_reports::{LoadError, Report, Run};
 
 use super::{Failure, print};
-use crate::failure::usage;
+use crate::verdict::failure::usage;
 
 /// Arguments of `report`.
 #[derive(clap::Args)]
@@ -47,7 +47,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 fn bug_report(report: &Report<'_>, directory: &Path) -> Result<(), Failure> {
     use partita_history::printable;
 
-    let written = crate::bug_report::write(report, directory)?;
+    let written = crate::reproduce::bug_report::write(report, directory)?;
     for warning in &written.warnings {
         super::say(&format!("warning: {}", printable(warning)));
     }

@@ -11,15 +11,15 @@ use partita_nemesis::sandbox::{self, EnterError};
 use partita_reports::run::Summary;
 
 use super::{Failure, config_file, last_run, say, terminal};
-use crate::files;
-use crate::hunt::saved_state::Corpus;
-use crate::maelstrom_store::Store;
+use crate::maelstrom::store::Store;
+use crate::os::files;
 use crate::plan::{Plan, RunRequest, Until};
+use crate::run::cluster::program_fingerprints::Programs;
+use crate::run::cluster::setup::RunContext;
 use crate::run::directory::Location;
-use crate::run::gossip_stats::Figures;
+use crate::run::observe::gossip_stats::Figures;
 use crate::run::phases;
-use crate::run::program_fingerprints::Programs;
-use crate::run::setup::RunContext;
+use crate::search::hunt::saved_state::Corpus;
 
 /// Arguments of `run`: the options that affect the run, and where and how its results appear.
 #[derive(clap::Args)]
@@ -72,7 +72,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         None => Plan::for_run(arguments.request)?,
     };
     if let Some(corpus) = &arguments.corpus {
-        plan.crash_points = crate::files::read_json::<Corpus>(corpus)?.crash_points;
+        plan.crash_points = crate::os::files::read_json::<Corpus>(corpus)?.crash_points;
     }
     if arguments.guided {
         plan = plan.guided().map_err(Failure::Usage)?;
@@ -114,7 +114,7 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
     let programs = Programs::locate(plan)?;
     tracing_subscriber::fmt()
         .with_max_level(terminal::log_level())
-        .with_writer(|| crate::console::Log)
+        .with_writer(|| crate::text::console::Log)
         .init();
 
     // From here on this may be another process, in its own namespaces; there are no threads yet.
@@ -240,7 +240,7 @@ mod tests {
     use super::*;
     use crate::cli::check::tests::stale_read;
     use crate::cli::tests::pretty;
-    use crate::documented_formats::assert_documented;
+    use crate::text::documented_formats::assert_documented;
 
     fn summary() -> Summary {
         let count = Outcomes {

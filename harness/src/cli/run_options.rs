@@ -6,7 +6,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, Args as _, Command, FromArgMatches as _};
 
 use super::config_file::name_of;
-use crate::own_executable::first_line;
+use crate::os::own_executable::first_line;
 use crate::plan::RunRequest;
 
 /// A command with the options of a request, and no others.

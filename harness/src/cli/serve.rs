@@ -8,8 +8,8 @@ use anyhow::Context;
 use partita_checker::Verdict;
 
 use super::{Failure, print, say};
-use crate::failure::usage;
-use crate::serve::server;
+use crate::nights::serve::server;
+use crate::verdict::failure::usage;
 
 /// Arguments of `serve`.
 #[derive(clap::Args)]
@@ -36,7 +36,7 @@ pub(super) fn serve(dir: &Path, listen: SocketAddr) -> Result<Verdict, Failure> 
     if dir.join("verdict.json").is_file() {
         say("this is one run: open its report.html, or serve its parent directory");
     }
-    let runtime = crate::runtime::start(2, "the server")?;
+    let runtime = crate::os::runtime::start(2, "the server")?;
     runtime.block_on(async {
         let listener = tokio::net::TcpListener::bind(listen)
             .await

@@ -15,16 +15,17 @@ pub(super) use self::status_line::StatusLine;
 use super::simulate::smaller;
 use super::{Failure, print, print_json, say, terminal, units};
 use crate::check::input::InputOptions;
-use crate::console::json_result;
-use crate::failure::usage;
-use crate::own_executable::quoted;
+use crate::os::files;
+use crate::os::own_executable::quoted;
 use crate::plan::Plan;
-use crate::progress::{self, OnInterrupt};
-use crate::replay::Original;
-use crate::shrink::{self, Options, Shrinking, Shrunk, Tally, Totals, history};
+use crate::reproduce::replay::Original;
+use crate::reproduce::shrink::{self, Options, Shrinking, Shrunk, Tally, Totals, history};
+use crate::run::progress::{self, OnInterrupt};
+use crate::search::hunt;
 use crate::simulate::{Simulation, scenario_file, silence_panics};
 use crate::statistics::confidence;
-use crate::{files, hunt};
+use crate::text::console::json_result;
+use crate::verdict::failure::usage;
 
 /// Arguments of `shrink`.
 #[derive(clap::Args)]
@@ -156,8 +157,11 @@ fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
             analysis.verdict
         ));
     };
-    let (small, events) =
-        history::smaller(&input, anomaly, crate::consistency::is_of_transactions(&analysis))?;
+    let (small, events) = history::smaller(
+        &input,
+        anomaly,
+        crate::registry::consistency::is_of_transactions(&analysis),
+    )?;
     let mut text = Vec::new();
     for event in &events {
         jsonl::write(&mut text, event).context("can't write the history as JSON")?;
@@ -195,7 +199,7 @@ fn text_of_history(
         true => format!(" --consistency {level}"),
         false => String::new(),
     };
-    let program = quoted(crate::own_executable::name());
+    let program = quoted(crate::os::own_executable::name());
     format!(
         "smaller: {left} of {before} operations: {}: {}\n  reproduce: {program} check {} --model {}{asked}\n",
         anomaly.name,
@@ -273,7 +277,7 @@ fn asides(totals: &Totals) -> impl Iterator<Item = String> {
     let runs = |count: usize| units::counted(count as u64, "run");
     let others = totals.others.last().map(|run| {
         let run = quoted(&run.display().to_string());
-        let program = quoted(crate::own_executable::name());
+        let program = quoted(crate::os::own_executable::name());
         format!(
             "{} failed in another way; to see one: {program} report {run}",
             runs(totals.others.len())
@@ -298,7 +302,7 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
     } else {
         faults.join(", ")
     };
-    let program = quoted(crate::own_executable::name());
+    let program = quoted(crate::os::own_executable::name());
     let again = match (shrunk.hits, shrunk.runs) {
         (_, 0) => "it failed once, and was not run again".to_owned(),
         (1, 1) if before.virtual_time => "it failed the same way when it was run again".to_owned(),
@@ -347,8 +351,8 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
 mod tests {
     use super::*;
     use crate::cli::tests::pretty;
-    use crate::documented_formats::assert_documented;
     use crate::plan::tests::plan;
+    use crate::text::documented_formats::assert_documented;
 
     #[test]
     fn what_is_left_of_a_run_as_text_and_json() {

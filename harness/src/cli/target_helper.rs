@@ -6,7 +6,7 @@ use anyhow::Context;
 use partita_checker::Verdict;
 
 use super::Failure;
-use crate::target_and_fault_lookup;
+use crate::registry::target_and_fault_lookup;
 
 /// Arguments of `helper`.
 #[derive(clap::Args)]

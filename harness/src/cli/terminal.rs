@@ -9,7 +9,7 @@ use clap::builder::styling::{AnsiColor, Style};
 use partita_checker::Verdict;
 use tracing_subscriber::filter::LevelFilter;
 
-use crate::console::STEP_SUMMARY;
+use crate::text::console::STEP_SUMMARY;
 
 /// The default width of the summary, in columns.
 const WIDTH: usize = 100;

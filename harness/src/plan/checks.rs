@@ -6,7 +6,7 @@ use partita_targets::Target;
 use partita_workloads::Workload;
 
 use super::{Plan, RunRequest};
-use crate::consistency::Consistency;
+use crate::registry::consistency::Consistency;
 
 /// The workload and its checks at the level asked for. Without one, the target's default is filled in if it concerns the workload.
 pub(super) fn at_level(

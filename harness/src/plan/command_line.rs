@@ -10,8 +10,8 @@ use partita_targets::TOPOLOGIES;
 use super::option_values::{KEY_COUNTS, READ_PERCENTS, TXN_LENGTHS, WRITES_PER_KEY, program_path};
 use super::target_defaults::Defaults;
 use super::{Plan, RunRequest, SNAPSHOT_ENTRIES, attach, nemesis_syntax, node_names, nodes};
-use crate::consistency::Consistency;
-use crate::own_executable::command;
+use crate::os::own_executable::command;
+use crate::registry::consistency::Consistency;
 
 impl Plan {
     /// The command that repeats the run. `file` is the `plan.toml` that holds this plan.

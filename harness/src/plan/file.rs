@@ -10,8 +10,8 @@ use serde::Deserialize;
 
 use super::request::FORMAT;
 use super::{FAULTS_MAX, ON_THIS_MACHINE, Plan, RunRequest};
-use crate::failure::Failure;
-use crate::target_and_fault_lookup;
+use crate::registry::target_and_fault_lookup;
+use crate::verdict::failure::Failure;
 
 impl RunRequest {
     /// Parses a `plan.toml` without validating it.

@@ -5,8 +5,8 @@ use partita_nemesis::hosts::{self, Host};
 use partita_targets::Target;
 
 use super::{ON_THIS_MACHINE, Placement, Plan, RunRequest};
-use crate::failure::Failure;
-use crate::own_executable;
+use crate::os::own_executable;
+use crate::verdict::failure::Failure;
 
 /// Where the nodes are that Partita starts.
 ///

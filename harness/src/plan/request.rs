@@ -16,8 +16,8 @@ use super::option_values::{
     self, KEY_COUNTS, RANDOM, READ_PERCENTS, TXN_LENGTHS, USUAL, WRITES_PER_KEY, or_unset, program,
 };
 use super::{AttachedNode, ScheduleTable, ValueSize, nemesis_syntax};
-use crate::consistency::Consistency;
-use crate::units;
+use crate::registry::consistency::Consistency;
+use crate::text::units;
 
 /// The version of `plan.toml`.
 pub(super) const FORMAT: u32 = 1;

@@ -12,8 +12,8 @@ use super::{
     INTERVALS_MS, Placement, Plan, RunRequest, TIME_LIMIT_MS_MAX, attach, check_own_faults, checks, entries,
     hosts, nodes,
 };
-use crate::name_lookup::{self, unknown};
-use crate::target_and_fault_lookup;
+use crate::registry::name_lookup::{self, unknown};
+use crate::registry::target_and_fault_lookup;
 
 /// More clients are surely a mistake.
 const CONCURRENCY_MAX: u32 = 1_000;

@@ -5,7 +5,7 @@ use partita_checker::Model;
 use partita_workloads::Workload;
 
 use super::{Plan, RunRequest};
-use crate::name_lookup;
+use crate::registry::name_lookup;
 use crate::script::{self, Script};
 
 impl RunRequest {

@@ -8,7 +8,7 @@ mod twins;
 use std::path::Path;
 
 use super::*;
-use crate::documented_formats::assert_documented;
+use crate::text::documented_formats::assert_documented;
 
 /// The plan that a command line gives on a machine where every fault is possible. Its seed is 7.
 pub(crate) fn asked(line: &str) -> anyhow::Result<Plan> {

@@ -10,7 +10,7 @@ use partita_targets::Target;
 use serde::{Deserialize, Serialize};
 
 use super::Plan;
-use crate::units;
+use crate::text::units;
 
 /// The largest value.
 const BYTES_MAX: u64 = 1 << 20;

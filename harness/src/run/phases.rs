@@ -12,20 +12,20 @@ use partita_reports::run::Summary;
 use partita_targets::Relay;
 use tokio::task::JoinSet;
 
-use super::assertions::AssertionWatcher;
+use super::checks::online_checker::{self, OnlineChecker, Tap};
 use super::checks::protocol_invariants::InvariantChecker;
 use super::checks::{self};
-use super::controller_observations::Observations;
-use super::explanation::PendingExplanation;
-use super::gossip_stats::Figures;
-use super::offline_checker::{CHECK, OfflineChecker};
-use super::online_checker::{self, OnlineChecker, Tap};
-use super::setup::RunContext;
-use super::startup::{self, LiveCluster};
-use super::{
-    actual_message_latency, after_verdict, broken_clients, crash_choice, evidence, heal_and_final_reads,
-    load_phase, node_diagnostics, replica_catch_up, teardown,
-};
+use super::cluster::setup::RunContext;
+use super::cluster::startup::{self, LiveCluster};
+use super::finish::explanation::PendingExplanation;
+use super::finish::offline_checker::{CHECK, OfflineChecker};
+use super::finish::{after_verdict, crash_choice, evidence, teardown};
+use super::observe::assertions::AssertionWatcher;
+use super::observe::controller_observations::Observations;
+use super::observe::gossip_stats::Figures;
+use super::observe::{actual_message_latency, broken_clients, node_diagnostics};
+use super::recovery::replica_catch_up;
+use super::{load, recovery};
 use crate::verdict::{self, CheckResults, EndReason};
 
 /// How long the verdict waits for the online checker, which can be far behind when many outcomes are unknown.
@@ -155,7 +155,7 @@ async fn test(
     let mut checksums = None;
     let next_process = tokio::select! {
         biased;
-        next = load_phase::apply(run, &live, online, invariants, assertions, observed) => next?,
+        next = load::apply(run, &live, online, invariants, assertions, observed) => next?,
         never = async {
             replica_catch_up::follow_checksums(run, &live, &mut checksums).await;
             std::future::pending().await
@@ -170,7 +170,7 @@ async fn test(
     if observed.ended == EndReason::Violation || node_diagnostics::ends_the_run(cluster, &remarks()) {
         cluster.final_heal()?;
     } else {
-        heal_and_final_reads::heal_and_read(run, &live, online, next_process, observed).await?;
+        recovery::heal_and_read(run, &live, online, next_process, observed).await?;
     }
     run.plan.check_generator()?;
     observed.remarks.extend(remarks());
@@ -184,7 +184,7 @@ async fn test(
     let offline = OfflineChecker::begin(run, observed.unsettled.clone())?;
     if observed.ended != EndReason::Violation {
         let _lap = run.times.lap("comparison of the nodes");
-        let is_invalid = heal_and_final_reads::is_invalid(&live, online);
+        let is_invalid = recovery::is_invalid(&live, online);
         replica_catch_up::inspect(run, &live, checksums, is_invalid, observed).await;
     }
     metrics.stop().await?;

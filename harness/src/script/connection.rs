@@ -18,7 +18,7 @@ use serde::de::DeserializeOwned;
 
 use super::Serves;
 use super::launch::Process;
-use crate::console;
+use crate::text::console;
 
 /// How long a script may take to start, which may include compiling it; and for any later answer but that of a check.
 const START_LIMIT: Duration = Duration::from_secs(60);

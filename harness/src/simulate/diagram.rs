@@ -171,7 +171,7 @@ mod tests {
             "marks": [{"lane": null, "time_us": 3, "kind": "fault", "text": "storm"}],
             "states": [{"lane": 0, "from_us": 0, "kind": "leads"}]}"#;
         let diagram: Diagram = serde_json::from_str(text).unwrap();
-        crate::documented_formats::assert_documented(
+        crate::text::documented_formats::assert_documented(
             "messages.json",
             &serde_json::to_value(diagram).unwrap(),
         );

@@ -4,10 +4,12 @@
 //! - [`workload_adapter`]: a workload as the simulator's load. [`store_operations`] and [`bank`] translate its operations.
 //! - [`client_history`], [`fault_events`]: the history of the built-in load, and of the faults.
 //! - [`run_directory`]: one run as a run directory with a report. [`diagram`]: its messages.
+//! - [`expected_findings`]: what counts as finding a deliberate bug.
 
 mod bank;
 mod client_history;
 pub(crate) mod diagram;
+pub(crate) mod expected_findings;
 mod fault_events;
 pub(crate) mod run_directory;
 pub(crate) mod scenario_file;
@@ -15,7 +17,7 @@ pub(crate) mod seed_sweep;
 mod store_operations;
 mod workload_adapter;
 
-use crate::name_lookup;
+use crate::registry::name_lookup;
 use std::collections::BTreeMap;
 
 use anyhow::{Context, bail};

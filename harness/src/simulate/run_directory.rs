@@ -15,9 +15,9 @@ use partita_workloads::Workload;
 
 use super::scenario_file::{self, write};
 use super::{SimulatedRun, diagram, fault_events, workload_adapter};
-use crate::files;
-use crate::name_lookup;
-use crate::units::stamp;
+use crate::os::files;
+use crate::registry::name_lookup;
+use crate::text::units::stamp;
 use crate::verdict::{self, CheckResults, EndReason};
 
 /// Virtual time begins here, so that the same run gives the same bytes.

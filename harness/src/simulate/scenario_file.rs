@@ -38,7 +38,7 @@ pub(crate) mod tests {
 
     use super::super::Simulation;
     use super::*;
-    use crate::documented_formats::assert_documented;
+    use crate::text::documented_formats::assert_documented;
 
     /// A scenario with every fault, under the name that it had first.
     pub(crate) fn small() -> Scenario {

@@ -12,7 +12,7 @@ use partita_checker::Verdict;
 use partita_simulator::{Counts, Options, Overrides, Report, Scenario, Violation};
 
 use super::{SimulatedRun, Simulation, store_operations};
-use crate::units;
+use crate::text::units;
 
 /// The seeds to run, and when to stop.
 pub(crate) struct Sweep {

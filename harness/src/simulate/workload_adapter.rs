@@ -17,7 +17,7 @@ use partita_simulator::{
 use partita_workloads::Workload;
 
 use super::{SimulatedRun, bank, store_operations};
-use crate::name_lookup;
+use crate::registry::name_lookup;
 
 /// The name of the property that the checker decides.
 pub(super) const PROPERTY: &str = "linearizability";

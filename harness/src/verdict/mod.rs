@@ -2,8 +2,11 @@
 //!
 //! Real and simulated runs both end here, so nothing in this module needs a cluster, a plan or Linux. [`conclude`] goes
 //! the whole way. A real run takes the same steps one by one, because it prints the verdict before the report is ready.
+//!
+//! A command that reaches no verdict ends in a [`failure`].
 
 mod check_kinds;
+pub(crate) mod failure;
 
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
@@ -17,7 +20,7 @@ use partita_reports::Report;
 use partita_reports::run::{Outcomes, Rate, Summary, Tested};
 
 pub(crate) use self::check_kinds::{CheckKind, CheckOutcome, CheckResults, EndReason};
-use crate::{failure, files};
+use crate::os::files;
 
 /// The fact that a node broke its protocol with Partita. It is the reason of a run that is not exercised.
 pub(crate) const BREACH: &str = "against the protocol";

@@ -307,11 +307,11 @@ fn what_renders_findings_calls_no_check() {
     assert_eq!(checker_items(sample), ["Verdict", "eventual", "check", ""]);
     let folders = [
         "reports/src",
-        "harness/src/maelstrom_store",
+        "harness/src/maelstrom/store",
         "harness/src/verdict",
     ];
     let files = [
-        "harness/src/run/gossip_stats.rs",
+        "harness/src/run/observe/gossip_stats.rs",
         "harness/src/run/checks/thresholds.rs",
     ];
     let all = folders
@@ -353,14 +353,13 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "harness",
         &[
-            "checker_budget consistency console documented_formats failure files html_builder name_lookup own_executable runtime safe_open script statistics tar_archive units",
-            "target_and_fault_lookup verdict plan progress night",
-            "run_subprocess check run simulate",
-            "exact_replay",
-            "bug_report replay node_search check_target shrink remote",
-            "hunt maelstrom_repeat maelstrom_store",
-            "calibrate serve compare",
-            "matrix",
+            "text statistics",
+            "os script",
+            "registry verdict",
+            "plan check simulate",
+            "run",
+            "reproduce nights",
+            "search maelstrom",
             "cli",
             "cargo_test_api",
         ],

@@ -24,7 +24,7 @@ mod facts;
 mod failpoints;
 mod fault_pacing;
 mod foreign_histories;
-#[path = "../../src/documented_formats.rs"]
+#[path = "../../src/text/documented_formats.rs"]
 mod formats;
 mod history_formats;
 mod hosts;

@@ -1,4 +1,4 @@
-//! `partita hunt --on` and `--kubernetes`: shows the progress and the verdict of [the shards](crate::hunt::shards).
+//! `partita hunt --on` and `--kubernetes`: shows the progress and the verdict of [the shards](crate::search::hunt::shards).
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,16 +11,16 @@ use serde_json::json;
 use super::super::terminal::painted;
 use super::super::{Failure, last_run, print, print_json, print_painted, say};
 use super::Arguments;
-use crate::console::{json_result, plain};
-use crate::failure::usage;
-use crate::files;
-use crate::hunt::saved_state::Corpus;
-use crate::hunt::shards;
-use crate::hunt::summary::minutes;
-use crate::night::directory::RESULT;
-use crate::own_executable::{command, quoted};
-use crate::remote::Progress;
-use crate::units::counted;
+use crate::nights::night::directory::RESULT;
+use crate::nights::remote::Progress;
+use crate::os::files;
+use crate::os::own_executable::{command, quoted};
+use crate::search::hunt::saved_state::Corpus;
+use crate::search::hunt::shards;
+use crate::search::hunt::summary::minutes;
+use crate::text::console::{json_result, plain};
+use crate::text::units::counted;
+use crate::verdict::failure::usage;
 
 /// `corpus` is that of a hunt that has not begun.
 pub(super) fn main(arguments: &Arguments, mut corpus: Corpus, home: &Path) -> Result<Verdict, Failure> {

@@ -8,14 +8,14 @@ use serde_json::json;
 use super::super::shrink;
 use super::super::terminal::painted;
 use super::units::counted;
-use crate::console::json_result;
-use crate::hunt::Hunt;
-use crate::hunt::coverage::ObservationKind;
-use crate::hunt::estimate_unseen_coverage::Estimate;
-use crate::hunt::run_episodes::Episode;
-use crate::hunt::saved_state::{Corpus, named};
-use crate::hunt::summary::{HuntSummary, minutes};
-use crate::own_executable::{command, quoted};
+use crate::os::own_executable::{command, quoted};
+use crate::search::hunt::Hunt;
+use crate::search::hunt::coverage::ObservationKind;
+use crate::search::hunt::estimate_unseen_coverage::Estimate;
+use crate::search::hunt::run_episodes::Episode;
+use crate::search::hunt::saved_state::{Corpus, named};
+use crate::search::hunt::summary::{HuntSummary, minutes};
+use crate::text::console::json_result;
 
 /// So many of an episode's faults fit into its line.
 const FAULTS_MAX: usize = 3;
@@ -90,7 +90,7 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
     let mut text = format!(
         "{}: {}\n",
         painted(summary.verdict()),
-        crate::console::plain(&summary.reason())
+        crate::text::console::plain(&summary.reason())
     );
     if let Some((finding, reproduction)) = &summary.found {
         text += &match reproduction.runs {
@@ -210,13 +210,13 @@ mod tests {
 
     use super::*;
     use crate::cli::tests::pretty;
-    use crate::documented_formats::assert_documented;
-    use crate::hunt::reproduce::Reproduction;
-    use crate::hunt::run_episodes::Finding;
-    use crate::hunt::saved_state::tests::{corpus, result, schedule};
     use crate::plan::tests::plan;
-    use crate::run_subprocess::{Anomaly, Outcome};
-    use crate::shrink::Shrunk;
+    use crate::reproduce::shrink::Shrunk;
+    use crate::run::subprocess::{Anomaly, Outcome};
+    use crate::search::hunt::reproduce::Reproduction;
+    use crate::search::hunt::run_episodes::Finding;
+    use crate::search::hunt::saved_state::tests::{corpus, result, schedule};
+    use crate::text::documented_formats::assert_documented;
 
     fn three_episodes() -> Corpus {
         let mut corpus = corpus();
@@ -347,7 +347,7 @@ mod tests {
         assert_eq!(with(0, false).verdict(), Verdict::Valid);
         assert_eq!(with(0, true).verdict(), Verdict::NotExercised);
         assert_eq!(with(1, true).verdict(), Verdict::Unknown);
-        let nothing = crate::hunt::saved_state::tests::corpus();
+        let nothing = crate::search::hunt::saved_state::tests::corpus();
         assert_eq!(ended(&nothing).verdict(), Verdict::NotExercised);
     }
 }

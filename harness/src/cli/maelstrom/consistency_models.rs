@@ -3,7 +3,7 @@
 use anyhow::bail;
 use partita_checker::transactions::Level;
 
-use crate::name_lookup::nearest;
+use crate::registry::name_lookup::nearest;
 
 /// Elle's other names for our levels.
 const ALIASES: [(&str, Level); 12] = [

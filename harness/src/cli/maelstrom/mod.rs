@@ -1,5 +1,5 @@
 //! `partita maelstrom`: Maelstrom's command line. `test` is [translated](test_flags) into the request of a run, and
-//! its run directory is kept as Maelstrom's users expect it ([`crate::maelstrom_store`]).
+//! its run directory is kept as Maelstrom's users expect it ([`crate::maelstrom::store`]).
 
 mod consistency_models;
 mod test_flags;
@@ -12,10 +12,11 @@ use partita_checker::Verdict;
 
 use self::test_flags::TestFlags;
 use super::{Failure, print, run, say, serve};
-use crate::failure::usage;
-use crate::maelstrom_store::{self, Store};
+use crate::maelstrom::repeat;
+use crate::maelstrom::store::{self, Store};
+use crate::os::own_executable;
 use crate::plan::{OptionError, Plan};
-use crate::{maelstrom_repeat, own_executable};
+use crate::verdict::failure::usage;
 
 /// Arguments of `maelstrom`.
 #[derive(clap::Args)]
@@ -59,7 +60,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             let address = (host.as_str(), *port).to_socket_addrs().ok();
             let address = address.and_then(|mut addresses| addresses.next());
             let address = address.ok_or_else(|| usage!("--host `{host}` is not an address of a host"))?;
-            serve::serve(Path::new(maelstrom_store::FOLDER), address)
+            serve::serve(Path::new(store::FOLDER), address)
         }
         // Not a success: a script may take that for the pass of a test.
         Command::Demo(_) => Err(usage!(
@@ -105,7 +106,7 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
     if flags.test_count > 1 && flags.repetition.is_none() {
         let count = flags.test_count;
         let announce = |number| say(&format!("test {} of {count}", number + 1));
-        return maelstrom_repeat::repeat(count, words_of_repetition, announce);
+        return repeat::repeat(count, words_of_repetition, announce);
     }
     let store = Store::new(&flags.workload, flags.logs);
     let results = run::Results {

@@ -11,11 +11,13 @@ use partita_nemesis::sandbox::NetworkKind;
 use partita_targets::{TOPOLOGIES, maelstrom_workloads};
 
 use super::consistency_models;
-use crate::consistency::Consistency;
-use crate::maelstrom_store::Logs;
+use crate::maelstrom::store::Logs;
+use crate::os::files;
 use crate::plan::option_values::{self, KEY_COUNTS, TXN_LENGTHS, WRITES_PER_KEY};
 use crate::plan::{self, RunRequest};
-use crate::{files, name_lookup, units};
+use crate::registry::consistency::Consistency;
+use crate::registry::name_lookup;
+use crate::text::units;
 
 const OURS: &str = "Options that Maelstrom lacks";
 

@@ -10,13 +10,17 @@ use partita_reports::run::{Summary, times};
 use partita_reports::{Part, Report};
 
 use super::super::{print, print_painted, say, terminal, units};
-use crate::maelstrom_store::{self, Store};
-use crate::own_executable::quoted;
-use crate::progress::OnInterrupt;
-use crate::run::explanation::PendingExplanation;
-use crate::run::setup::RunContext;
-use crate::run::{after_verdict, broken_clients, directory, node_diagnostics};
-use crate::{exact_replay, files, verdict};
+use crate::maelstrom::store::{self, Store};
+use crate::os::files;
+use crate::os::own_executable::quoted;
+use crate::reproduce::exact_replay;
+use crate::run::cluster::setup::RunContext;
+use crate::run::directory;
+use crate::run::finish::after_verdict;
+use crate::run::finish::explanation::PendingExplanation;
+use crate::run::observe::{broken_clients, node_diagnostics};
+use crate::run::progress::OnInterrupt;
+use crate::verdict;
 
 /// The progress message while only the report is missing.
 const STILL_TO_COME: &str = "still to come: the report";
@@ -118,7 +122,7 @@ impl Output<'_> {
     /// The verdict that gives the exit code.
     fn exit_verdict(&self, summary: &Summary) -> Verdict {
         self.store
-            .map_or(summary.verdict, |_| maelstrom_store::exit_verdict(summary))
+            .map_or(summary.verdict, |_| store::exit_verdict(summary))
     }
 
     /// What Ctrl-C does after the verdict: it stands, and everything else can be rebuilt from the files.

@@ -5,9 +5,9 @@ use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 
 use crate::plan::Plan;
-use crate::progress::Progress as Console;
-use crate::shrink::Progress;
-use crate::units::counted;
+use crate::reproduce::shrink::Progress;
+use crate::run::progress::Progress as Console;
+use crate::text::units::counted;
 
 /// A log gets the line after this long, and then after twice as long each time, up to [`LOG_EVERY_MAX`].
 const LOG_AFTER: Duration = Duration::from_secs(15);

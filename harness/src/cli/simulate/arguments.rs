@@ -9,11 +9,12 @@ use anyhow::{anyhow, ensure};
 use clap::Parser;
 use partita_simulator::Options;
 
-use crate::own_executable::first_line;
-use crate::own_executable::quoted;
+use crate::cli::say;
+use crate::os::own_executable::first_line;
+use crate::os::own_executable::quoted;
 use crate::simulate::Simulation;
 use crate::simulate::seed_sweep::Sweep;
-use crate::{cli::say, units};
+use crate::text::units;
 
 /// Arguments of `simulate`.
 #[derive(clap::Args)]

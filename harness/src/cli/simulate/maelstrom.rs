@@ -1,4 +1,4 @@
-//! `partita simulate maelstrom`: the user's own nodes in virtual time. The work is done in [`crate::node_search`].
+//! `partita simulate maelstrom`: the user's own nodes in virtual time. The work is done in [`crate::search::node_search`].
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -11,15 +11,15 @@ use serde_json::json;
 
 use super::arguments::Arguments;
 use crate::cli::{Failure, last_run, print, print_json, run_options};
-use crate::console::json_result;
-use crate::exact_replay;
-use crate::node_search::{NodeSearch, Totals};
-use crate::own_executable::{command, quoted};
+use crate::os::own_executable::{command, quoted};
 use crate::plan::{OnViolation, Plan, RunRequest, node_names, option_values};
-use crate::progress::{OnInterrupt, Progress};
-use crate::run::guided_faults;
-use crate::run::program_fingerprints::Programs;
-use crate::units::counted;
+use crate::reproduce::exact_replay;
+use crate::run::cluster::program_fingerprints::Programs;
+use crate::run::progress::{OnInterrupt, Progress};
+use crate::run::virtual_time::guided_faults;
+use crate::search::node_search::{NodeSearch, Totals};
+use crate::text::console::json_result;
+use crate::text::units::counted;
 
 /// Unless they are given: the length of an ordinary and of a guided load, and the requests a second.
 const LOAD_MS: u64 = 20_000;

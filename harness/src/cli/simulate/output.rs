@@ -9,9 +9,9 @@ use serde_json::json;
 
 use super::arguments::Arguments;
 use super::arguments::replay_command;
-use crate::console::json_result;
 use crate::simulate::seed_sweep::Totals;
-use crate::units::counted;
+use crate::text::console::json_result;
+use crate::text::units::counted;
 
 /// The first seed that violated each property, with its `command`. One bug fails many seeds, which must not hide a rarer one.
 pub(super) fn violations(found: &[(u64, Violation)], command: &dyn Fn(u64) -> Option<String>) -> String {
@@ -128,8 +128,8 @@ mod tests {
 
     use super::*;
     use crate::cli::tests::pretty;
-    use crate::documented_formats::assert_documented;
     use crate::simulate::{Simulation, scenario_file};
+    use crate::text::documented_formats::assert_documented;
 
     fn violation() -> Violation {
         Violation {

@@ -1,9 +1,10 @@
 //! The checks of a run beside those of its history. A new one is a file, a [`CheckKind`] and a line in [`CHECKS`].
 //!
 //! Most are functions of the history and the [`Observations`]. Four need the running nodes, so their phase leaves their
-//! result among the observations.
+//! result among the observations. The [`online_checker`] follows the history while it grows.
 
 pub(super) mod election_safety;
+pub(super) mod online_checker;
 mod out_of_room;
 pub(super) mod protocol_invariants;
 mod ran_as_planned;
@@ -17,8 +18,8 @@ use partita_checker::Analysis;
 use partita_history::History;
 use partita_reports::run::Summary;
 
-use super::controller_observations::Observations;
-use super::node_diagnostics;
+use super::observe::controller_observations::Observations;
+use super::observe::node_diagnostics;
 use crate::plan::Plan;
 use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults};
 

@@ -3,8 +3,8 @@
 use partita_history::{FaultPhase, Outcome};
 
 use super::{Evidence, unparsed_read_responses};
-use crate::run::recovery_failure::RecoveryFailure;
-use crate::run::{broken_clients, node_diagnostics};
+use crate::run::observe::recovery_failure::RecoveryFailure;
+use crate::run::observe::{broken_clients, node_diagnostics};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
 use crate::verdict::EndReason;
 

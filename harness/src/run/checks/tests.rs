@@ -8,8 +8,8 @@ use partita_history::{Event, FaultEvent, FaultOutcome, FaultPhase, FaultValue};
 
 use super::*;
 use crate::plan::tests::plan;
-use crate::run::failed_final_reads::FailedReads;
-use crate::run::recovery_failure::RecoveryFailure;
+use crate::run::observe::failed_final_reads::FailedReads;
+use crate::run::observe::recovery_failure::RecoveryFailure;
 use crate::verdict::EndReason;
 
 fn rich_history() -> History {
@@ -287,7 +287,7 @@ fn a_read_that_never_worked_is_not_blamed_on_the_cluster() {
 
 #[test]
 fn thresholds_judge_the_nodes_and_never_pass_without_their_figure() {
-    use crate::run::gossip_stats::{Availability, Figures, StableLatency};
+    use crate::run::observe::gossip_stats::{Availability, Figures, StableLatency};
     let judged = |option: &str, ended, late_ms: Option<u64>| {
         let line =
             format!("maelstrom --workload broadcast --nemesis none --latency 100ms --min-ok 0 {option}");

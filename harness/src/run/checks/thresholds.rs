@@ -3,8 +3,8 @@
 use partita_history::object;
 
 use super::Evidence;
-use crate::run::actual_message_latency::LATENESS_MAX;
-use crate::run::gossip_stats::{Figures, StableLatency};
+use crate::run::observe::actual_message_latency::LATENESS_MAX;
+use crate::run::observe::gossip_stats::{Figures, StableLatency};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
 use crate::verdict::EndReason;
 

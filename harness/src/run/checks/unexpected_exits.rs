@@ -3,7 +3,7 @@
 use partita_history::{FaultOutcome, FaultPhase, clock, printable};
 
 use super::Evidence;
-use crate::run::recovery_failure::last_losses;
+use crate::run::observe::recovery_failure::last_losses;
 use crate::verdict::CheckOutcome;
 
 pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {

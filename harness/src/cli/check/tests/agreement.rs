@@ -15,7 +15,7 @@ use serde_json::{Value as Json, json};
 
 use crate::check::choose_model::Interpretation;
 use crate::check::{CheckedFile, Limits, check};
-use crate::documented_formats::assert_documented;
+use crate::text::documented_formats::assert_documented;
 
 const SEEDS: u64 = 18;
 const SECOND: u64 = 1_000_000_000;

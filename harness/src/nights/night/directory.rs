@@ -1,0 +1,309 @@
+//! The directory of a night, with everything needed to resume it.
+//!
+//! ```text
+//! night.json     the cells to run (written once, and locked while the night runs)
+//! cells/N.json   the result of cell N (each written atomically)
+//! runs/          the run directories
+//! index.html, junit.xml, summary.md, result.json   generated from the above
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use partita_checker::Verdict;
+use serde::{Deserialize, Serialize};
+
+use crate::nights::night::cell::{Cell, CellResult};
+use crate::nights::night::shard::Placement;
+use crate::os::files;
+
+/// The version of `night.json` and of the cells.
+pub(crate) const FORMAT: u32 = 1;
+/// The cells to run.
+pub(crate) const FILE: &str = "night.json";
+/// The result, which exists only when the night is over.
+pub(crate) const RESULT: &str = "result.json";
+
+/// `night.json`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Night {
+    /// The version of the format.
+    pub(crate) format: u32,
+    /// The version of the program.
+    pub(crate) version: String,
+    /// The file that the cells were read from, as given.
+    pub(crate) matrix: String,
+    /// When it began, in UTC, as `2026-11-21T04:05:06Z`.
+    pub(crate) started: String,
+    /// The seed of everything random.
+    pub(crate) seed: u64,
+    /// The part of the matrix, as `3/8`.
+    pub(crate) shard: Option<String>,
+    /// In a shard: the checksums of the matrix's file and of the program, which all shards of a night must share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) plan: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) build: Option<String>,
+    /// In a merged night: the shards that were not there, or had not ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) missing_shards: Vec<u64>,
+    /// In a night whose shards Partita has started: where.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) placements: Vec<Placement>,
+    /// In a merged night: the targets of which the shards had different versions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) mixed_versions: Vec<ShardVersion>,
+    /// Nothing new starts after this time, in milliseconds.
+    pub(crate) time_budget_ms: Option<u64>,
+    /// How often to repeat a failed cell.
+    pub(crate) retries: u32,
+    /// How many cells run at the same time.
+    pub(crate) jobs: usize,
+    /// The cells, in the order in which they run.
+    pub(crate) cells: Vec<Cell>,
+}
+
+/// A version of a target, and the shards that ran it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ShardVersion {
+    pub(crate) target: String,
+    pub(crate) version: String,
+    pub(crate) shards: BTreeSet<u64>,
+}
+
+impl Night {
+    /// `, part 3/8`, or nothing.
+    pub(crate) fn part(&self) -> String {
+        self.shard.iter().map(|shard| format!(", part {shard}")).collect()
+    }
+}
+
+/// A night in its directory.
+pub(crate) struct NightDir {
+    pub(crate) directory: PathBuf,
+    pub(crate) night: Night,
+    /// The results of cells, by position.
+    pub(crate) done: BTreeMap<usize, CellResult>,
+    /// Locked while the night runs.
+    _lock: Option<File>,
+}
+
+impl NightDir {
+    /// Creates the directory of a new night, or takes an empty one.
+    ///
+    /// # Errors
+    /// When it holds a night, or can't be created.
+    pub(crate) fn create(directory: &Path, night: Night) -> anyhow::Result<NightDir> {
+        let cannot = || {
+            format!(
+                "can't create the directory of the night, `{}`",
+                directory.display()
+            )
+        };
+        fs::create_dir_all(directory).with_context(cannot)?;
+        for name in ["cells", "runs"] {
+            fs::create_dir(directory.join(name)).with_context(cannot)?;
+        }
+        let text = serde_json::to_string_pretty(&night)?;
+        let unfinished = directory.join(".night.json");
+        let mut file = File::create_new(&unfinished).with_context(cannot)?;
+        file.write_all(text.as_bytes())
+            .and_then(|()| file.sync_all())
+            .and_then(|()| file.lock())
+            .and_then(|()| fs::rename(&unfinished, directory.join(FILE)))
+            .with_context(cannot)?;
+        Ok(NightDir {
+            directory: directory.to_owned(),
+            night,
+            done: BTreeMap::new(),
+            _lock: Some(file),
+        })
+    }
+
+    /// Resumes a night.
+    ///
+    /// # Errors
+    /// When there is none, it can't be read, or it is running.
+    pub(crate) fn resume(directory: &Path) -> anyhow::Result<NightDir> {
+        let file = File::open(directory.join(FILE))
+            .with_context(|| format!("`{}` is not the directory of a night", directory.display()))?;
+        if file.try_lock().is_err() {
+            bail!("the night in `{}` is still running", directory.display());
+        }
+        let mut dir = NightDir::read(directory)?;
+        // An old result would make the night look finished.
+        match fs::remove_file(directory.join(RESULT)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(error).with_context(|| format!("`{}`", directory.join(RESULT).display()));
+            }
+            _ => {}
+        }
+        dir._lock = Some(file);
+        Ok(dir)
+    }
+
+    /// Reads a night without resuming it.
+    pub(crate) fn read(directory: &Path) -> anyhow::Result<NightDir> {
+        NightDir::read_with(directory, &|name| fs::read_to_string(directory.join(name)))
+    }
+
+    /// Like [`NightDir::read`], with a function that reads a file by its path within the directory.
+    pub(crate) fn read_with(
+        directory: &Path,
+        read: &dyn Fn(&str) -> io::Result<String>,
+    ) -> anyhow::Result<NightDir> {
+        let about = |name: &str| format!("`{}`", directory.join(name).display());
+        let text = read(FILE).with_context(|| about(FILE))?;
+        let night: Night = serde_json::from_str(&text).with_context(|| about(FILE))?;
+        if night.format != FORMAT {
+            bail!(
+                "{} has format {}, but this program reads {FORMAT}",
+                about(FILE),
+                night.format
+            );
+        }
+        let mut done = BTreeMap::new();
+        for (number, cell) in night.cells.iter().enumerate() {
+            let name = cell_path(number);
+            let text = match read(&name) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                read => read.with_context(|| about(&name))?,
+            };
+            let it: CellResult = serde_json::from_str(&text).with_context(|| about(&name))?;
+            if it.name != cell.name {
+                bail!(
+                    "{} belongs to `{}`, not to `{}`",
+                    about(&name),
+                    it.name,
+                    cell.name
+                );
+            }
+            done.insert(number, it);
+        }
+        Ok(NightDir {
+            directory: directory.to_owned(),
+            night,
+            done,
+            _lock: None,
+        })
+    }
+
+    /// Stores the result of a cell.
+    pub(crate) fn keep(&mut self, number: usize, done: CellResult) -> anyhow::Result<()> {
+        let text = serde_json::to_string_pretty(&done)?;
+        files::write(&self.directory.join("cells"), &cell_file(number), &text)?;
+        self.done.insert(number, done);
+        Ok(())
+    }
+
+    /// The positions of the cells that still have to run, or to be repeated.
+    pub(crate) fn to_do(&self) -> Vec<usize> {
+        let is_done = |number: &usize| self.done.get(number).is_some_and(|done| !done.unfinished);
+        (0..self.night.cells.len())
+            .filter(|number| !is_done(number))
+            .collect()
+    }
+
+    /// The cells that have a result, with it.
+    pub(crate) fn results(&self) -> impl Iterator<Item = (&Cell, &CellResult)> {
+        self.done
+            .iter()
+            .map(|(&number, done)| (&self.night.cells[number], done))
+    }
+
+    /// The ok operations per second of valid runs, grouped by a name of their cells. Canaries and failed runs may have
+    /// ended at any moment, so they are left out.
+    pub(crate) fn throughput(&self, name: fn(&Cell) -> &str) -> BTreeMap<&str, Vec<f64>> {
+        let mut rates: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
+        for (cell, done) in self.results() {
+            let counts = cell.canary.is_none() && done.verdict == Verdict::Valid;
+            for attempt in done.attempts.iter().filter(|it| counts && it.ok_per_second > 0.0) {
+                rates.entry(name(cell)).or_default().push(attempt.ok_per_second);
+            }
+        }
+        rates
+    }
+
+    /// Where run directories are created.
+    pub(crate) fn runs(&self) -> PathBuf {
+        self.directory.join("runs")
+    }
+
+    /// The rest of the time budget. The time between an interruption and resuming does not count.
+    pub(crate) fn time_left(&self) -> Option<Duration> {
+        let budget = Duration::from_millis(self.night.time_budget_ms?);
+        let spent: f64 = self.done.values().map(|done| done.seconds).sum();
+        let spent = Duration::try_from_secs_f64(spent / self.night.jobs.max(1) as f64).unwrap_or_default();
+        Some(budget.saturating_sub(spent))
+    }
+}
+
+/// The file of a cell's result, within the night's directory.
+pub(crate) fn cell_path(number: usize) -> String {
+    format!("cells/{}", cell_file(number))
+}
+
+fn cell_file(number: usize) -> String {
+    format!("{number:05}.json")
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::nights::night::cell::tests::{attempt, cell};
+
+    pub(crate) fn night(cells: Vec<Cell>) -> Night {
+        Night {
+            format: FORMAT,
+            version: "0.1.0".into(),
+            matrix: "nightly.toml".into(),
+            started: "2026-11-21T02:00:00Z".into(),
+            seed: 7,
+            shard: None,
+            plan: None,
+            build: None,
+            missing_shards: Vec::new(),
+            placements: Vec::new(),
+            mixed_versions: Vec::new(),
+            time_budget_ms: Some(60_000),
+            retries: 0,
+            jobs: 1,
+            cells,
+        }
+    }
+
+    #[test]
+    fn a_killed_night_is_resumed() {
+        let home = tempfile::tempdir().unwrap();
+        let directory = home.path().join("nights/one");
+        let cells = vec![cell("a seed 1", None), cell("b seed 1", None)];
+        let mut dir = NightDir::create(&directory, night(cells.clone())).unwrap();
+        dir.keep(1, cells[1].judge(vec![attempt(Verdict::Valid, "")], 20.0))
+            .unwrap();
+        let error = NightDir::resume(&directory).err().unwrap().to_string();
+        assert!(error.contains("is still running"), "{error}");
+        assert_eq!(dir.to_do(), [0]);
+        let half = CellResult {
+            unfinished: true,
+            ..cells[0].judge(vec![attempt(Verdict::Invalid, "stale read")], 0.0)
+        };
+        dir.keep(0, half).unwrap();
+        let done = dir.done.clone();
+        drop(dir);
+        fs::write(directory.join(RESULT), "{}").unwrap();
+        // A partly written file is not a result.
+        fs::write(directory.join("cells/.00000.json"), "{\"na").unwrap();
+        let dir = NightDir::resume(&directory).unwrap();
+        assert_eq!((&dir.night.cells, &dir.done), (&cells, &done));
+        assert_eq!(dir.to_do(), [0], "it is to be tried again");
+        assert_eq!(dir.done[&0].verdict, Verdict::Invalid, "and has failed");
+        assert!(!directory.join(RESULT).exists(), "it is not over");
+        assert_eq!(dir.time_left(), Some(Duration::from_secs(40)));
+        assert!(NightDir::create(&directory, night(cells)).is_err());
+        assert!(NightDir::resume(home.path()).is_err());
+    }
+}

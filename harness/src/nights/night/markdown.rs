@@ -1,0 +1,84 @@
+//! The summary of a night for the page of a CI job, in Markdown.
+
+use std::fmt::Write as _;
+
+use partita_checker::Verdict;
+use partita_history::is_printable;
+use partita_reports::markup::{escape_markdown, fence};
+
+use super::directory::NightDir;
+use super::summary::NightSummary;
+
+/// Failures listed one by one; a job's page holds at most 1 MiB.
+const FAILURES_MAX: usize = 50;
+
+/// The verdict, the work done, and each failure with the command that reproduces it.
+pub(crate) fn markdown(dir: &NightDir, summary: &NightSummary) -> String {
+    let (night, verdict) = (&dir.night, summary.verdict);
+    let sign = if verdict == Verdict::Valid { "✅" } else { "❌" };
+    let (reason, work) = (inline(&summary.reason), inline(&summary.work()));
+    let mut out = format!(
+        "## {sign} Partita: {verdict}\n\n{reason}\n\n{work}. Seed {}{}.\n",
+        night.seed,
+        night.part()
+    );
+    for warning in &summary.warnings {
+        let _ = writeln!(out, "\nWarning: {}", inline(warning));
+    }
+    let failed: Vec<_> = dir
+        .done
+        .values()
+        .filter(|it| it.verdict != Verdict::Valid)
+        .collect();
+    if !failed.is_empty() {
+        out.push_str("\n| cell | verdict | reason | reproduce |\n|---|---|---|---|\n");
+    }
+    for done in failed.iter().take(FAILURES_MAX) {
+        let (name, reason) = (inline(&done.name), inline(&done.reason));
+        let command = done.worst_attempt().map_or(String::new(), |it| code(&it.command));
+        let _ = writeln!(out, "| {name} | {} | {reason} | {command} |", done.verdict);
+    }
+    if failed.len() > FAILURES_MAX {
+        let _ = writeln!(out, "\n{} more are in index.html.", failed.len() - FAILURES_MAX);
+    }
+    out +=
+        "\n<details><summary>All cells</summary>\n\n| cell | verdict | ok/s | seconds |\n|---|---|---|---|\n";
+    for (number, cell) in night.cells.iter().enumerate() {
+        let result = dir.done.get(&number).map_or("not done | - | -".into(), |done| {
+            let rate = done.rate().unwrap_or("-".into());
+            format!("{} | {rate} | {:.0}", done.verdict, done.seconds)
+        });
+        let _ = writeln!(out, "| {} | {result} |", inline(&cell.name));
+    }
+    out + "\n</details>\n"
+}
+
+/// Plain text on one line.
+fn inline(text: &str) -> String {
+    escape_markdown(&text.replace(|char| !is_printable(char), " "))
+}
+
+/// A command as code, within a table.
+fn code(text: &str) -> String {
+    let (text, fence) = (text.replace(|char| !is_printable(char), " "), fence(text, 1));
+    format!("{fence}{}{fence}", text.replace('|', "\\|"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::nights::night::summary::tests::sample_night;
+
+    #[test]
+    fn a_night_in_markdown() {
+        let home = tempfile::tempdir().unwrap();
+        let dir = sample_night(home.path());
+        insta::assert_snapshot!(markdown(&dir, &NightSummary::of(&dir)));
+    }
+
+    #[test]
+    fn user_text_is_escaped() {
+        assert_eq!(inline("a|b<i>*`\n@x"), "a\\|b&lt;i&gt;\\*\\` &#64;x");
+        assert_eq!(code("a`|b"), "``a`\\|b``");
+    }
+}

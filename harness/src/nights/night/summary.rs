@@ -1,0 +1,319 @@
+//! Sums up the cells of a night into one verdict.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use partita_checker::Verdict;
+use serde::Serialize;
+
+use crate::nights::night::directory::{Night, NightDir, ShardVersion};
+use crate::nights::night::shard::Placement;
+use crate::text::console::json_result;
+use crate::text::units;
+
+/// The result of a night.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct NightSummary {
+    /// The worst verdict of all cells.
+    pub(crate) verdict: Verdict,
+    /// The reason for the verdict, in one sentence.
+    pub(crate) reason: String,
+    /// The number of cells, without canaries.
+    pub(crate) cells: usize,
+    /// The number of finished cells, by verdict.
+    pub(crate) verdicts: BTreeMap<String, usize>,
+    /// The number of canaries that were caught, and of all.
+    pub(crate) canaries: (usize, usize),
+    /// Cells without a result: not started in time, or interrupted.
+    pub(crate) left_out: usize,
+    /// Operations that ended ok, in processes.
+    pub(crate) ok_operations: u64,
+    /// Simulated seeds.
+    pub(crate) seeds: u64,
+    /// Faults that took effect.
+    pub(crate) faults: BTreeMap<String, u64>,
+    /// What was wrong with the shards, unless it is the reason.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<String>,
+}
+
+impl NightSummary {
+    /// The result of the finished cells.
+    ///
+    /// A night fails if a cell fails, if a canary was not caught, if nothing was done, or if there was no time for any cell
+    /// of some group. Missing only some seeds of a group is fine: that is what a time budget is for.
+    pub(crate) fn of(dir: &NightDir) -> NightSummary {
+        let cells = &dir.night.cells;
+        let is_canary = |number: &usize| cells[*number].canary.is_some();
+        let (canaries, done): (Vec<_>, Vec<_>) = dir.done.iter().partition(|(number, _)| is_canary(number));
+        let canaries_all = cells.iter().filter(|cell| cell.canary.is_some()).count();
+        let caught = canaries
+            .iter()
+            .filter(|(_, it)| it.verdict == Verdict::Valid)
+            .count();
+        let groups: BTreeSet<_> = cells.iter().map(|cell| cell.group.as_str()).collect();
+        let met: BTreeSet<_> = dir
+            .done
+            .keys()
+            .map(|&number| cells[number].group.as_str())
+            .collect();
+        let never: Vec<_> = groups.difference(&met).collect();
+
+        let mut verdict = Verdict::Valid;
+        let mut reason = None;
+        let mut worse = |it: Verdict, why: String| {
+            if it > verdict {
+                verdict = it;
+                reason = Some(why);
+            }
+        };
+        // A blind harness finds nothing wrong with the other cells, so this comes first.
+        for (number, it) in canaries.iter().chain(&done) {
+            worse(it.verdict, format!("{}: {}", cells[**number].name, it.reason));
+        }
+        let missing = missing_shards(&dir.night);
+        if let Some(missing) = &missing {
+            worse(Verdict::NotExercised, missing.clone());
+        }
+        if done.is_empty() {
+            worse(Verdict::NotExercised, "nothing was done".into());
+        }
+        if canaries_all == 0 {
+            worse(
+                Verdict::NotExercised,
+                "there was no canary, so nothing shows that a bug would be found".into(),
+            );
+        }
+        if let Some(first) = never.first() {
+            let all = units::counted(never.len() as u64, "kind");
+            worse(
+                Verdict::NotExercised,
+                format!("the time budget left no time for {all} of cells, such as {first}"),
+            );
+        }
+
+        let left_out = cells.len() - dir.done.len();
+        if left_out > 0 && dir.night.time_budget_ms.is_none() {
+            worse(
+                Verdict::NotExercised,
+                format!("interrupted: {}", units::counted(left_out as u64, "cell")),
+            );
+        }
+
+        let mut verdicts = BTreeMap::new();
+        let mut faults = BTreeMap::new();
+        let mut ok_operations = 0;
+        let mut seeds = 0;
+        for (_, it) in &done {
+            *verdicts.entry(it.verdict.to_string()).or_default() += 1;
+            for attempt in &it.attempts {
+                ok_operations += attempt.operations.values().map(|count| count.ok).sum::<u64>();
+                seeds += attempt.seeds;
+                for (name, count) in &attempt.faults {
+                    *faults.entry(name.clone()).or_default() += count.took;
+                }
+            }
+        }
+        let all = cells.len() - canaries_all;
+        let reason = reason.unwrap_or_else(|| {
+            format!(
+                "{} of {all} cells passed, and {caught} of {canaries_all} canaries were caught",
+                done.len()
+            )
+        });
+        let missing = missing.filter(|missing| *missing != reason);
+        NightSummary {
+            warnings: missing
+                .into_iter()
+                .chain(version_warnings(&dir.night.mixed_versions, &dir.night.placements))
+                .collect(),
+            verdict,
+            reason,
+            cells: all,
+            verdicts,
+            canaries: (caught, canaries_all),
+            left_out,
+            ok_operations,
+            seeds,
+            faults,
+        }
+    }
+
+    /// How many cells ended with each verdict: `3 valid`.
+    pub(crate) fn counts(&self) -> Vec<String> {
+        let counts = self.verdicts.iter();
+        counts
+            .map(|(verdict, count)| format!("{count} {verdict}"))
+            .collect()
+    }
+
+    /// The work done, in one line.
+    pub(crate) fn work(&self) -> String {
+        let mut parts = self.counts();
+        parts.push(format!(
+            "{} of {} canaries caught",
+            self.canaries.0, self.canaries.1
+        ));
+        if self.left_out > 0 {
+            parts.push(format!("{} not done", self.left_out));
+        }
+        parts.push(units::counted(self.ok_operations, "ok operation"));
+        if self.seeds > 0 {
+            parts.push(units::counted(self.seeds, "simulated seed"));
+        }
+        let faults: u64 = self.faults.values().sum();
+        parts.push(format!("{} took effect", units::counted(faults, "fault")));
+        parts.join(", ")
+    }
+}
+
+fn missing_shards(night: &Night) -> Option<String> {
+    let shards = Vec::from_iter(
+        night
+            .missing_shards
+            .iter()
+            .map(|&shard| Placement::with_failure(&night.placements, shard)),
+    );
+    (!shards.is_empty()).then(|| format!("missing or unfinished: shard {}", shards.join(", ")))
+}
+
+/// A warning for each target among these versions.
+pub(crate) fn version_warnings(
+    mixed: &[ShardVersion],
+    placements: &[Placement],
+) -> impl Iterator<Item = String> {
+    let targets = mixed.chunk_by(|one, other| one.target == other.target);
+    targets.map(|versions| {
+        let each = versions.iter().map(|it| {
+            let shards = Vec::from_iter(it.shards.iter().map(|&shard| Placement::name(placements, shard)));
+            format!(
+                "{} in shard {}",
+                partita_history::printable(&it.version),
+                shards.join(", ")
+            )
+        });
+        format!(
+            "different versions of {}: {}",
+            versions[0].target,
+            Vec::from_iter(each).join("; ")
+        )
+    })
+}
+
+/// The object that `--json` prints; also `result.json`.
+pub(crate) fn json(dir: &NightDir, summary: &NightSummary) -> serde_json::Value {
+    let cells = dir.night.cells.iter().enumerate();
+    let cells: Vec<_> = cells
+        .map(|(number, cell)| {
+            let done = dir.done.get(&number);
+            serde_json::json!({
+                "name": cell.name,
+                "group": cell.group,
+                "canary": cell.canary.as_ref().map(|canary| &canary.defect),
+                "verdict": done.map(|done| done.verdict),
+                "reason": done.map(|done| &done.reason),
+                "seconds": done.map(|done| done.seconds),
+                "attempts": done.map(|done| &done.attempts),
+            })
+        })
+        .collect();
+    let members = serde_json::json!({
+        "reason": summary.reason,
+        "seed": dir.night.seed,
+        "started": dir.night.started,
+        "directory": dir.directory.display().to_string(),
+        "tally": summary,
+        "cells": cells,
+    });
+    json_result(summary.verdict, members)
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::nights::night::cell::tests::{attempt, cell};
+    use crate::nights::night::directory::tests::night;
+
+    /// A night with a canary and three cells: one passed, one (with `<b>` in its name) failed, and one did not start.
+    pub(crate) fn sample_night(home: &std::path::Path) -> NightDir {
+        let cells = vec![
+            cell("canary raft stale-reads", Some("stale-reads")),
+            cell("raft register kill seed 7", None),
+            cell("raft set <b>|all seed 7", None),
+            cell("raft register kill seed 8", None),
+        ];
+        let mut dir = NightDir::create(&home.join("night"), night(cells.clone())).unwrap();
+        let results = [
+            vec![attempt(Verdict::Invalid, "stale read")],
+            vec![attempt(Verdict::Valid, "")],
+            vec![
+                attempt(Verdict::Invalid, "lost <write>"),
+                attempt(Verdict::Valid, ""),
+            ],
+        ];
+        for (number, attempts) in results.into_iter().enumerate() {
+            dir.keep(number, cells[number].judge(attempts, 20.0)).unwrap();
+        }
+        dir
+    }
+
+    #[test]
+    fn a_night_is_as_good_as_its_worst_cell() {
+        let home = tempfile::tempdir().unwrap();
+        let summary = NightSummary::of(&sample_night(home.path()));
+        assert_eq!(summary.verdict, Verdict::Invalid);
+        assert_eq!(
+            summary.reason,
+            "raft set <b>|all seed 7: 1 of 2 attempts: because lost <write>"
+        );
+        assert_eq!(
+            (summary.cells, summary.canaries, summary.left_out),
+            (3, (1, 1), 1)
+        );
+        assert_eq!(
+            summary.work(),
+            "1 invalid, 1 valid, 1 of 1 canaries caught, 1 not done, 0 ok operations, 0 faults took effect"
+        );
+    }
+
+    #[test]
+    fn a_canary_that_passes_outranks_everything() {
+        let home = tempfile::tempdir().unwrap();
+        let mut dir = sample_night(home.path());
+        let blind = dir.night.cells[0].judge(vec![attempt(Verdict::Valid, "")], 1.0);
+        dir.keep(0, blind).unwrap();
+        let summary = NightSummary::of(&dir);
+        assert_eq!(summary.verdict, Verdict::HarnessFailure);
+        assert!(
+            summary.reason.contains("the harness is blind"),
+            "{}",
+            summary.reason
+        );
+    }
+
+    #[test]
+    fn an_empty_night_or_group_does_not_pass() {
+        let home = tempfile::tempdir().unwrap();
+        let mut dir = sample_night(home.path());
+        let passed = dir.night.cells[2].judge(vec![attempt(Verdict::Valid, "")], 1.0);
+        dir.keep(2, passed).unwrap();
+        assert_eq!(
+            NightSummary::of(&dir).verdict,
+            Verdict::Valid,
+            "seeds may be left out"
+        );
+        dir.night.time_budget_ms = None;
+        let summary = NightSummary::of(&dir);
+        assert_eq!(summary.verdict, Verdict::NotExercised);
+        assert_eq!(summary.reason, "interrupted: 1 cell");
+        dir.night.time_budget_ms = Some(60_000);
+        dir.done.remove(&2);
+        let summary = NightSummary::of(&dir);
+        assert_eq!(summary.verdict, Verdict::NotExercised);
+        assert!(summary.reason.contains("1 kind of cells"), "{}", summary.reason);
+        dir.done.retain(|number, _| *number == 0);
+        assert_eq!(NightSummary::of(&dir).reason, "nothing was done");
+        dir.night.cells.remove(0);
+        dir.done.clear();
+        assert_eq!(NightSummary::of(&dir).verdict, Verdict::NotExercised);
+    }
+}

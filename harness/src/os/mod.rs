@@ -1,0 +1,14 @@
+//! What the harness asks of the operating system, apart from clusters. Nothing here knows what a run is.
+//!
+//! - [`files`], [`safe_open`], [`tar_archive`]: files and folders.
+//! - [`own_executable`]: this program, and how it is started again.
+//! - [`runtime`], [`jobs`]: the threads that work runs on.
+//! - [`checker_budget`]: the time and the memory that a check has used.
+
+pub(crate) mod checker_budget;
+pub(crate) mod files;
+pub(crate) mod jobs;
+pub(crate) mod own_executable;
+pub(crate) mod runtime;
+pub(crate) mod safe_open;
+pub(crate) mod tar_archive;

@@ -1,0 +1,221 @@
+//! Turns a run into what a maintainer needs: a page for the tracker, and an archive that repeats the run on another machine.
+//!
+//! ```text
+//! NAME/report.md         the page
+//! NAME/repeat.sh         checks what is missing, and runs plan.toml
+//! NAME/plan.toml         the smallest plan, with relative paths
+//! NAME/definition.toml   the definition, whose folder is in system/
+//! NAME/system/           the files that the definition names
+//! NAME/programs/         those that the plan names
+//! NAME/run/              the original run, without the nodes' final data
+//! ```
+
+mod archive;
+mod portable_plan;
+mod programs;
+mod repeat_script;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use partita_checker::Verdict;
+use partita_reports::Report;
+use partita_reports::bug_report::{self, Attachments, Repeats, Supply};
+use serde::Deserialize;
+
+use self::portable_plan::StoredPlan;
+use self::programs::Programs;
+use crate::os::{files, own_executable};
+use crate::run::directory::{DEFINITION, DIAGNOSTICS_FOLDER, node_directory};
+use crate::run::finish::after_verdict::is_plain_pass;
+use crate::run::finish::used_files::{self, UsedFiles};
+use crate::text::units;
+use crate::verdict::failure::{Failure, usage};
+
+/// What `shrink` and `hunt` leave in the directory of a run.
+const SMALL_PLAN: &str = "small-plan.toml";
+const REPEATS: &str = "repeats.json";
+const PLAN: &str = "plan.toml";
+
+/// The most that a tracker takes as an attachment: GitHub's limit, in bytes.
+const ATTACHMENT_MAX: u64 = 25_000_000;
+
+#[derive(Default, Deserialize)]
+struct StoredRepeats {
+    original: Option<Repeats>,
+    small: Option<Repeats>,
+}
+
+/// What was written.
+pub(crate) struct Written {
+    pub(crate) page: PathBuf,
+    pub(crate) archive: PathBuf,
+    /// The user's files that are in the archive.
+    pub(crate) packed: Vec<PathBuf>,
+    pub(crate) warnings: Vec<String>,
+}
+
+/// Writes the page and the archive into a directory, which is created if necessary.
+///
+/// # Errors
+/// When the run has nothing to report, or a file can't be read or written.
+pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
+    let directory = run.directory.canonicalize().context("can't find the run")?;
+    refuse_unfit(run, &directory)?;
+    let at = |name: &str| Some(directory.join(name)).filter(|path| path.exists());
+    let read = || -> anyhow::Result<_> {
+        let original = StoredPlan::read(&directory.join(PLAN))?;
+        let small = at(SMALL_PLAN).map(|path| StoredPlan::read(&path)).transpose()?;
+        let small = small.map(|small| small.with_scripts_of(&original));
+        let repeats = at(REPEATS).map(|path| files::read_json::<StoredRepeats>(&path));
+        let used = at(used_files::FILE).map(|path| files::read_json::<UsedFiles>(&path));
+        let definition = at(DEFINITION).map(|path| files::read(&path)).transpose()?;
+        let used = used.transpose()?;
+        let programs = Programs::find(definition.as_deref(), &original.named_files(), used.as_ref())?;
+        Ok((
+            original,
+            small,
+            repeats.transpose()?.unwrap_or_default(),
+            used,
+            programs,
+        ))
+    };
+    let (original, small, repeats, used, programs) = read().map_err(Failure::Usage)?;
+    let smallest = small.as_ref().unwrap_or(&original);
+
+    let mut private_paths = programs.private_paths();
+    let homes = std::env::home_dir().map(|home| (home, "HOME"));
+    let runs = [
+        Some(directory.clone()),
+        used.as_ref().map(|it| it.directory.clone()),
+    ];
+    let others = runs.into_iter().flatten().map(|path| (path, "run")).chain(homes);
+    private_paths.extend(others.map(|(path, name)| (path.display().to_string(), name.to_owned())));
+    let attached = Attachments {
+        archive: name(run),
+        partita_version: env!("CARGO_PKG_VERSION").into(),
+        schedule: smallest.in_words(small.is_some()),
+        original: repeats.original,
+        small: repeats.small,
+        programs: programs.all.iter().map(|(_, program)| program.clone()).collect(),
+        definition: programs.definition.clone(),
+        diagnostics: diagnostics(run, &directory),
+        caveats: smallest.caveats().into_iter().chain(programs.caveats()).collect(),
+        private_paths,
+    };
+    let page = bug_report::page(run, &attached);
+    let mut texts = vec![
+        ("report.md".to_owned(), page.clone()),
+        (
+            "repeat.sh".to_owned(),
+            repeat_script::text(&run.summary, &attached),
+        ),
+        (PLAN.to_owned(), smallest.portable(&programs, ".")?),
+        (format!("run/{PLAN}"), original.portable(&programs, "..")?),
+    ];
+    texts.extend(
+        programs
+            .definition
+            .clone()
+            .map(|text| (DEFINITION.to_owned(), text)),
+    );
+
+    fs::create_dir_all(into)
+        .map_err(|error| usage!("--bug-report: `{}` can't be made: {error}", into.display()))?;
+    let [page_path, archive] = ["md", "tar.gz"].map(|kind| into.join(format!("{}.{kind}", attached.archive)));
+    let left_out = archive::write(&archive, &attached.archive, &texts, &programs, &directory)?;
+    files::save(&page_path, page)?;
+
+    let mut warnings = warnings(run, &attached, used.is_some());
+    warnings.extend(
+        left_out
+            .iter()
+            .map(|name| format!("`{name}` is too large for the archive")),
+    );
+    let bytes = fs::metadata(&archive).map_or(0, |archive| archive.len());
+    if bytes > ATTACHMENT_MAX {
+        warnings.push(format!(
+            "the archive has {}, more than some trackers take",
+            units::size(bytes)
+        ));
+    }
+    Ok(Written {
+        page: page_path,
+        archive,
+        packed: programs.packed().map(|(path, _)| path.to_owned()).collect(),
+        warnings,
+    })
+}
+
+fn refuse_unfit(run: &Report<'_>, directory: &Path) -> Result<(), Failure> {
+    let why = if directory.join("scenario.json").is_file() {
+        "is a simulated run; send its scenario.json, which repeats it exactly"
+    } else if !directory.join(PLAN).is_file() {
+        "has no plan.toml, so nothing could repeat it"
+    } else if !run.judged {
+        "was ended before it had a verdict; repeat it with `partita replay`"
+    } else if is_plain_pass(&run.summary) {
+        "passed, so there is no bug to report"
+    } else {
+        return Ok(());
+    };
+    Err(usage!("--bug-report: `{}` {why}", run.directory.display()))
+}
+
+/// A name that needs no quotes.
+fn name(run: &Report<'_>) -> String {
+    let name = format!("bug-{}-{}", run.summary.target, run.summary.seed);
+    name.replace(|c: char| !c.is_ascii_alphanumeric(), "-")
+}
+
+/// The files of all nodes, those that say most first.
+fn diagnostics(run: &Report<'_>, directory: &Path) -> Vec<(String, String)> {
+    let of_kind = |kind| {
+        run.summary.nodes.iter().filter_map(move |node| {
+            let path = node_directory(directory, node)
+                .join(DIAGNOSTICS_FOLDER)
+                .join(kind);
+            let name = format!("run/nodes/{node}/{DIAGNOSTICS_FOLDER}/{kind}");
+            Some((name, fs::read_to_string(path).ok()?)).filter(|(_, text)| !text.trim().is_empty())
+        })
+    };
+    let kinds = ["command.txt", "stacks.txt", "logged.txt", "threads.txt"];
+    kinds.into_iter().flat_map(of_kind).collect()
+}
+
+/// What the sender should mend or know.
+fn warnings(run: &Report<'_>, attached: &Attachments, has_checksums: bool) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for program in &attached.programs {
+        let name = &program.name;
+        if program.has_changed {
+            warnings.push(format!(
+                "`{name}` has changed since the run began, and the report describes it as it is now: restore it, or run again"
+            ));
+        }
+        match program.supply {
+            Supply::TooLarge => warnings.push(format!(
+                "`{name}` ({}) is too large for the archive: tell the reader where to get it",
+                units::size(program.bytes)
+            )),
+            Supply::Gone => warnings.push(format!("`{name}` is gone, so the archive lacks it")),
+            Supply::Packed | Supply::Installed => {}
+        }
+    }
+    if !has_checksums && !attached.programs.is_empty() {
+        warnings.push("the run has no checksums of its programs, which may have changed since".into());
+    }
+    warnings.extend(attached.caveats.iter().cloned());
+    let is_measured = [attached.original, attached.small]
+        .iter()
+        .flatten()
+        .any(|it| it.runs > 0);
+    if !is_measured && run.summary.verdict == Verdict::Invalid {
+        let shrink = own_executable::command(&["shrink".into(), run.directory.display().to_string()]);
+        warnings.push(format!(
+            "the rate was not measured: `{shrink}` measures it, and finds the smallest schedule"
+        ));
+    }
+    warnings
+}

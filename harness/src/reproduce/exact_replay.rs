@@ -1,0 +1,181 @@
+//! Finds out whether two runs in virtual time were the same, and if not, where they part.
+
+use std::fmt;
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader};
+use std::path::Path;
+
+use anyhow::Context;
+use partita_checker::Verdict;
+use partita_history::printable;
+use partita_reports::run::Summary;
+use partita_targets::{MESSAGES, RecordedMessage};
+
+use crate::os::files;
+use crate::plan::Plan;
+use crate::run::directory::node_directory;
+use crate::run::subprocess;
+
+/// The fact that says what a second run has shown.
+pub(crate) const FACT: &str = "second run";
+/// In a run's directory, the folder of a second run that was different.
+const FOLDER: &str = "second-run";
+/// How much of a line is quoted, in characters.
+const QUOTED_MAX: usize = 400;
+
+/// The first thing that one run has and the other lacks.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Parting {
+    /// In microseconds of the run; negative while its nodes start.
+    at_us: i64,
+    /// The node whose messages differ; `None` if only the history does.
+    node: Option<String>,
+    /// What each run has there; `None` if it has ended.
+    lines: [Option<String>; 2],
+}
+
+impl fmt::Display for Parting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let place = self
+            .node
+            .as_ref()
+            .map_or("the history".to_owned(), |node| format!("the messages of {node}"));
+        let [first, second] = self.lines.each_ref().map(|line| match line {
+            Some(line) => printable(&line.chars().take(QUOTED_MAX).collect::<String>()).to_string(),
+            None => "nothing more".to_owned(),
+        });
+        let seconds = self.at_us as f64 / 1e6;
+        write!(
+            f,
+            "they part at {seconds:.6} s, in {place}. The first has: {first}. The second has: {second}"
+        )
+    }
+}
+
+/// Runs the plan of a run that has failed once more, and says whether that went the same way.
+pub(crate) fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String {
+    let (folder, file) = (run.join(FOLDER), run.join("plan.toml"));
+    let compared = || -> anyhow::Result<Option<Parting>> {
+        let words = [
+            "run".as_ref(),
+            "--once".as_ref(),
+            "--keep-data".as_ref(),
+            "--plan".as_ref(),
+            file.as_os_str(),
+        ];
+        let (program, timeout) = (subprocess::partita()?, subprocess::run_timeout(plan));
+        let second = subprocess::run_program(program, &words, timeout, &folder, is_cancelled)?;
+        anyhow::ensure!(!is_cancelled(), "it was interrupted");
+        anyhow::ensure!(second.verdict != Verdict::HarnessFailure, "{}", second.reason);
+        parting(run, &second.run_dir)
+    };
+    match compared() {
+        Ok(None) => {
+            // It has nothing that the first lacks.
+            let _ = fs::remove_dir_all(&folder);
+            "repeats exactly: it had the same history and the same messages".to_owned()
+        }
+        Ok(Some(parting)) => format!(
+            "does not repeat: {parting}. The nodes depend on something that the seed does not decide, such as a file outside their \
+             directories; see docs/virtual-time.md. That run is in {}",
+            folder.display()
+        ),
+        Err(error) => format!("not known to repeat, as it has no result: {error:#}"),
+    }
+}
+
+/// Where two runs of one plan part; `None` if they have the same history and, as far as both have kept them, the same messages.
+///
+/// # Errors
+/// When their files can't be read.
+pub(crate) fn parting(first: &Path, second: &Path) -> anyhow::Result<Option<Parting>> {
+    let summary: Summary = files::read_json(&first.join("verdict.json"))?;
+    let zero = summary.time_zero_us.unwrap_or_default();
+    let mut partings = Vec::new();
+    for node in &summary.nodes {
+        let paths = [first, second].map(|run| node_directory(run, node).join(MESSAGES));
+        let [Ok(one), Ok(other)] = paths.map(|path| File::open(path).map(BufReader::new)) else {
+            continue;
+        };
+        let Some(lines) = first_difference(one, other).context("can't read the messages")? else {
+            continue;
+        };
+        let records = lines.map(|line| serde_json::from_str::<RecordedMessage>(&line?).ok());
+        let since_zero = |record: &RecordedMessage| record.at_us.cast_signed() - zero;
+        partings.push(Parting {
+            at_us: records.iter().flatten().map(since_zero).min().unwrap_or_default(),
+            node: Some(node.clone()),
+            lines: records
+                .each_ref()
+                .map(|record| Some(describe(record.as_ref()?, zero))),
+        });
+    }
+    if let Some(lines) =
+        first_difference(history(first)?, history(second)?).context("can't read the history")?
+    {
+        let time = |line: &String| serde_json::from_str::<serde_json::Value>(line).ok()?["time"].as_i64();
+        let at_us = lines.iter().flatten().filter_map(time).min().unwrap_or_default() / 1_000;
+        partings.push(Parting {
+            at_us,
+            node: None,
+            lines,
+        });
+    }
+    Ok(partings.into_iter().min_by_key(|parting| parting.at_us))
+}
+
+/// A sending or an arrival, with its time since `zero`.
+fn describe(record: &RecordedMessage, zero: i64) -> String {
+    let seconds = (record.at_us.cast_signed() - zero) as f64 / 1e6;
+    format!("{} at {seconds:.6} s", event(record))
+}
+
+/// A sending or an arrival, without its time.
+pub(crate) fn event(record: &RecordedMessage) -> String {
+    let RecordedMessage {
+        src,
+        dest,
+        id,
+        word,
+        body,
+        ..
+    } = record;
+    match record.arrived {
+        true => format!("{dest} gets m{id} from {src}: {word}"),
+        false => format!("{src} sends m{id} to {dest}: {body}"),
+    }
+}
+
+/// The history of a run, which is packed once the run has its report.
+pub(crate) fn history(run: &Path) -> anyhow::Result<Box<dyn BufRead>> {
+    let file = File::open(run.join("history.jsonl")).or_else(|_| File::open(run.join("history.jsonl.gz")));
+    let lines = file.and_then(|file| partita_history::format::decompressed(BufReader::new(file)));
+    lines.with_context(|| format!("can't read the history of `{}`", run.display()))
+}
+
+fn first_difference(one: impl BufRead, other: impl BufRead) -> io::Result<Option<[Option<String>; 2]>> {
+    let (mut one, mut other) = (one.lines(), other.lines());
+    loop {
+        match [one.next().transpose()?, other.next().transpose()?] {
+            [None, None] => return Ok(None),
+            lines if lines[0] != lines[1] => return Ok(Some(lines)),
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_only_ends_sooner_differs_too() {
+        let difference = |one: &str, other: &str| first_difference(one.as_bytes(), other.as_bytes()).unwrap();
+        assert_eq!(difference("a\nb\n", "a\nb\n"), None);
+        assert_eq!(difference("a\nb\n", "a\n"), Some([Some("b".into()), None]));
+        assert_eq!(
+            difference("a\nb\n", "c\nd\n"),
+            Some([Some("a".into()), Some("c".into())])
+        );
+    }
+}

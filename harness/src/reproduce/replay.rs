@@ -1,0 +1,225 @@
+//! Runs the plan of a run again, and counts how often its result is reproduced.
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use partita_checker::Verdict;
+use partita_history::{FaultEvent, FaultValue};
+use partita_reports::run::Summary;
+use partita_targets::RecordedMessage;
+
+use crate::os::files;
+use crate::os::own_executable::quoted;
+use crate::plan::{Plan, Until};
+use crate::reproduce::exact_replay::{self, Parting};
+use crate::run::finish::message_diagram;
+use crate::run::subprocess::{self, Outcome};
+use crate::run::virtual_time::timed_logs;
+use crate::verdict::failure::{Failure, usage};
+
+/// The result to reproduce.
+pub(crate) struct Original {
+    pub(crate) verdict: Verdict,
+    /// The names of its anomalies.
+    pub(crate) anomalies: Vec<String>,
+}
+
+impl Original {
+    /// The result of a run; none if it was killed before it had a verdict.
+    pub(crate) fn read(run: &Path) -> anyhow::Result<Option<Original>> {
+        let path = run.join("verdict.json");
+        if path.try_exists().is_ok_and(|exists| !exists) {
+            return Ok(None);
+        }
+        let Summary { verdict, checks, .. } = files::read_json(&path)?;
+        let anomalies = checks.into_iter().flat_map(|check| check.anomalies);
+        let mut anomalies: Vec<_> = anomalies.map(|anomaly| anomaly.name).collect();
+        anomalies.sort();
+        anomalies.dedup();
+        Ok(Some(Original { verdict, anomalies }))
+    }
+
+    /// Whether these findings include one of its anomalies.
+    pub(crate) fn comes_again_in(&self, findings: &[String]) -> bool {
+        self.anomalies.iter().any(|name| findings.contains(name))
+    }
+}
+
+/// How often the original result was reproduced.
+#[derive(Default)]
+pub(crate) struct Counts {
+    /// Runs without a harness failure, which could have hidden either result.
+    pub(crate) trials: u64,
+    pub(crate) same_verdict: u64,
+    pub(crate) same_anomaly: u64,
+    /// In virtual time: where each run parts from the original, if it does.
+    pub(crate) partings: Vec<Option<Parting>>,
+}
+
+/// Repeats a run. `finished` is called with the number and the result of each repetition.
+pub(crate) fn replay(
+    run: &Path,
+    times: u64,
+    runs_dir: &Path,
+    finished: &dyn Fn(u64, &Outcome),
+) -> Result<(Option<Original>, Counts, Vec<Outcome>), Failure> {
+    // `latest` will soon point to another run.
+    let run = run.canonicalize().with_context(|| format!("`{}`", run.display()));
+    let run = run.map_err(Failure::Usage)?;
+    let scenario = run.join("scenario.json");
+    if scenario.is_file() {
+        return Err(usage!(
+            "`{}` is a simulated run; `partita simulate PROTOCOL --scenario {}` repeats it exactly",
+            run.display(),
+            quoted(&scenario.display().to_string())
+        ));
+    }
+    let file = run.join("plan.toml");
+    let plan = Plan::read(&file).map_err(Failure::Usage)?;
+    let original = Original::read(&run).map_err(Failure::Usage)?;
+    let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
+    // Each is compared with the original instead, for which its messages must stay.
+    words.extend(
+        ["--once", "--keep-data"]
+            .map(OsStr::new)
+            .into_iter()
+            .filter(|_| plan.virtual_time),
+    );
+    let timeout = subprocess::run_timeout(&plan);
+    let (mut counts, mut runs) = (Counts::default(), Vec::new());
+    for number in 1..=times {
+        let outcome = subprocess::run_words(&words, timeout, runs_dir).unwrap_or_else(|error| Outcome {
+            verdict: Verdict::HarnessFailure,
+            reason: format!("{error:#}"),
+            ..Outcome::default()
+        });
+        let is_trial = outcome.verdict != Verdict::HarnessFailure;
+        counts.trials += u64::from(is_trial);
+        if let Some(original) = &original {
+            counts.same_verdict += u64::from(is_trial && original.verdict == outcome.verdict);
+            counts.same_anomaly += u64::from(original.comes_again_in(&outcome.findings()));
+            if plan.virtual_time && is_trial {
+                counts
+                    .partings
+                    .push(exact_replay::parting(&run, &outcome.run_dir)?);
+            }
+        }
+        finished(number, &outcome);
+        runs.push(outcome);
+    }
+    Ok((original, counts, runs))
+}
+
+/// A replay that was stopped.
+pub(crate) struct Stopped {
+    pub(crate) run_dir: PathBuf,
+    /// Whether it got as far as was asked, and did not end before.
+    pub(crate) is_there: bool,
+    /// The last lines of the nodes' logs and their last messages and drops, with the faults of that time. Each follows its time
+    /// in microseconds of the run.
+    pub(crate) lines: Vec<(i64, String)>,
+}
+
+/// Repeats a run in virtual time up to a moment or a message. Returns the last `most` things that happened.
+pub(crate) fn replay_until(
+    run: &Path,
+    until: Until,
+    runs_dir: &Path,
+    most: usize,
+) -> Result<Stopped, Failure> {
+    let file = run
+        .canonicalize()
+        .unwrap_or_else(|_| run.to_owned())
+        .join("plan.toml");
+    let plan = Plan::read(&file).map_err(Failure::Usage)?;
+    if !plan.virtual_time {
+        return Err(usage!(
+            "`{}` ran in real time, and --until needs a run with --virtual-time",
+            run.display()
+        ));
+    }
+    let until = format!("--until={until}");
+    let mut words = Vec::from(["run", "--once", "--keep-data", &until, "--plan"].map(OsStr::new));
+    words.push(file.as_os_str());
+    let outcome = subprocess::run_words(&words, subprocess::run_timeout(&plan), runs_dir)?;
+    if outcome.verdict == Verdict::HarnessFailure {
+        return Err(anyhow::anyhow!(outcome.reason).into());
+    }
+    let run_dir = outcome.run_dir;
+    let summary: Summary = files::read_json(&run_dir.join("verdict.json"))?;
+    let logs =
+        timed_logs::log_lines(&run_dir, &plan.nodes, 0..=u64::MAX, most).context("can't read the logs")?;
+    let messages = message_diagram::of_nodes(&run_dir, &plan.nodes)
+        .context("can't read the messages")?
+        .concat();
+    // In one moment a node is sent `init`, gets a message, logs, and sends.
+    let order = |message: &RecordedMessage| match message.arrived {
+        false if !plan.nodes.contains(&message.src) => 0,
+        true => 1,
+        false => 3,
+    };
+    let logs = logs
+        .into_iter()
+        .map(|line| (line.at_us, 2, format!("{} logs: {}", line.node, line.text)));
+    let messages = messages
+        .iter()
+        .map(|it| (it.at_us, order(it), exact_replay::event(it)));
+    let lost = message_diagram::lost(&run_dir, &plan.nodes).context("can't read the lost messages")?;
+    let lost = lost.iter().map(|it| {
+        let text = format!(
+            "m{} from {} to {} is dropped: {}",
+            it.id, it.src, it.dest, it.word
+        );
+        (it.at_us, 1, text)
+    });
+    let mut lines = Vec::from_iter(logs.chain(messages).chain(lost));
+    lines.sort_by_key(|&(at_us, order, _)| (at_us, order));
+    // If the load has not begun, times count from the first line.
+    let zero = summary
+        .time_zero_us
+        .or(lines.first().map(|line| line.0.cast_signed()))
+        .unwrap_or_default();
+    let last = lines.split_off(lines.len().saturating_sub(most));
+    let last = Vec::from_iter(
+        last.into_iter()
+            .map(|(at_us, _, text)| (at_us.cast_signed() - zero, text)),
+    );
+    let from = last.first().map_or(0, |line| line.0.max(0).cast_unsigned());
+    let faults = timed_logs::fault_lines(&faults(&run_dir), from..=u64::MAX);
+    let faults = faults
+        .into_iter()
+        .map(|(at_us, text)| (at_us.cast_signed(), format!("fault: {text}")));
+    let mut lines = Vec::from_iter(faults.chain(last));
+    lines.sort_by_key(|line| line.0);
+    Ok(Stopped {
+        run_dir,
+        is_there: outcome.ended == crate::verdict::EndReason::Interrupted,
+        lines,
+    })
+}
+
+/// The events of faults in a run. It has none if it was stopped before its load.
+fn faults(run: &Path) -> Vec<FaultEvent> {
+    #[derive(serde::Deserialize)]
+    struct Line {
+        index: u64,
+        time: u64,
+        f: String,
+        value: FaultValue,
+    }
+    let text = std::fs::read(run.join("faults.jsonl")).unwrap_or_default();
+    let events = serde_json::Deserializer::from_slice(&text).into_iter::<Line>();
+    let event = |Line {
+                     index,
+                     time,
+                     f,
+                     value,
+                 }| FaultEvent {
+        index,
+        time,
+        f,
+        value,
+    };
+    events.map_while(Result::ok).map(event).collect()
+}

@@ -1,0 +1,53 @@
+//! The result of shrinking a run.
+
+use std::path::Path;
+
+use partita_checker::Verdict;
+
+use crate::os::own_executable::command;
+use crate::plan::Plan;
+use crate::statistics::wilson;
+use crate::text::console::json_result;
+
+/// The smallest plan found.
+pub(crate) struct Shrunk {
+    pub(crate) plan: Plan,
+    /// How often it failed the same way again. It is 0 only if `runs` is.
+    pub(crate) hits: u64,
+    /// The number of its runs after that in which it was found.
+    pub(crate) runs: u64,
+}
+
+impl Shrunk {
+    /// The probability that a run fails the same way: a 95 % confidence interval.
+    pub(crate) fn interval(&self) -> (f64, f64) {
+        wilson(self.hits, self.runs)
+    }
+
+    /// For a program.
+    pub(crate) fn json(&self, before: &Plan, file: &Path) -> serde_json::Value {
+        let size = |plan: &Plan| {
+            let mut size = serde_json::json!({
+                "faults": plan.faults.len(),
+                "nodes": plan.nodes.len(),
+                "concurrency": plan.concurrency,
+                "rate": plan.rate,
+                "time_limit_ms": plan.time_limit_ms,
+            });
+            if let Some(requests) = &plan.requests {
+                size["requests"] = requests.len().into();
+            }
+            size
+        };
+        let members = serde_json::json!({
+            "before": size(before),
+            "after": size(&self.plan),
+            "hits": self.hits,
+            "runs": self.runs,
+            "interval": self.interval(),
+            "file": file,
+            "command": command(&["run".into(), "--plan".into(), file.display().to_string()]),
+        });
+        json_result(Verdict::Invalid, members)
+    }
+}

@@ -1,0 +1,317 @@
+//! What a failed run knows about its violation: when it happened, and which faults and requests were near.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::Context;
+use partita_checker::{Analysis, Anomaly, Verdict};
+use partita_history::{FaultOutcome, FaultPhase, FaultValue};
+use partita_reports::run::Summary;
+use serde::Deserialize;
+
+use super::symptom::Symptom;
+use crate::os::files;
+use crate::plan::Plan;
+
+/// A violation in a run. All times are milliseconds since the load began.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Sighting {
+    /// When it was certain. That may be after the load.
+    pub(super) certain_ms: u64,
+    /// When the last operation of the load began that the answer then contradicted, such as the write that was lost.
+    pub(super) contradicted_ms: Option<u64>,
+    /// The faults that were injected, by id. Their times may be far from those in the plan.
+    pub(super) faults: BTreeMap<u64, Span>,
+    /// In virtual time, the requests of the load.
+    pub(super) requests: Vec<Request>,
+}
+
+/// When a fault was due, when it struck, and when it had been healed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Span {
+    pub(super) due_ms: u64,
+    pub(super) began_ms: u64,
+    pub(super) ended_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Request {
+    pub(super) client: u32,
+    pub(super) at_ms: u64,
+    pub(super) nearness: Nearness,
+}
+
+/// How much a request has to do with the violation; the most first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Nearness {
+    InCounterexample,
+    OnItsKey,
+    Elsewhere,
+}
+
+/// The violations of a run, in the order of its report.
+pub(super) struct Violations(Summary);
+
+impl Violations {
+    pub(super) fn read(run: &Path) -> anyhow::Result<Violations> {
+        files::read_json(&run.join("verdict.json")).map(Violations)
+    }
+
+    fn all(&self) -> impl Iterator<Item = (&Analysis, Option<&Anomaly>)> {
+        let failed = self.0.checks.iter().filter(|it| it.verdict == Verdict::Invalid);
+        failed.flat_map(|check| {
+            let unnamed = check.anomalies.is_empty().then_some((check, None));
+            check
+                .anomalies
+                .iter()
+                .map(move |it| (check, Some(it)))
+                .chain(unnamed)
+        })
+    }
+
+    /// The symptom of the violation that the run is known by: that which its reason tells, or else the first.
+    pub(super) fn symptom(&self) -> Option<Symptom> {
+        let told = self.all().min_by_key(|(check, _)| check.reason != self.0.reason);
+        told.map(|(check, anomaly)| Symptom::of(check, anomaly))
+    }
+
+    /// The times of the earliest violation with this symptom, if there is one.
+    fn earliest(&self, symptom: &Symptom, load_ms: u64) -> Option<(Sighting, Option<&Anomaly>)> {
+        // A node that has crashed does not recover either, and that is another finding.
+        if symptom.is_incidental() && !self.symptom()?.is_incidental() {
+            return None;
+        }
+        let alike = self
+            .all()
+            .filter(|&(check, anomaly)| Symptom::of(check, anomaly) == *symptom);
+        let sightings = alike.map(|(_, anomaly)| {
+            let involved = anomaly.map_or(&[][..], |it| &it.involved);
+            let is_culprit = |operation| anomaly.is_some_and(|it| it.culprit == operation);
+            let certain = involved
+                .iter()
+                .map(|it| it.completed_ns.unwrap_or(it.invoked_ns))
+                .max();
+            let culprit = involved.iter().find(|it| is_culprit(it.operation));
+            let certain = culprit.and_then(|it| it.completed_ns).or(certain);
+            let others = involved.iter().filter(|it| !is_culprit(it.operation));
+            let certain_ms = certain.map_or(self.0.duration_ms, milliseconds);
+            let sighting = Sighting {
+                certain_ms,
+                contradicted_ms: others
+                    .map(|it| milliseconds(it.invoked_ns))
+                    .filter(|&at_ms| at_ms < load_ms && at_ms <= certain_ms)
+                    .max(),
+                ..Sighting::default()
+            };
+            (sighting, anomaly)
+        });
+        sightings.min_by_key(|(sighting, _)| sighting.certain_ms)
+    }
+
+    /// The earliest violation with this symptom in the run of a plan, if there is one.
+    pub(super) fn sighting(
+        &self,
+        symptom: &Symptom,
+        run: &Path,
+        plan: &Plan,
+    ) -> anyhow::Result<Option<Sighting>> {
+        let Some((mut sighting, anomaly)) = self.earliest(symptom, plan.time_limit_ms) else {
+            return Ok(None);
+        };
+        let file = run.join("faults.jsonl");
+        sighting.faults = spans(&files::read(&file)?, self.0.duration_ms)
+            .with_context(|| format!("`{}`", file.display()))?;
+        if plan.virtual_time {
+            sighting.requests = requests(run, plan, anomaly)?;
+        }
+        Ok(Some(sighting))
+    }
+}
+
+fn milliseconds(nanoseconds: u64) -> u64 {
+    nanoseconds / 1_000_000
+}
+
+/// The faults that were injected, by the lines of `faults.jsonl`. One that was never healed lasted until `end_ms`.
+fn spans(lines: &str, end_ms: u64) -> serde_json::Result<BTreeMap<u64, Span>> {
+    #[derive(Deserialize)]
+    struct Line {
+        time: u64,
+        value: FaultValue,
+    }
+    let (mut due, mut spans) = (BTreeMap::new(), BTreeMap::new());
+    for line in lines.lines() {
+        let Line { time, value } = serde_json::from_str(line)?;
+        let began_ms = milliseconds(value.started);
+        match value.phase {
+            FaultPhase::Planned => drop(due.insert(value.id, began_ms)),
+            FaultPhase::Injected if value.outcome == Some(FaultOutcome::Skipped) => {}
+            FaultPhase::Injected => {
+                let span = Span {
+                    due_ms: due.get(&value.id).copied().unwrap_or(began_ms),
+                    began_ms,
+                    ended_ms: end_ms.max(began_ms),
+                };
+                spans.insert(value.id, span);
+            }
+            FaultPhase::Healed => {
+                spans
+                    .entry(value.id)
+                    .and_modify(|span| span.ended_ms = milliseconds(time));
+            }
+        }
+    }
+    Ok(spans)
+}
+
+fn requests(run: &Path, plan: &Plan, anomaly: Option<&Anomaly>) -> anyhow::Result<Vec<Request>> {
+    let history = crate::reproduce::exact_replay::history(run)?;
+    let history = partita_history::jsonl::read(history, false).context("can't read the history")?;
+    let involved = anomaly.map_or(&[][..], |it| &it.involved);
+    let requests = history.operations().map(|operation| {
+        let is_it = |process, time| (process, time) == (operation.process, operation.invoked.time);
+        Request {
+            // After an unknown outcome, a client goes on as the process that is as much higher as there are clients.
+            client: (operation.process % u64::from(plan.concurrency)) as u32,
+            at_ms: milliseconds(operation.invoked.time),
+            nearness: if involved.iter().any(|it| is_it(it.process, it.invoked_ns)) {
+                Nearness::InCounterexample
+            } else if involved.iter().any(|it| it.key.as_ref() == operation.key) {
+                Nearness::OnItsKey
+            } else {
+                Nearness::Elsewhere
+            },
+        }
+    });
+    Ok(requests.filter(|it| it.at_ms < plan.time_limit_ms).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::{Call, History};
+
+    use super::*;
+
+    /// A check that failed, with anomalies that each have a name, the millisecond of a write and that of a read.
+    fn failed(checker: &str, model: &str, anomalies: &[(&str, u64, u64)]) -> Analysis {
+        let anomaly = |&(name, write_ms, read_ms): &(&str, u64, u64)| {
+            let call = |f, ms: u64| Call::new(0, ms * 1_000_000..(ms + 1) * 1_000_000, f, 1).returned(1);
+            let history = History::from_calls(vec![call("write", write_ms), call("read", read_ms)]).unwrap();
+            Anomaly::new(&history, name, vec![0, 1], "")
+        };
+        Analysis {
+            checker: checker.into(),
+            model: model.into(),
+            verdict: Verdict::Invalid,
+            reason: checker.into(),
+            anomalies: anomalies.iter().map(anomaly).collect(),
+            ..Analysis::default()
+        }
+    }
+
+    fn run(checks: &[&Analysis]) -> Violations {
+        Violations(Summary {
+            checks: checks.iter().map(|&check| check.clone()).collect(),
+            duration_ms: 9_000,
+            ..Summary::default()
+        })
+    }
+
+    fn is_alike(original: &[&Analysis], later: &[&Analysis]) -> bool {
+        let symptom = run(original).symptom().unwrap();
+        run(later).earliest(&symptom, 8_000).is_some()
+    }
+
+    #[test]
+    fn a_loss_is_the_same_under_related_names_but_not_under_others() {
+        let named = |name| failed("linearizability", "list", &[(name, 1, 5)]);
+        let lost = named("lost write");
+        for name in ["lost write", "stale read", "list became shorter"] {
+            assert!(is_alike(&[&lost], &[&named(name)]), "{name}");
+        }
+        for name in ["read from nowhere", "write applied twice", "failed write visible"] {
+            assert!(!is_alike(&[&lost], &[&named(name)]), "{name}");
+        }
+        for checker in ["processes", "replicas", "recovery"] {
+            let other = failed(checker, "", &[]);
+            assert!(!is_alike(&[&lost], &[&other]), "{checker}");
+            assert!(is_alike(&[&lost, &other], &[&other, &lost]), "{checker}");
+            assert!(is_alike(&[&other], &[&other]), "{checker}");
+        }
+    }
+
+    #[test]
+    fn each_name_of_a_script_stands_alone() {
+        let named = |names: &[&str]| {
+            failed(
+                "booking",
+                "booking.py",
+                &Vec::from_iter(names.iter().map(|&name| (name, 1, 5))),
+            )
+        };
+        let both = named(&["double booking", "no confirmation"]);
+        assert!(!is_alike(&[&both], &[&named(&["no confirmation"])]));
+        assert!(is_alike(&[&named(&["no confirmation"])], &[&both]));
+    }
+
+    #[test]
+    fn a_crash_is_no_repeat_of_a_late_recovery_and_the_reason_says_which_check_matters() {
+        let [crash, late] = ["processes", "recovery"].map(|checker| failed(checker, "", &[]));
+        assert!(!is_alike(&[&late], &[&crash, &late]));
+        let mut told = run(&[
+            &failed("linearizability", "list", &[("lost write", 1, 5)]),
+            &crash,
+        ]);
+        told.0.reason.clone_from(&crash.reason);
+        assert_eq!(told.symptom(), Some(Symptom::of(&crash, None)));
+    }
+
+    #[test]
+    fn the_earliest_violation_of_its_family_gives_the_times() {
+        let times = |check: Analysis| {
+            let violations = run(&[&check]);
+            let (seen, _) = violations
+                .earliest(&violations.symptom().unwrap(), 8_000)
+                .unwrap();
+            (seen.contradicted_ms, seen.certain_ms)
+        };
+        let of_list = |anomalies| times(failed("linearizability", "list", anomalies));
+        let several = [
+            ("lost write", 5_000, 8_500),
+            ("read from nowhere", 10, 20),
+            ("stale read", 3_000, 4_000),
+        ];
+        assert_eq!(of_list(&several), (Some(3_000), 4_001));
+        assert_eq!(of_list(&[("lost write", 8_200, 8_500)]), (None, 8_501));
+        assert_eq!(times(failed("processes", "", &[])), (None, 9_000));
+    }
+
+    #[test]
+    fn a_fault_has_the_times_at_which_it_really_came_and_a_skipped_one_has_none() {
+        let line = |id, phase, outcome: Option<&str>, ms: u64| {
+            let value =
+                serde_json::json!({"id": id, "phase": phase, "outcome": outcome, "started": ms * 1_000_000});
+            format!(
+                "{}\n",
+                serde_json::json!({"time": (ms + 50) * 1_000_000, "value": value})
+            )
+        };
+        let lines = [
+            line(4, "planned", None, 100),
+            line(5, "planned", None, 200),
+            line(5, "injected", Some("skipped"), 200),
+            line(4, "injected", Some("took"), 700),
+            line(4, "healed", Some("took"), 900),
+            line(6, "injected", Some("uncertain"), 1_000),
+        ];
+        let span = |due_ms, began_ms, ended_ms| Span {
+            due_ms,
+            began_ms,
+            ended_ms,
+        };
+        assert_eq!(
+            spans(&lines.concat(), 2_000).unwrap(),
+            [(4, span(100, 700, 950)), (6, span(1_000, 1_000, 2_000))].into()
+        );
+    }
+}

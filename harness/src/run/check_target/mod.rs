@@ -1,0 +1,164 @@
+//! Tries out a target: starts it, calls each function once, and gives advice on answers that were not expected.
+
+pub(crate) mod try_each_function;
+
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use partita_checker::Verdict;
+use partita_history::Outcome;
+use partita_targets::Completion;
+
+use self::try_each_function::{Attempt, SmokeTest};
+use crate::plan::{AttachedNode, Placement, Plan, RunRequest, node_names, option_values};
+use crate::run::cluster::program_fingerprints::Programs;
+use crate::run::cluster::setup::RunContext;
+use crate::run::directory::Location;
+use crate::run::observe::broken_clients;
+use crate::run::progress::OnInterrupt;
+use crate::verdict::failure::{Failure, usage};
+use partita_nemesis::sandbox;
+
+/// The system to try.
+#[derive(clap::Args)]
+pub(crate) struct System {
+    /// The definition of a system, as in ./mykv.toml, or the name of a target
+    target: String,
+    /// How many nodes [default: the definition's number, or 3]
+    #[arg(long, value_parser = option_values::node_count)]
+    nodes: Option<usize>,
+    /// Try a cluster that already runs: its addresses or containers, as for `run`
+    #[arg(
+        long,
+        value_name = "NODE=ADDRESS",
+        value_delimiter = ',',
+        conflicts_with = "nodes"
+    )]
+    attach: Vec<AttachedNode>,
+    /// The image of Partita from which agents join those containers [default: partita; for pods, none]
+    #[arg(long, value_name = "IMAGE")]
+    agent_image: Option<String>,
+    /// The context of docker or kubectl that they are in [default: the current one]
+    #[arg(long, value_name = "NAME")]
+    context: Option<String>,
+    /// Another program for the target's nodes
+    #[arg(long, value_parser = option_values::program())]
+    binary: Option<PathBuf>,
+    /// How nodes are connected
+    #[arg(long, default_value = "auto", value_parser = ["auto", "netns", "switch", "proxy"])]
+    network: String,
+}
+
+/// What was found out about a target.
+pub(crate) struct TargetCheck {
+    pub(crate) version: String,
+    pub(crate) seen: SmokeTest,
+    /// A plan with every fault that is possible.
+    pub(crate) possible: Plan,
+    client_errors: String,
+}
+
+/// Starts the system without faults, and calls each of its functions.
+pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
+    let began = Instant::now();
+    let target = crate::registry::target_and_fault_lookup::target(&system.target).map_err(Failure::Usage)?;
+    let usual = if target.facts().roles.is_empty() && !partita_targets::states_nodes(target) {
+        3
+    } else {
+        target.facts().usual_nodes
+    };
+    let plan = Plan::new(RunRequest {
+        target: system.target.clone(),
+        nodes: Some(node_names(system.nodes.unwrap_or(usual))),
+        attach: system.attach.clone(),
+        agent_image: system.agent_image.clone(),
+        context: system.context.clone(),
+        binary: system.binary.clone(),
+        network: system.network.clone(),
+        nemesis: Vec::new(),
+        ..RunRequest::default()
+    });
+    let plan = plan.map_err(Failure::Usage)?;
+    let own: Vec<_> = target.facts().faults.iter().map(|fault| fault.name).collect();
+    // Asked first, as it reports what is wrong before anything starts.
+    let built_in = (!matches!(plan.placement, Placement::Addresses(_))).then_some("all");
+    let faults = built_in.into_iter().chain(own).map(str::to_owned).collect();
+    let possible = plan
+        .varied(|request| request.nemesis = faults)
+        .map_err(Failure::Usage)?;
+    let programs = Programs::locate(&plan).map_err(|failure| usage!(failure.message()))?;
+    let folder = std::env::temp_dir().join(format!("partita-check-target-{}", std::process::id()));
+    let sandbox = sandbox::enter(plan.sandbox_options()).map_err(|error| Failure::Harness(error.into()))?;
+    let location = Location {
+        runs: &folder,
+        name: None,
+    };
+    let run = RunContext::new(&plan, programs, sandbox, location, began, true, |_| OnInterrupt {
+        early: "ending early",
+        at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
+    })?;
+    let seen = run.runtime.block_on(try_each_function::attempt(&run));
+    let client_errors = client_errors(&run.directory);
+    // What can't be removed is in nobody's way.
+    let _ = std::fs::remove_dir_all(&folder);
+    let version = run.programs.first.version.clone();
+    Ok(TargetCheck {
+        version,
+        seen: seen?,
+        possible,
+        client_errors,
+    })
+}
+
+impl TargetCheck {
+    /// Valid, or an error with advice if an operation did not end as expected.
+    pub(crate) fn verdict(&self) -> Result<Verdict, Failure> {
+        let (tried, client_errors) = (&self.seen.tried, &self.client_errors);
+        match tried.iter().filter(|it| it.expected.is_some()).count() {
+            0 => Ok(Verdict::Valid),
+            wrong => Err(usage!(
+                "{wrong} of {} operations did not end as expected of a system without faults{}{client_errors}",
+                tried.len(),
+                advice(tried)
+            )),
+        }
+    }
+}
+
+/// The most likely mistake in the definition.
+fn advice(tried: &[Attempt]) -> &'static str {
+    let any = |test: &dyn Fn(&Completion) -> bool| tried.iter().any(|it| test(&it.completion));
+    let starts =
+        |it: &Completion, start: &str| it.error.as_ref().is_some_and(|error| error.starts_with(start));
+    let is_unknown = |start: &str| any(&|it| it.outcome == Outcome::Info && starts(it, start));
+    if any(&|it| it.value.as_unreadable().is_some() || starts(it, Completion::NO_RESULT)) {
+        "; an answer holds no value that Partita wrote: say where the value is (`value`, `observed`), or which answer means that there is none, as in null = 404"
+    } else if is_unknown(Completion::UNCLEAR) {
+        "; an answer says neither yes nor no: look at `ok`, and if the system leaves out what is false, add missing_is_false = true"
+    } else if is_unknown("HTTP 202") {
+        "; HTTP 202 leaves open whether it happened: if this system has done it by then, add done = 202"
+    } else if is_unknown("HTTP 400") {
+        "; HTTP 400 often means that the request is wrong: compare what was sent with what the system expects"
+    } else if is_unknown("HTTP ") {
+        "; if an answer means that the node did nothing, list it, as in [client] fail = 421, and others are asked"
+    } else if tried
+        .iter()
+        .any(|it| it.expected.is_some() && it.completion.outcome == Outcome::Ok)
+    {
+        "; another value is a mistake in the definition, or a bug of the system, and `partita run` can tell more about it"
+    } else {
+        ""
+    }
+}
+
+/// What the clients' programs complained of.
+fn client_errors(run: &Path) -> String {
+    let Some(text) = broken_clients::client_stderr(run) else {
+        return String::new();
+    };
+    let lines: Vec<_> = text
+        .lines()
+        .map(|line| format!("| {}", partita_history::printable(line)))
+        .collect();
+    format!("; the clients' programs complained:\n{}", lines.join("\n"))
+}

@@ -1,0 +1,212 @@
+//! Hands out the workload's operations to the clients at the planned rate, and records their results.
+
+use std::io;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use partita_checker::ObjectLevel;
+use partita_generator::pace::Pace;
+use partita_generator::{Client, Generator, Op, Poll, Random, Turn, UntilOk, random};
+use partita_history::{EventType, OpEvent, Outcome};
+use partita_targets::Completion;
+use tokio::time::Instant;
+
+use super::resumed_load::ResumedLoad;
+use crate::plan::Plan;
+use crate::run::checks::online_checker::Tap;
+use crate::run::lock;
+use crate::run::observe::failed_final_reads::FailedReads;
+use crate::run::observe::recorder::Recorder;
+use crate::run::observe::service_record::{Ended, ServiceRecord};
+use crate::run::virtual_time::request_times::RequestTimes;
+
+/// Hands out operations, and reports their events to the recorder, the generator and the online checker.
+///
+/// One lock covers all of that, so that the generator and the checker see events in the order of the history.
+pub(crate) struct Operations {
+    recorder: Arc<Recorder>,
+    /// If not, all keys of the workload mean the target's only object.
+    has_keys: bool,
+    pub(crate) service: Arc<Mutex<ServiceRecord>>,
+    inner: Mutex<Inner>,
+}
+
+struct Inner {
+    generator: Box<dyn Generator>,
+    pace: Pace,
+    /// They replace the pace during a load in virtual time.
+    request_times: Option<RequestTimes>,
+    seed: u64,
+    rng: Random,
+    tap: Option<Tap>,
+    /// None before the final reads.
+    failed_reads: Option<FailedReads>,
+    /// When the generator took over, on the run's clock.
+    began: u64,
+}
+
+impl Operations {
+    /// The operations of the workload, at the plan's rate.
+    pub(crate) fn new(plan: &Plan, recorder: Arc<Recorder>, tap: Tap) -> Operations {
+        let inner = Inner {
+            generator: plan.workload.generator_for(&plan.settings()),
+            pace: Pace::new(plan.seed, plan.rate),
+            request_times: plan
+                .virtual_time
+                .then(|| RequestTimes::new(plan.seed, plan.concurrency, plan.rate, plan.requests.as_deref())),
+            seed: plan.seed,
+            rng: random(plan.seed, "operations"),
+            tap: Some(tap),
+            failed_reads: None,
+            began: 0,
+        };
+        let service = ServiceRecord::new(
+            &plan.nodes,
+            plan.concurrency as usize,
+            plan.operation_timeout_ms.saturating_mul(1_000_000),
+            plan.models[0].level() == Some(ObjectLevel::Eventual),
+        );
+        Operations {
+            service: Arc::new(Mutex::new(service)),
+            recorder,
+            has_keys: plan.target.has_keys(plan.workload.object()),
+            inner: Mutex::new(inner),
+        }
+    }
+
+    /// When the next operation of a worker should begin.
+    pub(crate) fn next_begin(&self, worker: u32) -> Instant {
+        let (now, mut inner) = (self.recorder.now(), lock(&self.inner));
+        let begin = match &mut inner.request_times {
+            Some(times) => times.next(worker, now),
+            None => inner.pace.next(now),
+        };
+        self.recorder.moment(begin)
+    }
+
+    /// Asks the generator what `client` is to do. If that is an operation, records that it begins now.
+    pub(crate) fn invoke(&self, client: Client, mut turn: Turn, node: Option<&str>) -> io::Result<Poll> {
+        let mut inner = lock(&self.inner);
+        let inner = &mut *inner;
+        if inner.request_times.is_some() {
+            // What a client does at one time must not depend on what others did before.
+            let topic = format!("operation of {} at {}", turn.worker, self.recorder.now());
+            inner.rng = random(inner.seed, &topic);
+        }
+        let mut next = if inner.generator.polls() {
+            turn.elapsed = Duration::from_nanos(self.recorder.now() - inner.began);
+            inner.generator.poll(client, turn, &mut inner.rng)
+        } else {
+            inner
+                .generator
+                .next(client, &mut inner.rng)
+                .map_or(Poll::Done, Poll::Op)
+        };
+        let Poll::Op(op) = &mut next else { return Ok(next) };
+        op.key.take_if(|_| !self.has_keys);
+        let invocation = OpEvent {
+            key: op.key.clone(),
+            node: node.map(str::to_owned),
+            ..OpEvent::new(client.process, EventType::Invoke, op.f, op.value.clone())
+        };
+        inner.record(&self.recorder, invocation)?;
+        Ok(next)
+    }
+
+    /// Records how a worker's node has served an operation that ends now.
+    pub(crate) fn note_service(&self, turn: Turn, op: &Op, completion: &Completion, took: Duration) {
+        let ended = self.recorder.now();
+        let began = ended.saturating_sub(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
+        lock(&self.service).note(&Ended {
+            op,
+            completion,
+            worker: turn.worker as usize,
+            home: turn.node,
+            began,
+            ended,
+        });
+    }
+
+    /// Records that the operation of `process` ended now.
+    pub(crate) fn complete(
+        &self,
+        process: u64,
+        op: Op,
+        node: Option<&str>,
+        completion: Completion,
+    ) -> io::Result<()> {
+        let kind = match completion.outcome {
+            Outcome::Ok => EventType::Ok,
+            Outcome::Fail => EventType::Fail,
+            Outcome::Info => EventType::Info,
+        };
+        let completion = OpEvent {
+            key: op.key,
+            observed: completion.observed,
+            node: completion.node.or_else(|| node.map(str::to_owned)),
+            error: completion.error,
+            ..OpEvent::new(process, kind, op.f, completion.value)
+        };
+        lock(&self.inner).record(&self.recorder, completion)
+    }
+
+    /// From now on, gives out the [resumed load](ResumedLoad), at the pace given.
+    pub(crate) fn resume(&self, overwrites: bool, pace: Pace) {
+        let mut inner = lock(&self.inner);
+        let workload = std::mem::replace(&mut inner.generator, Box::new(UntilOk::new([], 0)));
+        inner.generator = Box::new(ResumedLoad::new(workload, Arc::clone(&self.service), overwrites));
+        (inner.pace, inner.request_times) = (pace, None);
+    }
+
+    /// Ends the load, and returns the generator of the workload's final operations.
+    pub(crate) fn take_final(&self) -> Box<dyn Generator> {
+        let nothing = Box::new(UntilOk::new([], 0));
+        std::mem::replace(&mut lock(&self.inner).generator, nothing).finally()
+    }
+
+    /// From now on, gives out these final operations, at the pace given.
+    pub(crate) fn finally(&self, generator: Box<dyn Generator>, pace: Pace) {
+        let mut inner = lock(&self.inner);
+        (inner.generator, inner.pace, inner.began) = (generator, pace, self.recorder.now());
+        (inner.failed_reads, inner.request_times) = (Some(FailedReads::default()), None);
+    }
+
+    /// Whether the generator [polls](Generator::polls).
+    pub(crate) fn polls(&self) -> bool {
+        lock(&self.inner).generator.polls()
+    }
+
+    /// From now on, operations begin at this pace.
+    pub(crate) fn set_pace(&self, pace: Pace) {
+        lock(&self.inner).pace = pace;
+    }
+
+    /// Inspects the failures of the final reads; `None` if those have not begun.
+    pub(crate) fn failed_reads<T>(&self, look: impl FnOnce(&FailedReads) -> T) -> Option<T> {
+        lock(&self.inner).failed_reads.as_ref().map(look)
+    }
+
+    /// Whether the final reads have begun.
+    pub(crate) fn are_final(&self) -> bool {
+        lock(&self.inner).failed_reads.is_some()
+    }
+
+    /// Stops sending events to the online checker, and returns the tap.
+    pub(crate) fn untap(&self) -> Option<Tap> {
+        lock(&self.inner).tap.take()
+    }
+}
+
+impl Inner {
+    fn record(&mut self, recorder: &Recorder, event: OpEvent) -> io::Result<()> {
+        let event = recorder.operation(event)?;
+        self.generator.update(&event);
+        if let Some(failed_reads) = &mut self.failed_reads {
+            failed_reads.note(&event);
+        }
+        if let Some(tap) = &mut self.tap {
+            tap.send(event.index, event);
+        }
+        Ok(())
+    }
+}

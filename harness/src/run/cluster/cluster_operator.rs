@@ -1,0 +1,278 @@
+//! Starts nodes, and changes the cluster as its operator would when a fault needs it.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use partita_nemesis::fault::Administrator;
+use partita_nemesis::{Cluster, CommandSpec};
+use partita_targets::{
+    self as targets, BoxFuture, Change, Changed, ClusterTarget, CommandFault, Compatibility, Downgrade,
+    FaultCommands, Maintenance, Node, Program, Start,
+};
+
+use super::program_fingerprints::Programs;
+use crate::run::observe::assertions;
+use crate::run::{directory, lock};
+
+/// How long one change may take. It may have to wait for an election.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a killed node may take to end.
+const GONE: Duration = Duration::from_secs(2);
+/// How long a disk may take to make a deletion durable.
+const SYNCED: Duration = Duration::from_secs(2);
+/// How often to stop a node that another fault restarts at the same time.
+const ATTEMPTS: usize = 10;
+
+/// Builds the commands that start the nodes of a run.
+pub(crate) struct Launcher {
+    pub(crate) target: ClusterTarget,
+    pub(crate) programs: Programs,
+    pub(crate) nodes: Arc<Vec<Node>>,
+    /// The run directory.
+    pub(crate) directory: PathBuf,
+    pub(crate) collects_assertions: bool,
+}
+
+impl Launcher {
+    /// The command that starts a node.
+    ///
+    /// # Errors
+    /// When the target has none.
+    pub(crate) fn command(&self, node: usize, start: Start) -> anyhow::Result<CommandSpec> {
+        let other = self.programs.other.as_ref();
+        let other = other.map(|program| self.command_of(program, node, start));
+        Ok(CommandSpec {
+            other: other.transpose()?.map(Box::new),
+            ..self.command_of(&self.programs.first, node, start)?
+        })
+    }
+
+    fn command_of(&self, program: &Program, node: usize, start: Start) -> anyhow::Result<CommandSpec> {
+        let (options, nodes) = (&self.programs.options, &self.nodes);
+        let data = self.data(node);
+        let command = self
+            .target
+            .command(program, options, nodes, &nodes[node], &data, start);
+        let [program, arguments @ ..] = command.as_slice() else {
+            bail!("the target has no command")
+        };
+        let mut surroundings = self.target.surroundings(nodes, &nodes[node], &data);
+        if self.collects_assertions {
+            assertions::add_variable(&mut surroundings.environment, &self.directory, &nodes[node].name);
+        }
+        Ok(CommandSpec {
+            program: program.into(),
+            args: arguments.to_vec(),
+            env: surroundings.environment,
+            directory: surroundings.directory,
+            stop_signal: surroundings.stop_signal,
+            answer_limit: surroundings.answer_limit,
+            ..CommandSpec::default()
+        })
+    }
+
+    /// Lets the target write the files that a node needs into its directory.
+    ///
+    /// # Errors
+    /// When they can't be written.
+    pub(crate) fn prepare(&self, cluster: &Cluster, node: usize) -> anyhow::Result<()> {
+        let data = self.data(node);
+        self.target
+            .prepare(&self.nodes, &self.nodes[node], &data)
+            .and_then(|()| cluster.send_files(node))
+            .with_context(|| format!("failed to write into {}", data.display()))
+    }
+
+    /// Which changes to the other program the nodes support.
+    fn compatibility(&self) -> Compatibility {
+        let other = self.programs.other.as_ref();
+        other.map_or(Compatibility::FULL, |other| {
+            Compatibility::of(&*self.target, &self.programs.first, other)
+        })
+    }
+
+    /// A node's data directory.
+    pub(crate) fn data(&self, node: usize) -> PathBuf {
+        directory::node_directory(&self.directory, &self.nodes[node].name).join("data")
+    }
+}
+
+/// The operator of a cluster.
+pub(crate) struct Operator {
+    /// None if the target has no calls for changes.
+    administrator: Option<Box<dyn targets::Administrator>>,
+    cluster: Arc<Cluster>,
+    launcher: Launcher,
+    /// The nodes that may have been removed since their last start with an empty disk.
+    perhaps_removed: Mutex<BTreeSet<usize>>,
+}
+
+impl Operator {
+    /// # Errors
+    /// When the target's administration client can't be created.
+    pub(crate) fn new(cluster: &Arc<Cluster>, launcher: Launcher) -> anyhow::Result<Operator> {
+        let administrator = launcher
+            .target
+            .administrator(&launcher.nodes, CHANGE_TIMEOUT)
+            .map_err(anyhow::Error::from_boxed)?;
+        Ok(Operator {
+            administrator,
+            cluster: Arc::clone(cluster),
+            launcher,
+            perhaps_removed: Mutex::default(),
+        })
+    }
+
+    fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
+        Box::pin(async move {
+            let Some(administrator) = &self.administrator else {
+                return Changed::Rejected("the target has no such call".into());
+            };
+            administrator.change(change).await
+        })
+    }
+
+    /// Removes a node. Its program may then end by itself, if the target's programs do.
+    async fn remove_member(&self, node: usize) -> Changed {
+        if self.launcher.target.facts().ends_when_removed {
+            self.cluster.excuse(node, Some("it was removed from the cluster"));
+        }
+        let changed = self.change(Change::Remove(node)).await;
+        match changed {
+            Changed::Done | Changed::Unknown(_) => drop(lock(&self.perhaps_removed).insert(node)),
+            // Unless an earlier request may still take effect.
+            Changed::Rejected(_) if !lock(&self.perhaps_removed).contains(&node) => {
+                self.cluster.excuse(node, None)
+            }
+            Changed::Rejected(_) => {}
+        }
+        changed
+    }
+
+    /// Writes a wiped node's files anew. A power cut must not take them: it is not the node that failed to sync them.
+    fn prepare(&self, node: usize) -> anyhow::Result<()> {
+        self.launcher.prepare(&self.cluster, node)?;
+        self.cluster.settle_disk(node);
+        Ok(())
+    }
+
+    async fn lose_disk(&self, node: usize) -> anyhow::Result<usize> {
+        let wiped = self.cluster.wipe(node, SYNCED).await;
+        // Even after an error the directory may be empty, and the node will be restarted.
+        self.prepare(node)?;
+        Ok(wiped?)
+    }
+
+    async fn restart_empty(&self, node: usize) -> anyhow::Result<i32> {
+        let command = self.launcher.command(node, Start::Joining)?;
+        // This comes first, because another fault may start the node at any moment, and must not start it as a member.
+        self.cluster.set_command(node, command.clone());
+        for _ in 0..ATTEMPTS {
+            if let Some(pid) = self.cluster.kill(node)
+                && self.cluster.wait_for_exit(node, pid, GONE).await.is_none()
+            {
+                bail!("pid {pid} still runs after {} s", GONE.as_secs());
+            }
+            let wiped = self.cluster.wipe(node, SYNCED).await;
+            wiped.context("can't delete its data")?;
+            self.prepare(node)?;
+            // If another fault has started the node meanwhile, it may have read the old data.
+            if let Some(pid) = self.cluster.start(node, command.clone())? {
+                lock(&self.perhaps_removed).remove(&node);
+                self.cluster.excuse(node, None);
+                return Ok(pid);
+            }
+        }
+        bail!("other faults keep restarting it")
+    }
+}
+
+impl Administrator for Operator {
+    fn add(&self, node: usize) -> BoxFuture<'_, Changed> {
+        self.change(Change::Add(node))
+    }
+
+    fn remove(&self, node: usize) -> BoxFuture<'_, Changed> {
+        Box::pin(self.remove_member(node))
+    }
+
+    fn settling(&self) -> Duration {
+        let administrator = self.administrator.as_ref();
+        administrator.map_or(Duration::ZERO, |administrator| administrator.settling())
+    }
+
+    fn transfer(&self, to: Option<usize>) -> BoxFuture<'_, Changed> {
+        self.change(Change::Transfer(to))
+    }
+
+    fn transfer_from(&self, leader: usize, to: Option<usize>) -> BoxFuture<'_, (Changed, Option<usize>)> {
+        match &self.administrator {
+            Some(administrator) => administrator.transfer_from(leader, to),
+            None => Box::pin(async move { (self.transfer(to).await, None) }),
+        }
+    }
+
+    fn snapshot(&self, node: usize) -> BoxFuture<'_, Changed> {
+        self.change(Change::Snapshot(node))
+    }
+
+    fn is_maintained(&self) -> bool {
+        self.launcher.target.facts().is_maintained
+    }
+
+    fn maintain(&self, node: usize, task: Maintenance) -> BoxFuture<'_, Result<String, Changed>> {
+        match &self.administrator {
+            Some(administrator) => administrator.maintain(node, task),
+            None => Box::pin(async { Err(Changed::Rejected("the target has no such call".into())) }),
+        }
+    }
+
+    fn faults(&self) -> &'static [CommandFault] {
+        self.launcher.target.facts().faults
+    }
+
+    fn commands(&self, fault: &str, node: usize) -> Option<FaultCommands> {
+        let Launcher { target, nodes, .. } = &self.launcher;
+        target.fault_commands(fault, nodes, &nodes[node])
+    }
+
+    fn can_upgrade(&self) -> Result<(), String> {
+        self.launcher.compatibility().upgrade
+    }
+
+    fn bears_mixed_programs(&self) -> bool {
+        self.launcher.compatibility().mixed
+    }
+
+    fn allow_downgrade(&self) -> BoxFuture<'_, Result<Option<String>, String>> {
+        Box::pin(async move {
+            let program = &self.launcher.programs.first;
+            match (self.launcher.compatibility().downgrade, &self.administrator) {
+                (Downgrade::Free, _) => Ok(None),
+                (Downgrade::OnRequest, Some(administrator)) => {
+                    administrator.allow_downgrade(program).await.map(Some)
+                }
+                _ => Err(format!(
+                    "target `{}` does not support a downgrade to {}",
+                    self.launcher.target.name(),
+                    program.version
+                )),
+            }
+        })
+    }
+
+    fn wipe(&self, node: usize) -> BoxFuture<'_, Result<usize, String>> {
+        Box::pin(async move { self.lose_disk(node).await.map_err(|error| format!("{error:#}")) })
+    }
+
+    fn start_anew(&self, node: usize) -> BoxFuture<'_, Result<i32, String>> {
+        Box::pin(async move {
+            self.restart_empty(node)
+                .await
+                .map_err(|error| format!("{error:#}"))
+        })
+    }
+}

@@ -1,0 +1,17 @@
+//! Brings the cluster up, and keeps in touch with it.
+//!
+//! - [`setup`] settles all that comes before the first node, with the [`program_fingerprints`].
+//! - [`startup`] starts the nodes or attaches to them, as their [`deployment`] says. It asks for the [`host_versions`], and makes
+//!   the [`padding_trial`].
+//! - [`cluster_operator`] starts and reconfigures nodes when a fault needs it.
+//! - [`node_status`] polls the nodes, and [`replica_progress`] finds those that stay behind.
+
+pub(crate) mod cluster_operator;
+pub(crate) mod deployment;
+mod host_versions;
+pub(crate) mod node_status;
+mod padding_trial;
+pub(crate) mod program_fingerprints;
+pub(crate) mod replica_progress;
+pub(crate) mod setup;
+pub(crate) mod startup;

@@ -1,0 +1,578 @@
+//! Polls the status of the nodes: for the metrics of a run, for the roles that faults aim at, and to know when the cluster is
+//! healthy.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use anyhow::Context;
+use futures_util::future::{join_all, try_join_all};
+use partita_nemesis::fault;
+use partita_reports::run::Metric;
+use partita_targets::{BoxFuture, Checksum, Node, Observer, Role, Status, Target};
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+use super::replica_progress::ReplicaProgress;
+use crate::run::checks::election_safety::Leaders;
+use crate::run::checks::replica_agreement::AppliedBlocks;
+use crate::run::lock;
+use crate::run::observe::recorder::Recorder;
+use crate::run::observe::recovery_failure::RecoveryFailure;
+use crate::verdict::CheckOutcome;
+
+/// How often nodes are asked: several times within an election timeout.
+const PERIOD: Duration = Duration::from_millis(200);
+
+/// Asks the nodes for their status, and keeps what it learns.
+pub(crate) struct StatusPoller {
+    pub(crate) observer: Box<dyn Observer>,
+    cluster: Arc<Vec<Node>>,
+    fixed_roles: &'static [Role],
+    /// Whether a healthy cluster has a leader.
+    has_leader: bool,
+    /// Whether a term has at most one leader: by the nodes' status, and by their logs.
+    unique_leader_by_status: bool,
+    unique_leader_by_logs: bool,
+    seen: Mutex<Seen>,
+}
+
+#[derive(Default)]
+struct Seen {
+    /// Each node's latest status, if it answered.
+    last: Vec<Option<Status>>,
+    /// How many snapshots each node has installed since its last start.
+    installed: BTreeMap<usize, u64>,
+    installed_in_all: Option<u64>,
+    leaders: Leaders,
+    applied: AppliedBlocks,
+    progress: ReplicaProgress,
+    /// By node: when it last answered and knew a leader, if there is to be one; and when it first did not after that.
+    well_at: BTreeMap<usize, u64>,
+    unwell_since: BTreeMap<usize, u64>,
+}
+
+/// Metrics that are being recorded.
+pub(crate) struct Recording {
+    stop: watch::Sender<bool>,
+    task: JoinHandle<anyhow::Result<()>>,
+}
+
+impl Recording {
+    /// Ends the recording.
+    ///
+    /// # Errors
+    /// When metrics could not be written.
+    pub(crate) async fn stop(self) -> anyhow::Result<()> {
+        self.stop.send_replace(true);
+        self.task.await.context("the metrics panicked")?
+    }
+}
+
+impl StatusPoller {
+    /// No node was asked yet.
+    pub(crate) fn new(observer: Box<dyn Observer>, cluster: Arc<Vec<Node>>, target: &dyn Target) -> Self {
+        let seen = Seen {
+            last: vec![None; cluster.len()],
+            progress: ReplicaProgress::new(cluster.iter().map(|node| &node.name)),
+            ..Seen::default()
+        };
+        StatusPoller {
+            observer,
+            cluster,
+            fixed_roles: target.facts().roles,
+            has_leader: target.facts().has_leader,
+            unique_leader_by_status: target.facts().has_one_leader_a_term,
+            unique_leader_by_logs: target.facts().logs_one_leader_a_term(),
+            seen: Mutex::new(seen),
+        }
+    }
+
+    /// How many snapshots nodes have installed from others, if they report it. The last ones of a killed node may be missing.
+    pub(crate) fn snapshots_installed(&self) -> Option<u64> {
+        lock(&self.seen).installed_in_all
+    }
+
+    /// Records a status that was polled.
+    fn note(&self, node: usize, status: &Status) {
+        let mut seen = lock(&self.seen);
+        if let Some(now) = status.snapshots_installed {
+            let before = seen.installed.insert(node, now).unwrap_or(0);
+            // A restarted node counts from zero.
+            *seen.installed_in_all.get_or_insert(0) += now.checked_sub(before).unwrap_or(now);
+        }
+        if self.unique_leader_by_status {
+            seen.leaders.note_status(&self.cluster[node].name, status);
+        }
+    }
+
+    /// Whether every term had at most one leader, by the statuses so far and the logs that are within reach. Returns `None`
+    /// if the target may have several, or nothing shows its leaders.
+    ///
+    /// # Errors
+    /// When a log can't be read.
+    pub(crate) fn check_leaders(
+        &self,
+        log: impl Fn(usize) -> Option<PathBuf>,
+    ) -> anyhow::Result<Option<CheckOutcome>> {
+        let leaders = &mut lock(&self.seen).leaders;
+        let mut applies = self.unique_leader_by_status;
+        for (at, node) in self.cluster.iter().enumerate() {
+            if let Some(log) = log(at).filter(|_| self.unique_leader_by_logs) {
+                applies = true;
+                let read = leaders.read_log(&node.name, &log);
+                read.with_context(|| format!("can't read {}", log.display()))?;
+            }
+        }
+        Ok(applies.then(|| leaders.check()))
+    }
+
+    /// Describes two nodes that applied different operations at the same position, if any did.
+    pub(crate) fn divergence(&self) -> Option<String> {
+        lock(&self.seen).applied.divergence.clone()
+    }
+
+    /// The checksum of each node's state.
+    pub(crate) async fn checksums(&self) -> Vec<Result<Option<Checksum>, String>> {
+        join_all((0..self.cluster.len()).map(|node| self.observer.checksum(node))).await
+    }
+
+    /// Asks all nodes at once.
+    pub(crate) async fn poll_all(&self) -> Vec<Result<Status, String>> {
+        let answers = join_all((0..self.cluster.len()).map(|node| self.observer.status(node))).await;
+        lock(&self.seen).last = answers.iter().map(|answer| answer.clone().ok()).collect();
+        answers
+    }
+
+    /// The current status of each node, as metrics.
+    pub(crate) async fn statuses(&self, recorder: &Recorder) -> Vec<Metric> {
+        let answers = self.poll_all().await;
+        let nodes = self.cluster.iter().zip(answers);
+        nodes
+            .map(|(node, answer)| metric(recorder.now(), &node.name, answer.ok()))
+            .collect()
+    }
+
+    /// Starts to record metrics.
+    pub(crate) fn start_recording(self: &Arc<Self>, directory: &Path, recorder: &Arc<Recorder>) -> Recording {
+        let (stop, stopped) = watch::channel(false);
+        let (poller, recorder) = (Arc::clone(self), Arc::clone(recorder));
+        let path = directory.join("metrics.jsonl");
+        let task = tokio::spawn(async move {
+            let file = File::create_new(path).context("can't create metrics.jsonl")?;
+            // Each node is polled separately, so that one that does not answer doesn't delay the others.
+            let polls =
+                (0..poller.cluster.len()).map(|node| poller.poll(node, &file, &recorder, stopped.clone()));
+            try_join_all(polls).await.context("can't write metrics.jsonl")?;
+            Ok(())
+        });
+        Recording { stop, task }
+    }
+
+    async fn poll(
+        &self,
+        node: usize,
+        mut file: &File,
+        recorder: &Recorder,
+        mut stop: watch::Receiver<bool>,
+    ) -> anyhow::Result<()> {
+        let mut ticks = tokio::time::interval(PERIOD);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                biased;
+                _ = stop.wait_for(|&stop| stop) => return Ok(()),
+                _ = ticks.tick() => {}
+            }
+            let answer = self.observer.status(node).await;
+            self.follow(node, &answer, recorder.now());
+            let status = answer.ok();
+            if let Some(status) = &status {
+                self.note(node, status);
+                if let Ok(sums) = self.observer.applied(node).await {
+                    lock(&self.seen).applied.note(&self.cluster[node].name, sums);
+                }
+            }
+            lock(&self.seen).last[node].clone_from(&status);
+            let metric = metric(recorder.now(), &self.cluster[node].name, status);
+            let mut line = serde_json::to_vec(&metric)?;
+            line.push(b'\n');
+            file.write_all(&line)?;
+        }
+    }
+
+    /// Waits until every node answers, and all report the same leader if the target has one.
+    ///
+    /// # Errors
+    /// After `limit`, with what is wrong; or as soon as `hopeless` gives a reason to stop waiting.
+    pub(crate) async fn ready(
+        &self,
+        limit: Duration,
+        hopeless: impl Fn() -> Option<String>,
+    ) -> Result<(), String> {
+        let deadline = tokio::time::Instant::now() + limit;
+        loop {
+            let answers = self.poll_all().await;
+            match unhealthy(&self.cluster, &answers, self.has_leader) {
+                None => return Ok(()),
+                Some(unhealthy) if tokio::time::Instant::now() >= deadline => {
+                    let states = states(&self.cluster, &answers);
+                    return Err(format!("after {} s: {unhealthy} ({states})", limit.as_secs()));
+                }
+                Some(_) => {}
+            }
+            if let Some(why) = hopeless() {
+                return Err(why);
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    /// The role of every node that answered the last poll. If several claim to lead, only the one with the highest term is the
+    /// leader.
+    fn roles_known(&self) -> BTreeMap<String, String> {
+        let last = &lock(&self.seen).last;
+        let leading = last
+            .iter()
+            .flatten()
+            .filter(|status| status.role == "leader")
+            .map(|status| status.term)
+            .max();
+        self.cluster
+            .iter()
+            .zip(last.iter())
+            .filter_map(|(node, status)| {
+                let status = status.as_ref().filter(|status| !status.role.is_empty())?;
+                let deposed = status.role == "leader" && Some(status.term) != leading;
+                let role = if deposed { "deposed leader" } else { &status.role };
+                Some((node.name.clone(), role.to_owned()))
+            })
+            .collect()
+    }
+
+    /// The positions in the statuses so far.
+    pub(crate) fn progress(&self) -> ReplicaProgress {
+        lock(&self.seen).progress.clone()
+    }
+
+    /// The failure of a cluster that did not become [ready](Self::ready), for the reason `why`.
+    pub(crate) fn not_ready(&self, why: String) -> RecoveryFailure {
+        let seen = lock(&self.seen);
+        let Some((&node, &noticed)) = seen.unwell_since.iter().min_by_key(|(_, time)| **time) else {
+            return RecoveryFailure::new(why);
+        };
+        let name = &self.cluster[node].name;
+        RecoveryFailure {
+            nodes: vec![name.clone()],
+            what: format!("{name} has not been ready"),
+            since: seen.well_at.get(&node).copied(),
+            noticed: Some(noticed),
+            error: Some(why),
+        }
+    }
+
+    /// Records when a node was last well, and how far it is.
+    fn follow(&self, node: usize, answer: &Result<Status, String>, now: u64) {
+        let mut seen = lock(&self.seen);
+        if answer
+            .as_ref()
+            .is_ok_and(|status| !self.has_leader || status.leader.is_some())
+        {
+            seen.well_at.insert(node, now);
+            seen.unwell_since.remove(&node);
+        } else {
+            seen.unwell_since.entry(node).or_insert(now);
+        }
+        let leads = answer.as_ref().is_ok_and(|status| status.role == "leader");
+        let position = answer
+            .as_ref()
+            .map(|status| status.applied)
+            .map_err(String::clone);
+        seen.progress.note(node, position, leads, now);
+    }
+}
+
+impl fault::Observer for StatusPoller {
+    fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>> {
+        Box::pin(async { self.roles_known() })
+    }
+
+    fn nodes_of_role(&self, role: &str) -> Vec<usize> {
+        let has_it = |&node: &usize| {
+            Role::of(self.fixed_roles, node).is_some_and(|at| self.fixed_roles[at].name == role)
+        };
+        (0..self.cluster.len()).filter(has_it).collect()
+    }
+
+    fn answers<'a>(&'a self, node: &'a str) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            match self.cluster.iter().position(|member| member.name == node) {
+                Some(node) => self.observer.status(node).await.is_ok(),
+                None => false,
+            }
+        })
+    }
+
+    fn look(&self) -> BoxFuture<'_, Vec<Option<Status>>> {
+        Box::pin(async {
+            StatusPoller::poll_all(self)
+                .await
+                .into_iter()
+                .map(|answer| answer.ok().map(sorted))
+                .collect()
+        })
+    }
+}
+
+/// Members in order of name, so that two nodes' lists can be compared.
+fn sorted(mut status: Status) -> Status {
+    status
+        .members
+        .iter_mut()
+        .for_each(|members| members.sort_unstable());
+    status
+}
+
+/// Why the cluster is not healthy; `None` if it is.
+fn unhealthy(cluster: &[Node], answers: &[Result<Status, String>], has_leader: bool) -> Option<String> {
+    let silent = cluster
+        .iter()
+        .zip(answers)
+        .find_map(|(node, answer)| Some((node, answer.as_ref().err()?)));
+    if let Some((node, error)) = silent {
+        return Some(format!("{} gives no status: {error}", node.name));
+    }
+    let incomplete = cluster
+        .iter()
+        .zip(answers.iter().flatten())
+        .find_map(|(node, status)| {
+            let members = status.members.as_ref()?;
+            let missing = cluster.iter().find(|member| !members.contains(&member.name))?;
+            Some((node, missing))
+        });
+    if let Some((node, missing)) = incomplete {
+        return Some(format!(
+            "{} does not list {} as a member",
+            node.name, missing.name
+        ));
+    }
+    if !has_leader {
+        return None;
+    }
+    let mut leaders = cluster
+        .iter()
+        .zip(answers.iter().flatten())
+        .map(|(node, status)| (&node.name, &status.leader));
+    let (_, first) = leaders.next()?;
+    if first.is_none() {
+        return Some("no leader is known".to_owned());
+    }
+    let (name, other) = leaders.find(|(_, leader)| *leader != first)?;
+    let named = |leader: &Option<String>| leader.clone().unwrap_or_else(|| "nobody".into());
+    Some(format!(
+        "{} reports {} as the leader, others report {}",
+        name,
+        named(other),
+        named(first)
+    ))
+}
+
+/// `leader, term 2, commit 7, applied 7`. A number that the system does not have is 0, and is left out.
+pub(crate) fn state(status: &Status) -> String {
+    let role = if status.role.is_empty() {
+        "answers"
+    } else {
+        &status.role
+    };
+    let numbers = [
+        ("term", status.term),
+        ("commit", status.commit),
+        ("applied", status.applied),
+    ];
+    let given = numbers.iter().filter(|(_, number)| *number > 0);
+    given.fold(role.to_owned(), |text, (name, number)| {
+        format!("{text}, {name} {number}")
+    })
+}
+
+/// The state of every node.
+fn states(cluster: &[Node], answers: &[Result<Status, String>]) -> String {
+    let of_node = |(node, answer): (&Node, &Result<Status, String>)| match answer {
+        Err(_) => format!("{}: silent", node.name),
+        Ok(status) => format!("{}: {}", node.name, state(status)),
+    };
+    cluster
+        .iter()
+        .zip(answers)
+        .map(of_node)
+        .collect::<Vec<_>>()
+        .join("; ")
+}
+
+fn metric(time: u64, node: &str, status: Option<Status>) -> Metric {
+    let silent = Metric {
+        time,
+        node: node.to_owned(),
+        up: status.is_some(),
+        ..Metric::default()
+    };
+    match status {
+        None => silent,
+        Some(status) => Metric {
+            role: Some(status.role).filter(|role| !role.is_empty()),
+            term: Some(status.term),
+            leader: status.leader,
+            commit: Some(status.commit),
+            applied: Some(status.applied),
+            log_bytes: Some(status.log_bytes),
+            leader_silence_us: status.leader_silence_us,
+            ..silent
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cluster() -> Vec<Node> {
+        let nowhere = std::net::SocketAddr::from(([127, 0, 0, 1], 0));
+        let node = |name: &str| Node {
+            name: name.to_owned(),
+            peer_listen: nowhere,
+            client_listen: nowhere,
+            peer: nowhere,
+            client: nowhere,
+            control: nowhere,
+        };
+        ["n1", "n2", "n3"].map(node).into()
+    }
+
+    fn says(leader: &str, members: Option<&[&str]>) -> Result<Status, String> {
+        let names = |names: &[&str]| names.iter().map(|&name| name.to_owned()).collect();
+        Ok(Status {
+            leader: Some(leader.to_owned()),
+            members: members.map(names),
+            ..Status::default()
+        })
+    }
+
+    #[test]
+    fn a_cluster_is_whole_when_all_know_one_leader_and_all_members() {
+        let all = Some(&["n1", "n2", "n3"][..]);
+        let poll_all = |answers: [Result<Status, String>; 3]| unhealthy(&cluster(), &answers, true);
+        assert_eq!(
+            poll_all([says("n1", all), says("n1", all), says("n1", all)]),
+            None
+        );
+        assert_eq!(
+            poll_all([says("n1", None), says("n1", None), says("n1", None)]),
+            None,
+            "not every target tells"
+        );
+        let given = |answers, expected: &str| {
+            let unhealthy = poll_all(answers).unwrap_or_default();
+            assert!(unhealthy.contains(expected), "{unhealthy}");
+        };
+        let fewer = Some(&["n1", "n3"][..]);
+        given(
+            [says("n1", all), says("n1", all), says("n1", fewer)],
+            "n3 does not list n2 as a member",
+        );
+        given(
+            [says("n1", all), says("n2", all), says("n1", all)],
+            "n2 reports n2 as the leader",
+        );
+        given(
+            [says("n1", all), Err("silent".into()), says("n1", all)],
+            "n2 gives no status",
+        );
+        let leaderless = |role: &str| {
+            let role = role.to_owned();
+            Ok(Status {
+                role,
+                ..Status::default()
+            })
+        };
+        given(
+            ["candidate", "follower", "candidate"].map(leaderless),
+            "no leader is known",
+        );
+        let answers = [
+            leaderless("candidate"),
+            Err("refused".into()),
+            leaderless("follower"),
+        ];
+        assert_eq!(
+            states(&cluster(), &answers),
+            "n1: candidate; n2: silent; n3: follower"
+        );
+    }
+
+    struct Nobody;
+
+    impl Observer for Nobody {
+        fn status(&self, _: usize) -> BoxFuture<'_, Result<Status, String>> {
+            Box::pin(async { Err("nobody answers".into()) })
+        }
+    }
+
+    #[test]
+    fn installed_snapshots_are_counted_across_restarts() {
+        let raft = partita_targets::find("raft").unwrap();
+        let poller = StatusPoller::new(Box::new(Nobody), Arc::new(cluster()), raft);
+        let tell = |node, installed| {
+            let status = Status {
+                snapshots_installed: installed,
+                ..Status::default()
+            };
+            poller.note(node, &status);
+        };
+        tell(0, None);
+        assert_eq!(poller.snapshots_installed(), None, "nobody has told");
+        for installed in [0, 2, 2, 3, 1] {
+            tell(0, Some(installed));
+        }
+        tell(1, Some(5));
+        tell(1, None);
+        assert_eq!(poller.snapshots_installed(), Some(3 + 1 + 5));
+    }
+
+    #[test]
+    fn two_leaders_of_one_term_are_seen_where_there_may_be_one() {
+        let seen = |target: &str, given: &[(&str, &str, u64)]| {
+            let target = partita_targets::find(target).unwrap();
+            let poller = StatusPoller::new(Box::new(Nobody), Arc::new(cluster()), target);
+            for &(node, role, term) in given {
+                let status = Status {
+                    role: role.into(),
+                    term,
+                    ..Status::default()
+                };
+                for _ in 0..2 {
+                    poller.note(cluster().iter().position(|it| it.name == node).unwrap(), &status);
+                }
+            }
+            match poller.check_leaders(|_| None).unwrap() {
+                Some(CheckOutcome::Invalid(why)) => Some(why),
+                _ => None,
+            }
+        };
+        let fine = [
+            ("n1", "leader", 1),
+            ("n2", "follower", 1),
+            ("n2", "leader", 2),
+            ("n1", "leader", 1),
+        ];
+        assert_eq!(seen("raft", &fine), None);
+        let apart = [("n1", "leader", 3), ("n2", "leader", 3)];
+        assert_eq!(
+            seen("raft", &apart).as_deref(),
+            Some("n1 and n2 both reported being the leader of term 3")
+        );
+        assert_eq!(seen("multi-paxos", &apart), None, "rounds are no ballots");
+    }
+}

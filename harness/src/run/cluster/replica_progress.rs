@@ -1,0 +1,166 @@
+//! Follows each node's position, by its status or by its checksum, and finds the nodes that stay behind.
+
+use crate::run::observe::recovery_failure::RecoveryFailure;
+
+/// The positions of all nodes, from one source. Times are on the run's clock.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReplicaProgress {
+    nodes: Vec<Replica>,
+    /// Whether a node that did not lead was ever past 0. Some systems give a position only at the leader.
+    pub(crate) shows_followers: bool,
+}
+
+#[derive(Clone, Debug)]
+struct Replica {
+    name: String,
+    /// The last answer.
+    position: Result<u64, String>,
+    leads: bool,
+    /// The position before the present one.
+    previous: u64,
+    highest: u64,
+    /// When it last passed its highest position, and when it was next seen not to.
+    advanced: Option<u64>,
+    halted: Option<u64>,
+    /// When its position last rose, which it also does while a log is replayed.
+    moved: Option<u64>,
+}
+
+impl ReplicaProgress {
+    pub(crate) fn new<'a>(names: impl Iterator<Item = &'a String>) -> Self {
+        let replica = |name: &String| Replica {
+            name: name.clone(),
+            position: Ok(0),
+            leads: false,
+            previous: 0,
+            highest: 0,
+            advanced: None,
+            halted: None,
+            moved: None,
+        };
+        ReplicaProgress {
+            nodes: names.map(replica).collect(),
+            shows_followers: false,
+        }
+    }
+
+    /// A node has answered, or has not.
+    pub(crate) fn note(&mut self, node: usize, position: Result<u64, String>, leads: bool, now: u64) {
+        let replica = &mut self.nodes[node];
+        if let (&Ok(before), &Ok(after)) = (&replica.position, &position)
+            && before != after
+        {
+            replica.previous = before.min(after);
+            replica.moved = replica.moved.max((after > before).then_some(now));
+        }
+        match position {
+            Ok(position) if position > replica.highest => {
+                (replica.highest, replica.advanced, replica.halted) = (position, Some(now), None);
+                self.shows_followers |= !leads;
+            }
+            _ => replica.halted = replica.halted.or(Some(now)),
+        }
+        (replica.position, replica.leads) = (position, leads);
+    }
+
+    /// Whether every node is past 0.
+    pub(crate) fn shows_all(&self) -> bool {
+        self.nodes.iter().all(|node| matches!(node.position, Ok(1..)))
+    }
+
+    /// The position of the node that is furthest.
+    pub(crate) fn furthest(&self) -> Option<u64> {
+        self.nodes
+            .iter()
+            .filter_map(|node| node.position.clone().ok())
+            .max()
+    }
+
+    /// The position that the only leader had before its present one: a follower may learn of a commit only with the next. Without
+    /// a leader, that of the furthest node, if positions `are_comparable` then.
+    pub(crate) fn committed(&self, are_comparable: bool) -> Option<u64> {
+        let passed = |node: &Replica| Some(node.previous.min(*node.position.as_ref().ok()?));
+        match Vec::from_iter(self.nodes.iter().filter(|node| node.leads))[..] {
+            [leader] => passed(leader),
+            [] if are_comparable => self.nodes.iter().filter_map(passed).max(),
+            _ => None,
+        }
+    }
+
+    /// The nodes that have not reached `goal`, each with the time at which it last moved. Nothing is demanded of a node that
+    /// never showed a position, such as a witness.
+    pub(crate) fn behind(&self, goal: u64) -> Vec<(RecoveryFailure, Option<u64>)> {
+        let visible = self
+            .nodes
+            .iter()
+            .filter(|node| self.shows_followers && node.highest > 0);
+        let failure = |node: &Replica| {
+            let error = match &node.position {
+                Ok(position) if *position >= goal => return None,
+                Ok(position) => format!("it is at position {position}, and others have reached {goal}"),
+                Err(error) => format!("it no longer gives its position: {error}"),
+            };
+            let failure = RecoveryFailure {
+                nodes: vec![node.name.clone()],
+                what: format!("{} has not caught up", node.name),
+                since: node.advanced,
+                noticed: node.halted,
+                error: Some(error),
+            };
+            Some((failure, node.moved))
+        };
+        visible.filter_map(failure).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Who is behind after these polls, each with its leader. A negative position is no answer.
+    fn behind(polls: &[(usize, [i64; 3])]) -> Vec<String> {
+        let mut progress = ReplicaProgress::new(["n1", "n2", "n3"].map(String::from).iter());
+        for (now, (leader, positions)) in (0..).zip(polls) {
+            for (node, &position) in positions.iter().enumerate() {
+                let position = u64::try_from(position).map_err(|_| "silent".into());
+                progress.note(node, position, node == *leader, now);
+            }
+        }
+        let behind = progress.behind(progress.committed(false).unwrap());
+        behind
+            .into_iter()
+            .flat_map(|(failure, _)| failure.nodes)
+            .collect()
+    }
+
+    #[test]
+    fn a_replica_that_stops_empties_or_falls_silent_is_behind() {
+        for last in [5, 0, -1] {
+            assert_eq!(
+                behind(&[(0, [5, 5, 5]), (0, [8, 5, 8]), (0, [9, last, 9])]),
+                ["n2"]
+            );
+        }
+    }
+
+    #[test]
+    fn positions_that_differ_by_design_are_not_behind() {
+        for (why, polls) in [
+            ("a witness", [(0, [5, 0, 5]), (0, [8, 0, 8]), (0, [9, 0, 9])]),
+            (
+                "only leaders tell",
+                [(1, [0, 5, 0]), (0, [8, 0, 0]), (0, [9, 0, 0])],
+            ),
+            (
+                "commits travel late",
+                [(0, [5, 4, 4]), (0, [8, 7, 7]), (0, [9, 8, 8])],
+            ),
+            (
+                "each term counts anew",
+                [(0, [5, 5, 5]), (0, [8, 8, 8]), (1, [8, 0, 0])],
+            ),
+        ] {
+            assert!(behind(&polls).is_empty(), "{why}");
+        }
+    }
+}

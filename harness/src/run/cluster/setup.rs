@@ -1,0 +1,105 @@
+//! Everything that is settled before the first node starts: the plan, the programs, the namespaces and the run directory.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use anyhow::Context;
+use humantime::format_rfc3339_seconds;
+use partita_nemesis::sandbox::Sandbox;
+use partita_reports::run::Summary;
+use partita_targets::Target;
+use partita_workloads::Workload;
+use tokio::runtime::Runtime;
+
+use super::deployment::{self, Deployment};
+use super::program_fingerprints::Programs;
+use crate::plan::Plan;
+use crate::run::directory::{self, Location};
+use crate::run::observe::phase_timings::Timings;
+use crate::run::progress::{OnInterrupt, Progress};
+use crate::run::virtual_time::virtual_clock::VirtualClock;
+use crate::verdict::failure::Failure;
+
+/// The controller must leave the cores to the nodes.
+const CONTROLLER_THREADS: usize = 2;
+
+/// What all phases of a run share.
+pub(crate) struct RunContext<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) target: &'static dyn Target,
+    pub(crate) workload: &'static dyn Workload,
+    pub(crate) deployment: &'static dyn Deployment,
+    pub(crate) programs: Programs,
+    pub(crate) directory: PathBuf,
+    pub(crate) times: Timings,
+    pub(crate) progress: Progress,
+    pub(crate) runtime: Runtime,
+    /// In virtual time the test runs on its runtime. Signals are still handled by the other.
+    pub(crate) virtual_clock: Option<VirtualClock>,
+    /// `plan.toml`, which is locked while the run goes on.
+    _lock: File,
+    pub(crate) sandbox: Sandbox,
+}
+
+impl<'a> RunContext<'a> {
+    /// Creates the run directory, and starts the controller's threads. `began` is when the command was given.
+    ///
+    /// # Errors
+    /// When this machine can't carry out the plan, or the directory can't be created.
+    pub(crate) fn new(
+        plan: &'a Plan,
+        programs: Programs,
+        sandbox: Sandbox,
+        location: Location<'_>,
+        began: Instant,
+        quiet: bool,
+        on_interrupt: impl FnOnce(&Path) -> OnInterrupt,
+    ) -> Result<Self, Failure> {
+        deployment::check_possible(plan, &sandbox).map_err(Failure::Usage)?;
+        let times = Timings::new(began);
+        let (directory, lock) = directory::create(location, plan, times.started()).map_err(Failure::Usage)?;
+        let runtime = crate::os::runtime::start(CONTROLLER_THREADS, "the controller")?;
+        let progress = runtime.block_on(async { Progress::new(quiet, on_interrupt(&directory)) });
+        let virtual_clock = plan.virtual_time.then(|| VirtualClock::new(plan)).transpose()?;
+        Ok(RunContext {
+            plan,
+            target: plan.target,
+            workload: plan.workload,
+            deployment: deployment::of(plan),
+            programs,
+            directory,
+            times,
+            progress: progress.context("can't handle signals")?,
+            runtime,
+            virtual_clock,
+            _lock: lock,
+            sandbox,
+        })
+    }
+
+    /// The part of the summary that identifies the run.
+    pub(crate) fn summary(&self) -> Summary {
+        let (plan, sandbox) = (self.plan, &self.sandbox);
+        let name = self.directory.file_name().unwrap_or_default();
+        let why = match plan.target.facts().relays_messages {
+            true if plan.virtual_time => "Partita carries the nodes' messages in virtual time",
+            true => "Partita carries the nodes' messages, and faults act on each",
+            false => sandbox.why(),
+        };
+        Summary {
+            format: partita_reports::run::FORMAT,
+            run: name.to_string_lossy().into_owned(),
+            command: plan.command(&self.directory.join("plan.toml")),
+            seed: plan.seed,
+            target: plan.target.name().to_owned(),
+            workload: plan.workload.name().to_owned(),
+            defect: plan.defect.map(|defect| defect.name.to_owned()),
+            nodes: plan.nodes.clone(),
+            network: format!("{}: {why}", sandbox.kind()),
+            started: format_rfc3339_seconds(self.times.started()).to_string(),
+            facts: sandbox.facts(),
+            ..Summary::default()
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! Brings up hosts and network, starts the nodes, and waits until they form a healthy cluster.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, UNIX_EPOCH};
+
+use anyhow::{Context, anyhow};
+use humantime::format_rfc3339_micros;
+use partita_nemesis::{Cluster, PortRole, disk, fault};
+use partita_targets::{ClientOptions, ClusterTarget, Node, Remark};
+use tokio::time::Instant;
+
+use super::cluster_operator::{Launcher, Operator};
+use super::node_status::StatusPoller;
+use super::padding_trial;
+use super::setup::RunContext;
+use crate::run::checks::online_checker::Tap;
+use crate::run::clients::operation_dispatch::Operations;
+use crate::run::clients::{ClientFactory, Clients};
+use crate::run::observe::controller_observations::Observations;
+use crate::run::observe::recorder::Recorder;
+use crate::run::observe::{assertions, node_diagnostics};
+
+/// How long a node may take to report its status.
+const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long one attempt to initialize the cluster may take, and how long to wait before the next.
+const INITIALIZE_TIMEOUT: Duration = Duration::from_secs(2);
+const INITIALIZE_PAUSE: Duration = Duration::from_millis(50);
+/// How often to look whether a node has a new process.
+const PROCESS_POLL: Duration = Duration::from_millis(20);
+
+/// The fact that says what is missing from the nodes' status.
+const STATUS: &str = "status of the nodes";
+/// The fact that says what became of `--value-size`.
+const VALUES: &str = "values";
+
+/// Creates the network, and the disks and clocks that the planned faults need.
+pub(crate) async fn prepare_hosts(
+    run: &RunContext<'_>,
+    observed: &mut Observations,
+) -> anyhow::Result<Arc<Cluster>> {
+    let plan = run.plan;
+    for (name, text) in run.programs.facts() {
+        observed.fact(name, text);
+    }
+    let left_out = plan.left_out.iter().map(|(fault, why)| format!("{fault}: {why}"));
+    observed.list("left out of the faults", &Vec::from_iter(left_out));
+    let cluster = run
+        .deployment
+        .connect(plan, &run.programs, &run.sandbox, &run.directory)
+        .await?;
+    super::host_versions::record(run, &cluster, observed);
+    let for_healing = Arc::downgrade(&cluster);
+    run.progress.before_exit(move || {
+        if let Some(cluster) = for_healing.upgrade() {
+            cluster.heal_on_exit();
+        }
+    });
+    if !plan.disk_faults().is_empty() {
+        let options = disk::Options::default();
+        let disks = match cluster.mount_disks(options)? {
+            disk::DiskSupport::Everything
+                if plan.planned().any(|(fault, _)| fault.facts().needs_strict_disks) =>
+            {
+                cluster.make_disks_strict();
+                format!(
+                    "strict: the controller can undo data for {} s unless its file was synced, and names unless their directory was",
+                    options.write_back_age.as_secs()
+                )
+            }
+            disk::DiskSupport::Everything => format!(
+                "passed through by the controller, which can undo what was not synced: data for {} s, names for {} s",
+                options.write_back_age.as_secs(),
+                options.commit_age.as_secs()
+            ),
+            reach @ disk::DiskSupport::Syncs => {
+                format!("plain folders: faults of syncs only, by {}", reach.means())
+            }
+        };
+        observed.fact("disks", disks);
+    }
+    if plan.changes_clocks()
+        && let Some(mechanism) = cluster.prepare_clocks()?
+    {
+        observed.fact("clocks bent by", mechanism);
+    }
+    Ok(cluster)
+}
+
+/// The nodes, as the target sees them.
+pub(crate) fn nodes(run: &RunContext<'_>, cluster: &Cluster) -> Vec<Node> {
+    let node = |(node, name): (usize, &String)| Node {
+        name: name.clone(),
+        peer_listen: cluster.listen(node, PortRole::Peer),
+        client_listen: cluster.listen(node, PortRole::Client),
+        peer: cluster.peer_address(node),
+        client: cluster.client_address(node),
+        control: cluster.control_address(node),
+    };
+    run.plan.nodes.iter().enumerate().map(node).collect()
+}
+
+/// Starts all nodes and waits until they form a healthy cluster. Returns `None` if the run is interrupted first. `steps` is
+/// the file in which our own servers record their steps.
+///
+/// # Errors
+/// When they don't: with the reason, and the last lines of their logs.
+pub(crate) async fn start_nodes(
+    run: &RunContext<'_>,
+    cluster: &Arc<Cluster>,
+    steps: Option<PathBuf>,
+) -> anyhow::Result<Option<(Launcher, StatusPoller)>> {
+    let mut launcher = Launcher {
+        target: ClusterTarget::with(run.target, &run.plan.cluster_options(&run.directory)),
+        programs: run.programs.clone(),
+        nodes: Arc::new(nodes(run, cluster)),
+        directory: run.directory.clone(),
+        collects_assertions: assertions::are_collected(run.plan),
+    };
+    launcher.programs.options.steps = steps;
+    if let Some(image) = &run.programs.image {
+        cluster.use_image(image, &run.directory)?;
+    }
+    let (target, nodes, source) = (&*launcher.target, &launcher.nodes, cluster.control_source());
+    cluster.start_relay(|network| target.relay(nodes, network))?;
+    let observer = target.observer(nodes, source, STATUS_TIMEOUT);
+    let status = StatusPoller::new(
+        observer.map_err(anyhow::Error::from_boxed)?,
+        Arc::clone(nodes),
+        target,
+    );
+    for node in 0..cluster.len() {
+        run.deployment.start_node(cluster, &launcher, node)?;
+        if run.deployment.sees_processes() {
+            let (cluster, target) = (Arc::downgrade(cluster), launcher.target.clone());
+            tokio::spawn(follow_starts(cluster, target, Arc::clone(nodes), node, source));
+        }
+    }
+
+    let has_warned = AtomicBool::new(false);
+    let hopeless = || {
+        for remark in target.remarks() {
+            match remark {
+                Remark::NoStart(why) => return Some(why),
+                Remark::Note(text) if !has_warned.swap(true, Relaxed) => run.progress.line(&text),
+                _ => {}
+            }
+        }
+        node_diagnostics::unexpected_exits(cluster).into_iter().next()
+    };
+    let ready = async {
+        let limit = target.facts().start_limit;
+        let deadline = Instant::now() + limit;
+        while let Err(why) = target.found(nodes, source, INITIALIZE_TIMEOUT).await {
+            if let Some(why) = hopeless() {
+                return Err(why);
+            }
+            if Instant::now() >= deadline {
+                return Err(format!("after {} s: {why}", limit.as_secs()));
+            }
+            tokio::time::sleep(INITIALIZE_PAUSE).await;
+        }
+        status.ready(limit, hopeless).await
+    };
+    tokio::select! {
+        biased;
+        ready = ready => ready.map_err(|why| anyhow!(run.deployment.not_ready(cluster, target, &why)))?,
+        () = run.progress.interrupted() => return Ok(None),
+    }
+    Ok(Some((launcher, status)))
+}
+
+/// Runs the target's [`after_start`](partita_targets::Target::after_start) once for each process of a node, whichever fault has
+/// started it, for as long as the cluster exists.
+async fn follow_starts(
+    cluster: Weak<Cluster>,
+    target: ClusterTarget,
+    nodes: Arc<Vec<Node>>,
+    node: usize,
+    source: Option<IpAddr>,
+) {
+    let process = || cluster.upgrade().map(|cluster| cluster.status(node).pid());
+    while let (Some(pid), Some(steps)) = (process(), target.after_start(&nodes, node, source)) {
+        let changed = async {
+            while process() == Some(pid) {
+                tokio::time::sleep(PROCESS_POLL).await;
+            }
+        };
+        let steps = async {
+            if pid.is_some() {
+                steps.await;
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            () = changed => {}
+            () = steps => {}
+        }
+    }
+}
+
+/// A running cluster, and everything that works on it.
+pub(crate) struct LiveCluster {
+    /// What faults act on.
+    pub(crate) faults: fault::Context,
+    pub(crate) status: Arc<StatusPoller>,
+    pub(crate) clients: Arc<Clients>,
+    pub(crate) recorder: Arc<Recorder>,
+}
+
+impl LiveCluster {
+    /// [Starts the nodes](start_nodes), then the clients, and then the run's clock. Returns `None` if the run is interrupted first.
+    pub(crate) async fn start(
+        run: &RunContext<'_>,
+        cluster: &Arc<Cluster>,
+        tap: Tap,
+        steps: Option<PathBuf>,
+        observed: &mut Observations,
+    ) -> anyhow::Result<Option<LiveCluster>> {
+        let plan = run.plan;
+        run.progress.phase("starting");
+        let _lap = run.times.lap("start");
+        let Some((launcher, status)) = start_nodes(run, cluster, steps).await? else {
+            return Ok(None);
+        };
+        if let Some(lacks) = status.observer.lacks() {
+            run.progress.line(&format!("{STATUS}: {lacks}"));
+            observed.fact(STATUS, lacks);
+        }
+        let factory = ClientFactory {
+            target: launcher.target.clone(),
+            nodes: Arc::clone(&launcher.nodes),
+            prefix: run.deployment.key_prefix(),
+            options: ClientOptions {
+                object: run.workload.object(),
+                reads: plan.reads,
+                isolation: plan.isolation,
+                timeout: Duration::from_millis(plan.operation_timeout_ms),
+            },
+            padding: plan.padding(),
+        };
+        match (plan.value_size, plan.values_together()) {
+            (None, _) => {}
+            (Some(size), Ok(_)) => {
+                tokio::select! {
+                    biased;
+                    tried = padding_trial::run(plan, &factory) => tried?,
+                    () = run.progress.interrupted() => return Ok(None),
+                }
+                observed.fact(VALUES, format!("padded to {size}"));
+            }
+            (Some(_), Err(why)) => {
+                let text = format!("not padded in workload `{}`: {why}", plan.workload.name());
+                run.progress.line(&format!("{VALUES}: {text}"));
+                observed.fact(VALUES, text);
+            }
+        }
+        cluster.settle_disks();
+        let status = Arc::new(status);
+        let faults = fault::Context {
+            cluster: Arc::clone(cluster),
+            observer: Arc::<StatusPoller>::clone(&status),
+            administrator: Some(Arc::new(Operator::new(cluster, launcher)?)),
+        };
+        let ready = tokio::select! {
+            biased;
+            ready = factory.first_clients(plan.concurrency) => ready?,
+            () = run.progress.interrupted() => return Ok(None),
+        };
+
+        let recorder = Arc::new(Recorder::new(&run.directory).context("can't create the history")?);
+        let zero = cluster.time_of_day();
+        observed.began = Some(recorder.moment(0).into_std());
+        let zero_us = zero.duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
+        observed.time_zero_us = Some(i64::try_from(zero_us).unwrap_or(i64::MAX));
+        observed.fact(
+            partita_reports::TIME_ZERO,
+            format_rfc3339_micros(zero).to_string(),
+        );
+        let since_command = run.times.elapsed().as_millis();
+        observed.fact("time to first operation", format!("{since_command} ms"));
+        if !factory.prefix.is_empty() {
+            observed.fact("names of keys begin with", &factory.prefix);
+        }
+        let clients = Arc::new(Clients {
+            factory,
+            concurrency: plan.concurrency,
+            ready: ready.into(),
+            operations: Operations::new(plan, Arc::clone(&recorder), tap),
+        });
+        Ok(Some(LiveCluster {
+            faults,
+            status,
+            clients,
+            recorder,
+        }))
+    }
+}

@@ -1,0 +1,231 @@
+//! The run directory: `runs/<time>-<target>-<workload>-<seed>/`, with `runs/latest` pointing to the newest.
+//!
+//! [`free_preallocated_space`] makes a stored run smaller, and [`retention`] removes old ones.
+
+pub(crate) mod free_preallocated_space;
+pub(crate) mod retention;
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, SystemTime};
+
+use anyhow::Context;
+use partita_nemesis::diagnostics::{DATA_AT_CRASH, EARLIER_CRASHES};
+
+use crate::os::files::{DYING, create_unique, point_latest, remove};
+use crate::plan::{Plan, RunRequest};
+use crate::script::{self, modules::with_modules};
+use crate::text::units::stamp;
+
+/// The definition of the target, if it has one.
+pub(crate) const DEFINITION: &str = "definition.toml";
+/// In a node's directory: what was collected before it was stopped.
+pub(crate) const DIAGNOSTICS_FOLDER: &str = "diagnostics";
+
+/// Where a run directory is to be created.
+#[derive(Clone, Copy)]
+pub(crate) struct Location<'a> {
+    pub(crate) runs: &'a Path,
+    /// Its name, if that is not the usual one.
+    pub(crate) name: Option<&'a str>,
+}
+
+/// Creates a run directory with its plan in it. The plan stays locked while the controller lives, which is how `clean` tells a
+/// running run from a killed one.
+///
+/// # Errors
+/// When it can't be written.
+pub(crate) fn create(
+    location: Location<'_>,
+    plan: &Plan,
+    started: SystemTime,
+) -> anyhow::Result<(PathBuf, File)> {
+    let (runs, time) = (location.runs, stamp(started));
+    let usual = format!(
+        "{time}-{}-{}-{}",
+        plan.target.name(),
+        plan.workload.name(),
+        plan.seed
+    );
+    let cannot = || {
+        let remedy = location.name.map_or("; name another with --runs-dir", |_| "");
+        format!("can't create a run directory in `{}`{remedy}", runs.display())
+    };
+    fs::create_dir_all(runs).with_context(cannot)?;
+    let runs = runs.canonicalize().with_context(cannot)?;
+    let directory = create_unique(&runs, location.name.unwrap_or(&usual)).with_context(cannot)?;
+    for node in &plan.nodes {
+        fs::create_dir_all(node_directory(&directory, node).join("data")).with_context(cannot)?;
+    }
+    if let Some(definition) = plan.target.facts().definition {
+        fs::write(directory.join(DEFINITION), definition).with_context(cannot)?;
+    }
+    copy_scripts(plan, &directory).context("the script can't be copied into the run")?;
+    let text = plan_text(plan, plan.to_request())?;
+    let mut file = File::create_new(directory.join("plan.toml")).with_context(cannot)?;
+    file.write_all(text.as_bytes())
+        .and_then(|()| file.lock())
+        .with_context(cannot)?;
+    point_latest(&runs, &directory)
+        .with_context(|| format!("`{}` can't be made", runs.join("latest").display()))?;
+    Ok((directory, file))
+}
+
+/// Where a run keeps a file of the script of this option, unless it is too large or no plain file.
+fn place_of_script(option: &str, file: &Path) -> Option<PathBuf> {
+    const BYTES_MAX: u64 = 32 << 20;
+    // One that is gone was copied when the run began.
+    let is_kept = !file
+        .metadata()
+        .is_ok_and(|it| !it.is_file() || it.len() > BYTES_MAX);
+    is_kept.then_some(Path::new(script::FOLDER).join(option).join(file.file_name()?))
+}
+
+fn copy_scripts(plan: &Plan, run: &Path) -> io::Result<()> {
+    for (option, path) in plan.scripts() {
+        for file in with_modules(path.into()) {
+            if let Some(copy) = place_of_script(option, &file) {
+                fs::create_dir_all(run.join(&copy).with_file_name(""))?;
+                fs::copy(&file, run.join(copy))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// `plan.toml` with these options.
+fn plan_text(plan: &Plan, mut options: RunRequest) -> anyhow::Result<String> {
+    // The run keeps its own copy of the definition, in case the original changes.
+    if plan.target.facts().definition.is_some() {
+        DEFINITION.clone_into(&mut options.target);
+    }
+    for (option, path) in options.scripts_mut() {
+        if let Some(copy) = place_of_script(option, Path::new(path)) {
+            *path = copy.display().to_string();
+        }
+    }
+    toml::to_string(&options).context("can't serialize the plan")
+}
+
+/// Replaces `plan.toml` by the plan as it was carried out.
+///
+/// # Errors
+/// When it can't be written.
+pub(super) fn replace_plan(run: &Path, plan: &Plan, carried_out: RunRequest) -> anyhow::Result<()> {
+    let (new, path) = (run.join(".plan.toml"), run.join("plan.toml"));
+    let text = plan_text(plan, carried_out)?;
+    let replace = || {
+        let mut file = File::create(&new)?;
+        file.write_all(text.as_bytes())?;
+        file.lock()?;
+        // Like the first, it stays locked while the controller lives.
+        std::mem::forget(file);
+        fs::rename(&new, &path)
+    };
+    replace().with_context(|| format!("`{}` can't be written", path.display()))
+}
+
+/// A node's own directory.
+pub(crate) fn node_directory(run: &Path, node: &str) -> PathBuf {
+    run.join("nodes").join(node)
+}
+
+/// Removes the nodes' data but not their logs; the data only helps to find out why a run went wrong. Other files that nodes or
+/// a definition's commands left stay, and links are not followed.
+///
+/// # Errors
+/// The first error, after everything else was removed.
+pub(crate) fn remove_data(run: &Path) -> io::Result<()> {
+    let entries = fs::read_dir(run.join("nodes"))?.flatten();
+    let nodes = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    let names = [
+        partita_targets::MESSAGES,
+        partita_target::LOST_MESSAGES,
+        "data",
+        DATA_AT_CRASH,
+        EARLIER_CRASHES,
+    ];
+    let stored = nodes.flat_map(|node| names.map(|name| node.path().join(name)));
+    let removed: Vec<_> = stored.map(|path| remove(&path)).collect();
+    removed.into_iter().collect()
+}
+
+/// The runs that began and were killed before they had a verdict. A plan alone is no run.
+pub(crate) fn killed(runs: &Path) -> Vec<PathBuf> {
+    let deadline = Instant::now() + DYING;
+    let dead = |run: &PathBuf| {
+        if run.join("verdict.json").exists() || !run.join("nodes").is_dir() {
+            return false;
+        }
+        let Ok(plan) = File::open(run.join("plan.toml")) else {
+            return false;
+        };
+        loop {
+            match plan.try_lock_shared() {
+                Ok(()) => return true,
+                Err(_) if Instant::now() >= deadline => return false,
+                Err(_) => std::thread::sleep(Duration::from_millis(20)),
+            }
+        }
+    };
+    let entries = fs::read_dir(runs).into_iter().flatten().flatten();
+    let directories = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    let mut killed: Vec<_> = directories.map(|entry| entry.path()).filter(dead).collect();
+    killed.sort();
+    killed
+}
+
+/// Removes half-written files from a run directory, but none of the nodes' files.
+pub(crate) fn remove_unfinished(run: &Path) {
+    let is_unfinished = |name: &str| name.starts_with('.') || name.ends_with(".tmp");
+    for entry in fs::read_dir(run).into_iter().flatten().flatten() {
+        if entry.file_name().to_str().is_some_and(is_unfinished) {
+            // Its writer may have renamed it by now.
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_plan_beside_runs_is_no_run_that_was_killed() {
+        let home = tempfile::tempdir().unwrap();
+        for name in ["shrinking", "run"] {
+            fs::create_dir(home.path().join(name)).unwrap();
+            fs::write(home.path().join(name).join("plan.toml"), "").unwrap();
+        }
+        let data = home.path().join("run/nodes/n1/data");
+        fs::create_dir_all(&data).unwrap();
+        assert_eq!(killed(home.path()), [home.path().join("run")]);
+        remove_data(&home.path().join("run")).unwrap();
+        assert!(!data.exists());
+    }
+
+    #[test]
+    fn stray_files_stay_and_no_link_is_followed() {
+        let home = tempfile::tempdir().unwrap();
+        let (nodes, elsewhere) = (home.path().join("run/nodes"), home.path().join("elsewhere"));
+        for folder in [
+            nodes.join("n1/data/snapshot"),
+            nodes.join("n2/data-at-crash"),
+            elsewhere.join("data"),
+        ] {
+            fs::create_dir_all(folder).unwrap();
+        }
+        for file in ["token", "n1/data/snapshot/state", "n2/data"] {
+            fs::write(nodes.join(file), "1").unwrap();
+        }
+        fs::set_permissions(nodes.join("n1/data/snapshot"), fs::Permissions::from_mode(0o500)).unwrap();
+        std::os::unix::fs::symlink(&elsewhere, nodes.join("link")).unwrap();
+        remove_data(&home.path().join("run")).unwrap();
+        assert!(!nodes.join("n1/data").exists() && !nodes.join("n2/data").exists());
+        assert!(!nodes.join("n2/data-at-crash").exists());
+        assert!(nodes.join("token").exists() && elsewhere.join("data").exists());
+    }
+}

@@ -1,0 +1,89 @@
+//! What follows the verdict: the explanation of violations, and the linter's findings. Neither changes the verdict.
+
+use std::sync::Arc;
+
+use partita_checker::findings::Findings;
+use partita_checker::{Analysis, Finding, FindingKind, Model, Options, Verdict};
+use partita_history::History;
+use partita_reports::run::Summary;
+use tokio::sync::oneshot;
+
+use crate::run::checks::online_checker::OnlineResult;
+use crate::run::observe::node_diagnostics::DOUBT;
+use crate::verdict;
+
+/// The first analysis again, with its violations explained, and the findings of all checks.
+pub(crate) type Explained = (Analysis, Vec<Findings>);
+
+/// An explanation that the offline checker is still working on.
+pub(crate) struct PendingExplanation {
+    pub(crate) history: Arc<History>,
+    pub(crate) explained: oneshot::Receiver<Explained>,
+    pub(crate) online: OnlineResult,
+}
+
+impl PendingExplanation {
+    /// The first check that has an anomaly. If that is the model's, this waits for its explanation.
+    pub(crate) async fn check_with_anomaly(&mut self, summary: &Summary) -> Option<Analysis> {
+        let mut first = None;
+        if summary.checks.first()?.verdict == Verdict::Invalid {
+            let explained = (&mut self.explained).await;
+            // It is needed again, for the summary.
+            let (send, receive) = oneshot::channel();
+            self.explained = receive;
+            if let Ok(explained) = explained {
+                first = Some(explained.0.clone());
+                let _ = send.send(explained);
+            }
+        }
+        let mut checks = first.iter().chain(&summary.checks);
+        checks.find(|check| !check.anomalies.is_empty()).cloned()
+    }
+
+    /// Waits for the explanation, puts it into the summary, and returns the history and the findings of its checks.
+    ///
+    /// # Errors
+    /// When the online checker disagrees.
+    pub(crate) async fn wait(self, summary: &mut Summary) -> anyhow::Result<(History, Vec<Findings>)> {
+        let findings = if let Ok((explained, findings)) = self.explained.await {
+            self.online.agree(&explained)?;
+            lint(summary, &self.history, &explained.model);
+            // The check of the workload's model comes first.
+            summary.checks[0] = explained;
+            summary.reason = verdict::reason(summary);
+            findings
+        } else {
+            let text = "could not be explained, because the checker panicked; the verdict stands";
+            summary.facts.insert("the violation".to_owned(), text.to_owned());
+            Vec::new()
+        };
+        Ok((Arc::unwrap_or_clone(self.history), findings))
+    }
+}
+
+/// Adds the linter's findings to the facts.
+fn lint(summary: &mut Summary, history: &History, model: &str) {
+    let Some(model) = Model::by_name(model) else {
+        return;
+    };
+    let mut findings = partita_checker::lint(history, model, &Options::default());
+    // Our own clients know from each system's source which errors are definite. The linter guesses from their text.
+    let is_built_in = partita_targets::find(&summary.target).is_some();
+    findings.retain(|finding| !is_built_in || finding.kind != FindingKind::IndeterminateFail);
+    // Our own workloads repeat values on purpose or not at all.
+    let is_ours = partita_workloads::find(&summary.workload).is_some();
+    findings.retain(|finding| !is_ours || finding.kind != FindingKind::RepeatedValues);
+    if !findings.is_empty() {
+        let texts = findings.iter().map(|it| format!("{}: {}", it.kind, it.text));
+        summary
+            .facts
+            .insert("about the test".to_owned(), Vec::from_iter(texts).join(" "));
+    }
+    let last = |kind| findings.iter().rfind(|finding: &&Finding| finding.kind == kind);
+    if let Some(finding) = last(FindingKind::IndeterminateFail).or(last(FindingKind::FailedButSeen))
+        && summary.verdict == Verdict::Invalid
+        && !is_built_in
+    {
+        summary.facts.insert(DOUBT.to_owned(), finding.text.clone());
+    }
+}

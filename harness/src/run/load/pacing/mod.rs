@@ -1,0 +1,363 @@
+//! Carries out the faults of a plan: at the times in the plan, or at the pace of the system, as [`fault_timing`] decides.
+
+mod fault_timing;
+mod visited_crash_points;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use partita_generator::faults::PlannedFault;
+use partita_generator::pace::Pace;
+use partita_history::{FaultOutcome, FaultPhase, FaultValue};
+use partita_nemesis::fault::Observer as _;
+use partita_nemesis::schedule::{self, ScheduleError};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use self::fault_timing::{Action, Impact, Limits, Measured, Pacer, RunState, median};
+use crate::os::files;
+use crate::plan::{Plan, failpoints};
+use crate::run::checks::online_checker::OnlineChecker;
+use crate::run::cluster::setup::RunContext;
+use crate::run::cluster::startup::LiveCluster;
+use crate::run::directory;
+use crate::run::observe::controller_observations::Observations;
+
+/// How often the pacer looks at the run.
+const TICK: Duration = Duration::from_millis(10);
+const LEADER: &str = "leader";
+
+/// The faults of a load.
+pub(crate) struct FaultDriver<'a> {
+    run: &'a RunContext<'a>,
+    live: &'a LiveCluster,
+    nemesis: schedule::Nemesis,
+    /// None if the times in the plan hold.
+    pacer: Option<Pacer>,
+    /// Each task carries out faults, starting at a position of the schedule.
+    tasks: JoinSet<(usize, Result<(), ScheduleError>)>,
+    /// Signals each task to heal its faults and end.
+    stops: BTreeMap<usize, watch::Sender<bool>>,
+    /// The faults that were injected, by position.
+    injections: (
+        mpsc::UnboundedSender<Injection>,
+        mpsc::UnboundedReceiver<Injection>,
+    ),
+    /// In virtual time, unless faults flip-flop.
+    timed: Option<Timed>,
+    result: anyhow::Result<()>,
+}
+
+/// Faults that are each injected at their millisecond. Guided ones take the same way as planned ones, so that the plan which lists
+/// them afterwards repeats the run.
+struct Timed {
+    /// By time and id.
+    due: BTreeMap<(u64, u64), PlannedFault>,
+    guided: mpsc::UnboundedReceiver<PlannedFault>,
+    begun: Vec<PlannedFault>,
+}
+
+type Injection = (usize, FaultValue);
+
+impl<'a> FaultDriver<'a> {
+    /// The schedule's times count from now.
+    pub(crate) fn start(
+        run: &'a RunContext<'a>,
+        live: &'a LiveCluster,
+        nemesis: schedule::Nemesis,
+    ) -> FaultDriver<'a> {
+        let plan = run.plan;
+        live.faults.cluster.crash_points().all = plan.crash_points.clone();
+        let limits = Limits {
+            shortest: plan.time_limit_ms,
+            longest: plan.longest_ms(),
+            rate: plan.rate,
+            // The default rate and the drawn times are made for our own servers.
+            is_rate_open: plan.unset.rate && !plan.target.facts().is_ours,
+            measures: plan.target.facts().has_leader && !plan.target.facts().is_ours,
+        };
+        let mut driver = FaultDriver {
+            run,
+            live,
+            nemesis,
+            pacer: plan
+                .is_paced
+                .then(|| Pacer::new(plan.faults.clone(), needed(plan), limits)),
+            tasks: JoinSet::new(),
+            stops: BTreeMap::new(),
+            injections: mpsc::unbounded_channel(),
+            timed: None,
+            result: Ok(()),
+        };
+        let clock = run.virtual_clock.as_ref();
+        let guided = clock.map(|clock| clock.begin_load(live.recorder.moment(0)));
+        if plan.nemesis_flip_flop {
+            driver.spawn_in_turn();
+        } else if let Some(guided) = guided {
+            let due = plan
+                .faults
+                .iter()
+                .map(|fault| ((fault.at_ms, fault.id), fault.clone()));
+            let (due, begun) = (due.collect(), Vec::new());
+            driver.timed = Some(Timed { due, guided, begun });
+        } else if driver.pacer.is_none() {
+            driver.spawn(0, driver.nemesis.clone(), plan.faults.clone());
+        }
+        driver
+    }
+
+    /// Injects and heals faults until the load should end.
+    pub(crate) async fn until_the_end(&mut self, online: &OnlineChecker) {
+        let (recorder, plan) = (&self.live.recorder, self.run.plan);
+        while let Some(timed) = &mut self.timed {
+            let next_ms = timed
+                .due
+                .keys()
+                .next()
+                .map_or(plan.time_limit_ms, |&(at_ms, _)| at_ms);
+            tokio::select! {
+                biased;
+                Some(fault) = timed.guided.recv() => drop(timed.due.insert((fault.at_ms, fault.id), fault)),
+                () = tokio::time::sleep_until(recorder.moment(next_ms * 1_000_000)) => {
+                    let Some((_, fault)) = timed.due.pop_first() else { return };
+                    timed.begun.push(fault.clone());
+                    let position = timed.begun.len();
+                    self.spawn(position, self.nemesis.clone(), vec![PlannedFault { at_ms: 0, ..fault }]);
+                }
+            }
+        }
+        if self.pacer.is_none() {
+            return tokio::time::sleep_until(recorder.moment(0) + plan.time_limit()).await;
+        }
+        while self.result.is_ok() && self.step(online).await {
+            tokio::time::sleep(TICK).await;
+        }
+    }
+
+    /// Heals all faults. The times and calls that the system has decided go into `plan.toml`, so that the run can be repeated.
+    ///
+    /// # Errors
+    /// When a fault panicked, or the plan can't be written.
+    pub(crate) async fn finish(mut self, observed: &mut Observations) -> anyhow::Result<()> {
+        let ended = self.now();
+        for stop in self.stops.values() {
+            stop.send_replace(true);
+        }
+        while let Some(ended) = self.tasks.join_next().await {
+            self.join(ended);
+        }
+        let (plan, directory) = (self.run.plan, &self.run.directory);
+        let mut carried_out = plan.to_request();
+        if let Some(pacer) = &self.pacer {
+            if let Some(pace) = describe(pacer.measured()) {
+                observed.fact("pace of the system", pace);
+            }
+            observed.lowered_rate = pacer.measured().rate.map(f64::from);
+            let (faults, time_limit_ms) = pacer.schedule(ended);
+            (carried_out.faults, carried_out.time_limit_ms) = (faults, Some(time_limit_ms));
+            carried_out.rate = observed.lowered_rate.or(Some(plan.rate));
+        }
+        if let Some(timed) = self.timed.take().filter(|_| plan.guided.is_some()) {
+            carried_out.faults = timed.begun;
+            carried_out.name_faults();
+        }
+        let search = self.live.faults.cluster.crash_points().clone();
+        if !search.visits.is_empty() {
+            visited_crash_points::name_in(
+                &mut carried_out,
+                &search.visits,
+                self.live.recorder.moment(0).into_std(),
+            );
+        }
+        if plan.faults.iter().any(failpoints::searches) {
+            let text = serde_json::to_string(&search.own)?;
+            self.result = self
+                .result
+                .and(files::write(directory, files::CRASH_POINTS, &text));
+        }
+        if self.pacer.is_none() && search.visits.is_empty() && plan.guided.is_none() {
+            return self.result;
+        }
+        self.result
+            .and(directory::replace_plan(directory, plan, carried_out))
+    }
+
+    /// Reports events to the pacer, and carries out its decisions. Returns whether the load goes on.
+    async fn step(&mut self, online: &OnlineChecker) -> bool {
+        let roles = self.live.status.roles().await;
+        let leaders = roles.into_iter().filter(|(_, role)| role == LEADER);
+        let leaders: Vec<String> = leaders.map(|(node, _)| node).collect();
+        // A task that has ended has reported its injection before, so those are taken second.
+        let ended: Vec<_> = std::iter::from_fn(|| self.tasks.try_join_next()).collect();
+        let ended: Vec<_> = ended.into_iter().filter_map(|ended| self.join(ended)).collect();
+        let injected: Vec<_> = std::iter::from_fn(|| self.injections.1.try_recv().ok()).collect();
+        let hit = |(position, value): Injection| (position, self.hit(position, &value));
+        let injected: Vec<_> = injected.into_iter().map(hit).collect();
+        let recorder = &self.live.recorder;
+        let (outages, invoked) = (recorder.outages(), recorder.counts().invoked);
+        let moment = RunState {
+            now: self.now(),
+            outages: &outages,
+            invoked,
+            leaders: &leaders,
+            is_violated: online.is_alarmed(),
+        };
+        let Some(pacer) = &mut self.pacer else {
+            return false;
+        };
+        for (position, hit) in injected {
+            pacer.injected(position, moment.now, hit);
+        }
+        for position in ended {
+            pacer.ended(position, moment.now);
+        }
+        if pacer.is_over(moment) {
+            return false;
+        }
+        let was_measured = !pacer.measured().elections.is_empty();
+        let actions = pacer.actions(moment);
+        if let Some(&election) = pacer.measured().elections.first().filter(|_| !was_measured) {
+            let election = seconds(election);
+            let text = format!("an election takes {election}; faults keep that pace");
+            self.run.progress.line(&text);
+        }
+        for step in actions {
+            match step {
+                Action::Inject(position) => self.inject(position),
+                Action::Rate(rate) => {
+                    let pace = Pace::new(self.run.plan.seed, rate.into());
+                    self.live.clients.operations.set_pace(pace);
+                    self.run.progress.line(&lowered(rate));
+                }
+                Action::Heal(position) => drop(self.stops.get(&position).map(|stop| stop.send_replace(true))),
+            }
+        }
+        true
+    }
+
+    /// Injects a fault now. It lasts until it is stopped.
+    fn inject(&mut self, position: usize) {
+        let plan = self.run.plan;
+        let fault = PlannedFault {
+            at_ms: 0,
+            for_ms: plan.longest_ms(),
+            ..plan.faults[position].clone()
+        };
+        let (record, injections) = (Arc::clone(&self.nemesis.sink), self.injections.0.clone());
+        let nemesis = schedule::Nemesis {
+            sink: Arc::new(move |name, value| {
+                if value.phase == FaultPhase::Injected && value.outcome != Some(FaultOutcome::Skipped) {
+                    // Nobody listens once the load has ended.
+                    let _ = injections.send((position, value.clone()));
+                }
+                record(name, value);
+            }),
+            ..self.nemesis.clone()
+        };
+        self.spawn(position, nemesis, vec![fault]);
+    }
+
+    fn spawn(&mut self, position: usize, nemesis: schedule::Nemesis, faults: Vec<PlannedFault>) {
+        let (stop, stopped) = watch::channel(false);
+        self.stops.insert(position, stop);
+        self.tasks
+            .spawn(async move { (position, schedule::run(&nemesis, &faults, stopped).await) });
+    }
+
+    /// Has each fault wait until the last of its name is healed, which is later than planned if its injection took time.
+    fn spawn_in_turn(&mut self) {
+        let mut tracks: BTreeMap<&str, Vec<PlannedFault>> = BTreeMap::new();
+        for fault in &self.run.plan.faults {
+            tracks.entry(&fault.fault).or_default().push(fault.clone());
+        }
+        let start = Instant::now();
+        for (position, faults) in tracks.into_values().enumerate() {
+            let (nemesis, (stop, stopped)) = (self.nemesis.clone(), watch::channel(false));
+            self.stops.insert(position, stop);
+            let track = async move {
+                for mut fault in faults.into_iter().take_while(|_| !*stopped.borrow()) {
+                    fault.at_ms = fault.at_ms.saturating_sub(start.elapsed().as_millis() as u64);
+                    schedule::run(&nemesis, &[fault], stopped.clone()).await?;
+                }
+                Ok(())
+            };
+            self.tasks.spawn(async move { (position, track.await) });
+        }
+    }
+
+    /// Keeps the error of a task that has ended, and gives its position.
+    fn join(
+        &mut self,
+        ended: Result<(usize, Result<(), ScheduleError>), tokio::task::JoinError>,
+    ) -> Option<usize> {
+        let ended = ended.context("the nemesis panicked");
+        match ended.and_then(|(position, result)| Ok(result.map(|()| position)?)) {
+            Ok(position) => self.stops.remove(&position).map(|_| position),
+            Err(error) => {
+                self.result = std::mem::replace(&mut self.result, Ok(())).and(Err(error));
+                None
+            }
+        }
+    }
+
+    fn hit(&self, position: usize, value: &FaultValue) -> Impact {
+        let (plan, cluster) = (self.run.plan, &self.live.faults.cluster);
+        let isolates = plan
+            .planned()
+            .nth(position)
+            .is_some_and(|(fault, _)| fault.facts().isolates);
+        let mut nodes = value.nodes.iter().filter_map(|node| cluster.find(node));
+        Impact {
+            deposed: deposed(value, plan.nodes.len()).filter(|_| isolates),
+            restarts: self.run.deployment.sees_processes()
+                && nodes.any(|node| cluster.status(node).has_ended()),
+        }
+    }
+
+    fn now(&self) -> u64 {
+        self.live.recorder.now() / 1_000_000
+    }
+}
+
+/// The length of the shortest prefix of the schedule that contains every fault that was asked for.
+fn needed(plan: &Plan) -> usize {
+    let first = |(name, shape): (&str, Option<&str>)| {
+        let mut faults = plan.faults.iter();
+        faults.position(|fault| crate::plan::is_asked(fault, (name, shape)))
+    };
+    let last = plan.asked().into_iter().filter_map(first).max();
+    last.map_or(0, |last| last + 1)
+}
+
+/// The leader, if this fault separated it from an unharmed majority.
+fn deposed(value: &FaultValue, nodes: usize) -> Option<String> {
+    let (leader, _) = value.roles.iter().find(|(_, role)| *role == LEADER)?;
+    let effect = value.effect.as_ref()?;
+    let is_cut = |from: &str, to: &str| effect.cut.iter().any(|link| link.from == from && link.to == to);
+    let links = effect.cut.iter();
+    let lost = links.filter(|link| link.from == *leader && is_cut(&link.to, leader));
+    let is_apart = effect.cut.is_empty() || !effect.intermittent && 2 * lost.count() > nodes;
+    (is_apart && 2 * value.nodes.len() < nodes).then(|| leader.clone())
+}
+
+fn describe(measured: &Measured) -> Option<String> {
+    let text = [
+        median(&measured.elections).map(|time| format!("an election took {}", seconds(time))),
+        (measured.no_election).map(|time| format!("once no other node led within {}", seconds(time))),
+        median(&measured.restarts).map(|time| format!("a restart took {}", seconds(time))),
+        measured.rate.map(lowered),
+    ];
+    let text: Vec<_> = text.into_iter().flatten().collect();
+    (!text.is_empty()).then(|| text.join("; "))
+}
+
+fn lowered(rate: u32) -> String {
+    format!("the system can't serve the default rate, so {rate} operations a second are requested (--rate)")
+}
+
+fn seconds(milliseconds: u64) -> String {
+    partita_history::clock(milliseconds * 1_000_000, 1)
+}

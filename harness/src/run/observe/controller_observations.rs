@@ -1,0 +1,73 @@
+//! What the controller observes during a run, apart from the history.
+
+use std::collections::BTreeMap;
+
+use partita_targets::{MessageStats, Remark};
+
+use super::failed_final_reads::FailedReads;
+use super::gossip_stats::Figures;
+use super::recovery_failure::RecoveryFailure;
+use crate::run::progress::Counts;
+use crate::verdict::{CheckOutcome, EndReason};
+
+/// The phases fill this in, and the [checks](crate::run::checks) read it.
+#[derive(Debug, Default)]
+pub(crate) struct Observations {
+    /// When the run's clock read 0, in microseconds since 1970 (UTC).
+    pub(crate) time_zero_us: Option<i64>,
+    /// The same moment, on the clock of the runtime.
+    pub(crate) began: Option<std::time::Instant>,
+    pub(crate) ended: EndReason,
+    /// How long clients worked, in seconds, without the final reads.
+    pub(crate) load_seconds: f64,
+    /// The operations in that time.
+    pub(crate) load: Counts,
+    /// The rate that replaced our default, if the system was too slow for that.
+    pub(crate) lowered_rate: Option<f64>,
+    /// How many snapshots the nodes installed, if they report it.
+    pub(crate) snapshots_installed: Option<u64>,
+    /// What the target noticed about its nodes, and what their disks refused.
+    pub(crate) remarks: Vec<Remark>,
+    /// What became of the nodes' messages, if Partita carried them.
+    pub(crate) messages: Option<MessageStats>,
+    /// The exits that no fault caused; `None` if the nodes' processes can't be seen.
+    pub(crate) unexpected_exits: Option<Vec<String>>,
+    /// The node that had the first of them, and when on the run's clock.
+    pub(crate) first_exit: Option<(String, u64)>,
+    /// Why the cluster did not recover after all faults were healed.
+    pub(crate) not_recovered: Vec<RecoveryFailure>,
+    /// What had not recovered when the waiting ended, but might have later.
+    pub(crate) recovery_unproven: Vec<RecoveryFailure>,
+    /// The nodes whose clients were served after the last fault.
+    pub(crate) served_nodes: Vec<String>,
+    /// Whether the last final read of every key was answered.
+    pub(crate) has_read_all: bool,
+    /// The final reads that failed, if they are the only sign of that.
+    pub(crate) failed_reads: Option<FailedReads>,
+    /// What was still unread when the final reads were given up, because the run was invalid anyway.
+    pub(crate) given_up: Option<String>,
+    /// Why what the last reads lack may only be late, as a clause.
+    pub(crate) unsettled: Option<String>,
+    /// The results of the checks that need the running nodes, where they apply.
+    pub(crate) replicas: Option<CheckOutcome>,
+    pub(crate) invariants: Option<CheckOutcome>,
+    pub(crate) assertions: Option<CheckOutcome>,
+    pub(crate) leaders: Option<CheckOutcome>,
+    /// Computed from the history and the above, once that is complete.
+    pub(crate) figures: Option<Figures>,
+    /// For the report only: the verdict does not depend on these.
+    pub(crate) facts: BTreeMap<String, String>,
+}
+
+impl Observations {
+    pub(crate) fn fact(&mut self, name: &str, value: impl Into<String>) {
+        self.facts.insert(name.to_owned(), value.into());
+    }
+
+    /// A fact that lists `items`, if there are any.
+    pub(crate) fn list(&mut self, name: &str, items: &[String]) {
+        if !items.is_empty() {
+            self.fact(name, items.join("; "));
+        }
+    }
+}

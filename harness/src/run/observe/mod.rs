@@ -1,0 +1,18 @@
+//! What the controller sees during a run, and remembers for the checks and the report. Nothing here decides a verdict.
+//!
+//! - [`recorder`] writes the history. All else that is seen goes into [`controller_observations`].
+//! - Of the clients: [`service_record`], [`failed_final_reads`], [`broken_clients`], [`recovery_failure`].
+//! - Of the nodes: [`assertions`], [`node_diagnostics`], [`gossip_stats`], [`actual_message_latency`].
+//! - Of the run itself: [`phase_timings`].
+
+pub(crate) mod actual_message_latency;
+pub(crate) mod assertions;
+pub(crate) mod broken_clients;
+pub(crate) mod controller_observations;
+pub(crate) mod failed_final_reads;
+pub(crate) mod gossip_stats;
+pub(crate) mod node_diagnostics;
+pub(crate) mod phase_timings;
+pub(crate) mod recorder;
+pub(crate) mod recovery_failure;
+pub(crate) mod service_record;

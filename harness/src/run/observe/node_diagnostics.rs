@@ -1,0 +1,141 @@
+//! Remarks for the user that no check covers: what the target noticed about its nodes, and which calls their disks refused.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use partita_checker::Verdict;
+use partita_nemesis::{Cluster, UnexpectedExit};
+use partita_reports::run::Summary;
+use partita_targets::{ClusterTarget, Remark, Target};
+
+use crate::run::progress::Progress;
+use crate::verdict::BREACH;
+
+/// The fact that the clients may have made a correct system look broken.
+pub(crate) const DOUBT: &str = "look at the clients first";
+
+/// The names of the facts that hold remarks.
+const NOTE: &str = "note";
+const HINT: &str = "hint";
+
+/// How often a run looks for trouble to show.
+const WATCH_EVERY: Duration = Duration::from_millis(250);
+
+/// The target's remarks, and those about the cluster's disks.
+pub(crate) fn of(cluster: &Cluster, target: &dyn Target) -> Vec<Remark> {
+    let mut remarks = target.remarks();
+    if !troubles(cluster, &remarks).is_empty() {
+        remarks.extend(target.advice().map(Remark::Note));
+    }
+    remarks.extend(refusals(cluster).map(Remark::Note));
+    remarks
+}
+
+/// What has gone wrong with the nodes so far. Of those that ended, only the first is named: all run the same program.
+fn troubles(cluster: &Cluster, remarks: &[Remark]) -> Vec<String> {
+    let texts = remarks.iter().filter_map(|remark| match remark {
+        Remark::Note(text) | Remark::Breach(text) => Some(text.clone()),
+        _ => None,
+    });
+    let exit = unexpected_exits(cluster).into_iter().next();
+    texts
+        .chain(exit.map(|exit| format!("a node ended by itself: {exit}")))
+        .collect()
+}
+
+/// Shows each trouble as soon as it is known, so that nobody waits for the end of a run that can't pass. It never returns.
+pub(crate) async fn watch(cluster: Arc<Cluster>, target: ClusterTarget, progress: Progress) {
+    let mut shown = BTreeSet::new();
+    loop {
+        tokio::time::sleep(WATCH_EVERY).await;
+        let is_first = shown.is_empty();
+        for trouble in troubles(&cluster, &target.remarks()) {
+            if shown.insert(trouble.clone()) {
+                progress.line(&trouble);
+            }
+        }
+        if is_first
+            && !shown.is_empty()
+            && let Some(advice) = target.advice()
+        {
+            progress.line(&advice);
+        }
+    }
+}
+
+/// Possible reasons why a cluster did not start, one a line.
+pub(crate) fn of_failed_start(cluster: &Cluster, target: &dyn Target) -> String {
+    let lines = breach(&target.remarks())
+        .into_iter()
+        .chain(target.advice())
+        .chain(refusals(cluster));
+    lines.map(|line| line + "\n").collect()
+}
+
+/// The calls that disks have refused, if there are any.
+pub(crate) fn refusals(cluster: &Cluster) -> Option<String> {
+    let calls = (0..cluster.len()).flat_map(|node| cluster.refused_calls(node));
+    let calls = Vec::from_iter(calls.collect::<BTreeSet<_>>());
+    (!calls.is_empty()).then(|| {
+        format!(
+            "Nodes were refused {}, which Partita's file system does not support. If they can't do without, leave out \
+             the disk faults.",
+            calls.join(", ")
+        )
+    })
+}
+
+/// Whether recovery and final reads would say nothing: a node broke the protocol, or one of Maelstrom's crashed, which takes
+/// its state with it.
+pub(crate) fn ends_the_run(cluster: &Cluster, remarks: &[Remark]) -> bool {
+    breach(remarks).is_some() || cluster.relay().is_some() && !cluster.unexpected_exits().is_empty()
+}
+
+/// How nodes broke the protocol, if they did.
+pub(crate) fn breach(remarks: &[Remark]) -> Option<String> {
+    joined(remarks, |remark| match remark {
+        Remark::Breach(text) => Some(text),
+        _ => None,
+    })
+}
+
+fn joined(remarks: &[Remark], text: impl Fn(&Remark) -> Option<&String>) -> Option<String> {
+    let texts: Vec<_> = remarks.iter().filter_map(text).map(String::as_str).collect();
+    (!texts.is_empty()).then(|| texts.join(" "))
+}
+
+/// Adds notes and hints to the facts of a run whose verdict is known.
+pub(crate) fn record(summary: &mut Summary, remarks: &[Remark]) {
+    let notes = joined(remarks, |remark| match remark {
+        Remark::Note(text) => Some(text),
+        _ => None,
+    });
+    let hints = joined(remarks, |remark| match remark {
+        Remark::Hint(text) if summary.verdict == Verdict::Invalid => Some(text),
+        _ => None,
+    });
+    for (name, text) in [(HINT, hints), (NOTE, notes)] {
+        summary.facts.extend(text.map(|text| (name.to_owned(), text)));
+    }
+}
+
+/// The remarks to print on the terminal: those that the verdict's reason does not already contain.
+pub(crate) fn shown(summary: &Summary) -> impl Iterator<Item = (&'static str, &String)> {
+    let facts = [BREACH, HINT, NOTE, DOUBT].into_iter();
+    let facts = facts.filter_map(|name| Some((name, summary.facts.get(name)?)));
+    facts.filter(|(_, text)| !summary.reason.contains(*text))
+}
+
+/// Describes the exits that no fault caused, each with the last lines of its log.
+pub(crate) fn unexpected_exits(cluster: &Cluster) -> Vec<String> {
+    let describe = |exit: &UnexpectedExit| {
+        let program = match exit.is_other {
+            true => ", and it ran the other program (--binary-b)",
+            false => "",
+        };
+        let log = Vec::from_iter(exit.last_words.lines().map(str::trim)).join(" | ");
+        format!("{}: {}{program}; its log ends: {log}", exit.node, exit.exit)
+    };
+    cluster.unexpected_exits().iter().map(describe).collect()
+}

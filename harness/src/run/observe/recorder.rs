@@ -1,0 +1,149 @@
+//! Writes every event of a run to the history, in the order in which they happened.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::path::Path;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use partita_checker::run::OutageTracker;
+use partita_history::disk_loss::DiskLoss;
+use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
+use tokio::time::Instant;
+
+use crate::run::lock;
+use crate::run::progress::Counts;
+
+/// Records events, and counts them.
+///
+/// One lock covers the clock and the files. So lines are in the order of events, times never go backwards, and the operating
+/// system has an event before anything can follow from it. Nothing is buffered in memory: if the controller is killed,
+/// at most part of the last line is lost.
+pub(crate) struct Recorder {
+    start: Instant,
+    inner: Mutex<Inner>,
+}
+
+struct Inner {
+    history: File,
+    faults: File,
+    line: Vec<u8>,
+    index: u64,
+    counts: Counts,
+    outages: OutageTracker,
+    broken: Option<String>,
+}
+
+impl Recorder {
+    /// Records into `directory`, which must exist. The clock starts now.
+    pub(crate) fn new(directory: &Path) -> io::Result<Self> {
+        let inner = Inner {
+            history: File::create_new(directory.join("history.jsonl"))?,
+            faults: File::create_new(directory.join("faults.jsonl"))?,
+            line: Vec::new(),
+            index: 0,
+            counts: Counts::default(),
+            outages: OutageTracker::default(),
+            broken: None,
+        };
+        Ok(Recorder {
+            start: Instant::now(),
+            inner: Mutex::new(inner),
+        })
+    }
+
+    /// Nanoseconds since the start of the run.
+    pub(crate) fn now(&self) -> u64 {
+        u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX)
+    }
+
+    /// The moment `time` nanoseconds after the start of the run.
+    pub(crate) fn moment(&self, time: u64) -> Instant {
+        self.start + Duration::from_nanos(time)
+    }
+
+    /// Records that a client's operation began or ended now. Sets the event's index and time, and returns it.
+    pub(crate) fn operation(&self, mut event: OpEvent) -> io::Result<OpEvent> {
+        let mut inner = lock(&self.inner);
+        (event.index, event.time) = (inner.index, self.now());
+        inner.outages.note(&event);
+        let event = Event::Op(event);
+        inner.write(&event, &[])?;
+        match event {
+            Event::Op(event) => Ok(event),
+            _ => unreachable!("it is an operation's"),
+        }
+    }
+
+    /// Records a phase of a fault. The nemesis has to heal the fault even if this fails, so the error is kept for
+    /// [`Recorder::broken`].
+    pub(crate) fn fault(&self, f: &str, value: FaultValue, losses: &[DiskLoss]) {
+        let mut inner = lock(&self.inner);
+        let inner = &mut *inner;
+        let event = FaultEvent {
+            index: inner.index,
+            time: self.now(),
+            f: f.to_owned(),
+            value,
+        };
+        let written = inner
+            .write(&Event::Fault(event), losses)
+            .and_then(|()| inner.faults.write_all(&inner.line));
+        if let Err(error) = written {
+            inner.broken.get_or_insert(error.to_string());
+        }
+    }
+
+    /// Why an event could not be recorded; `None` if all were.
+    pub(crate) fn broken(&self) -> Option<String> {
+        lock(&self.inner).broken.clone()
+    }
+
+    /// How many events were recorded so far.
+    pub(crate) fn counts(&self) -> Counts {
+        lock(&self.inner).counts
+    }
+
+    /// How writes were served so far.
+    pub(crate) fn outages(&self) -> OutageTracker {
+        lock(&self.inner).outages.clone()
+    }
+}
+
+impl Inner {
+    /// No line may follow one that is incomplete.
+    fn write(&mut self, event: &Event, losses: &[DiskLoss]) -> io::Result<()> {
+        if let Some(broken) = &self.broken {
+            return Err(io::Error::other(broken.clone()));
+        }
+        self.line.clear();
+        match event {
+            Event::Fault(fault) => jsonl::write_fault(&mut self.line, fault, losses)?,
+            _ => jsonl::write(&mut self.line, event)?,
+        }
+        self.index += 1;
+        self.counts.count(event);
+        self.history
+            .write_all(&self.line)
+            .inspect_err(|error| self.broken = Some(error.to_string()))
+    }
+}
+
+impl Counts {
+    fn count(&mut self, event: &Event) {
+        match event {
+            Event::Op(event) => match event.kind {
+                EventType::Invoke => self.invoked += 1,
+                EventType::Ok => self.ok += 1,
+                EventType::Fail => self.fail += 1,
+                EventType::Info => self.info += 1,
+            },
+            Event::Fault(FaultEvent { value, .. })
+                if value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took) =>
+            {
+                self.faults_took += 1;
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! One way in which a cluster did not recover, and its story: where, since when, after which fault, and with which error.
+
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, clock, printable};
+
+/// How many characters of a panic are quoted.
+const PANIC_MAX: usize = 300;
+/// Of how many disks the losses are told.
+const LOSSES_MAX: usize = 3;
+
+/// Something that no longer works. Times are on the run's clock.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RecoveryFailure {
+    /// Empty if it concerns no node in particular.
+    pub(crate) nodes: Vec<String>,
+    /// A clause that "since ..." can follow.
+    pub(crate) what: String,
+    /// When it last worked, if that is known.
+    pub(crate) since: Option<u64>,
+    /// When it was first seen not to work, if that is known.
+    pub(crate) noticed: Option<u64>,
+    pub(crate) error: Option<String>,
+}
+
+impl RecoveryFailure {
+    /// A failure of which only this is known.
+    pub(crate) fn new(what: String) -> Self {
+        RecoveryFailure {
+            what,
+            ..Self::default()
+        }
+    }
+
+    /// Adds the last panic in this end of its node's log. A Rust program may live on without the thread that did its work.
+    pub(crate) fn add_panic(&mut self, log: &str) {
+        let Some(thread) = log.lines().rfind(|line| line.contains(" panicked at ")) else {
+            return;
+        };
+        let rest = &log[log.rfind(thread).unwrap_or_default()..];
+        let panic = partita_target::stack_trace::gist(rest).unwrap_or_else(|| thread.to_owned());
+        let before = self.error.take().map_or(String::new(), |error| error + "; ");
+        self.error = Some(format!("{before}its log has: {:.PANIC_MAX$}", panic.trim()));
+    }
+
+    /// The story, as a clause.
+    pub(crate) fn describe(&self, history: &History) -> String {
+        let mut text = self.what.clone();
+        let suspect = self.suspect(&history.faults);
+        // The last sign of life is often a little older than the fault.
+        let since = self.since.max(self.since.and(suspect).map(|it| it.value.started));
+        match (since, self.noticed) {
+            (Some(since), _) => text += &format!(" since {}", clock(since, 1)),
+            (None, Some(noticed)) => text += &format!(" since {} or earlier", clock(noticed, 1)),
+            (None, None) => {}
+        }
+        if let Some(FaultEvent { f, value, .. }) = suspect {
+            text += &format!(", after `{f}`");
+            if !value.nodes.is_empty() {
+                text += &format!(" of {}", value.nodes.join(", "));
+            }
+            text += &format!(" at {}", clock(value.started, 1));
+        }
+        if let Some(error) = &self.error {
+            text += &format!(" ({})", printable(error));
+        }
+        // Later crashes of a node that already failed explain nothing.
+        text + &last_losses(history, &self.nodes, self.noticed.unwrap_or(u64::MAX), suspect)
+    }
+
+    /// The last fault that began before the failure was noticed. One that was not healed when things last worked comes first,
+    /// and then one that hit the node.
+    fn suspect<'a>(&self, faults: &'a [FaultEvent]) -> Option<&'a FaultEvent> {
+        let noticed = self.noticed?;
+        let survived = faults
+            .iter()
+            .filter(|event| event.value.phase == FaultPhase::Healed && Some(event.time) < self.since);
+        let survived: std::collections::BTreeSet<u64> = survived.map(|event| event.value.id).collect();
+        let begun = faults.iter().filter(|FaultEvent { value, .. }| {
+            value.phase == FaultPhase::Injected
+                && value.outcome != Some(FaultOutcome::Skipped)
+                && value.started <= noticed
+        });
+        begun.max_by_key(|FaultEvent { value, .. }| {
+            let has_hit = value.nodes.iter().any(|node| self.nodes.contains(node));
+            (!survived.contains(&value.id), has_hit, value.started)
+        })
+    }
+}
+
+/// What these nodes (all, if there are none) lost under the last fault that cut their power and began by this time: clauses that
+/// each begin with a semicolon. Empty if that was nothing. `named` is a fault that the reader was just told of.
+pub(crate) fn last_losses(
+    history: &History,
+    nodes: &[String],
+    by: u64,
+    named: Option<&FaultEvent>,
+) -> String {
+    let of_nodes = |fault: &FaultEvent| {
+        let losses = history.disk_losses(fault).iter();
+        losses.filter(|loss| nodes.is_empty() || nodes.contains(&loss.node))
+    };
+    let is_cut = |fault: &&FaultEvent| fault.value.started <= by && of_nodes(fault).next().is_some();
+    let Some(last) = history.faults.iter().rfind(is_cut) else {
+        return String::new();
+    };
+    let phases = history.faults.iter().filter(|it| it.value.id == last.value.id);
+    let clauses = phases.filter(is_cut).flat_map(|fault| {
+        let at = clock(fault.value.started, 1);
+        let when = match fault.value.phase {
+            FaultPhase::Healed => format!("in a crash of the restart that began at {at}, "),
+            _ if named == Some(fault) => String::new(),
+            _ => format!("in the `{}` at {at}, ", fault.f),
+        };
+        let losses = of_nodes(fault).filter(|loss| !loss.is_empty());
+        losses.map(move |loss| format!("; on {}, {when}{loss}", loss.node))
+    });
+    clauses.take(LOSSES_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: u64 = 1_000_000_000;
+
+    #[test]
+    fn a_panic_that_the_node_survived_is_quoted() {
+        let mut failure = RecoveryFailure::new("n1 has not caught up".into());
+        failure.add_panic("all is well");
+        failure.add_panic("started\nthread 'wal' panicked at wal.rs:3:1:\nno room\nlater\n");
+        assert_eq!(
+            failure.describe(&History::default()),
+            "n1 has not caught up (its log has: thread 'wal' panicked at wal.rs:3:1: no room)"
+        );
+    }
+
+    #[test]
+    fn the_story_names_what_the_node_lost_before_it_failed() {
+        let cut = |second: u64, node: &str, path: &str| {
+            let lost = serde_json::json!({"kind": "data", "path": path, "bytes": 136, "size_before": 136, "size_after": 0});
+            let value = serde_json::json!({"id": second, "phase": "injected", "started": second * SECOND, "nodes": [node],
+                "disk_losses": [{"node": node, "changes": [lost]}]});
+            format!(
+                "{}\n",
+                serde_json::json!({"process": "nemesis", "type": "fault", "f": "power-cut", "value": value})
+            )
+        };
+        let lines = [
+            cut(1, "n1", "survived"),
+            cut(2, "n1", "MANIFEST"),
+            cut(3, "n2", "other"),
+            cut(5, "n1", "LOG"),
+        ];
+        let history = partita_history::jsonl::read(lines.concat().as_bytes(), false).unwrap();
+        let failure = RecoveryFailure {
+            nodes: vec!["n1".into()],
+            noticed: Some(4 * SECOND),
+            ..RecoveryFailure::new("n1 is silent".into())
+        };
+        assert_eq!(
+            failure.describe(&history),
+            "n1 is silent since 4.0 s or earlier, after `power-cut` of n1 at 2.0 s; on n1, `MANIFEST` lost its 136 bytes"
+        );
+        assert_eq!(
+            last_losses(&history, &[], 4 * SECOND, None),
+            "; on n2, in the `power-cut` at 3.0 s, `other` lost its 136 bytes"
+        );
+    }
+
+    #[test]
+    fn the_story_names_the_fault_at_which_the_node_stopped_and_not_the_last_one() {
+        let planned = [
+            ("pause", "n2", 1, 2),
+            ("kill", "n2", 4, 6),
+            ("kill", "n3", 5, 6),
+            ("stop", "n2", 8, 9),
+        ];
+        let faults = planned.iter().enumerate().flat_map(|(id, &(f, node, from, to))| {
+            [("injected", from * SECOND), ("healed", to * SECOND)].map(|(phase, time)| {
+                let value = serde_json::json!({"id": id, "phase": phase, "started": time, "nodes": [node]});
+                let value = serde_json::from_value(value).unwrap();
+                FaultEvent {
+                    index: 0,
+                    time,
+                    f: f.into(),
+                    value,
+                }
+            })
+        });
+        let failure = RecoveryFailure {
+            nodes: vec!["n2".into()],
+            what: "n2 is silent".into(),
+            since: Some(4 * SECOND - SECOND / 5),
+            noticed: Some(5 * SECOND),
+            error: Some("a\nb".into()),
+        };
+        assert_eq!(
+            failure.describe(&History::from_events(faults.map(partita_history::Event::Fault)).unwrap()),
+            r"n2 is silent since 4.0 s, after `kill` of n2 at 4.0 s (a\nb)"
+        );
+    }
+}

@@ -1,0 +1,315 @@
+//! After the load: all faults are healed, the cluster must serve again, and everything that was used is read once more.
+//!
+//! A system that is eventually consistent gets [`eventual_final_reads`]. At the end, [`replica_catch_up`] compares the replicas.
+
+mod eventual_final_reads;
+pub(crate) mod replica_catch_up;
+
+use std::pin::pin;
+use std::time::Duration;
+
+use anyhow::bail;
+use partita_checker::ObjectLevel;
+use partita_generator::pace::Pace;
+use partita_history::object;
+use partita_nemesis::fault::{self, Capability};
+use partita_nemesis::schedule;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use self::eventual_final_reads::Rounds;
+use super::checks::online_checker::OnlineChecker;
+use super::cluster::setup::RunContext;
+use super::cluster::startup::LiveCluster;
+use super::lock;
+use super::observe::controller_observations::Observations;
+use super::observe::failed_final_reads::FailedReads;
+use super::observe::recovery_failure::RecoveryFailure;
+use crate::plan::OnViolation;
+use crate::verdict::EndReason;
+
+/// How often to restart nodes that exited because of what a fault left behind.
+const RESTART_EVERY: Duration = Duration::from_secs(1);
+/// How often to look whether the cluster serves again.
+const TICK: Duration = Duration::from_millis(20);
+/// Operations per second after the load.
+const FINAL_RATE: f64 = 200.0;
+/// How long to wait for the cluster once the run is certainly invalid. A broken cluster would use up every time limit; a
+/// working one is done by then, and its reads may explain the violation.
+const GRACE: Duration = Duration::from_secs(3);
+/// Final reads that are still being answered may take this many times the recovery limit.
+const SLOW_FACTOR: u32 = 10;
+
+/// Lets the cluster recover, and reads everything. `next` is the number of the next process.
+pub(super) async fn heal_and_read(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    online: &OnlineChecker,
+    next: u64,
+    observed: &mut Observations,
+) -> anyhow::Result<()> {
+    let mut violated = pin!(violated(run, live, online));
+    tokio::select! {
+        biased;
+        recovered = recover(run, live, observed) => recovered?,
+        () = &mut violated => {
+            observed.ended = EndReason::Violation;
+            return Ok(());
+        }
+    }
+    let next = resume_load(run, live, online, next, observed).await?;
+    final_reads(run, live, online, next, violated, observed).await?;
+    let operations = &live.clients.operations;
+    observed.served_nodes = lock(&operations.service).served_nodes();
+    observed.has_read_all = operations.failed_reads(FailedReads::is_empty) == Some(true);
+    Ok(())
+}
+
+/// Whether the run is invalid, however the cluster recovers.
+pub(super) fn is_invalid(live: &LiveCluster, online: &OnlineChecker) -> bool {
+    online.is_alarmed() || !live.faults.cluster.unexpected_exits().is_empty()
+}
+
+/// With `--on-violation stop`, completes soon after the run is certainly invalid. A shared cluster must recover regardless.
+async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineChecker) {
+    if run.plan.on_violation != OnViolation::Stop || run.plan.placement.is_attached() {
+        return std::future::pending().await;
+    }
+    let ended = async {
+        while live.faults.cluster.unexpected_exits().is_empty() {
+            tokio::time::sleep(RESTART_EVERY).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        _ = online.alarm() => {}
+        () = ended => {}
+    }
+    tokio::time::sleep(GRACE).await;
+}
+
+/// Heals everything that is not healed yet, and waits until the cluster is healthy.
+async fn recover(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    observed: &mut Observations,
+) -> anyhow::Result<()> {
+    run.progress.phase("recovering");
+    let _lap = run.times.lap("recovery");
+    let recovering = Instant::now();
+    let cluster = &live.faults.cluster;
+    cluster.final_heal()?;
+    if run.plan.asked().iter().any(|(name, _)| changes_members(name)) {
+        let done = fault::restore_members(&live.faults).await;
+        observed.list("members restored", &done);
+        if !done.is_empty() {
+            lock(&live.clients.operations.service).disturb(live.recorder.now());
+        }
+    }
+    // A node that ended by itself is not started again, so the cluster can't become whole.
+    let limit = match cluster.unexpected_exits().is_empty() {
+        true => run.target.facts().recovery_limit,
+        false => GRACE,
+    };
+    let not_ready = tokio::select! {
+        biased;
+        ready = live.status.ready(limit, || None) => ready.err(),
+        error = keep_restarting(live) => return Err(error),
+    };
+    observed
+        .not_recovered
+        .extend(not_ready.map(|why| live.status.not_ready(why)));
+    // A node that exited by itself is a finding. Any other leftover is a failure of the harness.
+    if let Err(leftovers) = schedule::verify_healed(cluster).await
+        && cluster.unexpected_exits().is_empty()
+    {
+        bail!("not everything was healed: {}", leftovers.join("; "));
+    }
+    let took = recovering.elapsed().as_millis();
+    observed.fact("recovery time", format!("{took} ms"));
+    Ok(())
+}
+
+/// Restarts the nodes that exit because of what a fault left behind. Ends only with an error.
+async fn keep_restarting(live: &LiveCluster) -> anyhow::Error {
+    loop {
+        tokio::time::sleep(RESTART_EVERY).await;
+        if let Err(error) = live.faults.cluster.restart_excused() {
+            return error.into();
+        }
+    }
+}
+
+/// Lets the workload go on until the cluster has done again what it did before the faults, or its time is up. Returns the number
+/// of the next process.
+async fn resume_load(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    online: &OnlineChecker,
+    next: u64,
+    observed: &mut Observations,
+) -> anyhow::Result<u64> {
+    let operations = &live.clients.operations;
+    let service = || lock(&operations.service);
+    let overwrites =
+        run.workload.object() == object::REGISTER.name && run.workload.functions().contains(&"read");
+    // A write would mend a register on which replicas disagree, and a user's own workload may rely on the keys that it chose.
+    let would_mend = overwrites && run.plan.models[0].level() == Some(ObjectLevel::Eventual);
+    service().end_load(!would_mend && partita_workloads::find(run.workload.name()).is_some());
+    if service().is_restored() || !observed.not_recovered.is_empty() {
+        return Ok(next);
+    }
+    let _lap = run.times.lap("resumed load");
+    operations.resume(overwrites, Pace::new(run.plan.seed, FINAL_RATE));
+    let (began, limit) = (Instant::now(), run.target.facts().recovery_limit);
+    // Past the limit, clients go on only until they have tried often enough to rule out chance.
+    let has_failed = || began.elapsed() >= limit && !service().open_failures().is_empty();
+    let patience = || match is_invalid(live, online) {
+        true => GRACE,
+        false => limit.saturating_add(live.clients.factory.options.timeout.saturating_mul(SLOW_FACTOR)),
+    };
+    let is_restored = || service().is_restored();
+    let decided = async {
+        while !is_restored() && !has_failed() && began.elapsed() < patience() {
+            tokio::time::sleep(TICK).await;
+        }
+    };
+    let (stop, stopped) = watch::channel(false);
+    let mut work = pin!(live.clients.work(next, &stopped));
+    tokio::select! {
+        biased;
+        // All is shown, or the workload has no more operations.
+        done = &mut work => return done,
+        error = keep_restarting(live) => return Err(error),
+        () = decided => {}
+    }
+    stop.send_replace(true);
+    let next = work.await?;
+    let mut failures = service().open_failures();
+    if has_failed() {
+        observed.not_recovered = failures;
+    } else if !is_restored() {
+        if failures.is_empty() {
+            failures.push(RecoveryFailure::new(
+                "too few operations ended to tell whether it serves again".into(),
+            ));
+        }
+        observed.recovery_unproven = failures;
+    }
+    Ok(next)
+}
+
+fn changes_members(fault: &str) -> bool {
+    fault::find(fault).is_some_and(|fault| fault.facts().needs == Some(Capability::Members))
+}
+
+/// Why final reads end before all are answered.
+enum Unfinished {
+    /// Their time is up.
+    Late,
+    /// They poll, and have waited long enough. Whether the nodes caught up is for the check of the history to say.
+    Polled,
+    /// The verdict is certain, and no read succeeds.
+    Stalled,
+    /// The run stops at its first violation.
+    Violated,
+}
+
+/// Reads everything that was used, until each read is answered, time is up, or `violated` ends.
+async fn final_reads(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    online: &OnlineChecker,
+    next: u64,
+    violated: impl Future<Output = ()>,
+    observed: &mut Observations,
+) -> anyhow::Result<()> {
+    run.progress.phase("final reads");
+    let _lap = run.times.lap("final reads");
+    let operations = &live.clients.operations;
+    let (began, mut generator) = (Instant::now(), operations.take_final());
+    let began_ms = live.recorder.now() / 1_000_000;
+    observed.fact(partita_reports::FINAL_READS_BEGAN, format!("{began_ms} ms"));
+    let is_eventual = run.plan.models[0].level() == Some(ObjectLevel::Eventual);
+    let rounds = (is_eventual && !generator.polls())
+        .then(|| Rounds::new(&mut *generator, run.plan, live.recorder.counts().invoked));
+    match &rounds {
+        Some(rounds) => generator = Box::new(rounds.clone()),
+        None => observed.unsettled = None,
+    }
+    let polls = generator.polls();
+    let rate = if polls {
+        FINAL_RATE.max(run.plan.rate)
+    } else {
+        FINAL_RATE
+    };
+    operations.finally(generator, Pace::new(run.plan.seed, rate));
+    let (stop, stopped) = watch::channel(false);
+    let limit = run.target.facts().recovery_limit;
+    let is_certain = || !observed.not_recovered.is_empty() || is_invalid(live, online);
+    let succeeded = || operations.failed_reads(|unread| unread.succeeded);
+    let period = GRACE.max(live.clients.factory.options.timeout);
+    let is_stalled = async || {
+        let before = succeeded();
+        tokio::time::sleep(period).await;
+        before == succeeded()
+    };
+    let stalled = async { while !(is_stalled().await && is_certain()) {} };
+    let mut converged = None;
+    let time_is_up = async {
+        if let Some(rounds) = &rounds {
+            let outcome = converged.insert(eventual_final_reads::wait(run, live, rounds).await);
+            return if outcome.is_unread {
+                Unfinished::Late
+            } else {
+                Unfinished::Polled
+            };
+        }
+        // A system that is slow, or has very many keys, has recovered all the same.
+        tokio::time::sleep(limit.saturating_sub(period)).await;
+        let has_polled = || polls && succeeded() != Some(0);
+        while (!is_stalled().await || has_polled()) && began.elapsed() < limit.saturating_mul(SLOW_FACTOR) {}
+        if has_polled() {
+            Unfinished::Polled
+        } else {
+            Unfinished::Late
+        }
+    };
+    let mut work = pin!(live.clients.work(next, &stopped));
+    let unfinished = tokio::select! {
+        biased;
+        done = &mut work => return done.map(drop),
+        () = violated => Unfinished::Violated,
+        unfinished = time_is_up => unfinished,
+        () = stalled => Unfinished::Stalled,
+    };
+    stop.send_replace(true);
+    work.await?;
+    let unread = operations.failed_reads(FailedReads::clone).unwrap_or_default();
+    if let Some(outcome) = converged {
+        observed.remarks.extend(outcome.note);
+        observed.fact("convergence", outcome.description);
+        observed.unsettled = outcome.unsettled;
+    }
+    let failures = lock(&operations.service).failures_after(began_ms * 1_000_000);
+    let had_recovered = observed.not_recovered.is_empty();
+    match unfinished {
+        // The rounds have given up a node.
+        Unfinished::Polled if had_recovered && observed.unsettled.is_some() => {
+            observed.not_recovered = failures
+        }
+        Unfinished::Polled => {}
+        Unfinished::Late if had_recovered => {
+            let seconds = began.elapsed().as_secs();
+            observed.not_recovered = vec![RecoveryFailure {
+                noticed: Some(began_ms * 1_000_000),
+                error: Some(format!("after {seconds} s {}", unread.describe())),
+                ..RecoveryFailure::new("reads have failed".into())
+            }];
+            observed.failed_reads = Some(unread);
+        }
+        Unfinished::Late | Unfinished::Stalled => observed.given_up = Some(unread.describe()),
+        Unfinished::Violated => observed.ended = EndReason::Violation,
+    }
+    Ok(())
+}

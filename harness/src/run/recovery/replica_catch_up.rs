@@ -1,0 +1,165 @@
+//! After the final reads: waits until every replica has caught up, and compares their states.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use crate::run::checks::replica_agreement::{self, SAME_POSITION_LIMIT};
+use crate::run::cluster::node_status::StatusPoller;
+use crate::run::cluster::replica_progress::ReplicaProgress;
+use crate::run::cluster::setup::RunContext;
+use crate::run::cluster::startup::LiveCluster;
+use crate::run::observe::controller_observations::Observations;
+use crate::run::observe::recorder::Recorder;
+use crate::run::observe::recovery_failure::RecoveryFailure;
+use crate::verdict::CheckOutcome;
+
+const PERIOD: Duration = Duration::from_millis(100);
+/// Between checksums during the load, which may be expensive.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// A replica that still advances gets this many times the recovery limit.
+const ADVANCING_FACTOR: u32 = 3;
+/// The limit once the run is invalid anyway.
+const GRACE: Duration = Duration::from_secs(3);
+
+/// Asks for checksums during the load. `followed` is set once all nodes give one: only then can one be demanded at the end. The
+/// asking goes on only if nothing else shows since when a replica is behind.
+pub(crate) async fn follow_checksums(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    followed: &mut Option<ReplicaProgress>,
+) {
+    let mut progress = ReplicaProgress::new(run.plan.nodes.iter());
+    let mut pause = PERIOD;
+    while !run.plan.placement.is_attached() && (followed.is_none() || !live.status.progress().shows_followers)
+    {
+        sleep(pause).await;
+        pause = PAUSE_MAX.min(pause * 2);
+        if note_checksums(&live.status, &live.recorder, &mut progress)
+            .await
+            .is_none()
+        {
+            return;
+        }
+        if followed.is_some() || progress.shows_all() {
+            *followed = Some(progress.clone());
+        }
+    }
+}
+
+/// Returns `None` if the target has no checksums.
+async fn note_checksums(
+    status: &StatusPoller,
+    recorder: &Recorder,
+    progress: &mut ReplicaProgress,
+) -> Option<()> {
+    let asked = recorder.now();
+    for (node, sum) in status.checksums().await.into_iter().enumerate() {
+        progress.note(node, sum.transpose()?.map(|sum| sum.position), false, asked);
+    }
+    Some(())
+}
+
+/// Records which replicas stay behind, and whether all agree. `is_invalid` says that a violation is certain already.
+pub(crate) async fn inspect(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    followed: Option<ReplicaProgress>,
+    is_invalid: bool,
+    observed: &mut Observations,
+) {
+    let is_invalid = is_invalid || !observed.not_recovered.is_empty();
+    let limit = if is_invalid {
+        GRACE
+    } else {
+        run.target.facts().recovery_limit
+    };
+    let (behind, is_stuck) = wait(run, live, followed, limit).await;
+    if !run.plan.placement.is_attached() {
+        let limit = if behind.is_empty() {
+            SAME_POSITION_LIMIT
+        } else {
+            Duration::ZERO
+        };
+        observed.replicas = compare(&live.status, &run.plan.nodes, limit).await;
+    }
+    // After a short wait, a replica that is behind proves nothing, but may be why the cluster does not serve.
+    match is_stuck && (!is_invalid || !observed.not_recovered.is_empty()) {
+        true => {
+            let named = Vec::from_iter(observed.not_recovered.iter().map(|it| it.nodes.clone()));
+            observed
+                .not_recovered
+                .extend(behind.into_iter().filter(|it| !named.contains(&it.nodes)));
+        }
+        false => observed.recovery_unproven.extend(behind),
+    }
+}
+
+/// Returns the replicas that are still behind, and whether they have not moved for as long as `limit`.
+async fn wait(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    followed: Option<ReplicaProgress>,
+    limit: Duration,
+) -> (Vec<RecoveryFailure>, bool) {
+    let began = live.recorder.now();
+    let elapsed = |time: u64| Duration::from_nanos(live.recorder.now() - time);
+    let knows_since = followed.is_some() && !live.status.progress().shows_followers;
+    let mut by_checksum = followed.unwrap_or_else(|| ReplicaProgress::new(run.plan.nodes.iter()));
+    // A definition's position is one in the common log. A built-in target without a leader may give that of a node's own.
+    let are_comparable = run.target.facts().definition.is_some() && !run.target.facts().has_leader;
+    // Goals never rise, because some systems keep writing by themselves. They fall if a new leader counts anew.
+    let mut goals = [u64::MAX; 2];
+    loop {
+        if !run.plan.placement.is_attached() {
+            note_checksums(&live.status, &live.recorder, &mut by_checksum).await;
+        }
+        let by_status = live.status.progress();
+        for (goal, now) in goals
+            .iter_mut()
+            .zip([by_status.committed(are_comparable), by_checksum.furthest()])
+        {
+            *goal = now.map_or(*goal, |now| now.min(*goal));
+        }
+        let behind = |progress: &ReplicaProgress, goal| {
+            if goal == u64::MAX {
+                Vec::new()
+            } else {
+                progress.behind(goal)
+            }
+        };
+        // The status comes first: it was followed all along, so it knows since when.
+        let mut late = behind(&by_status, goals[0]);
+        if late.is_empty() {
+            late = behind(&by_checksum, goals[1]);
+            for (failure, _) in late.iter_mut().filter(|_| !knows_since) {
+                (failure.since, failure.noticed) = (None, Some(began));
+            }
+        }
+        let is_stuck = |(_, moved): &(_, Option<u64>)| elapsed(moved.unwrap_or(0).max(began)) >= limit;
+        let any_is_stuck = late.iter().any(is_stuck);
+        if late.is_empty() || any_is_stuck || elapsed(began) >= limit.saturating_mul(ADVANCING_FACTOR) {
+            return (
+                late.into_iter().map(|(failure, _)| failure).collect(),
+                any_is_stuck,
+            );
+        }
+        sleep(PERIOD).await;
+    }
+}
+
+/// Compares all nodes once they are at the same position; `None` if the target has no checksums.
+async fn compare(status: &StatusPoller, names: &[String], limit: Duration) -> Option<CheckOutcome> {
+    let deadline = Instant::now() + limit;
+    loop {
+        let sums = status.checksums().await.into_iter().map(Result::transpose);
+        let sums: Vec<_> = sums.collect::<Option<_>>()?;
+        let result = status
+            .divergence()
+            .map_or_else(|| replica_agreement::compare(names, &sums), CheckOutcome::Invalid);
+        if !matches!(result, CheckOutcome::Undecided(_)) || Instant::now() >= deadline {
+            return Some(result);
+        }
+        sleep(PERIOD).await;
+    }
+}

@@ -1,0 +1,135 @@
+//! The lines of the nodes' logs in a run in virtual time, and a line for each start and end of a fault, each with its moment.
+
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
+use std::ops::RangeInclusive;
+use std::path::Path;
+
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
+use partita_target::LOG_TIMES;
+use serde::Deserialize;
+
+use crate::run::directory::node_directory;
+
+/// Of what a node logs in one moment, only so many bytes are read.
+const MOMENT_BYTES_MAX: u64 = 1 << 16;
+
+/// A line of a node's log.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct LogLine {
+    /// In microseconds since 1970, like the time of a message.
+    pub(crate) at_us: u64,
+    pub(crate) node: String,
+    pub(crate) text: String,
+}
+
+/// A line of [`LOG_TIMES`].
+#[derive(Deserialize)]
+struct Length {
+    at_us: u64,
+    bytes: u64,
+}
+
+/// The last `most` lines that these nodes logged in a span of time, in order. A run in real time has none.
+///
+/// # Errors
+/// When a log can't be read.
+pub(crate) fn log_lines(
+    run: &Path,
+    nodes: &[String],
+    span: RangeInclusive<u64>,
+    most: usize,
+) -> io::Result<Vec<LogLine>> {
+    let mut lines = Vec::new();
+    for node in nodes {
+        let folder = node_directory(run, node);
+        let Ok(times) = File::open(folder.join(LOG_TIMES)) else {
+            continue;
+        };
+        let (mut pieces, mut from) = (Vec::new(), 0);
+        for line in BufReader::new(times).lines() {
+            let Ok(Length { at_us, bytes }) = serde_json::from_str(&line?) else {
+                continue;
+            };
+            pieces.extend(span.contains(&at_us).then_some((at_us, from, bytes)));
+            from = bytes;
+        }
+        let mut log = File::open(folder.join("node.log"))?;
+        for &(at_us, from, to) in &pieces[pieces.len().saturating_sub(most)..] {
+            let mut bytes = Vec::new();
+            log.seek(SeekFrom::Start(from))?;
+            (&log)
+                .take(to.saturating_sub(from).min(MOMENT_BYTES_MAX))
+                .read_to_end(&mut bytes)?;
+            let text = String::from_utf8_lossy(&bytes);
+            lines.extend(
+                text.lines()
+                    .filter(|text| !text.trim().is_empty())
+                    .map(|text| LogLine {
+                        at_us,
+                        node: node.clone(),
+                        text: text.to_owned(),
+                    }),
+            );
+        }
+    }
+    lines.sort_by_key(|line| line.at_us);
+    lines.drain(..lines.len().saturating_sub(most));
+    Ok(lines)
+}
+
+/// The faults that began or ended in a span, and those that were in force at its start. Times are microseconds of the run.
+pub(crate) fn fault_lines(faults: &[FaultEvent], span: RangeInclusive<u64>) -> Vec<(u64, String)> {
+    // An event is recorded after its probe, and says when it began.
+    let time = |fault: &FaultEvent| fault.value.started / 1_000;
+    let is_over = |id| {
+        let mut ends = faults.iter().filter(|it| it.value.phase == FaultPhase::Healed);
+        ends.any(|end| end.value.id == id && time(end) < *span.start())
+    };
+    let took = faults
+        .iter()
+        .filter(|it| it.value.outcome == Some(FaultOutcome::Took));
+    let lines = took.filter(|it| time(it) <= *span.end()).filter_map(|fault| {
+        let (value, name) = (&fault.value, &fault.f);
+        let text = match value.phase {
+            _ if time(fault) < *span.start() && is_over(value.id) => return None,
+            FaultPhase::Injected => format!("{name} {}", value.what),
+            _ => format!("end of {name} {}", value.what),
+        };
+        Some((time(fault), text))
+    });
+    lines.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_line_has_the_time_at_which_the_log_grew_by_it() {
+        let run = tempfile::tempdir().unwrap();
+        for (node, log, times) in [
+            ("a", "one\ntwo\nfour\n", [(10, 8), (30, 13)]),
+            ("b", "three\nfive\n", [(20, 6), (40, 11)]),
+        ] {
+            let folder = node_directory(run.path(), node);
+            std::fs::create_dir_all(&folder).unwrap();
+            std::fs::write(folder.join("node.log"), log).unwrap();
+            let times = times.map(|(at, bytes)| format!("{{\"at_us\":{at},\"bytes\":{bytes}}}\n"));
+            std::fs::write(folder.join(LOG_TIMES), times.concat()).unwrap();
+        }
+        let lines = |span, most| {
+            let lines = log_lines(run.path(), &["a".into(), "b".into(), "c".into()], span, most).unwrap();
+            Vec::from_iter(
+                lines
+                    .iter()
+                    .map(|line| format!("{} {} {}", line.at_us, line.node, line.text)),
+            )
+        };
+        assert_eq!(
+            lines(0..=30, 9),
+            ["10 a one", "10 a two", "20 b three", "30 a four"]
+        );
+        assert_eq!(lines(15..=99, 2), ["30 a four", "40 b five"]);
+    }
+}

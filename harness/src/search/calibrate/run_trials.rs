@@ -1,0 +1,233 @@
+//! Runs the trials of one bug: in virtual time, in real processes, or as hunts.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use anyhow::{Context, bail};
+use partita_checker::Verdict;
+use partita_protocols::{Defect, ProtocolKind};
+use partita_simulator::Simulator;
+
+use super::bug_schedules::BugSchedule;
+use super::guided_speedup::{GUIDED, UNGUIDED};
+use super::trial_result::{Row, Trial};
+use super::{Settings, time_to_find};
+use crate::os::files;
+use crate::plan::{self, OnViolation, Plan, RunRequest, missing_function};
+use crate::run::subprocess;
+use crate::search::hunt;
+use crate::search::hunt::run_episodes::Search;
+use crate::search::hunt::{Hunt, VARIED};
+use crate::simulate::expected_findings::is_expected_in_simulation;
+
+/// The faults of a trial in real processes.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Faults<'a> {
+    /// Random faults of this name.
+    Named(&'a str),
+    /// The same with invariants checked, as a hunt does: the two then differ only in their faults.
+    BesideHunt(&'a str),
+    /// A schedule written for one bug.
+    Schedule(BugSchedule),
+}
+
+/// A protocol with one bug, or with none.
+#[derive(Clone, Copy)]
+pub(super) struct Experiment<'a> {
+    pub(super) settings: &'a Settings,
+    pub(super) protocol: ProtocolKind,
+    pub(super) defect: Option<&'static Defect>,
+    /// Where runs are written.
+    pub(super) directory: &'a Path,
+    pub(super) warn: fn(&str),
+}
+
+impl Experiment<'_> {
+    /// The results of `count` trials, in the order of their seeds. `--jobs` of them run at the same time.
+    fn trials<T: Send>(&self, count: u64, trial: impl Fn(u64) -> T + Sync) -> Vec<T> {
+        let next = AtomicU64::new(0);
+        let work = || {
+            let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+            let numbers = numbers.take_while(|&number| number < count);
+            Vec::from_iter(numbers.map(|number| (number, trial(self.settings.seed + number))))
+        };
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let jobs = self.settings.jobs.unwrap_or(cores).max(1);
+        let mut done: Vec<(u64, T)> = std::thread::scope(|scope| {
+            let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(work)).collect();
+            let results = workers.into_iter().map(|worker| worker.join());
+            results
+                .flat_map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+                .collect()
+        });
+        done.sort_by_key(|(number, _)| *number);
+        done.into_iter().map(|(_, result)| result).collect()
+    }
+
+    /// `--runs` trials with real processes, with a warning for each that fails.
+    fn real_trials(&self, trial: impl Fn(u64) -> anyhow::Result<Trial> + Sync) -> Vec<anyhow::Result<Trial>> {
+        let warn = |error: &anyhow::Error| (self.warn)(&format!("warning: {error:#}"));
+        self.trials(self.settings.runs, |seed| trial(seed).inspect_err(warn))
+    }
+
+    fn row(
+        &self,
+        faults: &str,
+        trials: Vec<anyhow::Result<Trial>>,
+        is_expected: fn(Option<&Defect>, &str) -> bool,
+    ) -> Row {
+        let (protocol, defect) = (self.protocol.name(), self.defect.map(|defect| defect.name));
+        Row::new(protocol, defect, faults, trials, |found| {
+            is_expected(self.defect, found)
+        })
+    }
+
+    fn simulation(&self) -> partita_simulator::Options {
+        partita_simulator::Options {
+            nodes: self.settings.nodes,
+            defect: self.defect,
+            ..Default::default()
+        }
+    }
+
+    /// One simulated run for each seed.
+    pub(super) fn simulated(&self, simulator: &Simulator) -> Row {
+        let options = self.simulation();
+        let trials = self.trials(self.settings.seeds, |seed| {
+            let violation = (simulator.simulate)(seed, &options).violation;
+            Ok(Trial {
+                found: violation.iter().map(|it| it.property.to_owned()).collect(),
+                seconds: violation.map_or(0.0, |it| it.time_us as f64 / 1e6),
+            })
+        });
+        self.row(UNGUIDED, trials, is_expected_in_simulation)
+    }
+
+    /// Simulates until the defect is found. With `--guided`, both ways take turns, because the speed of a machine drifts.
+    pub(super) fn until_found(&self, simulator: &Simulator) -> Vec<Row> {
+        let (settings, options) = (self.settings, self.simulation());
+        // Without a defect nothing ends a trial early, so all of them share the time limit.
+        let limit = match self.defect {
+            Some(_) => settings.time_limit,
+            None => settings.time_limit.div_f64(settings.seeds as f64),
+        };
+        let pairs = self.trials(settings.seeds, |number| {
+            let search = |guided| time_to_find::until_found(simulator, &options, guided, number, limit);
+            (search(false), settings.guided.then(|| search(true)))
+        });
+        let (unguided, guided): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
+        let guided: Option<Vec<_>> = guided.into_iter().collect();
+        let mut rows = vec![self.row(UNGUIDED, unguided, is_expected_in_simulation)];
+        rows.extend(guided.map(|trials| self.row(GUIDED, trials, is_expected_in_simulation)));
+        rows
+    }
+
+    /// Runs real clusters. Each is a child process, because it needs its own namespaces.
+    pub(super) fn in_processes(&self, faults: Faults<'_>) -> Row {
+        let (first, label) = match (faults, self.defect) {
+            (Faults::Named(names) | Faults::BesideHunt(names), _) => (None, names.to_owned()),
+            (Faults::Schedule(schedule), Some(_)) => (schedule.seed(), "its own schedule".to_owned()),
+            (Faults::Schedule(schedule), None) => {
+                (schedule.seed(), format!("schedule of {}", schedule.defect))
+            }
+        };
+        let trials = self.real_trials(|seed| self.run(faults, first.unwrap_or(0) + seed));
+        self.row(&label, trials, is_expected_in_processes)
+    }
+
+    /// One run, which ends at the first violation.
+    fn run(&self, faults: Faults<'_>, seed: u64) -> anyhow::Result<Trial> {
+        let mut options = match faults {
+            Faults::Named(name) | Faults::BesideHunt(name) => RunRequest {
+                invariants: matches!(faults, Faults::BesideHunt(_)),
+                nemesis: vec![name.to_owned()],
+                nodes: Some(plan::node_names(self.settings.nodes)),
+                workload: self.workload().map(str::to_owned),
+                ..RunRequest::default()
+            },
+            Faults::Schedule(schedule) => {
+                let file = self
+                    .directory
+                    .join(format!("{}-{}.toml", schedule.protocol, schedule.defect));
+                files::save(&file, schedule.text)?;
+                RunRequest {
+                    schedule_file: Some(file),
+                    ..schedule.request()
+                }
+            }
+        };
+        options.target = self.protocol.name().to_owned();
+        options.defect = self.defect.map(|defect| defect.name.to_owned());
+        options.time_limit_ms = Some(self.settings.time_limit.as_millis() as u64);
+        options.seed = Some(seed);
+        options.on_violation = OnViolation::Stop;
+        let timeout = subprocess::run_timeout(&Plan::settled(options.clone())?);
+        // Not as a plan file, whose faults have fixed times: a trial is paced as a user's run is.
+        let outcome = subprocess::run_words(&options.words(), timeout, self.directory)
+            .with_context(|| format!("the run with seed {seed}"))?;
+        if matches!(outcome.verdict, Verdict::Unknown | Verdict::HarnessFailure) {
+            bail!(
+                "the run with seed {seed} ended {}: {}",
+                outcome.verdict,
+                outcome.reason
+            );
+        }
+        Ok(Trial {
+            found: outcome.findings(),
+            seconds: outcome.duration_ms as f64 / 1000.0,
+        })
+    }
+
+    /// The workload that should expose the defect; none if the protocol does not support it, and so uses its default.
+    fn workload(&self) -> Option<&'static str> {
+        let workload = partita_workloads::find(self.defect?.workload)?;
+        let target = partita_targets::find(self.protocol.name())?;
+        missing_function(workload, target)
+            .is_none()
+            .then(|| workload.name())
+    }
+
+    /// Trials that are hunts, and so choose their own faults.
+    pub(super) fn by_hunts(&self) -> anyhow::Result<Row> {
+        let (settings, protocol, defect) = (self.settings, self.protocol, self.defect);
+        let options = |seed| RunRequest {
+            target: protocol.name().to_owned(),
+            defect: defect.map(|defect| defect.name.to_owned()),
+            nodes: Some(plan::node_names(settings.nodes)),
+            seed: Some(seed),
+            ..hunt::default_request()
+        };
+        // What this machine allows has to be found out before there are threads.
+        Plan::new(options(0))?;
+        let trials = self.real_trials(|seed| {
+            let name = defect.map_or("none", |defect| defect.name);
+            let directory = self
+                .directory
+                .join(format!("hunt-{}-{name}-{seed}", protocol.name()));
+            let varied = VARIED.map(str::to_owned).into();
+            let mut hunt = Hunt::begin(&directory, hunt::plan(options(seed))?, varied)?;
+            let search = Search {
+                repeat_time: settings.time_limit,
+                time: settings.time_limit,
+                jobs: 1,
+                is_over: &|| false,
+                on_episode: &|_, _| {},
+            };
+            let found = search.run(&mut hunt)?;
+            Ok(Trial {
+                found: found
+                    .as_ref()
+                    .map_or_else(Vec::new, |finding| finding.outcome.findings()),
+                seconds: found.map_or(0.0, |finding| finding.seconds),
+            })
+        });
+        Ok(self.row("a hunt", trials, is_expected_in_processes))
+    }
+}
+
+/// Whether the defect should cause this finding in real processes.
+fn is_expected_in_processes(defect: Option<&Defect>, found: &str) -> bool {
+    defect.is_some_and(|defect| {
+        defect.anomalies.contains(&found) || crate::verdict::CheckKind::is_node_violation(found)
+    })
+}

@@ -1,0 +1,143 @@
+//! The directory of a hunt.
+//!
+//! ```text
+//! corpus.json       the state of the hunt, written after each episode
+//! runs/             the run directories of episodes that showed something new
+//! small-plan.toml   after a violation: the smallest plan that still fails
+//! ```
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+
+use super::saved_state::Corpus;
+use crate::os::files;
+
+/// The file with the state of the hunt.
+const FILE: &str = files::HUNT;
+
+/// A hunt in its directory.
+pub(crate) struct HuntDir {
+    pub(crate) path: PathBuf,
+    pub(crate) corpus: Corpus,
+    /// The run directories of finished episodes. Each is removed once the corpus does not name it.
+    pub(crate) ended: BTreeSet<String>,
+    /// Locks the directory while the hunt runs.
+    _lock: File,
+}
+
+impl HuntDir {
+    /// Is there a hunt in this directory?
+    pub(crate) fn exists(directory: &Path) -> bool {
+        directory.join(FILE).is_file()
+    }
+
+    /// Makes the directory of a new hunt.
+    ///
+    /// # Errors
+    /// When it can't be made, or has something else in it.
+    pub(crate) fn create(directory: &Path, corpus: Corpus) -> anyhow::Result<HuntDir> {
+        let cannot = || format!("can't create the hunt's directory, `{}`", directory.display());
+        fs::create_dir_all(directory).with_context(cannot)?;
+        if fs::read_dir(directory).with_context(cannot)?.next().is_some() {
+            bail!(
+                "`{}` is not empty and holds no hunt: name another directory",
+                directory.display()
+            );
+        }
+        let mut dir = HuntDir {
+            _lock: lock(directory)?,
+            path: directory.canonicalize().with_context(cannot)?,
+            corpus,
+            ended: BTreeSet::new(),
+        };
+        fs::create_dir(dir.runs()).with_context(cannot)?;
+        dir.save()?;
+        Ok(dir)
+    }
+
+    /// Opens the directory of an existing hunt.
+    ///
+    /// # Errors
+    /// When there is none, it is still running, or its state can't be read.
+    pub(crate) fn resume(directory: &Path) -> anyhow::Result<HuntDir> {
+        if !HuntDir::exists(directory) {
+            bail!(
+                "`{}` is not the directory of a hunt: it has no {FILE}",
+                directory.display()
+            );
+        }
+        let lock = lock(directory)?;
+        let path = directory.join(FILE);
+        let about = || format!("`{}`", path.display());
+        let text = fs::read_to_string(&path).with_context(about)?;
+        let mut dir = HuntDir {
+            path: directory.canonicalize().with_context(about)?,
+            corpus: Corpus::parse(&text).with_context(about)?,
+            ended: BTreeSet::new(),
+            _lock: lock,
+        };
+        fs::create_dir_all(dir.runs()).with_context(about)?;
+        // A killed hunt leaves runs behind.
+        dir.save_and_clean()?;
+        Ok(dir)
+    }
+
+    /// Where run directories are made.
+    pub(crate) fn runs(&self) -> PathBuf {
+        self.path.join("runs")
+    }
+
+    /// Writes the corpus, and removes the finished runs that it does not name.
+    ///
+    /// # Errors
+    /// When something can't be written or removed.
+    pub(crate) fn save(&mut self) -> anyhow::Result<()> {
+        let text = serde_json::to_string(&self.corpus)?;
+        files::write(&self.path, FILE, &text)?;
+        self.remove_ended()
+            .with_context(|| format!("can't remove old runs in `{}`", self.runs().display()))
+    }
+
+    /// Like [`HuntDir::save`], for all runs in the directory. None may still be running.
+    ///
+    /// # Errors
+    /// When something can't be written or removed.
+    pub(crate) fn save_and_clean(&mut self) -> anyhow::Result<()> {
+        let runs = self.runs();
+        let about = || format!("`{}`", runs.display());
+        for entry in fs::read_dir(&runs).with_context(about)? {
+            let entry = entry.with_context(about)?;
+            if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                self.ended.extend(entry.file_name().into_string());
+            }
+        }
+        self.save()
+    }
+
+    fn remove_ended(&mut self) -> io::Result<()> {
+        let runs = self.runs();
+        let kept: BTreeSet<&str> = self.corpus.runs().collect();
+        for run in self.ended.extract_if(.., |run| !kept.contains(run.as_str())) {
+            // A leftover only wastes space, which is no reason to end a hunt.
+            let _ = files::remove(&runs.join(run));
+        }
+        // It may have pointed to one of these.
+        let latest = runs.join("latest");
+        match latest.exists() {
+            false if latest.is_symlink() => fs::remove_file(latest),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn lock(directory: &Path) -> anyhow::Result<File> {
+    let lock = File::open(directory).with_context(|| format!("`{}`", directory.display()))?;
+    if lock.try_lock().is_err() {
+        bail!("the hunt in `{}` is still running", directory.display());
+    }
+    Ok(lock)
+}

@@ -1,0 +1,268 @@
+//! Searches for a violation in real processes with a series of episodes: short runs under overlapping random faults.
+//!
+//! - [`Hunt`]: what all episodes have in common. [`search_space`]: how they may differ.
+//! - [`random_schedule`]: draws an episode, with [`fault_timing`]. [`fixed_first_schedule`] is fixed, and
+//!   [`targeted_schedules`] have one theme, as in [`churn_schedules`], or in [`crash_schedule`], whose result is [`crash_point_coverage`].
+//! - [`run_episodes`]: runs them until one finds a violation that no [`busy_machine`] explains. [`reproduce`] repeats and shrinks that.
+//! - [`coverage`], [`estimate_unseen_coverage`]: what the system did, and how much more a longer hunt would see. This is only
+//!   reported: steering by it found bugs no sooner.
+//! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
+//! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
+
+mod busy_machine;
+mod churn_schedules;
+pub(crate) mod coverage;
+pub(crate) mod crash_point_coverage;
+mod crash_schedule;
+pub(crate) mod directory;
+pub(crate) mod estimate_unseen_coverage;
+mod fault_timing;
+mod fixed_first_schedule;
+pub(crate) mod options;
+mod random_schedule;
+pub(crate) mod reproduce;
+pub(crate) mod run_episodes;
+pub(crate) mod saved_state;
+mod search_space;
+pub(crate) mod shards;
+pub(crate) mod summary;
+mod targeted_schedules;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use anyhow::{bail, ensure};
+use rand::RngExt;
+
+use self::directory::HuntDir;
+use self::saved_state::{Corpus, Schedule};
+pub(crate) use self::search_space::VARIED;
+use self::search_space::{SearchSpace, search_space};
+use crate::os::own_executable::command;
+use crate::plan::{OnViolation, Plan, RunRequest, node_names};
+use crate::text::units::stamp;
+use crate::verdict::failure::Failure;
+
+/// The default faults: those that a correct server survives.
+pub(crate) const FAULTS: &str = "hard";
+/// The default length of an episode's load, in seconds.
+pub(crate) const EPISODE_SECONDS: u64 = 10;
+/// Clusters of our own servers for each core. Even an unoptimised build keeps up with that.
+const OURS_PER_CORE: usize = 4;
+
+/// What `partita hunt` alone asks for.
+pub(crate) fn default_request() -> RunRequest {
+    RunRequest {
+        nemesis: vec![FAULTS.to_owned()],
+        time_limit_ms: Some(EPISODE_SECONDS * 1000),
+        ..RunRequest::default()
+    }
+}
+
+/// How many clusters run at a time. One that gets too little of the machine only times out.
+///
+/// # Errors
+/// When several are requested of a cluster that is attached.
+pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usize> {
+    if plan.placement.is_attached() {
+        ensure!(
+            requested <= Some(1),
+            "there is only one attached cluster: leave out --jobs"
+        );
+        return Ok(1);
+    }
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let default = match plan.target.facts().is_ours {
+        // Our cores say nothing about theirs.
+        _ if plan.placement.has_agents() => 1,
+        true => OURS_PER_CORE * cores,
+        // As many nodes as the smallest cluster has.
+        false if plan.nodes.len() == 1 => 3 * cores / 2,
+        false => cores / 2,
+    };
+    Ok(requested.unwrap_or(default).max(1))
+}
+
+/// A new or resumed hunt.
+pub(crate) struct Hunt {
+    pub(crate) dir: HuntDir,
+    /// What all episodes have in common. Its own faults are never injected.
+    pub(crate) plan: Plan,
+    space: SearchSpace,
+    /// Episodes without a verdict since the hunt was started or resumed: the checker gave up, or the cluster was late to
+    /// recover once.
+    undecided: u64,
+}
+
+/// The plan that all episodes have in common.
+pub(crate) fn plan(request: RunRequest) -> anyhow::Result<Plan> {
+    Plan::new(RunRequest {
+        on_violation: OnViolation::Stop,
+        ..request
+    })
+}
+
+/// The state of a hunt before its first episode. It has the containers and the context that the plan found, so that a resumed
+/// hunt hits the same ones.
+pub(crate) fn initial_state(plan: &Plan, varied: BTreeSet<String>) -> anyhow::Result<Corpus> {
+    ensure!(
+        plan.fits_command_line(),
+        "the plan has a value that `partita run` refuses as an option, so the hunt could not be resumed: correct the plan"
+    );
+    Ok(Corpus::new(plan.shortest_request().words(), varied))
+}
+
+impl Hunt {
+    /// Begins a shard of a hunt, with a seed that depends on its number.
+    pub(crate) fn begin_shard(
+        directory: &Path,
+        mut request: RunRequest,
+        like: Corpus,
+        number: u64,
+    ) -> anyhow::Result<Hunt> {
+        let of_shard = |seed| partita_generator::random(seed, &format!("shard {number}")).random::<u32>();
+        request.seed = request.seed.map(|seed| of_shard(seed).into());
+        let mut hunt = Hunt::begin(directory, plan(request)?, like.varied)?;
+        hunt.dir.corpus.crash_points = like.crash_points;
+        hunt.dir.save()?;
+        Ok(hunt)
+    }
+
+    /// The same hunt, with only the faults that are possible on its hosts.
+    pub(crate) fn with_possible_faults(self) -> Result<Hunt, Failure> {
+        if self.plan.placement.hosts().is_empty() {
+            return Ok(self);
+        }
+        Hunt::new(self.dir, self.plan.with_possible_faults()?).map_err(Failure::Usage)
+    }
+
+    /// Checks that this hunt, which was found in `directory`, is the one that was asked for.
+    ///
+    /// # Errors
+    /// When it has other options.
+    pub(crate) fn check_same(
+        &self,
+        directory: &Path,
+        plan: &Plan,
+        mut varied: BTreeSet<String>,
+        is_seed_given: bool,
+    ) -> anyhow::Result<()> {
+        let corpus = &self.dir.corpus;
+        // As they are stored: a host name may have another address by now.
+        let words = |plan: &Plan| {
+            let seed = is_seed_given.then_some(plan.seed);
+            RunRequest {
+                seed,
+                ..plan.shortest_request()
+            }
+            .words()
+        };
+        // Hunts of older versions never varied the workload, and are resumed that way.
+        varied.retain(|name| name != "workload" || corpus.varied.contains(name));
+        if words(plan) != words(&self.plan) || varied != corpus.varied {
+            bail!(
+                "the hunt in `{}` has other options (`{}`): name another --dir, or use --resume",
+                directory.display(),
+                command(&corpus.command)
+            );
+        }
+        Ok(())
+    }
+
+    /// Begins a hunt in a new directory.
+    ///
+    /// # Errors
+    /// When the directory can't be made, or as [`Hunt::new`].
+    pub(crate) fn begin(directory: &Path, plan: Plan, varied: BTreeSet<String>) -> anyhow::Result<Hunt> {
+        Hunt::new(HuntDir::create(directory, initial_state(&plan, varied)?)?, plan)
+    }
+
+    /// # Errors
+    /// When the plan asks for something that no episode can have.
+    pub(crate) fn new(mut dir: HuntDir, plan: Plan) -> anyhow::Result<Hunt> {
+        let space = search_space(&plan, &dir.corpus.varied)?;
+        let crashes = space
+            .clusters
+            .iter()
+            .take(1)
+            .flat_map(|(_, kinds)| crash_schedule::crash_faults(&space, kinds));
+        dir.corpus.crash_faults = crashes.map(|it| it.fault.name().to_owned()).collect();
+        Ok(Hunt {
+            dir,
+            plan,
+            space,
+            undecided: 0,
+        })
+    }
+
+    /// The request of the episode with this number.
+    fn request(&self, schedule: &Schedule, number: u64) -> RunRequest {
+        let purpose = format!("run {number}");
+        let mut rng = partita_generator::random(self.plan.seed, &purpose);
+        let mut options = RunRequest {
+            concurrency: Some(schedule.concurrency),
+            rate: Some(schedule.rate),
+            snapshot_entries: schedule.snapshot_entries,
+            time_limit_ms: schedule.time_limit_ms.or(Some(self.plan.time_limit_ms)),
+            value_size: schedule.value_size.or(self.plan.value_size),
+            faults: schedule.faults.clone(),
+            invariants: self.plan.target.facts().is_ours && !self.plan.names_other_programs(),
+            // Short enough to type.
+            seed: Some(rng.random::<u32>().into()),
+            ..self.plan.to_request()
+        };
+        if schedule.workload.is_some() {
+            options.workload.clone_from(&schedule.workload);
+        }
+        if self.space.rates.iter().all(|&rate| schedule.rate < rate) {
+            // Its clients are meant to do little, and don't starve.
+            options.min_ok.get_or_insert(1);
+        }
+        if self.plan.nodes.len() != schedule.nodes {
+            options.nodes = Some(node_names(schedule.nodes));
+        }
+        options.name_faults();
+        options
+    }
+
+    /// The possible faults that never took effect.
+    fn never_took(&self) -> Vec<&str> {
+        let kinds = self.space.clusters.iter().flat_map(|(_, kinds)| kinds);
+        let names: BTreeSet<&str> = kinds
+            .map(|kind| kind.fault)
+            .chain(self.space.strict_crash)
+            .map(|fault| fault.name())
+            .collect();
+        let took = |name: &str| {
+            let mut faults = self.dir.corpus.faults.iter();
+            faults.any(|(fault, tally)| tally.took > 0 && fault.split(':').next() == Some(name))
+                || self.dir.corpus.crash_points.has_any_during(name)
+        };
+        names.into_iter().filter(|name| !took(name)).collect()
+    }
+}
+
+/// The options that a hunt varies: those that neither the command line nor `partita.toml` sets.
+pub(crate) fn varied(options: &RunRequest, given: &BTreeSet<String>) -> BTreeSet<String> {
+    let is_set = |name: &str| match name {
+        "nodes" => options.nodes.is_some(),
+        "concurrency" => options.concurrency.is_some(),
+        "rate" => options.rate.is_some(),
+        "workload" => options.workload.is_some() || options.model.is_some(),
+        _ => options.snapshot_entries.is_some(),
+    };
+    let varied = VARIED
+        .into_iter()
+        .filter(|name| !given.contains(*name) && !is_set(name));
+    varied.map(str::to_owned).collect()
+}
+
+/// Replaces `TIME` at the end of the directory's name, as in the default one, with the time.
+pub(crate) fn stamped(directory: &Path) -> PathBuf {
+    let name = directory.file_name().unwrap_or_default().to_string_lossy();
+    match name.strip_suffix("TIME") {
+        Some(name) => directory.with_file_name(format!("{name}{}", stamp(SystemTime::now()))),
+        None => directory.to_owned(),
+    }
+}

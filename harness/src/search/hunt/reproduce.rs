@@ -1,0 +1,61 @@
+//! Runs the plan of a violation again to see how often it fails, and shrinks it.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use super::run_episodes::Finding;
+use crate::reproduce::shrink::{self, Options, Progress, Shrunk};
+
+/// How often the schedule is run again, if there is time.
+const REPLAYS: u64 = 5;
+/// How often a smaller plan is tried if there was no time for that.
+const TRIES: u64 = 2;
+
+/// How a violation can be repeated.
+#[derive(Default)]
+pub(crate) struct Reproduction {
+    /// How often the same schedule failed the same way again.
+    pub(crate) hits: u64,
+    /// Out of so many runs.
+    pub(crate) runs: u64,
+    /// The smallest plan that still fails, and its file.
+    pub(crate) small: Option<(Shrunk, PathBuf)>,
+}
+
+/// Runs the plan of a finding again and shrinks it, both within `time`. The hunt ran `jobs` episodes at a time.
+///
+/// # Errors
+/// When the result can't be written.
+pub(crate) fn reproduce(
+    finding: &Finding,
+    directory: &Path,
+    time: Duration,
+    jobs: usize,
+    is_interrupted: &dyn Fn() -> bool,
+    on_progress: &dyn Fn(Progress<'_>),
+) -> anyhow::Result<Reproduction> {
+    if time.is_zero() {
+        return Ok(Reproduction::default());
+    }
+    let options = Options {
+        original: finding.outcome.run_dir.clone(),
+        runs_dir: directory.join("shrinking"),
+        file: directory.join("small-plan.toml"),
+        repeats: REPLAYS,
+        tries: TRIES,
+        final_runs: REPLAYS,
+        jobs: shrink::jobs(jobs),
+        time,
+        is_interrupted,
+    };
+    let shrinking = shrink::shrink(&finding.plan, &options, on_progress);
+    // Only the counts of these runs matter. Failing to remove them does not affect the finding.
+    let _ = crate::os::files::remove(&options.runs_dir);
+    let shrinking = shrinking?;
+    let shrunk = shrinking.shrunk.filter(|_| shrinking.totals.tally.runs > 0);
+    Ok(Reproduction {
+        hits: shrinking.repeats.hits,
+        runs: shrinking.repeats.runs,
+        small: shrunk.map(|shrunk| (shrunk, options.file)),
+    })
+}

@@ -1,0 +1,368 @@
+//! The stored state of a hunt, `corpus.json`: its options, its counts and its coverage.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::bail;
+use partita_generator::faults::PlannedFault;
+use partita_nemesis::crash_points::CrashPoints;
+use serde::{Deserialize, Serialize};
+
+use super::coverage::{Observation, ObservationKind};
+use super::crash_point_coverage::CrashPointCoverage;
+use crate::plan::ValueSize;
+
+/// The version of `corpus.json`.
+pub(crate) const FORMAT: u32 = 1;
+/// How many episodes are kept, with their run directories.
+const KEPT_MAX: usize = 30;
+/// A system with more observations has random words in its logs.
+const OBSERVATIONS_MAX: usize = 20_000;
+
+/// `corpus.json`.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Corpus {
+    /// The version of the format.
+    pub(crate) format: u32,
+    /// The command line of `partita run` that all episodes have in common, the seed of the hunt included.
+    pub(crate) command: Vec<String>,
+    /// The options that the hunt varies, because the user did not set them.
+    pub(crate) varied: BTreeSet<String>,
+    /// The number of finished episodes.
+    pub(crate) episodes: u64,
+    /// The number of episodes that ended with a harness failure.
+    pub(crate) broken: u64,
+    /// The number of episodes in which too few operations succeeded to test anything.
+    #[serde(default)]
+    pub(crate) starved: u64,
+    /// How many operations succeeded in episodes without a violation.
+    #[serde(default)]
+    pub(crate) operations: u64,
+    /// How long the hunt took so far.
+    pub(crate) seconds: f64,
+    /// Every observation so far.
+    pub(crate) observations: Vec<ObservationCount>,
+    /// The counts for each fault and shape, such as `kill:leader`.
+    pub(crate) faults: BTreeMap<String, FaultCounts>,
+    /// The roles that nodes had, and how many nodes were hit by a fault while they had them.
+    pub(crate) roles: BTreeMap<String, u64>,
+    #[serde(default, skip_serializing_if = "CrashPoints::is_empty")]
+    pub(crate) crash_points: CrashPoints,
+    /// The faults under which each crash point is to be visited.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) crash_faults: Vec<String>,
+    /// The latest episodes that showed something new.
+    pub(crate) kept: Vec<KeptEpisode>,
+    /// The violations that were found, and the clusters that did not recover in time.
+    pub(crate) found: Vec<StoredViolation>,
+    /// The version of the target in the latest episode, if it names one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) target_version: Option<String>,
+}
+
+/// A violation that was found.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StoredViolation {
+    /// The name of its run directory.
+    pub(crate) run: String,
+    /// What was found, by name.
+    pub(crate) findings: Vec<String>,
+}
+
+/// An observation, and how rare it is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ObservationCount {
+    pub(crate) kind: ObservationKind,
+    pub(crate) name: String,
+    /// The number of the first episode that showed it.
+    pub(crate) first: u64,
+    /// How many episodes did.
+    pub(crate) episodes: u64,
+}
+
+/// In how many episodes a fault was planned, took effect, and took effect while something new was seen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FaultCounts {
+    pub(crate) planned: u64,
+    pub(crate) took: u64,
+    #[serde(rename = "paid")]
+    pub(crate) found_new: u64,
+}
+
+/// What distinguishes an episode from the others.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Schedule {
+    /// How many nodes.
+    pub(crate) nodes: usize,
+    /// How many clients.
+    pub(crate) concurrency: u32,
+    /// Operations a second.
+    pub(crate) rate: f64,
+    /// Entries from one snapshot to the next, in our own servers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) snapshot_entries: Option<u64>,
+    /// The workload, if it is not the one that all have in common.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) workload: Option<String>,
+    /// The length of the load, if it is not the one that all have in common.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) time_limit_ms: Option<u64>,
+    /// The size of values, if it is not the one that all have in common.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) value_size: Option<ValueSize>,
+    pub(crate) faults: Vec<PlannedFault>,
+}
+
+/// An episode that showed something new.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct KeptEpisode {
+    /// The number of its episode.
+    pub(crate) episode: u64,
+    /// The name of its run directory, while that is there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) run: Option<String>,
+    /// The observations that it showed first, as indexes into `observations`.
+    pub(crate) new: Vec<usize>,
+    /// Only older versions, which mutated schedules, set this.
+    pub(crate) changed: u64,
+    /// The share of the time in which clients got answers, from 0 to 1.
+    pub(crate) answered: f64,
+    pub(crate) schedule: Schedule,
+}
+
+/// The result of an episode.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct EpisodeResult {
+    pub(crate) observations: BTreeSet<Observation>,
+    /// How many operations succeeded, and whether that is too few for the workload.
+    pub(crate) operations: u64,
+    pub(crate) is_starved: bool,
+    /// The ids of the faults that took effect.
+    pub(crate) took: BTreeSet<u64>,
+    /// The share of the time in which clients got answers, from 0 to 1.
+    pub(crate) answered: f64,
+    /// The roles that nodes had, and how many nodes were hit while they had them.
+    pub(crate) roles: BTreeMap<String, u64>,
+}
+
+/// The name of a fault in a shape.
+pub(crate) fn named(fault: &str, shape: &str) -> String {
+    format!("{fault}:{shape}")
+}
+
+impl Corpus {
+    pub(crate) fn new(command: Vec<String>, varied: BTreeSet<String>) -> Corpus {
+        Corpus {
+            format: FORMAT,
+            command,
+            varied,
+            ..Corpus::default()
+        }
+    }
+
+    /// Reads a `corpus.json`.
+    ///
+    /// # Errors
+    /// When it is malformed, or of another format.
+    pub(crate) fn parse(text: &str) -> anyhow::Result<Corpus> {
+        #[derive(Deserialize)]
+        struct Head {
+            format: u32,
+        }
+        let head: Head = serde_json::from_str(text)?;
+        if head.format != FORMAT {
+            bail!("is of format {}, and this program reads {FORMAT}", head.format);
+        }
+        Ok(serde_json::from_str(text)?)
+    }
+
+    /// The names of the run directories to keep.
+    pub(crate) fn runs(&self) -> impl Iterator<Item = &str> {
+        let found = self.found.iter().map(|found| found.run.as_str());
+        self.kept
+            .iter()
+            .filter_map(|kept| kept.run.as_deref())
+            .chain(found)
+    }
+
+    /// Adds the result of an episode. Returns the number of new observations.
+    pub(crate) fn record(&mut self, schedule: Schedule, run: &str, result: EpisodeResult) -> usize {
+        let episode = self.episodes;
+        self.episodes += 1;
+        self.starved += u64::from(result.is_starved);
+        self.operations += result.operations;
+        let mut unseen = result.observations;
+        for known in &mut self.observations {
+            let it = Observation {
+                kind: known.kind,
+                name: known.name.clone(),
+            };
+            known.episodes += u64::from(unseen.remove(&it));
+        }
+        if self.observations.len() >= OBSERVATIONS_MAX {
+            unseen.clear();
+        }
+        let new: Vec<usize> = (self.observations.len()..).take(unseen.len()).collect();
+        let unseen = unseen
+            .into_iter()
+            .map(|Observation { kind, name }| ObservationCount {
+                kind,
+                name,
+                first: episode,
+                episodes: 1,
+            });
+        self.observations.extend(unseen);
+        for (role, hit) in result.roles {
+            *self.roles.entry(role).or_default() += hit;
+        }
+        // Each counts once, however often it is in the schedule.
+        let mut planned: BTreeMap<String, bool> = BTreeMap::new();
+        for fault in &schedule.faults {
+            *planned.entry(named(&fault.fault, &fault.shape)).or_default() |= result.took.contains(&fault.id);
+        }
+        for (name, took) in planned {
+            let tally = self.faults.entry(name).or_default();
+            tally.planned += 1;
+            tally.took += u64::from(took);
+            tally.found_new += u64::from(took && !new.is_empty());
+        }
+        let count = new.len();
+        if count > 0 {
+            self.kept.push(KeptEpisode {
+                episode,
+                run: Some(run.to_owned()),
+                new,
+                changed: 0,
+                answered: result.answered,
+                schedule,
+            });
+            self.kept.drain(..self.kept.len().saturating_sub(KEPT_MAX));
+        }
+        count
+    }
+
+    pub(crate) fn crash_point_coverage(&self) -> CrashPointCoverage {
+        CrashPointCoverage::new(&self.crash_points, self.crash_faults.clone())
+    }
+
+    /// The number of episodes that finished or broke.
+    pub(crate) fn begun(&self) -> u64 {
+        self.episodes + self.broken
+    }
+
+    /// How many observations of this kind there are.
+    pub(crate) fn count(&self, kind: ObservationKind) -> usize {
+        self.observations
+            .iter()
+            .filter(|known| known.kind == kind)
+            .count()
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::text::documented_formats::assert_documented;
+
+    pub(crate) fn schedule(faults: &[(&str, &str)]) -> Schedule {
+        let faults = (0..).zip(faults).map(|(id, (fault, shape))| PlannedFault {
+            id,
+            at_ms: 1_000 * (id + 1),
+            for_ms: 500,
+            fault: (*fault).into(),
+            shape: (*shape).into(),
+            required: false,
+            when: None,
+            seed: id,
+            settings: Default::default(),
+        });
+        Schedule {
+            nodes: 3,
+            concurrency: 10,
+            rate: 500.0,
+            snapshot_entries: None,
+            workload: None,
+            time_limit_ms: None,
+            value_size: None,
+            faults: faults.collect(),
+        }
+    }
+
+    /// The result of an episode in which these faults took effect.
+    pub(crate) fn result(seen: &[&str], took: std::ops::Range<u64>) -> EpisodeResult {
+        let observations = seen.iter().map(|name| Observation {
+            kind: ObservationKind::LogLine,
+            name: (*name).into(),
+        });
+        EpisodeResult {
+            observations: observations.collect(),
+            took: took.collect(),
+            answered: 1.0,
+            operations: 100,
+            is_starved: false,
+            roles: BTreeMap::from([("leader".into(), 1), ("follower".into(), 0)]),
+        }
+    }
+
+    pub(crate) fn corpus() -> Corpus {
+        Corpus::new(vec!["run".into(), "raft".into()], BTreeSet::from(["rate".into()]))
+    }
+
+    #[test]
+    fn only_what_is_new_is_kept() {
+        let mut corpus = corpus();
+        let kill = schedule(&[("kill", "leader"), ("kill", "leader"), ("pause", "one")]);
+        assert_eq!(
+            corpus.record(kill.clone(), "a", result(&["starts", "votes"], 1..2)),
+            2
+        );
+        assert_eq!(corpus.record(kill.clone(), "b", result(&["starts"], 0..3)), 0);
+        assert_eq!(corpus.record(kill, "c", result(&["starts", "splits"], 0..3)), 1);
+        assert_eq!(corpus.runs().collect::<Vec<_>>(), ["a", "c"]);
+        let tally = |planned, took, found_new| FaultCounts {
+            planned,
+            took,
+            found_new,
+        };
+        assert_eq!(corpus.faults["kill:leader"], tally(3, 3, 2));
+        assert_eq!(corpus.faults["pause:one"], tally(3, 2, 1));
+        assert_eq!((corpus.roles["leader"], corpus.roles["follower"]), (3, 0));
+    }
+
+    #[test]
+    fn a_long_hunt_keeps_only_so_much() {
+        let mut corpus = corpus();
+        for episode in 0..KEPT_MAX + 5 {
+            let seen = format!("line {episode}");
+            corpus.record(schedule(&[]), &episode.to_string(), result(&[&seen], 0..0));
+        }
+        assert_eq!(corpus.kept.len(), KEPT_MAX);
+        assert_eq!(
+            (corpus.runs().count(), corpus.runs().next()),
+            (KEPT_MAX, Some("5"))
+        );
+        assert_eq!(corpus.observations.len(), KEPT_MAX + 5);
+    }
+
+    #[test]
+    fn what_is_stored_is_documented_and_read_back() {
+        let mut corpus = corpus();
+        corpus.record(schedule(&[("kill", "leader")]), "a", result(&["starts"], 0..1));
+        corpus.found.push(StoredViolation {
+            run: "b".into(),
+            findings: vec!["stale read".into()],
+        });
+        let text = serde_json::to_string(&corpus).unwrap();
+        assert_documented("corpus.json", &serde_json::from_str(&text).unwrap());
+        assert_eq!(Corpus::parse(&text).unwrap(), corpus);
+        let refused = |text: &str| Corpus::parse(text).unwrap_err().to_string();
+        assert!(refused(&text.replace("\"format\":1", "\"format\":7")).contains("is of format 7"));
+        assert!(refused(&text[..text.len() / 2]).contains("line 1"));
+    }
+
+    /// A file that version 0.1.0 wrote.
+    #[test]
+    fn stored_hunts_can_be_resumed() {
+        let stored = Corpus::parse(include_str!("stored/corpus.json")).unwrap();
+        assert!(stored.episodes > 0 && !stored.kept.is_empty());
+    }
+}

@@ -1,0 +1,156 @@
+//! Builds the pages of `serve`, `matrix` and `calibrate`. Every value is escaped unless it is [`Html`] already, so text
+//! from a run can't become markup by oversight.
+
+use std::fmt::Display;
+
+use partita_checker::Verdict;
+use partita_reports::markup;
+
+/// The style sheet, for dark and light. Verdicts differ in more than colour. On a phone each row of a table of `cards` is a block,
+/// and a table of `pairs` has two columns below the name of each row.
+pub(crate) const STYLE: &str = "
+:root { color-scheme: light dark }
+body { font: 15px/1.5 system-ui, sans-serif; margin: 2rem auto; max-width: 90rem; padding: 0 1rem }
+table { border-collapse: collapse } th, td { padding: .3rem .6rem; text-align: left; vertical-align: top }
+tr { border-bottom: 1px solid #8884 } th[scope=row] { font-weight: normal }
+.number { text-align: right; font-variant-numeric: tabular-nums; white-space: nowrap }
+.dim { opacity: .75 } .wide { overflow-x: auto } h1, code { overflow-wrap: anywhere }
+.cell { min-width: 6rem; text-align: center; border: 1px solid #8886 }
+.mark { border: 1px solid; border-radius: .3rem; padding: 0 .3rem; white-space: nowrap }
+.valid { color: #0072b2 } .invalid, .harness-failure { color: #c44900; font-weight: bold }
+@media (prefers-color-scheme: dark) { .valid { color: #56b4e9 } .invalid, .harness-failure { color: #ff8a3d } }
+@media (max-width: 40rem) {
+  body { margin: 1rem auto } h1 { font-size: 1.5rem }
+  .cards, .cards tbody, .pairs, .pairs thead, .pairs tbody { display: block }
+  .cards thead { display: none } .cards td, .cards th { padding: 0; text-align: left }
+  .cards tr { display: flex; flex-wrap: wrap; gap: .2rem .8rem; padding: .6rem 0 }
+  .cards th[scope=row] { order: -1 } .cards th[scope=row], .cards .text { flex-basis: 100%; overflow-wrap: anywhere }
+  .cards td:empty { display: none }
+  .cards [data-name]::before { content: attr(data-name) \" \"; opacity: .75 }
+  .pairs tr { display: grid; grid-template-columns: 1fr 1fr } .pairs td, .pairs th { overflow-wrap: anywhere }
+  .pairs th[scope=row] { grid-column: 1 / -1; padding-bottom: 0; opacity: .75 } .pairs thead td { display: none }
+  svg { max-width: 100% }
+}
+form { display: flex; flex-wrap: wrap; gap: .5rem; align-items: end; margin-top: 1rem } label { display: grid; font-size: .85rem }
+";
+
+/// Markup that is safe to put into a page. Make it with [`html!`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Html(pub(crate) String);
+
+/// A value that can be put into a page.
+pub(crate) trait Escape {
+    fn escape(&self) -> String;
+}
+
+impl<T: Display> Escape for T {
+    fn escape(&self) -> String {
+        markup::escape(&self.to_string())
+    }
+}
+
+impl Escape for Html {
+    fn escape(&self) -> String {
+        self.0.clone()
+    }
+}
+
+impl FromIterator<Html> for Html {
+    fn from_iter<T: IntoIterator<Item = Html>>(parts: T) -> Html {
+        Html(parts.into_iter().map(|part| part.0).collect())
+    }
+}
+
+/// Like `format!`, but escapes each value. `concat!` keeps the template from capturing a variable unescaped.
+macro_rules! html {
+    ($template:literal $(, $value:expr)* $(,)?) => {
+        $crate::text::html_builder::Html(std::fmt::format(format_args!(concat!($template) $(, $crate::text::html_builder::Escape::escape(&$value))*)))
+    };
+}
+
+/// A row of a [`table`].
+macro_rules! cells {
+    ($($value:expr),* $(,)?) => {
+        [$($crate::text::html_builder::html!("{}", $value)),*]
+    };
+}
+pub(crate) use {cells, html};
+
+/// A whole page. It can have no script.
+pub(crate) fn page(title: &str, body: &Html) -> String {
+    let allowed = "style-src 'unsafe-inline'; form-action 'self'";
+    markup::page(&format!("Partita: {title}"), allowed, STYLE, &body.0)
+}
+
+/// A column with its heading. The kind decides how it looks on a phone, where each row is a block.
+#[derive(Clone, Copy)]
+pub(crate) enum Column {
+    /// Names the row.
+    Name(&'static str),
+    Short(&'static str),
+    /// Takes a line of its own.
+    Long(&'static str),
+    /// Repeats its heading.
+    Labeled(&'static str),
+    /// Repeats its heading, and is aligned to the right.
+    Number(&'static str),
+}
+
+/// A table with a heading for each column.
+pub(crate) fn table<const N: usize>(columns: [Column; N], rows: impl Iterator<Item = [Html; N]>) -> Html {
+    use Column::{Labeled, Long, Name, Number, Short};
+    let heading = |column| match column {
+        Number(name) => html!(r#"<th scope="col" class="number">{}"#, name),
+        Name(name) | Short(name) | Long(name) | Labeled(name) => html!(r#"<th scope="col">{}"#, name),
+    };
+    let cell = |(column, cell): (Column, Html)| match column {
+        Name(_) => html!(r#"<th scope="row">{}"#, cell),
+        Short(_) => html!("<td>{}", cell),
+        Long(_) => html!(r#"<td class="text">{}"#, cell),
+        Labeled(name) => html!(r#"<td data-name="{}">{}"#, name, cell),
+        Number(name) => html!(r#"<td class="number" data-name="{}">{}"#, name, cell),
+    };
+    let row = |cells| {
+        html!(
+            "<tr>{}\n",
+            Html::from_iter(columns.into_iter().zip(cells).map(cell))
+        )
+    };
+    html!(
+        "<div class=\"wide\"><table class=\"cards\"><thead><tr>{}</thead>\n{}</table></div>\n",
+        Html::from_iter(columns.map(heading)),
+        Html::from_iter(rows.map(row))
+    )
+}
+
+/// A verdict, with its sign.
+pub(crate) fn mark(verdict: Verdict) -> Html {
+    let sign = match verdict {
+        Verdict::Valid => '✓',
+        Verdict::Invalid => '✗',
+        Verdict::Unknown => '?',
+        Verdict::NotExercised => '○',
+        Verdict::HarnessFailure => '!',
+    };
+    let class = verdict.to_string().replace(' ', "-");
+    html!(r#"<span class="mark {}">{} {}</span>"#, class, sign, verdict)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_is_escaped_once_and_markup_never() {
+        let bold = html!("<b>{}</b>", "<i>&\"");
+        let table = table(
+            [Column::Name("<"), Column::Short("")],
+            [cells![bold, "'"]].into_iter(),
+        );
+        assert!(table.0.contains(r#"<th scope="col">&lt;<th"#), "{table:?}");
+        assert!(
+            table.0.contains("<b>&lt;i&gt;&amp;&quot;</b><td>&apos;"),
+            "{table:?}"
+        );
+    }
+}

@@ -1,0 +1,11 @@
+//! Text for people: what is printed, the pages that are served, and durations and sizes.
+//!
+//! - [`console`]: all terminal output passes through it, and is made safe there.
+//! - [`html_builder`]: pages in which every value is escaped.
+//! - [`units`]: durations and sizes, read and written.
+
+pub(crate) mod console;
+#[cfg(test)]
+pub(crate) mod documented_formats;
+pub(crate) mod html_builder;
+pub(crate) mod units;
