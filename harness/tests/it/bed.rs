@@ -77,9 +77,11 @@ impl Bed {
     }
 
     /// Whether a run shows an anomaly, with one of a few seeds.
+    #[track_caller]
     pub(crate) fn finds(&self, line: &str) -> bool {
         let line = |seed| format!("{line} --json --on-violation stop --seed {seed}");
-        (1..=4).any(|seed| crate::defects::reports_an_anomaly(&self.partita(&line(seed)).output().unwrap()))
+        partita_skip::tries(4)
+            .any(|seed| crate::defects::reports_an_anomaly(&self.partita(&line(seed)).output().unwrap()))
     }
 
     /// Starts a run in which these faults begin one after the other and never end, and waits until all have taken effect.

@@ -2,9 +2,10 @@
 //!
 //! Only a result that more operations can change is repeated. A false alarm, a usage error or a failure of the harness fails the
 //! test at once. A verdict that never comes fails it when the wait limit has passed.
+//!
+//! A repeat could hide that bugs have become harder to find. So each is listed, and `.ci/run` fails if there are more than a few.
 
 use std::ffi::OsString;
-use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -15,12 +16,6 @@ use crate::support::{json, partita, printed};
 pub(crate) fn until_enough<T>(mut attempt: impl FnMut(u32) -> Result<T, String>) -> T {
     let mut last = String::new();
     for factor in partita_skip::doubling_factors() {
-        if factor > 1 {
-            // Past the test runner's capture: a test that needs this on an idle machine should be noticed.
-            let thread = std::thread::current();
-            let test = thread.name().unwrap_or("a test");
-            let _ = writeln!(std::io::stderr(), "REPEATED {test}: {factor} times as long");
-        }
         match attempt(factor) {
             Ok(result) => return result,
             Err(too_little) => last = too_little,
@@ -109,6 +104,7 @@ pub(crate) fn run_for(expected: i32, runs: &Path, arguments: &[&str]) -> Output 
         .output_for(expected)
 }
 
+/// `.ci/run` looks for the repeats of this test, to be sure that it would see those of others.
 #[test]
 fn only_an_inconclusive_run_is_repeated() {
     for (first, expected, last) in [

@@ -11,7 +11,7 @@ use crate::longer_runs::run_for;
 use crate::support::{assert_run_documented, json, partita, printed, processes_with, run, turn, until_fault};
 
 /// Runs tried before a bug counts as not seen: chance decides what a fault meets.
-const TRIES: u64 = 3;
+const TRIES: u32 = 3;
 /// A run with this time limit must be stopped well before it.
 const LIMIT: &str = "120s";
 const ENDED_BY_MS: u64 = 100_000;
@@ -19,7 +19,7 @@ const ENDED_BY_MS: u64 = 100_000;
 #[test]
 fn a_run_ends_at_its_first_violation_if_it_is_told_to() {
     let _turn = turn();
-    let stopped = (1..=TRIES).any(|seed| {
+    let stopped = partita_skip::tries(TRIES).any(|seed| {
         let runs = tempfile::tempdir().unwrap();
         let seed = seed.to_string();
         let arguments = [

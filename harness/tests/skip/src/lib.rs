@@ -1,10 +1,11 @@
-//! Keeps tests independent of the machine: skips a test when something is missing, and [limits waits](wait_limit).
+//! Keeps tests independent of the machine, and says when that has cost something: a test may skip, wait long, or try again.
 //!
-//! Rust's test runner can't skip a test at run time: one that returns early counts as passed. So the skipped tests are
-//! listed below the runner's own summary, when the process exits.
+//! Rust's test runner can't skip a test at run time, and knows nothing of a second try: both count as a plain pass. So they are
+//! listed below the runner's own summary, when the process exits, in lines that begin with `SKIPPED` and `REPEATED`. CI reads those.
 
-use std::collections::BTreeSet;
 use std::io::Write as _;
+use std::panic::Location;
+use std::path::PathBuf;
 use std::sync::{Mutex, Once};
 use std::time::{Duration, Instant};
 
@@ -29,16 +30,31 @@ pub fn beyond_wait_limit() -> Duration {
     3 * wait_limit()
 }
 
-/// 1, 2, 4 and so on, until the [`wait_limit`] has passed: factors for a time that a slow machine needs more of.
-pub fn doubling_factors() -> impl Iterator<Item = u32> {
-    let deadline = Instant::now() + wait_limit();
-    (0..16)
-        .map(|power| 1 << power)
-        .take_while(move |&factor| factor == 1 || Instant::now() < deadline)
+/// The numbers from 1 to `most`, for a test that leaves the loop once a try has worked. Each try after the first is listed.
+#[track_caller]
+pub fn tries(most: u32) -> impl Iterator<Item = u32> {
+    let place = Location::caller();
+    (1..=most).inspect(move |&number| note_try(number, place))
 }
 
-/// One line for each skipped test.
-static SKIPPED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+/// 1, 2, 4 and so on, until the [`wait_limit`] has passed: factors for a time that a slow machine needs more of. They are listed
+/// like [`tries`].
+#[track_caller]
+pub fn doubling_factors() -> impl Iterator<Item = u32> {
+    let (place, deadline) = (Location::caller(), Instant::now() + wait_limit());
+    (1..=16)
+        .take_while(move |&number| number == 1 || Instant::now() < deadline)
+        .inspect(move |&number| note_try(number, place))
+        .map(|number| 1 << (number - 1))
+}
+
+fn note_try(number: u32, place: &Location<'_>) {
+    if number > 1 {
+        let thread = std::thread::current();
+        let test = thread.name().unwrap_or("a thread of a test");
+        list(format!("REPEATED {test}: try {number} at {place}\n"));
+    }
+}
 
 /// Whether this test must return because it lacks a program that CI installs.
 ///
@@ -52,7 +68,7 @@ pub fn skip_without(what: &str, is_there: bool) -> bool {
     skip_optional(what, is_there)
 }
 
-/// Whether this test must return because it lacks something that CI may lack too, such as a feature of the kernel.
+/// Whether this test must return because it lacks something that CI does not install, such as a feature of the kernel.
 pub fn skip_optional(what: &str, is_there: bool) -> bool {
     if !is_there {
         let thread = std::thread::current();
@@ -61,8 +77,33 @@ pub fn skip_optional(what: &str, is_there: bool) -> bool {
     !is_there
 }
 
-/// Adds a test to the list.
+/// The folder that `PARTITA_CORPORA` names, with the repositories `porcupine` and `knossos`. Without them, the test is skipped.
+pub fn corpora() -> Option<PathBuf> {
+    let has_both = |folder: &PathBuf| {
+        ["porcupine/test_data", "knossos/data"]
+            .iter()
+            .all(|it| folder.join(it).is_dir())
+    };
+    let folder = std::env::var_os("PARTITA_CORPORA")
+        .map(PathBuf::from)
+        .filter(has_both);
+    skip_optional(
+        "the repositories of Porcupine and Knossos in PARTITA_CORPORA",
+        folder.is_some(),
+    );
+    folder
+}
+
+/// Lists a test as skipped.
 pub fn skip(test: &str, reason: &str) {
+    let reason = reason.lines().next().unwrap_or_default();
+    list(format!("SKIPPED {test}: {reason}\n"));
+}
+
+/// The lines of the summary.
+static LISTED: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+fn list(line: String) {
     static REGISTER: Once = Once::new();
     #[expect(unsafe_code, reason = "the test runner has no hook at its end")]
     REGISTER.call_once(|| {
@@ -71,18 +112,20 @@ pub fn skip(test: &str, reason: &str) {
         }
         atexit(print_summary);
     });
-    let reason = reason.lines().next().unwrap_or_default();
-    if let Ok(mut skipped) = SKIPPED.lock() {
-        skipped.insert(format!("SKIPPED {test}: {reason}\n"));
+    if let Ok(mut listed) = LISTED.lock() {
+        listed.push(line);
     }
 }
 
 extern "C" fn print_summary() {
-    let Ok(skipped) = SKIPPED.lock() else { return };
-    let lines: String = skipped.iter().map(String::as_str).collect();
-    let count = skipped.len();
+    let Ok(mut listed) = LISTED.lock() else { return };
+    listed.sort();
+    // A test may ask twice for the same tool, but each repeat counts.
+    listed.dedup_by(|line, before| line == before && line.starts_with("SKIPPED"));
+    let skipped = listed.iter().filter(|line| line.starts_with("SKIPPED")).count();
+    let (repeated, lines) = (listed.len() - skipped, listed.concat());
     let _ = writeln!(
         std::io::stdout(),
-        "test result: {count} skipped, which count as passed above:\n{lines}"
+        "test result: {skipped} skipped and {repeated} tried again, which the line above does not show:\n{lines}"
     );
 }
