@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::disks::disks_can_fail;
 use crate::longer_runs::run_for;
-use crate::support::{has_netns, json, printed, skip_optional, turn};
+use crate::support::{has_netns, json, printed, skip_optional, skip_without, turn};
 
 /// A partition that is longer than Sentinel's failure timeout and its election together.
 const LEADER_ISOLATED: &str = r#"
@@ -48,7 +48,7 @@ fn redis_can_be_tested() -> bool {
         .arg("--version")
         .output()
         .is_ok();
-    !skip_optional("Redis (apt-get install redis-server)", there)
+    !skip_without("Redis (apt-get install redis-server)", there)
         && !skip_optional("network namespaces", has_netns())
 }
 
@@ -93,7 +93,7 @@ fn redis_sentinel_is_linearizable_while_its_master_stays() {
 
 fn nats_can_be_tested() -> bool {
     let there = Path::new("/usr/sbin/nats-server").is_file();
-    !skip_optional("NATS (apt-get install nats-server)", there)
+    !skip_without("NATS (apt-get install nats-server)", there)
         && !skip_optional("network namespaces", has_netns())
 }
 
@@ -190,7 +190,7 @@ fn etcd_leased(expected: i32, runs: &Path, arguments: &[&str]) -> std::process::
 #[ignore = "second tier"]
 fn an_old_leader_of_etcd_3_4_ends_a_lease_that_the_new_one_keeps() {
     let _turn = turn();
-    if skip_optional("etcd 3.4", etcd_says("etcd Version: 3.4."))
+    if skip_without("etcd 3.4", etcd_says("etcd Version: 3.4."))
         || skip_optional("root and /dev/fuse", disks_can_fail())
     {
         return;
@@ -223,7 +223,7 @@ fn an_old_leader_of_etcd_3_4_ends_a_lease_that_the_new_one_keeps() {
 #[ignore = "second tier"]
 fn a_lease_of_etcd_stays_while_nothing_happens() {
     let _turn = turn();
-    if skip_optional("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
+    if skip_without("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
         return;
     }
     let runs = tempfile::tempdir().unwrap();
@@ -236,7 +236,7 @@ fn a_lease_of_etcd_stays_while_nothing_happens() {
 #[ignore = "second tier"]
 fn local_reads_of_etcd_may_be_stale() {
     let _turn = turn();
-    if skip_optional("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
+    if skip_without("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
         return;
     }
     let runs = tempfile::tempdir().unwrap();

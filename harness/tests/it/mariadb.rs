@@ -4,11 +4,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use crate::longer_runs::run_for;
-use crate::support::{has_netns, json, printed, skip_optional, turn};
+use crate::support::{has_netns, json, printed, skip_optional, skip_without, turn};
 
 fn can_be_tested() -> bool {
     let there = Path::new("/usr/sbin/mariadbd").is_file();
-    !skip_optional("MariaDB (apt-get install mariadb-server)", there)
+    !skip_without("MariaDB (apt-get install mariadb-server)", there)
 }
 
 #[test]

@@ -77,7 +77,7 @@ fn the_go_sample_fails_until_its_marked_bug_is_fixed() {
 
 #[test]
 fn the_node_sample_fails_until_its_marked_bug_is_fixed() {
-    if !skip_optional("node", has("node", "--version")) {
+    if !skip_without("node", has("node", "--version")) {
         check("node", "150");
     }
 }

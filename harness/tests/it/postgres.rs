@@ -8,7 +8,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::longer_runs::{LongerRuns as _, run_for};
-use crate::support::{free_port, has_netns, json, partita, printed, skip_optional, turn};
+use crate::support::{free_port, has_netns, json, partita, printed, skip_optional, skip_without, turn};
 
 /// The folder of the newest installed release's programs.
 fn programs() -> Option<PathBuf> {
@@ -18,7 +18,7 @@ fn programs() -> Option<PathBuf> {
 }
 
 fn can_be_tested() -> bool {
-    !skip_optional("PostgreSQL (apt-get install postgresql)", programs().is_some())
+    !skip_without("PostgreSQL (apt-get install postgresql)", programs().is_some())
 }
 
 fn transactions(expected: i32, runs: &Path, arguments: &[&str]) -> Output {
@@ -241,7 +241,7 @@ fn an_ordinary_role_with_a_password_is_enough_though_logins_are_slow() {
 fn patroni() -> Option<String> {
     let version = Command::new("patroni").arg("--version").output();
     let skip = !can_be_tested()
-        || skip_optional("Patroni (apt-get install patroni)", version.is_ok())
+        || skip_without("Patroni (apt-get install patroni)", version.is_ok())
         || skip_optional("network namespaces", has_netns());
     (!skip).then(|| String::from_utf8(version.unwrap().stdout).unwrap())
 }

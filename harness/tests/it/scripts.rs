@@ -6,7 +6,8 @@ use std::process::{Command, Output, Stdio};
 
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{
-    has_netns, json, partita, printed, processes_with, root, skip_optional, skip_without, turn, until,
+    has_netns, json, partita, printed, processes_with, root, skip_optional, skip_without,
+    skip_without_installation, turn, until,
 };
 
 const VALID: &str = "stock/valid.jsonl";
@@ -502,7 +503,7 @@ fn the_examples_pass_and_find_their_planted_bugs() {
             .unwrap(),
     );
     if let Some((_, install)) = tried.rsplit_once("To install it:") {
-        skip_optional(install.trim(), false);
+        skip_without_installation(install.trim(), false);
         return;
     }
     run(

@@ -4,7 +4,9 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{has_netns, json, partita, printed, root, skip_optional, turn};
+use crate::support::{
+    has_netns, json, partita, printed, root, skip_optional, skip_without_installation, turn,
+};
 
 /// What the command prints where nothing is installed.
 fn without_programs(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) {
@@ -86,7 +88,7 @@ fn verdict(expected: i32, line: &str) -> Option<(i32, String)> {
         .output_for(expected);
     let text = printed(&output);
     if let Some((_, install)) = text.rsplit_once("To install it:") {
-        skip_optional(install.trim(), false);
+        skip_without_installation(install.trim(), false);
         return None;
     }
     assert!(json(&output)["run_dir"].is_string(), "{text}");
@@ -131,7 +133,7 @@ fn the_s3_client_records_odd_answers_truly_and_takes_no_role_unasked() {
     let installed = installed.map(|folder| Path::new(&folder).join("seaweedfs/bin/python3"));
     let python = installed.filter(|it| it.exists()).unwrap_or("python3".into());
     let import = Command::new(&python).args(["-c", "import boto3"]).output();
-    if skip_optional("boto3", import.is_ok_and(|it| it.status.success())) {
+    if skip_without_installation("boto3", import.is_ok_and(|it| it.status.success())) {
         return;
     }
     let output = Command::new(python)

@@ -10,6 +10,14 @@ use tokio::net::TcpSocket;
 
 use crate::formats::assert_documented;
 
+/// Like [`skip_without`], for a system that CI installs with `micromamba`. A machine that has no `micromamba` may lack it.
+pub(crate) fn skip_without_installation(what: &str, is_there: bool) -> bool {
+    match which::which("micromamba") {
+        Ok(_) => skip_without(what, is_there),
+        Err(_) => skip_optional(what, is_there),
+    }
+}
+
 /// The root of the workspace.
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
