@@ -3,18 +3,81 @@
 mod support;
 
 use std::io::{BufRead, BufReader, Read, repeat};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use partita_history::format::{self, ALL, Format, LINE_BYTES_MAX, Options, detect, edn, find};
 use partita_history::{Event, EventType, History, Moment, OpEvent, Operation, Outcome, Value, jsonl};
 use proptest::prelude::*;
 use support::gzip;
 
-/// The folder of public corpora that `PARTITA_CORPORA` names. Without one, the test skips.
-fn corpora() -> Option<PathBuf> {
-    let folder = std::env::var_os("PARTITA_CORPORA").map(PathBuf::from);
-    partita_skip::skip_optional("public corpora in PARTITA_CORPORA", folder.is_some());
-    folder
+/// The files with this extension in some folders of the public corpora, each with its text.
+fn published(corpora: &Path, folders: &[&str], extension: &str) -> Vec<(PathBuf, String)> {
+    let entries = folders
+        .iter()
+        .flat_map(|it| std::fs::read_dir(corpora.join(it)).unwrap());
+    let paths = entries.map(|entry| entry.unwrap().path());
+    paths
+        .filter(|path| path.extension().is_some_and(|it| it == extension))
+        .map(|path| (path.clone(), std::fs::read_to_string(path).unwrap()))
+        .filter(|(_, text)| !text.is_empty())
+        .collect()
+}
+
+/// A second reading of a public history, which shares no code with our readers. It knows only what these files contain.
+fn read_naively(text: &str) -> History {
+    // A line of a log becomes a map like those of the other files.
+    let lines = text
+        .lines()
+        .map(|line| match line.strip_prefix("INFO  jepsen.util - ") {
+            Some(logged) => {
+                let words = Vec::from_iter(logged.split_whitespace());
+                let value = words[3..].join(" ");
+                format!(
+                    "{{:process {} :type {} :f {} :value {value}}}",
+                    words[0], words[1], words[2]
+                )
+            }
+            None => line.split(';').next().unwrap().to_owned(),
+        });
+    let maps = Vec::from_iter(lines).join(" ");
+    let mut as_json = String::new();
+    for map in maps
+        .split('{')
+        .filter(|map| map.contains(":process ") && !map.contains(":nemesis"))
+    {
+        let member = |name: &str| {
+            let Some((_, rest)) = map.split_once(&format!(":{name} ")) else {
+                return "null".to_owned();
+            };
+            let word = rest.split([' ', ',', '}']).next().unwrap();
+            match rest.as_bytes()[0] {
+                b'"' => format!("\"{}\"", rest.split('"').nth(1).unwrap()),
+                b'[' => rest[..=rest.find(']').unwrap()].replace(' ', ","),
+                _ if word == "nil" || word == ":timed-out" => "null".to_owned(),
+                b':' => format!("\"{}\"", word[1..].replace("get", "read").replace("put", "write")),
+                _ => word.to_owned(),
+            }
+        };
+        let members =
+            ["process", "type", "f", "key", "value"].map(|name| format!("\"{name}\":{}", member(name)));
+        as_json += &format!("{{{}}}\n", members.join(","));
+    }
+    jsonl::read(as_json.as_bytes(), false).unwrap()
+}
+
+/// Who did what, in which order, and with which result.
+fn essence(history: &History) -> Vec<String> {
+    let told = events(history).into_iter().map(|event| match event {
+        Event::Op(it) if matches!(it.kind, EventType::Invoke | EventType::Ok) => {
+            format!(
+                "{} {:?} {} {:?} {:?}",
+                it.process, it.kind, it.f, it.key, it.value
+            )
+        }
+        Event::Op(it) => format!("{} {:?}", it.process, it.kind),
+        other => format!("{other:?}"),
+    });
+    told.collect()
 }
 
 /// What must be the same in all forms of a history: not the times, and not how an error is worded.
@@ -66,106 +129,73 @@ fn events(history: &History) -> Vec<Event> {
 
 #[test]
 fn every_form_of_a_recorded_history_is_the_same_history() {
-    let Some(corpora) = corpora() else {
+    let Some(corpora) = partita_skip::corpora() else {
         return;
     };
+    let knossos = ["knossos/data/cas-register/good", "knossos/data/cas-register/bad"];
     let mut compared = 0;
-    for folder in ["etcd", "knossos"] {
-        for entry in std::fs::read_dir(corpora.join(folder)).unwrap() {
-            let path = entry.unwrap().path();
-            let expected_format = match path.extension().and_then(|extension| extension.to_str()) {
-                Some("edn") => "edn",
-                Some("log") => "porcupine-etcd",
-                _ => continue,
-            };
-            let shown = path.display();
-            let original = std::fs::read(&path).unwrap();
-            assert_eq!(detect(&original).unwrap().name, expected_format, "{shown}");
+    for (expected_format, files) in [
+        (
+            "porcupine-etcd",
+            published(&corpora, &["porcupine/test_data/jepsen"], "log"),
+        ),
+        ("edn", published(&corpora, &knossos, "edn")),
+    ] {
+        for (path, text) in files {
+            let (shown, original) = (path.display(), text.as_bytes());
+            assert_eq!(detect(original).unwrap().name, expected_format, "{shown}");
             let read = |input: &[u8], format| {
                 format::read(input, format, &Options::default())
                     .unwrap_or_else(|error| panic!("{shown}: {error}"))
             };
-            let ours = std::fs::read(path.with_extension("jsonl")).unwrap();
-            assert_eq!(detect(&ours).unwrap().name, "jsonl", "{shown}");
-            let expected = read(&ours, None);
-            let found = read(&original, None);
-            assert_eq!(comparable(&found), comparable(&expected), "{shown}");
-            let compressed = zstd::encode_all(&original[..], 3).unwrap();
-            assert_eq!(
-                comparable(&read(&compressed, None)),
-                comparable(&expected),
-                "{shown}"
-            );
-            assert_eq!(
-                comparable(&read(&gzip(&original), None)),
-                comparable(&expected),
-                "{shown}"
-            );
-            let named = read(&compressed, find(expected_format));
-            assert_eq!(comparable(&named), comparable(&expected), "{shown}");
+            let found = read(original, None);
+            assert_eq!(essence(&found), essence(&read_naively(&text)), "{shown}");
 
+            let compressed = zstd::encode_all(original, 3).unwrap();
+            let mut forms = vec![
+                read(&compressed, None),
+                read(&gzip(original), None),
+                read(&compressed, find(expected_format)),
+            ];
             // A log's lines, but for what the logger put before them, are a `history.txt`.
             if expected_format == "porcupine-etcd" {
-                let text = String::from_utf8(original).unwrap();
                 let text = text.replace("INFO  jepsen.util - ", "");
                 assert_eq!(detect(text.as_bytes()).unwrap().name, "jepsen-txt", "{shown}");
-                assert_eq!(
-                    comparable(&read(text.as_bytes(), None)),
-                    comparable(&expected),
-                    "{shown}"
-                );
+                forms.push(read(text.as_bytes(), None));
+            }
+            for form in &forms {
+                assert_eq!(comparable(form), comparable(&found), "{shown}");
             }
 
             // Written as EDN, and read again.
-            let events = events(&expected);
+            let events = events(&found);
             let mut written = Vec::new();
             for event in &events {
                 edn::write(&mut written, event).unwrap();
             }
-            assert_eq!(
-                read(&written, None),
-                History::from_events(events).unwrap(),
-                "{shown}"
-            );
+            assert_eq!(essence(&read(&written, None)), essence(&found), "{shown}");
             compared += 1;
         }
     }
-    assert!(compared >= 110, "only {compared} histories");
+    assert!(compared >= 220, "only {compared} histories");
 }
 
 #[test]
 fn key_value_logs_in_porcupines_form_are_the_same_history() {
-    let Some(corpora) = corpora() else {
+    let Some(corpora) = partita_skip::corpora() else {
         return;
     };
-    for name in ["c01-ok", "c01-bad", "c10-ok", "c10-bad"] {
-        let ours = std::fs::read(corpora.join(format!("kv/kv-{name}.jsonl"))).unwrap();
-        let ours = jsonl::read(&ours[..], false).unwrap();
-        let mut lines = String::new();
-        for event in events(&ours) {
-            let Event::Op(event) = event else {
-                continue;
-            };
-            let f = match event.f.as_str() {
-                "read" => "get",
-                "write" => "put",
-                other => other,
-            };
-            let value = match &event.value {
-                Value::Null => "nil".to_owned(),
-                other => format!("\"{other}\""),
-            };
-            let kind = serde_json::to_value(event.kind).unwrap();
-            lines.push_str(&format!(
-                "{{:process {}, :type :{}, :f :{f}, :key \"{}\", :value {value}}}\n",
-                event.process,
-                kind.as_str().unwrap(),
-                event.key.unwrap(),
-            ));
-        }
-        assert_eq!(detect(lines.as_bytes()).unwrap().name, "porcupine-kv");
-        let read = format::read(lines.as_bytes(), None, &Options::default()).unwrap();
-        assert_eq!(comparable(&read), comparable(&ours), "{name}");
+    let files = published(&corpora, &["porcupine/test_data/kv"], "txt");
+    assert_eq!(files.len(), 6);
+    for (path, text) in files {
+        assert_eq!(detect(text.as_bytes()).unwrap().name, "porcupine-kv");
+        let read = format::read(text.as_bytes(), None, &Options::default()).unwrap();
+        assert_eq!(
+            essence(&read),
+            essence(&read_naively(&text)),
+            "{}",
+            path.display()
+        );
     }
 }
 

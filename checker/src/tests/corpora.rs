@@ -9,18 +9,13 @@ use crate::specification::{FailMeaning, Model, NilReads, Options};
 use crate::verdict::Verdict;
 use crate::{check_with_witness, verify};
 
-/// Each in two forms: `.edn` and `.jsonl`.
-const NOTHING_DONE: [&str; 2] = [
-    "knossos/cas-register-good-mongodb-v0-ack-rollback-",
-    "knossos/cas-register-good-mongodb-v0-ack-rollback-10",
+/// Knossos calls these good. No operation in them succeeded, so we say that they test nothing.
+const NOTHING_DONE: [&str; 4] = [
+    "mongodb-v0-ack-rollback-.edn",
+    "mongodb-v0-ack-rollback-9.edn",
+    "mongodb-v0-ack-rollback-10.edn",
+    "mongodb-v0-ack-rollback-11.edn",
 ];
-
-/// The folder of public corpora that `PARTITA_CORPORA` names. Without one, the test skips.
-fn corpora() -> Option<PathBuf> {
-    let folder = std::env::var_os("PARTITA_CORPORA").map(PathBuf::from);
-    partita_skip::skip_optional("public corpora in PARTITA_CORPORA", folder.is_some());
-    folder
-}
 
 fn read(path: &Path) -> History {
     let file = fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
@@ -39,48 +34,57 @@ fn judge(path: &Path, model: &Model, options: &Options) -> Verdict {
     analysis.verdict
 }
 
-/// The options of a line of `verdicts.tsv`.
-fn parse(line: &str) -> (&'static Model, Options) {
-    let words: Vec<&str> = line.split_whitespace().collect();
-    let mut options = Options::default();
-    let mut model = None;
-    for pair in words.chunks(2) {
-        match pair {
-            ["--model", name] => model = Model::by_name(name),
-            ["--initial", value] => options.initial = value.parse::<i64>().unwrap().into(),
-            ["--fail", "observed"] => options.fail = FailMeaning::Observed,
-            ["--fail", "dropped"] => options.fail = FailMeaning::Dropped,
-            ["--nil-reads", "any"] => options.nil_reads = NilReads::Any,
-            other => panic!("unknown option {other:?}"),
-        }
-    }
-    (model.expect("a model"), options)
-}
-
 #[test]
 fn the_public_corpora_get_their_verdicts() {
-    let Some(corpora) = corpora() else {
+    let Some(corpora) = partita_skip::corpora() else {
         return;
     };
-    let verdicts = fs::read_to_string(corpora.join("verdicts.tsv")).unwrap();
     let mut judged = 0;
-    for line in verdicts.lines().filter(|line| !line.starts_with('#')) {
-        let [file, options, verdict] = line.split('\t').collect::<Vec<_>>()[..] else {
-            panic!("not three columns: {line}");
+    let mut expect = |file: &Path, model: &str, options: &Options, is_valid: bool| {
+        let expected = match is_valid {
+            _ if NOTHING_DONE.iter().any(|name| file.ends_with(name)) => Verdict::NotExercised,
+            true => Verdict::Valid,
+            false => Verdict::Invalid,
         };
-        let (model, options) = parse(options);
-        let found = judge(&corpora.join(file), model, &options);
-        // Two of the histories hold no client's operation at all: their publishers call that valid, we don't.
-        let (name, _form) = file.rsplit_once('.').expect("an extension");
-        let expected = if NOTHING_DONE.contains(&name) {
-            "not exercised"
-        } else {
-            verdict
-        };
-        assert_eq!(found.to_string(), expected, "{line}");
+        let found = judge(file, Model::by_name(model).unwrap(), options);
+        assert_eq!(found, expected, "{}", file.display());
         judged += 1;
+    };
+
+    // Porcupine states its verdicts in its tests. In its model, a compare-and-set that failed has seen another value.
+    let porcupine = corpora.join("porcupine");
+    let options = Options {
+        fail: FailMeaning::Observed,
+        ..Options::default()
+    };
+    let tests = fs::read_to_string(porcupine.join("porcupine_test.go")).unwrap();
+    for call in tests.split("checkJepsen(t, ").skip(1) {
+        let (number, rest) = call.split_once(", ").unwrap();
+        let file = porcupine.join(format!("test_data/jepsen/etcd_{number:0>3}.log"));
+        expect(&file, "cas-register", &options, rest.starts_with("true"));
     }
-    assert!(judged >= 280, "only {judged} histories");
+    for clients in ["01", "10", "50"] {
+        for (name, is_valid) in [("ok", true), ("bad", false)] {
+            let file = porcupine.join(format!("test_data/kv/c{clients}-{name}.txt"));
+            expect(&file, "kv", &Options::default(), is_valid);
+        }
+    }
+
+    // Knossos sorts its histories into folders. Its register begins at 0, and a read of nil fits every value.
+    let options = Options {
+        fail: FailMeaning::Dropped,
+        initial: 0_i64.into(),
+        nil_reads: NilReads::Any,
+        ..Options::default()
+    };
+    for (folder, is_valid) in [("good", true), ("bad", false)] {
+        let files = fs::read_dir(corpora.join("knossos/data/cas-register").join(folder)).unwrap();
+        let files = files.map(|entry| entry.unwrap().path());
+        for file in files.filter(|file| file.extension().is_some_and(|it| it == "edn")) {
+            expect(&file, "cas-register", &options, is_valid);
+        }
+    }
+    assert!(judged >= 225, "only {judged} histories");
 }
 
 #[test]
