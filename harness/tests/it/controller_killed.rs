@@ -80,7 +80,9 @@ fn schedule() -> String {
 }
 
 /// The controller proper, where the process that was started only waits for it.
-fn inner(outer: u32) -> Option<i32> {
+fn inner(outer: u32, runs: &Path) -> Option<i32> {
+    // Before the run has a directory, the child may be one that only tries out a namespace. Killing that would not end the run.
+    runs.join("latest").symlink_metadata().ok()?;
     let children = std::fs::read_to_string(format!("/proc/{outer}/task/{outer}/children")).ok()?;
     children.split_whitespace().next()?.parse().ok()
 }
@@ -138,7 +140,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
         // This sleep picks the random moment of the kill.
         std::thread::sleep(Duration::from_millis(after_ms));
         let controller = child.id();
-        match inner(controller).filter(|_| next(&mut state).is_multiple_of(2)) {
+        match inner(controller, &directory).filter(|_| next(&mut state).is_multiple_of(2)) {
             Some(inner) => {
                 let _ = nix::sys::signal::kill(
                     nix::unistd::Pid::from_raw(inner),
