@@ -11,6 +11,7 @@ use crate::support::{partita, root};
 /// Every crate, its folder, and the crates of ours that it may use. The harness may use all.
 const CRATES: &[(&str, &str, &[&str])] = &[
     ("partita-skip", "harness/tests/skip", &[]),
+    ("own-store", "harness/examples/own-store", &["partita"]),
     ("partita-history", "checker/history", &[]),
     (
         "partita-checker",

@@ -1,5 +1,6 @@
-//! The store under faults. Both tests run at the same time.
+//! The store under faults. The tests run at the same time.
 
+use std::process::Command;
 use std::time::Duration;
 
 use own_store::OwnStore;
@@ -27,4 +28,17 @@ fn reads_from_a_cache_may_be_old() {
         .option("reads", "local")
         .run();
     assert!(run.is_invalid(), "{run}");
+}
+
+#[test]
+fn the_program_is_a_whole_partita() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_own-store"));
+    command.args("run raft --nodes 3 --nemesis none --time-limit 10s".split(' '));
+    let folder = env!("CARGO_TARGET_TMPDIR");
+    let output = command
+        .current_dir(folder)
+        .env("XDG_STATE_HOME", folder)
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
 }
