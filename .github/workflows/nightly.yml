@@ -244,6 +244,34 @@ jobs:
             target/release/partita simulate "${search[@]}" --time-limit 5m --until-found --quiet
           done
 
+  # The tests that need more than `.ci/run` installs: other machines, Docker, Kubernetes, and other people's histories.
+  tests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+          repository: anishathalye/porcupine
+          ref: 55508eb201b314c218d7e8412c3ea4b9499a5f53
+          path: target/corpora/porcupine
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+          repository: jepsen-io/knossos
+          ref: 9b2c79e93c601fff49d7886963cc4fd7b61b728d
+          path: target/corpora/knossos
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
+      - run: PARTITA_CORPORA=$PWD/target/corpora ci/nightly-tests
+
   # The checker against an exhaustive one, with far more random histories than its normal tests have.
   checker:
     runs-on: ubuntu-24.04

@@ -1,0 +1,64 @@
+# What `.ci/run`, `ci/quick` and `ci/nightly-tests` share: steps that are timed, and that may run beside each other.
+
+logs=$(mktemp -d)
+background=()
+
+# Runs a command, and notes its result and its times for the summary. A failure ends the steps of this shell.
+step() {
+    printf '\n== %s\n' "$*"
+    local TIMEFORMAT="%0R %0U %0S" status real user system
+    # Within `if` or `||`, a function would go on after an error.
+    set +e
+    { time (set -e; "$@" 2>&1 | tee -a "$logs/$BASHPID.log"); } 2>"$logs/$BASHPID.time"
+    status=$?
+    set -e
+    read -r real user system <"$logs/$BASHPID.time"
+    printf '%-6s %5d %5d  %s\n' "$([ $status = 0 ] && echo ok || echo FAILED)" "$real" $((user + system)) "$*" >>"$logs/summary"
+    return $status
+}
+
+# Runs a command in the background, in a process group of its own. What it prints is shown by `wait_for_steps`.
+beside() {
+    set -m
+    "$@" </dev/null >"$logs/beside-${#background[@]}" 2>&1 &
+    background+=($!)
+    set +m
+}
+
+# Runs a command with only the processor time that nothing else wants.
+when_idle() {
+    chrt --idle --pid 0 $BASHPID || renice -n 19 -p $BASHPID
+    "$@"
+}
+
+wait_for_steps() {
+    local at status=0
+    for at in "${!background[@]}"; do
+        wait "${background[at]}" || status=1
+        cat "$logs/beside-$at"
+    done
+    background=()
+    return $status
+}
+
+# The lines of all steps so far that begin with this word: SKIPPED or REPEATED.
+listed() { cat "$logs"/*.log | grep "^$1 " | sort || true; }
+
+repeats_on_purpose=longer_runs::only_an_inconclusive_run_is_repeated
+repeats() { listed REPEATED | grep -v "$repeats_on_purpose" || true; }
+
+summary() {
+    local group
+    for group in "${background[@]}"; do kill -- "-$group" 2>/dev/null || true; done
+    # If the step that failed was one in the background, its output has not been shown yet.
+    for group in "${!background[@]}"; do cat "$logs/beside-$group"; done
+    printf '\n== Tests that skipped\n'
+    listed SKIPPED | grep . || echo none
+    printf '\n== Tests that tried again\n'
+    repeats | grep . || echo none
+    printf '\n== Steps, with their seconds on the clock and on the processors\n'
+    cat "$logs/summary"
+    printf '%12d        in all\n' $SECONDS
+    rm -r "$logs"
+}
+trap summary EXIT
