@@ -24,7 +24,6 @@
 //! for those who know that. So it is asked whether the operations that were [left out](left_out) could explain it, and if so, a
 //! larger one is [narrowed](narrow) down instead. That is also how a script's counterexample loses changes.
 
-pub(crate) mod delta_debug;
 mod left_out;
 mod narrow;
 mod still_fails;

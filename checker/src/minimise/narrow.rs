@@ -5,10 +5,10 @@
 
 use std::cell::Cell;
 
+use partita_delta_debug::shrink;
 use partita_history::OpId;
 use rustc_hash::FxHashMap;
 
-use super::delta_debug::reduce;
 use super::left_out::{INITIAL, LeftOut, Unanswered};
 use super::still_fails::Probe;
 use crate::specification::EXTERNAL;
@@ -55,7 +55,7 @@ pub(super) fn narrowed(
     order = narrowing.without_early_loops(order, &states);
     loop {
         let before = order.len();
-        order = reduce(order, || left_out.is_spent(), |kept| narrowing.is_enough(kept));
+        order = shrink(order, || left_out.is_spent(), |kept| narrowing.is_enough(kept));
         order = narrowing.without_loops(order);
         if order.len() == before {
             let is_minimal = narrowing.answered_all.get() && !left_out.is_spent();

@@ -2,7 +2,8 @@
 
 use std::cell::Cell;
 
-use super::delta_debug::reduce;
+use partita_delta_debug::shrink;
+
 use crate::engine::Object;
 use crate::monitor::MonitorResult;
 use crate::search::{Budget, SearchResult, Strategy};
@@ -52,7 +53,7 @@ impl<'a> Probe<'a> {
 
     /// Leaves out as many `units` as the violation allows. `with` makes the entries that go with the units that are kept.
     pub(super) fn reduce<U: Copy>(&self, units: Vec<U>, with: impl Fn(&[U]) -> Vec<Entry>) -> Vec<Entry> {
-        with(&reduce(units, || self.is_spent(), |kept| self.fails(&with(kept))))
+        with(&shrink(units, || self.is_spent(), |kept| self.fails(&with(kept))))
     }
 
     /// Whether some entries certainly have a linearization.

@@ -3,12 +3,12 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use partita_delta_debug::shrink;
 use partita_history::{OpId, Value, counted};
 
 use super::search::{Found, Keeps, search, search_to_the_end};
 use super::unique_registers::with_sources;
 use super::{Objects, Op, grow_only_pruning, unique_registers};
-use crate::minimise::delta_debug::reduce;
 use crate::prose::{Clock, client, client_via, list_first, sentence};
 use crate::search::Budget;
 use crate::verdict::{Anomaly, Edge, EdgeKind, Partial, Step, Stuck};
@@ -66,7 +66,7 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
     let only = |ops: &[Op], keep: &dyn Fn(&Op) -> bool| ops.iter().copied().filter(keep).collect::<Vec<_>>();
     let keys: BTreeSet<usize> = core.iter().map(|op| op.key).collect();
     let on = |keys: &[usize]| only(&core, &|op| keys.binary_search(&op.key).is_ok());
-    core = on(&reduce(keys.into_iter().collect(), is_spent, |keys| {
+    core = on(&shrink(keys.into_iter().collect(), is_spent, |keys| {
         fails(&on(keys))
     }));
     for are_observers in [true, false] {
@@ -79,7 +79,7 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
             })
         };
         let candidates = core.iter().filter(|op| is_candidate(op)).map(|op| op.invoked);
-        core = with(&reduce(candidates.collect(), is_spent, |kept| {
+        core = with(&shrink(candidates.collect(), is_spent, |kept| {
             is_alike(&with(kept))
         }));
     }
@@ -106,7 +106,7 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
     let mut bound: Vec<u32> = core.iter().map(|op| op.invoked).collect();
     if !is_short && !is_impossible {
         work.set(work.get().min(WORK_MAX / 2));
-        bound = reduce(bound, is_spent, |bound| fails(&with_free(bound)));
+        bound = shrink(bound, is_spent, |bound| fails(&with_free(bound)));
     }
     let listed = only(&core, &|op| {
         objects.is_observer(op) || bound.binary_search(&op.invoked).is_ok()

@@ -11,11 +11,12 @@ use crate::support::{partita, root};
 /// Every crate, its folder, and the crates of ours that it may use. The harness may use all.
 const CRATES: &[(&str, &str, &[&str])] = &[
     ("partita-skip", "harness/tests/skip", &[]),
+    ("partita-delta-debug", "checker/delta-debug", &[]),
     ("partita-history", "checker/history", &[]),
     (
         "partita-checker",
         "checker",
-        &["partita-history", "partita-transactions"],
+        &["partita-delta-debug", "partita-history", "partita-transactions"],
     ),
     (
         "partita-transactions",
@@ -30,7 +31,11 @@ const CRATES: &[(&str, &str, &[&str])] = &[
     ),
     ("partita-protocols", "servers/protocols", &[]),
     ("partita-replica", "servers/replica", &["partita-protocols"]),
-    ("partita-simulator", "servers/simulator", &["partita-protocols"]),
+    (
+        "partita-simulator",
+        "servers/simulator",
+        &["partita-delta-debug", "partita-protocols"],
+    ),
     (
         "partita-nemesis",
         "nemesis",
@@ -56,6 +61,7 @@ const CRATES: &[(&str, &str, &[&str])] = &[
 
 /// Crates without async runtime, operating system, clock, or randomness of their own.
 const PURE: &[&str] = &[
+    "partita-delta-debug",
     "partita-history",
     "partita-generator",
     "partita-workloads",

@@ -3,6 +3,8 @@
 //! Removing anything from a run changes all later random draws, so a smaller run may fail only with another seed. Each
 //! candidate is therefore tried with several. The result is small, not minimal.
 
+use partita_delta_debug::Shrinker;
+
 use crate::options::Options;
 use crate::run_result::Violation;
 use crate::scenario::Scenario;
@@ -260,22 +262,15 @@ impl<E> Search<'_, E> {
         Ok(candidate != self.best && self.improves(candidate, self.seeds_tried())?)
     }
 
-    /// Removes faults or turns, in large chunks first.
-    fn leave_out<T>(&mut self, list: fn(&mut Scenario) -> &mut Vec<T>) -> Result<(), E> {
-        let mut size = list(&mut self.best).len().div_ceil(2);
-        while size > 0 {
-            let mut start = 0;
-            while start < list(&mut self.best).len() {
-                let left_out = self.try_change(|scenario| {
-                    let entries = list(scenario);
-                    let end = entries.len().min(start + size);
-                    entries.drain(start..end);
-                })?;
-                if !left_out {
-                    start += size;
-                }
+    /// Removes faults or turns, in large groups first.
+    fn leave_out<T: Clone>(&mut self, list: fn(&mut Scenario) -> &mut Vec<T>) -> Result<(), E> {
+        let mut shrinker = Shrinker::new(list(&mut self.best).clone());
+        while let Some(fewer) = shrinker.candidate(0) {
+            if self.try_change(|scenario| *list(scenario) = fewer)? {
+                shrinker.accept(0);
+            } else {
+                shrinker.reject(1);
             }
-            size /= 2;
         }
         Ok(())
     }

@@ -1,10 +1,13 @@
 //! Orders blocks so that each finds the register absent if it needs to (docs/algorithms.md, Deletes).
 //!
-//! To each other, blocks are operations on a switch, and none needs it to be on. The sweep does nothing that costs anything until
-//! the end of a block forces it, and then takes what ends first.
+//! To each other, [blocks](super::blocks) are operations on a switch between absent and present, and none needs it to be present. So
+//! deletes are what can run out: two creates need a delete between them. The sweep saves them. It uses a delete only when that delete
+//! ends, or when a block ends that needs the register absent, and then takes the delete that ends first.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
+
+use partita_delta_debug::Shrinker;
 
 use super::blocks::Block;
 use super::{NEVER, Time};
@@ -42,7 +45,7 @@ pub(super) fn sweep(blocks: &[Block]) -> Result<Vec<u32>, Stuck> {
         let (from, until) = zone.map_or((NEVER, NEVER), |zone| {
             (blocks[zone as usize].first_end, blocks[zone as usize].last_begin)
         });
-        // What ends within a zone comes before it.
+        // No other block can take effect within a zone, so a block that ends there must come before it.
         while let Some((end, block)) = due.pop_if(|&mut (end, _)| end < until) {
             if !sweep.force(block, end.min(from)) {
                 return Err(sweep.stuck(block, zone));
@@ -56,7 +59,7 @@ pub(super) fn sweep(blocks: &[Block]) -> Result<Vec<u32>, Stuck> {
     }
 }
 
-/// Blocks by their ends. Of the pending ones the first comes first.
+/// Blocks by their ends, the earliest first. Pending ones never end, and are in the order of their indices.
 type ByEnd = BinaryHeap<Reverse<(Time, u32)>>;
 
 #[derive(Default)]
@@ -64,7 +67,7 @@ struct Sweep<'a> {
     blocks: &'a [Block],
     /// The backward blocks that have not begun, the next one last.
     to_come: Vec<(Time, u32)>,
-    /// Those that have, by what they do: need and leave it absent, neither, only need it, only leave it. Some may be placed.
+    /// The backward blocks that have begun, by their kinds. Some of them may be placed already.
     reads: Vec<u32>,
     writes: Vec<u32>,
     creates: ByEnd,
@@ -91,7 +94,8 @@ impl Sweep<'_> {
             return true;
         }
         if !self.blocks[index as usize].needs_absent {
-            // The present state is lost anyway, so whatever can use it or would destroy it goes first.
+            // This block overwrites the register anyway. So a waiting create first uses its being absent, and waiting writes go
+            // first too, where they do no harm.
             if self.is_absent
                 && let Some(create) = first_open(&mut self.creates, &self.is_placed)
             {
@@ -143,8 +147,8 @@ fn first_open(heap: &mut ByEnd, is_placed: &[bool]) -> Option<u32> {
         .find(|&index| !is_placed[index as usize])
 }
 
-/// A few blocks for which all deletes together are too few, with the forward deletes that they can't pass through. Without a block
-/// that deletes nothing, an order stays one.
+/// Makes a violation small: returns a few blocks for which all deletes together are too few, and the forward deletes whose zones are
+/// in their way. Leaving out a block that deletes nothing can't cause a violation, so if the rest still fails, the whole does.
 pub(super) fn starved(blocks: &[Block], stuck: &Stuck) -> Vec<Block> {
     let placed = Vec::from_iter(stuck.order.iter().map(|&index| blocks[index as usize]));
     let mut deletes = Vec::from_iter(blocks.iter().copied().filter(Block::deletes));
@@ -163,6 +167,7 @@ pub(super) fn starved(blocks: &[Block], stuck: &Stuck) -> Vec<Block> {
         }
         kept
     };
+    // Begin with the blocks near the causes, and take in more until they fail by themselves.
     let mut reach = 4;
     let mut kept = around(reach);
     while reach < placed.len() && !fails(&kept, &meanwhile(&kept, &deletes)) {
@@ -171,24 +176,20 @@ pub(super) fn starved(blocks: &[Block], stuck: &Stuck) -> Vec<Block> {
     }
     deletes = meanwhile(&kept, &deletes);
     let mut effort = EFFORT + EFFORT_EACH * blocks.len();
-    let mut chunk = kept.len();
-    while chunk > 1 {
-        chunk = chunk.div_ceil(2);
-        let mut at = 0;
-        while at < kept.len()
-            && let Some(left) = effort.checked_sub(kept.len() + deletes.len())
-        {
-            effort = left;
-            let rest = [&kept[..at], &kept[kept.len().min(at + chunk)..]].concat();
-            match fails(&rest, &deletes) {
-                true => kept = rest,
-                false => at += chunk,
-            }
+    let mut shrinker = Shrinker::new(kept);
+    while let Some(fewer) = shrinker.candidate(0)
+        && let Some(left) = effort.checked_sub(shrinker.kept().len() + deletes.len())
+    {
+        effort = left;
+        match fails(&fewer, &deletes) {
+            true => shrinker.accept(0),
+            false => shrinker.reject(1),
         }
     }
+    let kept = shrinker.kept();
     let overlap = Overlap::new(kept.iter().map(span).collect());
     deletes.retain(|it| it.is_forward() && overlap.with(span(it)));
-    [kept, deletes].concat()
+    [kept, &deletes].concat()
 }
 
 fn fails(blocks: &[Block], deletes: &[Block]) -> bool {
@@ -203,7 +204,7 @@ fn span(block: &Block) -> (Time, Time) {
     )
 }
 
-/// The deletes in the time of these blocks, and one for all that are over before: they only leave it absent.
+/// The deletes that overlap the time of these blocks, and one earlier delete. One is enough, as more would leave the same state.
 fn meanwhile(blocks: &[Block], deletes: &[Block]) -> Vec<Block> {
     let from = blocks.iter().map(|it| span(it).0).min().unwrap_or(NEVER);
     let until = blocks.iter().map(|it| span(it).1).max().unwrap_or(NEVER);
@@ -214,7 +215,7 @@ fn meanwhile(blocks: &[Block], deletes: &[Block]) -> Vec<Block> {
     before.into_iter().chain(during).copied().collect()
 }
 
-/// Closed intervals by their beginnings, each with the last end so far.
+/// Closed intervals, sorted by their beginnings. Each end is replaced by the latest so far, so one binary search finds an overlap.
 pub(super) struct Overlap(Vec<(Time, Time)>);
 
 impl Overlap {

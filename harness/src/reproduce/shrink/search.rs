@@ -1,5 +1,6 @@
 //! The order in which a plan is made smaller: first its faults, which explain the most, then all else.
 
+use partita_delta_debug::Shrinker;
 use partita_nemesis::fault::Failpoint;
 
 use super::fewer_nodes;
@@ -105,33 +106,27 @@ impl Search<'_, '_> {
         })
     }
 
-    /// Leaves out items, larger groups first (delta debugging). `keep` leaves only some of them in a plan.
+    /// Leaves out items by delta debugging, at most `most` at a time. `keep` leaves only some of them in a plan.
     fn leave_out<T: Clone>(
         &mut self,
         what: &'static str,
-        mut items: Vec<T>,
+        items: Vec<T>,
         most: usize,
         keep: impl Fn(&mut RunRequest, Vec<T>),
     ) -> anyhow::Result<()> {
-        let mut size = items.len().min(most);
-        while size > 0 {
-            let mut start = 0;
-            while start < items.len() && !self.trials.is_over() {
-                let without = |at: usize| [&items[..at], &items[items.len().min(at + size)..]].concat();
-                let groups = (start..items.len()).step_by(size).take(GROUPS);
-                let (starts, plans): (Vec<_>, Vec<_>) = groups
-                    .filter_map(|at| Some((at, changed(self.plan(), |plan| keep(plan, without(at)))?)))
-                    .unzip();
-                match self.trials.improve(what, &plans)? {
-                    Some(position) => (items, start) = (without(starts[position]), starts[position]),
-                    None => start += GROUPS * size,
-                }
+        let mut shrinker = Shrinker::with_group_size(items, most);
+        while !shrinker.is_done() && !self.trials.is_over() {
+            // Not every candidate makes a valid plan, so each plan keeps the position of its candidate.
+            let (positions, plans): (Vec<_>, Vec<_>) = (0..GROUPS)
+                .filter_map(|position| {
+                    let fewer = shrinker.candidate(position)?;
+                    Some((position, changed(self.plan(), |plan| keep(plan, fewer))?))
+                })
+                .unzip();
+            match self.trials.improve(what, &plans)? {
+                Some(best) => shrinker.accept(positions[best]),
+                None => shrinker.reject(GROUPS),
             }
-            size = if size == 1 {
-                0
-            } else {
-                size.min(items.len()).div_ceil(2)
-            };
         }
         Ok(())
     }

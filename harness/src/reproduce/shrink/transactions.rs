@@ -3,9 +3,11 @@
 //! What a transaction read was written by others, which read something too. So when a transaction is removed, its
 //! writes are removed from all reads.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use partita_checker::Anomaly;
+use partita_delta_debug::shrink;
 use partita_history::{Event, History, OpId, Operation, Outcome, PairingError, Value};
 
 use super::build_subhistory::only_parts;
@@ -31,32 +33,18 @@ pub(crate) fn smaller(
     let touches = |operation: &Operation<'_>| parts(operation.input).any(|(_, key, _)| keys.contains(key));
     let on_keys = history.operations().enumerate().filter(|(_, it)| touches(it));
     let starts: [Vec<OpId>; 2] = [anomaly.operations.clone(), on_keys.map(|(id, _)| id).collect()];
-    let mut tries = 0;
-    let mut is_alike = |kept: &[OpId]| -> Result<bool, PairingError> {
-        tries += 1;
-        Ok(tries <= TRIES_MAX && alike(&reduced(history, kept, &keys)?.0))
+    let tries = Cell::new(0);
+    let is_alike = |kept: &[OpId]| {
+        tries.set(tries.get() + 1);
+        !kept.is_empty() && reduced(history, kept, &keys).is_ok_and(|(small, _)| alike(&small))
     };
-    for mut kept in starts {
-        kept.sort_unstable();
-        kept.dedup();
-        if !is_alike(&kept)? {
-            continue;
+    for mut start in starts {
+        start.sort_unstable();
+        start.dedup();
+        if is_alike(&start) {
+            let kept = shrink(start, || tries.get() >= TRIES_MAX, is_alike);
+            return reduced(history, &kept, &keys);
         }
-        // Half of them are left out, then a quarter, and so on.
-        let mut step = kept.len() / 2;
-        while step > 0 {
-            let mut at = 0;
-            while at < kept.len() {
-                let rest = [&kept[..at], &kept[(at + step).min(kept.len())..]].concat();
-                if !rest.is_empty() && is_alike(&rest)? {
-                    kept = rest;
-                } else {
-                    at += step;
-                }
-            }
-            step /= 2;
-        }
-        return reduced(history, &kept, &keys);
     }
     let all: Vec<OpId> = (0..history.len()).collect();
     super::build_subhistory::only(history, &all)
