@@ -221,7 +221,7 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
             )
         })?;
     let jobs = match (arguments.jobs.map(usize::from), plan.virtual_time) {
-        (None, true) => std::thread::available_parallelism().map_or(1, usize::from),
+        (None, true) => crate::os::jobs::cores(),
         (None, false) => shrink::jobs(hunt::jobs(None, &plan)?),
         (given, _) => hunt::jobs(given, &plan).map_err(Failure::Usage)?,
     };

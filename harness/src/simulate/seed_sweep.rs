@@ -2,9 +2,7 @@
 
 use std::num::NonZeroUsize;
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::thread;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use nix::sys::resource::{UsageWho, getrusage};
@@ -12,6 +10,7 @@ use partita_checker::Verdict;
 use partita_simulator::{Counts, Options, Overrides, Report, Scenario, Violation};
 
 use super::{SimulatedRun, Simulation, store_operations};
+use crate::os::jobs::{self, Job};
 use crate::text::units;
 
 /// The seeds to run, and when to stop.
@@ -41,7 +40,7 @@ pub(crate) struct Totals {
     pub(crate) wall: Duration,
 }
 
-/// Runs a seed as the job of a number. Returns whether it has failed, and its result.
+/// Runs a seed, given the number of the job and the seed. Returns whether it has failed, and its result.
 type RunSeed<'a, T> = &'a (dyn Fn(usize, u64) -> anyhow::Result<(bool, T)> + Sync);
 
 impl Sweep {
@@ -55,38 +54,20 @@ impl Sweep {
         is_cancelled: &(dyn Fn() -> bool + Sync),
         take: &mut dyn FnMut(Option<T>),
     ) -> anyhow::Result<()> {
-        let (next, end) = (&AtomicU64::new(self.seeds.start), &AtomicU64::new(self.seeds.end));
-        let (began, cores) = (
-            Instant::now(),
-            thread::available_parallelism().unwrap_or(NonZeroUsize::MIN),
-        );
-        thread::scope(|scope| {
-            let (sender, results) = channel();
-            for (job, sender) in std::iter::repeat_n(sender, self.jobs.unwrap_or(cores).get()).enumerate() {
-                scope.spawn(move || {
-                    while self.time_limit.is_none_or(|limit| began.elapsed() < limit) && !is_cancelled() {
-                        let seed = next.fetch_add(1, Ordering::Relaxed);
-                        if seed >= end.load(Ordering::Relaxed) {
-                            return;
-                        }
-                        let result = run(job, seed);
-                        if self.until_found && matches!(result, Ok((true, _))) {
-                            end.fetch_min(seed, Ordering::Relaxed);
-                        }
-                        if sender.send(result).is_err() {
-                            return;
-                        }
-                    }
-                });
+        let (began, is_found) = (Instant::now(), AtomicBool::new(false));
+        let seeds = self.seeds.clone().take_while(|_| {
+            let has_time = self.time_limit.is_none_or(|limit| began.elapsed() < limit);
+            has_time && !is_found.load(Ordering::Relaxed) && !is_cancelled()
+        });
+        let work = |seed, job: &Job<anyhow::Result<T>>| {
+            let result = run(job.number, seed);
+            if self.until_found && matches!(result, Ok((true, _))) {
+                is_found.store(true, Ordering::Relaxed);
             }
-            loop {
-                match results.recv_timeout(Duration::from_secs(1)) {
-                    Ok(result) => take(Some(result?.1)),
-                    Err(RecvTimeoutError::Timeout) => take(None),
-                    Err(RecvTimeoutError::Disconnected) => return Ok(()),
-                }
-            }
-        })
+            job.send(result.map(|(_, result)| result));
+        };
+        let count = self.jobs.map_or_else(jobs::cores, NonZeroUsize::get);
+        jobs::run(count, seeds, work, |result| result.transpose().map(&mut *take))
     }
 
     /// Simulates the seeds, each with its `options`, and calls `progress` at least once a second.

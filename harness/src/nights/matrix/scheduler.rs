@@ -1,12 +1,12 @@
 //! Runs the cells: in which order, how many at a time, and until when.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Instant;
 
 use super::run_cell::run_cell;
 use crate::nights::night::cell::{CellResult, Kind};
 use crate::nights::night::directory::NightDir;
+use crate::os::jobs::{self, Job};
 use crate::plan::RunRequest;
 
 /// Cores that a cluster and its controller need, so that clusters don't disturb each other's timing.
@@ -14,8 +14,7 @@ const CORES_A_RUN: usize = 4;
 
 /// How many clusters this machine can run at the same time.
 pub(crate) fn jobs_by_default() -> usize {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    (cores / CORES_A_RUN).max(1)
+    (jobs::cores() / CORES_A_RUN).max(1)
 }
 
 /// Runs all remaining cells and stores their results; `finished` is called with each. `requests` has what the runs ask for, by the
@@ -38,7 +37,7 @@ pub(crate) fn run_all(
             .iter()
             .take_while(|&&number| dir.night.cells[number].kind == kind)
             .count();
-        let batch: VecDeque<usize> = to_do.drain(..alike).collect();
+        let batch: Vec<usize> = to_do.drain(..alike).collect();
         let jobs = match kind {
             Kind::Run => dir.night.jobs,
             Kind::Simulation => 1,
@@ -51,40 +50,27 @@ pub(crate) fn run_all(
 fn run_batch(
     dir: &mut NightDir,
     requests: &BTreeMap<usize, RunRequest>,
-    batch: VecDeque<usize>,
+    batch: Vec<usize>,
     jobs: usize,
     deadline: Option<Instant>,
     finished: &dyn Fn(usize, &CellResult),
 ) -> anyhow::Result<()> {
-    let queue = Mutex::new(batch);
     let (runs, retries) = (dir.runs(), dir.night.retries);
     let cells = dir.night.cells.clone();
     let before = dir.done.clone();
-    let (sender, results) = mpsc::channel();
-    std::thread::scope(|scope| {
-        for _ in 0..jobs.max(1) {
-            let sender = sender.clone();
-            let (queue, cells, runs, before) = (&queue, &cells, &runs, &before);
-            scope.spawn(move || {
-                loop {
-                    let next = queue.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-                    let Some(number) = next else { return };
-                    // Without canaries the other results prove nothing, so they run even after the time budget.
-                    let is_canary = cells[number].canary.is_some();
-                    if !is_canary && deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                        continue;
-                    }
-                    // The receiver may have stopped.
-                    let keep = |done| drop(sender.send((number, done)));
-                    let (request, before) = (requests.get(&number), before.get(&number).cloned());
-                    if let Some(done) = run_cell(&cells[number], request, runs, retries, before, &keep) {
-                        keep(done);
-                    }
-                }
-            });
+    // Without canaries the other results prove nothing, so they run even after the time budget.
+    let to_run = batch.into_iter().filter(|&number| {
+        cells[number].canary.is_some() || deadline.is_none_or(|deadline| Instant::now() < deadline)
+    });
+    let work = |number: usize, job: &Job<(usize, CellResult)>| {
+        let keep = |done| job.send((number, done));
+        let (request, before) = (requests.get(&number), before.get(&number).cloned());
+        if let Some(done) = run_cell(&cells[number], request, &runs, retries, before, &keep) {
+            keep(done);
         }
-        drop(sender);
-        for (number, done) in results {
+    };
+    jobs::run(jobs, to_run, work, |result| {
+        if let Some((number, done)) = result {
             if !done.unfinished {
                 finished(number, &done);
             }

@@ -12,7 +12,7 @@ use super::send_results::Request;
 use super::sent_files::WORK;
 use super::{Fetched, Progress, Report, Work};
 use crate::nights::night::shard::Placement;
-use crate::os::own_executable;
+use crate::os::{jobs, own_executable};
 
 pub(super) fn run(
     work: &Work,
@@ -42,20 +42,20 @@ pub(super) fn run(
         failure: None,
     };
     let mut placements = Vec::from_iter((1..).zip(hosts).map(placed));
-    std::thread::scope(|scope| {
-        for (index, (Placement { host, failure, .. }, archive)) in
-            placements.iter_mut().zip(archives).enumerate()
+    let shards = placements.iter_mut().zip(archives).enumerate();
+    let shards = shards.inspect(|(index, (Placement { host, .. }, _))| {
+        report(Progress::Note(format!(
+            "shard {} runs on {host}",
+            work.shard(*index)
+        )));
+    });
+    jobs::map(hosts.len(), shards, |(index, (placement, archive))| {
+        if let Err(error) = fetch(index, archive)
+            && !work.is_cancelled.load(Relaxed)
         {
-            let (fetch, shard) = (&fetch, work.shard(index));
-            report(Progress::Note(format!("shard {shard} runs on {host}")));
-            scope.spawn(move || {
-                if let Err(error) = fetch(index, archive)
-                    && !work.is_cancelled.load(Relaxed)
-                {
-                    report(Progress::Note(format!("shard {shard} on {host}: {error:#}")));
-                    *failure = Some(format!("{error:#}"));
-                }
-            });
+            let (shard, host) = (work.shard(index), &placement.host);
+            report(Progress::Note(format!("shard {shard} on {host}: {error:#}")));
+            placement.failure = Some(format!("{error:#}"));
         }
     });
     let starts = (1..=work.shards).map(|shard| (shard, directory(shard))).collect();

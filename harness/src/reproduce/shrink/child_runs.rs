@@ -12,7 +12,7 @@ use super::symptom::Symptom;
 use super::time_budget::TimeBudget;
 use super::trials::{Purpose, Runner, Tally, Tried};
 use crate::os::files;
-use crate::os::jobs::keep_to_processor;
+use crate::os::jobs::{self, keep_to_processor};
 use crate::plan::Plan;
 use crate::run::subprocess;
 use crate::verdict::EndReason;
@@ -79,7 +79,7 @@ impl Runner for ChildRuns<'_> {
         let (began, left) = (Instant::now(), self.budget.left());
         let (runs_dir, symptom, jobs) = (&self.options.runs_dir, self.symptom, NonZeroUsize::new(self.jobs));
         let is_late = || began.elapsed() >= left;
-        let run = |job, plan: &Plan| -> anyhow::Result<Tried> {
+        let run = |(job, plan): (usize, &Plan)| -> anyhow::Result<Tried> {
             if plan.virtual_time {
                 keep_to_processor(job, jobs);
             }
@@ -98,17 +98,7 @@ impl Runner for ChildRuns<'_> {
             let sighting = Violations::read(&outcome.run_dir)?.sighting(symptom, &outcome.run_dir, plan)?;
             Ok(sighting.map_or(Tried::FailsOtherwise(outcome.run_dir), Tried::Fails))
         };
-        let results: Vec<_> = std::thread::scope(|scope| {
-            let run = &run;
-            let threads = plans
-                .iter()
-                .enumerate()
-                .map(|(job, plan)| scope.spawn(move || run(job, plan)));
-            let threads = Vec::from_iter(threads).into_iter();
-            threads
-                .map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-                .collect()
-        });
+        let results = jobs::map(plans.len(), plans.iter().copied().enumerate(), run);
         self.budget.record(load, began.elapsed());
         let tried = results.into_iter().map(|result| match result {
             Ok(tried) => tried,

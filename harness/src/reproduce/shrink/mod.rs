@@ -54,7 +54,7 @@ pub(crate) struct Shrinking {
 /// How many runs to make at a time, where a hunt would make `episodes`. More than a few would mostly try plans that the others
 /// outdate.
 pub(crate) fn jobs(episodes: usize) -> usize {
-    episodes.min(std::thread::available_parallelism().map_or(1, usize::from).max(3))
+    episodes.min(crate::os::jobs::cores().max(3))
 }
 
 /// Searches for a smaller plan that fails the same way as the run of this one.

@@ -1,7 +1,6 @@
 //! Runs the trials of one bug: in virtual time, in real processes, or as hunts.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, bail};
 use partita_checker::Verdict;
@@ -12,7 +11,7 @@ use super::bug_schedules::BugSchedule;
 use super::guided_speedup::{GUIDED, UNGUIDED};
 use super::trial_result::{Row, Trial};
 use super::{Settings, time_to_find};
-use crate::os::files;
+use crate::os::{files, jobs};
 use crate::plan::{self, OnViolation, Plan, RunRequest, missing_function};
 use crate::run::subprocess;
 use crate::search::hunt;
@@ -45,23 +44,8 @@ pub(super) struct Experiment<'a> {
 impl Experiment<'_> {
     /// The results of `count` trials, in the order of their seeds. `--jobs` of them run at the same time.
     fn trials<T: Send>(&self, count: u64, trial: impl Fn(u64) -> T + Sync) -> Vec<T> {
-        let next = AtomicU64::new(0);
-        let work = || {
-            let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-            let numbers = numbers.take_while(|&number| number < count);
-            Vec::from_iter(numbers.map(|number| (number, trial(self.settings.seed + number))))
-        };
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let jobs = self.settings.jobs.unwrap_or(cores).max(1);
-        let mut done: Vec<(u64, T)> = std::thread::scope(|scope| {
-            let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(work)).collect();
-            let results = workers.into_iter().map(|worker| worker.join());
-            results
-                .flat_map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-                .collect()
-        });
-        done.sort_by_key(|(number, _)| *number);
-        done.into_iter().map(|(_, result)| result).collect()
+        let seeds = (0..count).map(|number| self.settings.seed + number);
+        jobs::map(self.settings.jobs.unwrap_or_else(jobs::cores), seeds, trial)
     }
 
     /// `--runs` trials with real processes, with a warning for each that fails.

@@ -16,7 +16,7 @@ use super::coverage::observe;
 use super::saved_state::{Corpus, EpisodeResult, Schedule, StoredViolation};
 use super::{Hunt, busy_machine, random_schedule};
 use crate::nights::night::merge::target_version;
-use crate::os::files;
+use crate::os::{files, jobs};
 use crate::plan::{Plan, RunRequest, failpoints};
 use crate::run::directory;
 use crate::run::finish::message_diagram;
@@ -68,6 +68,9 @@ pub(crate) struct Search<'a> {
     pub(crate) on_episode: &'a (dyn Fn(&Corpus, Episode<'_>) + Sync),
 }
 
+/// An episode's number, its schedule, and its plan.
+type Planned = (u64, Schedule, Plan);
+
 /// An episode's outcome, the name of its run directory, and its result.
 type Finished = (Outcome, String, EpisodeResult);
 
@@ -114,10 +117,9 @@ impl Search<'_> {
             result: None,
             hunt,
         });
-        thread::scope(|scope| {
-            for _ in 0..self.jobs {
-                scope.spawn(|| self.episodes(&shared, &runs));
-            }
+        let episodes = std::iter::from_fn(|| self.next_episode(&shared));
+        jobs::map(self.jobs, episodes, |planned| {
+            self.run_episode(planned, &shared, &runs)
         });
         let shared = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
         let tidied = shared.hunt.dir.save_and_clean();
@@ -129,70 +131,71 @@ impl Search<'_> {
         }
     }
 
-    /// One episode after another. Nothing is locked while a cluster runs.
-    fn episodes(&self, shared: &Mutex<Shared<'_>>, runs: &Path) {
-        // After Ctrl-C, the episodes have had a signal already.
-        let is_found = || matches!(locked(shared).result, Some(Ok(_))) && !(self.is_over)();
+    /// Plans the next episode, or returns `None` if the search is over.
+    fn next_episode(&self, shared: &Mutex<Shared<'_>>) -> Option<anyhow::Result<Planned>> {
         loop {
             let mut now = locked(shared);
             if now.result.is_some() || now.began.elapsed() >= self.time || (self.is_over)() {
-                return;
+                return None;
+            }
+            if now.broken < BROKEN_MAX {
+                return Some(now.next());
             }
             // A failed start is quick, so an episode that is still running may yet show that the target works.
-            if now.broken >= BROKEN_MAX {
-                if now.running == 0 {
+            if now.running == 0 {
+                return None;
+            }
+            drop(now);
+            thread::sleep(POLL_EVERY);
+        }
+    }
+
+    /// Runs an episode, and records what came of it. Nothing is locked while a cluster runs.
+    fn run_episode(&self, planned: anyhow::Result<Planned>, shared: &Mutex<Shared<'_>>, runs: &Path) {
+        // After Ctrl-C, the episodes have had a signal already.
+        let is_found = || matches!(locked(shared).result, Some(Ok(_))) && !(self.is_over)();
+        let recorded = planned.and_then(|(number, schedule, plan)| {
+            let ended = episode(&plan, runs, &is_found);
+            let is_cancelled = is_found();
+            let mut now = locked(shared);
+            now.running -= 1;
+            match ended {
+                Ok(ended) => now.record(schedule, plan, ended, self.on_episode),
+                // An episode that is cancelled while it starts has no result, but is not broken.
+                Err(_) if is_cancelled => Ok(None),
+                // The system may take only numbers. Whatever else broke will break the next episode, too.
+                Err(error) if schedule.value_size.is_some() => {
+                    now.hunt.space.value_size = None;
+                    (self.on_episode)(&now.hunt.dir.corpus, Episode::SmallValuesOnly(&error));
+                    Ok(None)
+                }
+                Err(error) => now.broke(number, error, self.on_episode).map(|()| None),
+            }
+        });
+        let result = match recorded {
+            Ok(None) => return,
+            // On a busy machine, a correct cluster may need longer to recover.
+            Ok(Some(finding))
+                if finding.outcome.is_only_late()
+                    && (!finding.plan.placement.is_local() || busy_machine::may_be_to_blame())
+                    && !self.fails_again(&finding.plan, runs, &is_found) =>
+            {
+                // Then the tries were cut short, and say nothing.
+                if is_found() {
                     return;
                 }
-                drop(now);
-                thread::sleep(POLL_EVERY);
-                continue;
+                let now = &mut *locked(shared);
+                now.hunt.undecided += 1;
+                (self.on_episode)(&now.hunt.dir.corpus, Episode::Late(&finding.outcome));
+                return;
             }
-            let planned = now.next();
-            drop(now);
-            let recorded = planned.and_then(|(number, schedule, plan)| {
-                let ended = episode(&plan, runs, &is_found);
-                let is_cancelled = is_found();
-                let mut now = locked(shared);
-                now.running -= 1;
-                match ended {
-                    Ok(ended) => now.record(schedule, plan, ended, self.on_episode),
-                    // An episode that is cancelled while it starts has no result, but is not broken.
-                    Err(_) if is_cancelled => Ok(None),
-                    // The system may take only numbers. Whatever else broke will break the next episode, too.
-                    Err(error) if schedule.value_size.is_some() => {
-                        now.hunt.space.value_size = None;
-                        (self.on_episode)(&now.hunt.dir.corpus, Episode::SmallValuesOnly(&error));
-                        Ok(None)
-                    }
-                    Err(error) => now.broke(number, error, self.on_episode).map(|()| None),
-                }
-            });
-            let result = match recorded {
-                Ok(None) => continue,
-                // On a busy machine, a correct cluster may need longer to recover.
-                Ok(Some(finding))
-                    if finding.outcome.is_only_late()
-                        && (!finding.plan.placement.is_local() || busy_machine::may_be_to_blame())
-                        && !self.fails_again(&finding.plan, runs, &is_found) =>
-                {
-                    // Then the tries were cut short, and say nothing.
-                    if is_found() {
-                        return;
-                    }
-                    let now = &mut *locked(shared);
-                    now.hunt.undecided += 1;
-                    (self.on_episode)(&now.hunt.dir.corpus, Episode::Late(&finding.outcome));
-                    continue;
-                }
-                Ok(Some(finding)) => Ok(finding),
-                Err(error) => Err(error),
-            };
-            let mut now = locked(shared);
-            // A violation takes precedence over the errors of other episodes.
-            if !matches!(now.result, Some(Ok(_))) {
-                now.result = Some(result);
-            }
-            return;
+            Ok(Some(finding)) => Ok(finding),
+            Err(error) => Err(error),
+        };
+        let mut now = locked(shared);
+        // A violation takes precedence over the errors of other episodes.
+        if !matches!(now.result, Some(Ok(_))) {
+            now.result = Some(result);
         }
     }
 
@@ -211,7 +214,7 @@ impl Search<'_> {
 
 impl Shared<'_> {
     /// Begins the next episode, and returns its number, too.
-    fn next(&mut self) -> anyhow::Result<(u64, Schedule, Plan)> {
+    fn next(&mut self) -> anyhow::Result<Planned> {
         let hunt = &mut *self.hunt;
         let number = match std::mem::take(&mut self.is_first_due) {
             true => FIRST,
