@@ -1,12 +1,13 @@
 //! Checks all keys in parallel. The result does not depend on the timing of threads.
 //!
-//! No key starves the others. All are judged in rounds: in each, a key may visit so many configurations, and what was
-//! not enough for it is tried again in the next one, with many times as many. So the easy keys are done before a hard one
-//! takes what is left of the time. In a round, the largest keys come first, so that none of them is left for the end. The
-//! searches share the memory: each has an equal part, and a key for which that is too little is judged again, alone, with
-//! all of it, when all others are done.
+//! A hard key must not take the time that the easy ones need. So keys are judged in rounds. In the first, each may visit 20,000
+//! configurations of the search. Those for which that was too little begin again in the next round with eight times as many, and so
+//! on up to the budget. Within a round the largest keys come first, so that no large one is left to run alone at the end.
 //!
-//! One violated key settles the verdict. The others then get only as much as an easy key of their size needs.
+//! Each thread gets an equal share of the memory. A key for which that is too little is judged once more at the end, alone and with
+//! all of it.
+//!
+//! One violated key settles the verdict. After that, the others get only as much as an easy key of their size needs.
 
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,23 +20,24 @@ use crate::search::Budget;
 
 /// How many configurations a key may visit in the first round: a few milliseconds.
 pub(crate) const FIRST_ROUND: u64 = 20_000;
-/// How many times as many in each further one.
+/// Each further round allows this many times as many.
 const GROWTH: u64 = 8;
 
-/// How many for each of its operations, once the verdict is settled.
-const EASY: u64 = 8;
+/// Once the verdict is settled, a key gets another round only if it has had fewer configurations than this for each operation.
+const EASY_PER_OPERATION: u64 = 8;
 
 /// What a violation on one key means for the others.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AfterViolation {
-    /// Nothing, as it may not stand.
+    /// They are judged in full, as the violation may not stand.
     GoOn,
+    /// They get further rounds only as far as an easy key would need them.
     OnlyEasyKeys,
     /// Keys with fewer operations are not judged.
     Stop,
 }
 
-/// Judges all keys of which nothing is `known` yet, in the threads of the rayon pool that this is called in.
+/// Judges all keys that are not `known` to be violated, in the threads of the rayon pool that this is called in.
 pub(crate) fn judge_all(
     objects: &[Object<'_>],
     known: Vec<Judgement>,
@@ -47,10 +49,10 @@ pub(crate) fn judge_all(
     order.sort_by_key(|&i| Reverse(objects[i].entries.len()));
     // The place in the order of the first key known to be violated: what comes after it need not be judged.
     let violated = AtomicUsize::new(usize::MAX);
-    let lanes = rayon::current_num_threads().min(objects.len()).max(1);
-    let is_idle = |rank: usize| first_violation_only && violated.load(Ordering::Relaxed) < rank;
+    let threads = rayon::current_num_threads().min(objects.len()).max(1);
+    let is_skipped = |rank: usize| first_violation_only && violated.load(Ordering::Relaxed) < rank;
     let judge = |rank: usize, bytes: u64, configurations: u64| {
-        let stop = || (budget.stop)() || is_idle(rank);
+        let stop = || (budget.stop)() || is_skipped(rank);
         let part = Budget {
             bytes,
             stop: &stop,
@@ -62,7 +64,7 @@ pub(crate) fn judge_all(
         }
         judgement
     };
-    let part = budget.bytes / lanes as u64;
+    let part = budget.bytes / threads as u64;
     let mut judgements: Vec<Judgement> = order.iter().map(|&i| known[i].clone()).collect();
     let mut waiting: Vec<usize> = (0..order.len())
         .filter(|&rank| !judgements[rank].is_violated())
@@ -70,13 +72,13 @@ pub(crate) fn judge_all(
     let is_settled = |judgements: &[Judgement]| {
         after_violation == AfterViolation::OnlyEasyKeys && judgements.iter().any(Judgement::is_violated)
     };
-    // One that is alone has nobody to leave time to.
+    // A single key need not leave time for others, so it gets the whole budget at once.
     let mut configurations = match objects.len() {
         1 => budget.configurations,
         _ => FIRST_ROUND.min(budget.configurations),
     };
     while !waiting.is_empty() {
-        let round: Vec<(usize, Judgement)> = if lanes == 1 {
+        let round: Vec<(usize, Judgement)> = if threads == 1 {
             let judge = |&rank: &usize| (rank, judge(rank, part, configurations));
             waiting.iter().map(judge).collect()
         } else {
@@ -93,13 +95,15 @@ pub(crate) fn judge_all(
         }
         waiting.retain(|&rank| judgements[rank].wants == Shortage::Configurations);
         if is_settled(&judgements) {
-            waiting.retain(|&rank| configurations < EASY * objects[order[rank]].entries.len() as u64);
+            waiting.retain(|&rank| {
+                configurations < EASY_PER_OPERATION * objects[order[rank]].entries.len() as u64
+            });
         }
         configurations = configurations.saturating_mul(GROWTH).min(budget.configurations);
     }
-    if lanes > 1 && !is_settled(&judgements) {
+    if threads > 1 && !is_settled(&judgements) {
         for (rank, judgement) in judgements.iter_mut().enumerate() {
-            if judgement.wants == Shortage::Memory && !is_idle(rank) {
+            if judgement.wants == Shortage::Memory && !is_skipped(rank) {
                 let second = judge(rank, budget.bytes, budget.configurations);
                 judgement.and_then(second);
             }

@@ -1,5 +1,12 @@
 //! Decides whether objects are linearizable, with the cheapest algorithm that applies: a monitor, then the rules for
 //! contradictions, then the search.
+//!
+//! An *object* is one key of the history, and keys are judged independently: [`all_keys`] shares time and memory among them, and
+//! [`one_key`] judges one. For that it asks, in this order:
+//!
+//! 1. the model's [monitor](crate::monitor), which is fast, but applies only to some histories, such as those with unique values;
+//! 2. the [rules for contradictions](crate::contradiction), which can only find violations;
+//! 3. the [search](crate::search), which always applies, but may spend its budget and leave the key unknown.
 
 pub(crate) mod all_keys;
 pub(crate) mod one_key;
@@ -94,7 +101,7 @@ impl<'a> Object<'a> {
         contradiction::find(self.subhistory(entries), self.algorithms.contradiction)
     }
 
-    /// Also returns the number of configurations visited.
+    /// Searches these entries. Also returns the number of configurations visited.
     pub(crate) fn search(
         &self,
         order: Strategy,

@@ -1,4 +1,11 @@
 //! Checks one key within a budget, and finds the shortest prefix that is not linearizable.
+//!
+//! A monitor or the search first says whether there is a violation at all. A report also needs the moment at which it became
+//! certain. A *prefix* is the history as it looked at some moment, when operations that return later were still pending. Every prefix
+//! of a linearizable history is linearizable, so that moment can be found by bisection over the returns.
+//!
+//! For example, `write 1` returns, then `write 2`, then a read finds 1, and a thousand operations follow. The prefix that ends with
+//! the second write passes, and the one that ends with the read fails. So the read is the *culprit*, whatever came after it.
 
 use partita_history::OpId;
 
@@ -9,15 +16,14 @@ use crate::search::history_layout::Layout;
 use crate::search::{self, Budget, SearchResult, Strategy};
 use crate::subhistory::Entry;
 
-/// A configuration that the depth-first search remembers may take this part of the memory; the breadth-first
-/// search, which needs less, is then still left with the whole (the other's tables are gone).
+/// The depth-first search may take the memory divided by this. The breadth-first search that follows it may take all, as the tables
+/// of the first are freed by then.
 const DEPTH_FIRST_SHARE: u64 = 2;
 
-/// What a search takes for each operation at least, before it can first look at its memory.
+/// The bytes that a search needs for each operation before it first checks its memory.
 const LAYOUT_BYTES: u64 = 100;
 
-/// How many configurations may be visited, once a history is known to be a violation, to find out where it became one;
-/// or as many again as that took.
+/// How many configurations may be visited to locate a violation. If finding it took more, locating it may take as many again.
 const LOCATING_MAX: u64 = 300_000;
 
 /// What is known of one key.
@@ -49,7 +55,7 @@ pub(crate) struct Judgement {
     /// The number of events up to which the key is linearizable.
     pub(crate) verified_events: u32,
     pub(crate) configurations: u64,
-    /// What more of would have helped, if it is unknown.
+    /// What the search ran out of, if the outcome is unknown.
     pub(crate) wants: Shortage,
 }
 
@@ -78,7 +84,7 @@ impl Judgement {
         matches!(self.outcome, KeyOutcome::Violated(_))
     }
 
-    /// What is known after a second attempt.
+    /// Takes the outcome of a second attempt, and adds up what both have verified and spent.
     pub(crate) fn and_then(&mut self, second: Judgement) {
         *self = Judgement {
             verified_events: self.verified_events.max(second.verified_events),
@@ -153,13 +159,13 @@ pub(crate) fn judge_within(object: &Object<'_>, budget: Budget<'_>, configuratio
 struct Judge<'a> {
     object: &'a Object<'a>,
     budget: Budget<'a>,
-    /// How many configurations may be visited in all, as yet.
+    /// How many configurations may be visited in all. It is set anew when a violation is to be located.
     limit: u64,
     configurations: u64,
 }
 
 impl Judge<'_> {
-    /// Searches; the position that goes with a finding is that of the return at its level.
+    /// Searches, and also returns how far it got: the position of the return that it could not pass, or the end of the history.
     fn run(&mut self, order: Strategy, entries: &[Entry], budget: Budget<'_>) -> (SearchResult, u32) {
         let ops = self.object.subhistory(entries);
         let layout = Layout::new(ops);
@@ -195,6 +201,7 @@ impl Judge<'_> {
         let is_special = self.object.algorithms.search.is_some();
         let foresight = is_special || entries.iter().all(is_single_value);
         let (mut finding, mut position) = self.run(Strategy::DepthFirst { foresight }, entries, part);
+        // Foresight gives up doomed paths early, so the return that it could not pass may come before the violation.
         let mut is_exact = !foresight;
         if matches!(finding, SearchResult::Spent { .. }) && !(self.budget.stop)() {
             let (second, reached) = self.run(Strategy::BreadthFirst, entries, self.budget);
@@ -247,7 +254,7 @@ impl Judge<'_> {
         }
     }
 
-    /// Until when entries contradict each other without any order.
+    /// If a rule finds that some entries contradict each other, returns the position at which the culprit returned.
     fn contradicted(&self, entries: &[Entry]) -> Option<u32> {
         entries[self.object.contradiction(entries)?.culprit].deadline
     }
@@ -259,7 +266,8 @@ impl Judge<'_> {
             .collect()
     }
 
-    /// Where a monitor's violation is searched for: mostly it is the first one, and the prefix just before passes.
+    /// Locates the first violation, given one that is certain at `violated`. A monitor mostly reports the first, so the prefix just
+    /// before is tried first.
     fn first_violation_until(&mut self, violated: u32) -> (KeyOutcome, u32) {
         let pace = match self.object.monitor {
             Some(_) => Pace::FromEnd(1),
@@ -268,8 +276,8 @@ impl Judge<'_> {
         self.first_violation(0, violated, pace)
     }
 
-    /// The shortest violating prefix, by bisection: every prefix of a linearizable history is linearizable. The
-    /// prefix that ends before `verified` is known to be, that which ends with `violated` is known not to be.
+    /// Finds the shortest violating prefix by bisection. The prefix that ends before `verified` is known to be linearizable, and the
+    /// one that ends with `violated` is known not to be.
     fn first_violation(&mut self, verified: u32, violated: u32, pace: Pace) -> (KeyOutcome, u32) {
         let more = LOCATING_MAX.max(self.configurations);
         self.limit = self
@@ -294,18 +302,18 @@ impl Judge<'_> {
                 Pace::Halves => low.midpoint(high),
             };
             match self.probe(returns[middle].0) {
-                Some(None) => {
+                Probed::Passes => {
                     low = middle + 1;
                     pace = pace.after_pass();
                 }
-                Some(Some(position)) => {
+                Probed::FailsAt(position) => {
                     high = returns
                         .partition_point(|&(other, _)| other < position)
                         .clamp(low, middle);
                     pace = pace.after_violation();
                 }
-                // A longer prefix that certainly is a violation has to do.
-                None => break,
+                // The prefix that ends at `high` is a violation, though perhaps not the shortest.
+                Probed::Unknown => break,
             }
         }
         let (position, culprit) = returns[high];
@@ -313,37 +321,45 @@ impl Judge<'_> {
         (KeyOutcome::Violated(Violation { position, culprit }), verified)
     }
 
-    /// Whether the prefix that ends at `position` is a violation, and if so, the end of a prefix, no longer than it,
-    /// that is one. None if the budget is spent.
-    fn probe(&mut self, position: u32) -> Option<Option<u32>> {
+    /// Judges the prefix that ends at `position`.
+    fn probe(&mut self, position: u32) -> Probed {
         let entries = prefix(self.object, position);
         if (self.budget.stop)() {
-            return None;
+            return Probed::Unknown;
         }
         match self.object.monitored(&entries) {
-            MonitorResult::Pass(_) => return Some(None),
-            MonitorResult::Fail(core) => return Some(Some(end_of(&core, &entries))),
-            MonitorResult::NotApplicable(_) if self.object.algorithms.monitor_only => return None,
+            MonitorResult::Pass(_) => return Probed::Passes,
+            MonitorResult::Fail(core) => return Probed::FailsAt(end_of(&core, &entries)),
+            MonitorResult::NotApplicable(_) if self.object.algorithms.monitor_only => return Probed::Unknown,
             MonitorResult::NotApplicable(_) => {}
         }
         if let Some(position) = self.contradicted(&entries) {
-            return Some(Some(position));
+            return Probed::FailsAt(position);
         }
         let order = Strategy::DepthFirst { foresight: true };
         match self.run(order, &entries, self.budget).0 {
-            SearchResult::Linearizable(_) => Some(None),
-            SearchResult::Violation { .. } => Some(Some(position)),
-            SearchResult::Spent { .. } => None,
+            SearchResult::Linearizable(_) => Probed::Passes,
+            SearchResult::Violation { .. } => Probed::FailsAt(position),
+            SearchResult::Spent { .. } => Probed::Unknown,
         }
     }
+}
+
+/// What is known of one prefix.
+enum Probed {
+    Passes,
+    /// The prefix that ends at this position is a violation. It may be shorter than the one that was asked about.
+    FailsAt(u32),
+    /// The budget is spent, or no monitor applies and no search is allowed.
+    Unknown,
 }
 
 /// Where a bisection looks next.
 #[derive(Clone, Copy, Debug)]
 enum Pace {
-    /// So many before the end, and twice as many if that is a violation still.
+    /// This many returns before the end. The distance doubles as long as prefixes fail.
     FromEnd(usize),
-    /// So many after the start, and twice as many if that is none yet.
+    /// This many returns after the start. The distance doubles as long as prefixes pass.
     FromStart(usize),
     /// In the middle.
     Halves,

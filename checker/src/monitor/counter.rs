@@ -1,5 +1,17 @@
 //! A counter that is incremented by one, and read (docs/algorithms.md, Counters). If increments return the count, it is
 //! judged by the counts (`versioned`).
+//!
+//! Otherwise a [sweep](super::sweep) keeps the count as low as the history allows:
+//!
+//! ```text
+//! A  add 1     |---------------------|
+//! B  add 1       |------------|
+//! C  read 1        |---|
+//! D  read 0              |--|
+//! ```
+//!
+//! When C ends, the count must be 1. The sweep takes B for that, because B ends before A. D then begins when the count is at least 1
+//! in every possible order, so D is a violation. Without D, the order is B, C, A.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -43,7 +55,7 @@ pub(crate) fn stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> 
 /// A counter whose increments return nothing.
 struct Plain {
     sweep: Box<dyn Monitor>,
-    /// By class; only where the sweep applies.
+    /// The step of each class. They are right only if the sweep applies, and are used only then.
     steps: Vec<Step>,
     initial: i64,
 }
@@ -58,7 +70,8 @@ impl Monitor for Plain {
 }
 
 impl Plain {
-    /// The lowest read that began when more increments had ended already, and as many of these as prove that.
+    /// Looks for a core that is easier to follow than the sweep's: a read that found less than the increments that had ended before it
+    /// began. Returns the lowest such read, and just enough of those increments.
     fn stale(&self, entries: &[Entry]) -> Option<Vec<u32>> {
         let of = |index: u32| {
             (
@@ -133,9 +146,9 @@ pub(super) struct Counter {
     count: i64,
     initial: i64,
     increments: BinaryHeap<Reverse<(u32, u32)>>,
-    /// Reads of what is not yet reached, by count.
+    /// Open reads of a count that is not yet reached, the lowest first.
     reads: BinaryHeap<Reverse<(i64, u32)>>,
-    /// Open reads of what was over when they began.
+    /// Open reads of a count that was already exceeded when they began. Each is a violation once it ends.
     late: Vec<u32>,
 }
 

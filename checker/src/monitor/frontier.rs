@@ -1,7 +1,9 @@
 //! The choices that a search has not tried yet: depth first, but sparing with operations of unknown outcome.
 //!
-//! Such an operation fits almost anywhere, can be used only once, and may be missed much later. A plain depth-first search spends
-//! it on the first dead end. Here it counts as some steps back, so those are first tried in all other ways, unless that takes too long.
+//! Such an operation fits almost anywhere, but can be used only once. A plain depth-first search spends it on the first dead end, and
+//! may find out only much later that it was needed elsewhere. Here a choice that uses one is ranked as if it were `cost` steps less
+//! deep. With a cost of 7, such a choice at depth 100 waits until the other choices deeper than 93 have been tried, unless that takes
+//! too long.
 
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
@@ -9,7 +11,7 @@ use std::collections::BinaryHeap;
 /// After so many choices that lead no further, an operation of unknown outcome is tried at no cost.
 const TRIES_MAX: u32 = 1_000;
 
-/// Every choice comes out once.
+/// A priority queue of choices, the deepest first. Every choice comes out once.
 pub(crate) struct Frontier<T> {
     /// Those that use no operation of unknown outcome, and those that do.
     choices: [BinaryHeap<Choice<T>>; 2],
@@ -17,11 +19,11 @@ pub(crate) struct Frontier<T> {
     cost: i64,
     added: u64,
     deepest: i64,
-    /// How many came out since one was the deepest so far.
+    /// How many choices have come out since the search last reached a new depth.
     in_vain: u32,
 }
 
-/// Its depth, and how many were added before it.
+/// A choice with its rank: its depth, and then how many were added before it.
 struct Choice<T>((i64, u64), T);
 
 impl<T> Frontier<T> {
@@ -42,13 +44,13 @@ impl<T> Frontier<T> {
         self.choices[usize::from(uses_unknown)].push(Choice((depth, self.added), choice));
     }
 
-    /// The next choice, with its depth.
+    /// The next choice, and the depth from which to go on: that of the best-ranked choice, even if another is taken out of turn.
     pub(crate) fn pop(&mut self) -> Option<(i64, T)> {
         self.in_vain = self.in_vain.saturating_add(1);
-        let [free, dear] = self.choices.each_ref().map(|it| Some(it.peek()?.0));
-        let is_impatient = dear.is_some() && self.in_vain.is_multiple_of(TRIES_MAX);
-        let Choice(_, choice) = self.choices[usize::from(dear > free || is_impatient)].pop()?;
-        let (depth, _) = free.max(dear)?;
+        let [free, costly] = self.choices.each_ref().map(|it| Some(it.peek()?.0));
+        let is_impatient = costly.is_some() && self.in_vain.is_multiple_of(TRIES_MAX);
+        let Choice(_, choice) = self.choices[usize::from(costly > free || is_impatient)].pop()?;
+        let (depth, _) = free.max(costly)?;
         if depth > self.deepest {
             (self.deepest, self.in_vain) = (depth, 0);
         }

@@ -1,9 +1,17 @@
 //! The monitor for grow-only sets and lists, which are only added to and read as a whole (docs/algorithms.md, Levels).
 //!
-//! Each read holds all that an earlier one held, so the reads, by length, show when the items came: an item of a list
-//! at its place, an item of a set somewhere after the longest read without it. What no read holds came after all of
-//! them. Levels count what was there: a read of n items has level 2n + 1, the item that came after these level 2n + 2.
-//! Where equal items are appended to a list it is not clear which came when (`list_with_duplicates`).
+//! Each read must hold all that a shorter one holds. So the reads, sorted by length, show when the items came: an item of a list at
+//! its place, and an item of a set after the longest read that lacks it. An item that no read holds came after all reads.
+//!
+//! That gives each operation a [level](super::order_by_level): a read of n items has 2n + 1, and the item that came next 2n + 2.
+//!
+//! | operation | `read []` | `append a` | `read [a]` | `append b` | `read [a b]` |
+//! |---|---|---|---|---|---|
+//! | level | 1 | 2 | 3 | 4 | 5 |
+//!
+//! If `append b` ended before `read [a]` began, level 4 came before level 3, which is a violation.
+//!
+//! If equal items are appended to a list, the reads don't show which append came when, and [`list_with_duplicates`] decides.
 
 use partita_history::Value;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -23,7 +31,7 @@ enum Step {
     Read {
         /// For a set, sorted by number.
         items: Vec<u32>,
-        /// What is there at first is missing, or something is there twice that can't be.
+        /// Whether it lacks the initial items, or is a set that has an item twice.
         is_impossible: bool,
     },
 }
@@ -88,7 +96,7 @@ fn contains(all: &[u32], some: &[u32]) -> bool {
     some.iter().all(|item| all.any(|other| other == item))
 }
 
-/// A read, for all that found the same.
+/// A result, which stands for all reads that found it.
 #[derive(Clone, Copy)]
 struct ReadResult<'a> {
     /// One of them that completed.
@@ -110,27 +118,27 @@ impl Monitor for GrowOnly {
             Ok(operations) => operations,
             Err(why) => return MonitorResult::NotApplicable(why),
         };
-        let found = match self.is_list && has_twins(&operations) {
+        let found = match self.is_list && has_repeated_items(&operations) {
             true => self.sweep(&operations),
             false => self.order(&operations),
         };
         match found {
             Ok(order) => MonitorResult::Pass(order),
-            Err(violation) => MonitorResult::Fail(closed(&operations, violation)),
+            Err(violation) => MonitorResult::Fail(with_evidence(&operations, violation)),
         }
     }
 }
 
-fn has_twins(operations: &[Operation<&Step>]) -> bool {
+fn has_repeated_items(operations: &[Operation<&Step>]) -> bool {
     let mut seen = FxHashSet::default();
     operations
         .iter()
         .any(|operation| matches!(operation.step, Step::Put(item) if !seen.insert(*item)))
 }
 
-/// With what put the items of the reads there: so it has a linearization if the whole has one, for items that nothing
-/// else holds may be left out.
-fn closed(operations: &[Operation<&Step>], violation: Violation<'_>) -> Vec<u32> {
+/// Makes a core of a violation by adding the operations that put in the items of its reads. Without these, the reads would be wrong
+/// for another reason than in the whole history.
+fn with_evidence(operations: &[Operation<&Step>], violation: Violation<'_>) -> Vec<u32> {
     let needed: FxHashSet<u32> = violation
         .reads
         .iter()
@@ -185,13 +193,13 @@ impl GrowOnly {
             let levels = match operation.step {
                 _ if operation.is_pending() && !writers.contains(&operation.index) => continue,
                 Step::Read { items, .. } => {
-                    // An empty read comes before everything.
                     let level = 2 * items.len() as u64 + 1;
                     (level, level)
                 }
                 Step::Put(item) => {
                     let place = places.get(item).map_or(longest, |&(place, _)| place);
                     let level = 2 * place + 2;
+                    // An addition that no read depends on may take effect at any later level.
                     match writers.contains(&operation.index) {
                         true => (level, level),
                         false => (level, u64::MAX),
@@ -217,7 +225,7 @@ impl GrowOnly {
                     violation.reads.push(ReadResult { index, items });
                 }
             }
-            // What came first according to a read.
+            // The second operation has its low level only because some read holds its item, so that read is a part of the proof.
             if let Step::Put(item) = operations[second as usize].step
                 && !violation.reads.iter().any(|read| read.items.contains(item))
                 && let Some(&(_, read)) = places.get(item)
@@ -228,7 +236,7 @@ impl GrowOnly {
         })
     }
 
-    /// What was found, by length, each content once, each a part of the next.
+    /// The distinct results of reads, sorted by length. It is a violation unless each is a part of the next.
     fn reads<'a>(&self, operations: &[Operation<&'a Step>]) -> Result<Vec<ReadResult<'a>>, Violation<'a>> {
         let mut reads = Vec::new();
         let mut seen = FxHashSet::default();
@@ -292,7 +300,7 @@ impl GrowOnly {
         places
     }
 
-    /// What put there the items that were read: of a set, the operation that began first.
+    /// The operations that put in the items that were read. Of several additions of one item to a set, it is the one that began first.
     fn writers<'a>(
         &self,
         operations: &[Operation<&Step>],

@@ -1,8 +1,9 @@
 //! Lists to which equal items are appended (docs/algorithms.md, Levels, Counters).
 //!
-//! The longest read shows what the list became, item by item. The sweep lets it grow only when an operation that ends
-//! demands it, each time by that append of the next item which ends first: so the list is as short as it can be, and of
-//! equal appends those are left that can wait longest. What no read shows comes after all that one does.
+//! The longest read shows what the list became, say `[a b a]`, but not which of two appends of `a` made which item. A
+//! [sweep](super::sweep) settles that. It lets the list grow only when an operation that ends demands it, and takes for each item the
+//! append that ends first. So the list stays as short as it can, and the appends that are left are those that can wait longest. An
+//! append that no read shows comes after all that a read does show.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -24,13 +25,13 @@ pub(super) struct Sequence<'a> {
     /// What the list became, as far as it was read.
     items: &'a [u32],
     length: usize,
-    /// It has items that nobody read.
+    /// Whether the list has grown beyond what any read found.
     is_longer: bool,
     /// Appends that have not taken effect, by deadline.
     open: FxHashMap<u32, BinaryHeap<Reverse<(u32, u32)>>>,
-    /// Reads of more than there is, by length.
+    /// Open reads of a longer list than the present one, by their lengths.
     waiting: FxHashMap<usize, Vec<u32>>,
-    /// Open reads of less.
+    /// Open reads of a list that was already outgrown when they began. Each is a violation once it ends.
     late: FxHashSet<u32>,
     /// For each item, where it is in the list.
     places: FxHashMap<u32, Vec<usize>>,

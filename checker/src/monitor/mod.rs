@@ -1,10 +1,22 @@
 //! Monitors: near-linear algorithms for special cases of linearizability (docs/algorithms.md).
 //!
-//! A monitor states its precondition and never guesses: where that does not hold it says so, and the search
-//! decides. A pass comes with a linearization, a failure with a few operations that have none. The answer is
-//! that of the search in every case (and is compared with it in tests).
+//! In general, finding an order of the operations takes a search. But often the results give the order away: if each value is written
+//! only once, a read names the write that it saw. A monitor uses such a precondition. Where that does not hold it says so, and the
+//! search decides. A pass comes with a linearization, a failure with a few operations that have none. A monitor may guess in order to
+//! find a linearization, but a failure never rests on a guess. So where it answers, it agrees with the search, and tests compare them.
 //!
-//! To add one, write a file here that implements [`Monitor`], and name it in `crate::registry`.
+//! | idea | monitors |
+//! |---|---|
+//! | a value is current for one stretch of time, and these must not overlap | [`register`]; [`kv`] and [`tagged_register`] translate into it |
+//! | results number the states, and the numbers must rise with time ([`order_by_level`]) | [`versioned`], [`grow_only`] |
+//! | change the state only when a return forces it ([`sweep`]) | [`counter`], [`lock`], [`set`], [`list_with_duplicates`] |
+//! | an item is certainly present for some time, and is then in the way of others | [`collection`] |
+//!
+//! Some words are used throughout. An *entry* is an operation on the key. Entries of one *class* have the same function, argument and
+//! result. An *observer* changes nothing. A *pending* or *crashed* operation has an unknown outcome: it may take effect at any time
+//! after its invocation, or never. A *core* is the few operations that show a violation.
+//!
+//! To add a monitor, write a file here that implements [`Monitor`], and name it in `crate::registry`.
 
 pub(crate) mod collection;
 pub(crate) mod counter;
@@ -36,8 +48,8 @@ const NOT_BY_ONE: &str = "the counter is changed by other amounts than one";
 pub(crate) enum MonitorResult {
     /// A linearization: all completed operations, and the pending ones that must have happened.
     Pass(Vec<u32>),
-    /// In the order of their invocations, a few that have no linearization even by themselves, for a reason that
-    /// holds for the whole as well.
+    /// A core, in the order of invocations: a few operations that have no linearization by themselves, for a reason that holds
+    /// for the whole history as well.
     Fail(Vec<u32>),
     /// The precondition does not hold; why not, as the end of a sentence that begins with "because".
     NotApplicable(&'static str),
@@ -55,13 +67,13 @@ pub(crate) trait Monitor: Send + Sync {
 pub(crate) type MakeMonitor = fn(&Classes, &dyn Specification) -> Option<Box<dyn Monitor>>;
 
 /// Finds a linearization of these operations on one key, as a monitor would, without keeping their classes. Also
-/// returns how many of them say something about the object. None says nothing.
+/// returns how many of them say something about the object. `None` is no verdict: the usual check follows.
 pub(crate) type InOnePass =
     fn(&History, &[OpId], &dyn Specification, &Interruption<'_>) -> Option<(usize, Vec<OpId>)>;
 
 /// Why a monitor returns no linearization.
 pub(crate) enum Failure {
-    /// There is none, for these operations and what they depend on.
+    /// There is none. These operations show it, together with those that they depend on.
     Violation(Vec<u32>),
     NotApplicable(&'static str),
 }

@@ -1,29 +1,35 @@
 //! Orders operations that each have a level, or a range of levels, so that levels only rise (docs/algorithms.md, Levels).
+//!
+//! A *level* is a place in the object's life that a result gives away. In a register with versions, the write of version 3 has level
+//! 6 and a read of it level 7. Every linearization lists operations by rising level, so the only question is whether real time agrees.
+//! If a read of version 3 ended before a read of version 2 began, it does not, and these two operations are the violation.
+//!
+//! One pass decides that. It keeps the highest level among the operations that have ended, and no operation that begins may be below it.
 
 use super::sweep::NEVER;
 
 /// An operation that may take effect on some levels only.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Leveled {
-    /// Its name.
+    /// The number by which the result names it.
     pub(super) index: u32,
     pub(super) invoked: u32,
     /// [`NEVER`] if it is pending; it is then taken to have happened.
     pub(super) deadline: u32,
     /// The lowest of its levels, and the highest.
     pub(super) levels: (u64, u64),
-    /// An observer that has a range; observers have odd levels, and what changes something has even ones.
+    /// Whether it may take only the odd levels of its range. Observers have odd levels, and changes have even ones.
     pub(super) observes: bool,
-    /// A level that is none of its own, though in the range.
+    /// A level within the range that it can't have, such as that of the version which a refusal did not find.
     pub(super) except: Option<u64>,
 }
 
-/// Two operations, named: the first ended before the second began, and all its levels are higher.
+/// The indices of two operations: the first ended before the second began, yet all its levels are higher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Inversion(pub(super) u32, pub(super) u32);
 
-/// Operations, which are in the order of their invocations, in an order of rising levels. Each takes effect on the
-/// lowest level that is possible; without exceptions, an inversion is then one whatever the levels.
+/// Sorts operations, which come in the order of their invocations, by level. Each gets the lowest level that is possible. So unless
+/// some have an `except`, no other choice of levels could avoid an inversion.
 pub(super) fn check(operations: &[Leveled]) -> Result<Vec<u32>, Inversion> {
     let mut ends: Vec<u64> = operations
         .iter()
@@ -33,7 +39,7 @@ pub(super) fn check(operations: &[Leveled]) -> Result<Vec<u32>, Inversion> {
         .collect();
     ends.sort_unstable();
     let mut ends = ends.into_iter().peekable();
-    // The level that is reached for certain, and who shows it.
+    // The highest level among the operations that have ended, and the index of the one that has it.
     let mut reached = (0, 0);
     let mut placed: Vec<(u64, u32)> = Vec::with_capacity(operations.len());
     for operation in operations {

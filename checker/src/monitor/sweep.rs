@@ -1,10 +1,13 @@
 //! Sweeps: monitors that pass over a history once, from left to right (docs/algorithms.md, Switches, Counters, Locks).
 //!
-//! A sweep is *lazy*: it does nothing until an operation that has to take effect is about to end, and then as
-//! little as possible. So what it has put in order every linearization has put in order too, or something that
-//! does the same. It needs to know of an operation how it ends as soon as it begins: in a recorded history that
-//! is known; a run is swept with a lag, up to the moment at which all operations begun before have ended.
-//! Memory is bounded by the operations that are open and by those that stay pending.
+//! A sweep is *lazy*. It changes the object's state only when an operation is about to end that has not yet taken effect, and then as
+//! little as possible. If several open operations could make the change, it takes the one that ends first, as the others can still be
+//! used later. Waiting closes no possibility, so the sweep never has to go back, and if it gets stuck there is no linearization.
+//! [`counter`](super::counter) has an example. The sweeps of sets and locks depart from this in a few cases, and say where.
+//!
+//! When an operation begins, a sweep must already know its result and its end. A recorded history has both. A running test is swept
+//! with a lag, up to the moment before which all operations that began have ended. A sweep holds only the operations that are open or
+//! stay pending.
 
 use super::MonitorResult;
 
@@ -14,7 +17,7 @@ pub(crate) const NEVER: u32 = u32::MAX;
 /// An operation as a sweep sees it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Operation<S> {
-    /// Its name.
+    /// The number by which orders and cores name it.
     pub(crate) index: u32,
     /// What it does.
     pub(crate) step: S,
@@ -30,7 +33,7 @@ impl<S> Operation<S> {
         self.deadline == NEVER
     }
 
-    /// The same, doing something else.
+    /// The same operation with another step.
     pub(super) fn with<T>(&self, step: T) -> Operation<T> {
         Operation {
             index: self.index,
@@ -61,8 +64,7 @@ pub(crate) trait Sweep {
     /// The operation, which is completed, ends.
     ///
     /// # Errors
-    /// If what has ended until now has no linearization; that is never said of a shorter prefix too late. The sweep
-    /// is then over.
+    /// At the first end at which the history so far has no linearization. The sweep must not be used after that.
     fn end(&mut self, operation: &Operation<Self::Step>, order: &mut Order) -> Result<(), Violation>;
 
     /// Why what has been seen can't be said to have a linearization, as the end of a sentence that begins with
@@ -76,7 +78,7 @@ pub(crate) trait Sweep {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Order {
     sequence: Vec<u32>,
-    /// After how many of them the object was last as it was in the beginning.
+    /// How many of them had taken effect when the object was last in its initial state.
     settled: usize,
 }
 
@@ -86,28 +88,28 @@ impl Order {
         self.sequence.push(index);
     }
 
-    /// The object is now as it was in the beginning: what comes is a history by itself, of all that has not yet
-    /// taken effect. (If the whole has a linearization, the sweep finds one, and its remainder is one of these.)
+    /// Notes that the object is in its initial state again. The operations that have not yet taken effect are then a history of
+    /// their own, so a counterexample can leave out all that came before.
     pub(crate) fn settle(&mut self) {
         self.settled = self.sequence.len();
     }
 
-    /// Takes what has been added since the last call: for those who do not keep it.
+    /// Takes what has been added since the last call, so that the order does not grow during a long run.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = u32> {
         self.settled = 0;
         self.sequence.drain(..)
     }
 }
 
-/// A sweep that has seen all, or all until a violation.
+/// The result of a sweep that has reached the end of the history, or a violation.
 pub(super) struct Swept {
     order: Order,
     /// Where the violation is, and which of the operations ends there.
     pub(super) violation: Option<(u32, usize)>,
     /// Observers that took effect when they ended, and not before.
     forced: Vec<u32>,
-    /// How many had taken effect when the object was last as it was in the beginning, no operation was open, and none
-    /// was pending: that is plain to see.
+    /// How many had taken effect when the object was last in its initial state while no operation was open or pending. A reader of
+    /// the history can see that such a moment is a fresh start.
     rested: usize,
 }
 
@@ -119,6 +121,7 @@ impl Swept {
 
 /// Shows a sweep operations that are in the order of their invocations.
 pub(super) fn run<S: Sweep>(sweep: &mut S, operations: &[Operation<S::Step>]) -> Swept {
+    // Each number holds a deadline above an index, as plain numbers sort quickly.
     let mut ends: Vec<u64> = operations
         .iter()
         .enumerate()
@@ -161,7 +164,7 @@ pub(super) fn run<S: Sweep>(sweep: &mut S, operations: &[Operation<S::Step>]) ->
     swept
 }
 
-/// Judges operations that are in the order of their invocations; they must be named so that these ascend, too.
+/// Judges operations that are in the order of their invocations. Their indices must ascend in that order too.
 pub(super) fn judge<S: Sweep>(mut sweep: S, operations: &[Operation<S::Step>]) -> MonitorResult {
     let swept = run(&mut sweep, operations);
     match (swept.violation, sweep.doubt()) {
@@ -173,8 +176,8 @@ pub(super) fn judge<S: Sweep>(mut sweep: S, operations: &[Operation<S::Step>]) -
     }
 }
 
-/// A violation of more operations is shown by those that the sweep had still before it when the object was last as in
-/// the beginning, although it takes all of them to see that it was so.
+/// A core begins at the last moment of rest ([`Swept::rested`]), unless it would then have more operations than this. In that case it
+/// begins where the sweep last had the initial state, which is shorter but harder for a reader to confirm.
 const PLAIN_MAX: usize = 1_000;
 
 /// The operations that force the sweep into a violation, since the object was last as in the beginning.
@@ -217,7 +220,7 @@ fn core_since<S: Sweep>(
         .collect()
 }
 
-/// Lets those of the waiting observers take effect that are right now.
+/// Lets the waiting observers take effect whose results fit the present state.
 pub(super) fn release_observers<S: Copy>(
     waiting: &mut Vec<(u32, S)>,
     is_true: impl Fn(S) -> bool,

@@ -28,7 +28,7 @@ pub(crate) trait OnlineSweep: Send {
 /// Makes the sweep of an object.
 pub(crate) type MakeSweep = fn(&dyn Specification) -> Box<dyn OnlineSweep>;
 
-/// What a class is to a sweep, or why it is nothing.
+/// Gives the step of a class, or says why the sweep does not apply to it.
 type Translate<S> = Box<dyn FnMut(&OpClass) -> Result<<S as Sweep>::Step, &'static str> + Send>;
 
 /// A sweep whose steps are found from the classes.
@@ -88,7 +88,7 @@ impl<S: Sweep + Send> OnlineSweep for Translated<S> {
 
 /// A sweep of recorded histories.
 struct Sweeping<S: Sweep> {
-    /// Before the first operation.
+    /// The sweep in its initial state. Each judgement works on a copy.
     sweep: S,
     /// For each class, its step, or why there is none.
     steps: Vec<Result<S::Step, &'static str>>,

@@ -1,7 +1,15 @@
 //! A register with opaque tags, judged as a plain register whose values are its states (docs/algorithms.md, Tags).
 //!
-//! The translation allows all that the tags do, so a violation is real, and an order is replayed with the tags. Where a condition
-//! does not name one state, a second translation guesses which it means; that one can only find an order.
+//! A *state* is a pair of a tag and a value. If a write of `x` returned the tag `t1`, then "write `y` if the tag is `t1`", which
+//! returned `t2`, becomes a compare-and-set from (`t1`, `x`) to (`t2`, `y`).
+//!
+//! A tag does not always name one state: it may occur with several values, or a write may not have told its tag. So there are two
+//! translations:
+//!
+//! - The *lenient* one drops such a condition, and makes the operation a plain write. It allows all that the tags allow, so its
+//!   violations are real. Its orders may break a dropped condition, so each is replayed with the tags.
+//! - If that decides nothing, the *guessed* one takes the condition to mean the last state with that tag. Only its orders count, and
+//!   they are replayed too.
 
 use std::sync::Arc;
 
@@ -59,7 +67,7 @@ impl<'a> States<'a> {
     }
 }
 
-/// None if the specification is another one.
+/// Returns `None` if the specification is not that of a register with tags.
 pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> Option<Box<dyn Monitor>> {
     let (initial, owners) = (specification.initial(), owners(specification)?);
     let untagged = |states: fn(&OpClass) -> Option<Held<'_>>| {
@@ -90,6 +98,7 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
     for value in &states.untagged {
         is_merged[states.numbers[&Some((&Value::Null, *value))] as usize] = true;
     }
+    // The lenient and the guessed step of a class. `own` is the state that it leaves or reads, and `NONE` for a refusal.
     let steps = |(class, &own): (&OpClass, &u32)| {
         let Some(wanted) = condition(class) else {
             let step = if class.action == READ {
@@ -116,7 +125,7 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
             }
         };
         match own {
-            // Whatever else has the tag, this state has it.
+            // A refusal rules out each state with the tag, and so this one. A merged state may have had another tag at the time.
             NONE if !is_merged[from as usize] => (Step::Differs(from), Step::Differs(from)),
             NONE => (Step::Differs(nothing), Step::Differs(from)),
             to if to == from => (Step::Write(to), Step::Write(to)),
@@ -141,6 +150,7 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
 }
 
 impl Tagged {
+    /// Whether the tags allow this order.
     fn replays(&self, entries: &[Entry], order: &[u32]) -> bool {
         let mut held = self.initial.as_pair();
         order.iter().all(|&at| {

@@ -1,4 +1,14 @@
 //! The sweep for an object with two states: a lock, or one element of a set (docs/algorithms.md, Switches).
+//!
+//! ```text
+//! A  acquire    |---|
+//! B  release          |-----------|
+//! C  acquire            |---|
+//! ```
+//!
+//! When A ends, the switch must be turned on. B begins, and waits. When C ends, the switch is on and must be turned on once more, so
+//! the sweep first turns it off with B. The order is A, B, C. Had B begun after the end of C, nothing could have turned it off, which
+//! is a violation.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -30,16 +40,16 @@ type Waiting = BinaryHeap<Reverse<(u32, u32)>>;
 
 /// Turns the switch only when an operation that ends demands it, and then by the operation that ends first.
 ///
-/// With [`Step::Ensure`] this is exact only if the switch can't be turned away from there again. If it can, the
-/// order is still a linearization, but a violation may be none.
+/// A [`Step::Ensure`] may have been a change or an observation. The sweep is exact for it only if nothing can turn the switch the
+/// other way. Otherwise an order that it finds is still a linearization, but a violation may be a false alarm.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Switch {
     is_on: bool,
     initial: bool,
-    /// Those that can turn it off, and on.
+    /// The waiting changes. In each of these pairs, index 0 is for off and index 1 for on.
     turns: [Waiting; 2],
     ensures: [Waiting; 2],
-    /// Observers that have not seen it off, or on.
+    /// Observers that wait for the switch to be as they saw it.
     observers: [Vec<u32>; 2],
     /// When it last ceased to be off, and on.
     left: [Option<u32>; 2],
@@ -72,7 +82,7 @@ impl Switch {
     fn flip(&mut self, now: u32, order: &mut Order) -> Result<(), Violation> {
         let on = !self.is_on;
         let to = usize::from(on);
-        // A pending change comes last: an `Ensure` may have turned the switch instead.
+        // A completed `Turn` is used first, as it needs a flip of its own. A pending one is used last, as it stays available.
         let is_due = |Reverse((deadline, _)): &Reverse<(u32, u32)>| *deadline != super::sweep::NEVER;
         let turn = match self.turns[to].peek().is_some_and(is_due) {
             true => self.turns[to].pop(),
@@ -122,6 +132,7 @@ impl Sweep for Switch {
             Step::Ensure(_) | Step::Saw(_) if self.was(on, operation.invoked) => Ok(()),
             Step::Ensure(_) | Step::Saw(_) => self.flip(now, order),
             Step::Turn(_) => {
+                // If it were still waiting it would be first in line, as no waiting operation ends earlier.
                 if self.turns[usize::from(on)].peek() != Some(&Reverse((now, operation.index))) {
                     return Ok(());
                 }

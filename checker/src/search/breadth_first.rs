@@ -1,4 +1,7 @@
 //! Breadth-first search: keeps only the configurations of one level, so it needs little memory.
+//!
+//! The first level that no configuration gets past is exactly where the history stops being linearizable. The price is that all
+//! configurations of each level are visited, even in a correct history, and that no order is known at the end.
 
 use super::bitset::Mask;
 use super::configuration::Configuration;
@@ -66,12 +69,13 @@ fn pass<M: Mask>(
 ) -> Option<Vec<Configuration<M>>> {
     let mut passed = Layer::new();
     let mut seen = Layer::new();
-    // By the number of crashed operations used, so that what dominates comes first.
+    // Those that still have choices to make, by how many crashed operations they have used. The fewest are explored first, as they
+    // may dominate the others.
     let mut waiting: Vec<Vec<Configuration<M>>> = Vec::new();
-    let sort = |graph: &mut Graph<'_>,
-                mut configuration: Configuration<M>,
-                waiting: &mut Vec<Vec<_>>,
-                passed: &mut Layer<M>| {
+    let pass_or_queue = |graph: &mut Graph<'_>,
+                         mut configuration: Configuration<M>,
+                         waiting: &mut Vec<Vec<_>>,
+                         passed: &mut Layer<M>| {
         if graph.leave(level, &mut configuration) {
             passed.insert(&configuration, &graph.usages);
         } else {
@@ -84,7 +88,7 @@ fn pass<M: Mask>(
     };
     for mut configuration in current {
         graph.enter(level, &mut configuration);
-        sort(graph, configuration, &mut waiting, &mut passed);
+        pass_or_queue(graph, configuration, &mut waiting, &mut passed);
     }
     let mut total = 0;
     while total < waiting.len() {
@@ -99,7 +103,7 @@ fn pass<M: Mask>(
             let mask = configuration.mask.heap_bytes();
             let each = size_of::<Configuration<M>>() as u64 + mask;
             let waiting: usize = waiting.iter().map(Vec::capacity).sum();
-            // What passed is listed before the table of it goes.
+            // At the end, the configurations that passed are copied into a list while their table still exists.
             let listed = waiting as u64 * 3 / 2 + passed.configurations.len() as u64;
             seen.bytes(mask) + passed.bytes(mask) + listed * each + graph.bytes()
         };
@@ -111,7 +115,7 @@ fn pass<M: Mask>(
         }
         for choice in 0.. {
             match graph.choose(level, &configuration, choice) {
-                Choice::Taken(next) => sort(graph, next, &mut waiting, &mut passed),
+                Choice::Taken(next) => pass_or_queue(graph, next, &mut waiting, &mut passed),
                 Choice::Barred => {}
                 Choice::NoMore => break,
             }

@@ -29,12 +29,12 @@ pub(crate) enum Choice<M> {
     NoMore,
 }
 
-/// The graph of a problem, and the tables that it fills.
+/// The graph of one history, and the tables that fill as it is walked.
 pub(crate) struct Graph<'a> {
     pub(crate) layout: &'a Layout,
     pub(crate) transitions: Transitions<'a>,
     pub(crate) usages: Usages,
-    /// Prunes what is dead already, for a search that can do with that.
+    /// Bars choices that are sure to fail later. Only a search that need not find the exact level of a violation has it.
     pub(crate) lookahead: Option<Lookahead>,
     /// Where to note the entries that take effect; only when a path is walked again for its order.
     pub(crate) trace: Option<Vec<u32>>,
@@ -84,6 +84,7 @@ impl<'a> Graph<'a> {
             return false;
         }
         configuration.mask.remove(due);
+        // R5: configurations that differ only in crashed operations which no later return can use become one.
         configuration.usage = self
             .usages
             .retain(configuration.usage, |crashed| layout.matters(crashed, level + 1));
@@ -119,6 +120,7 @@ impl<'a> Graph<'a> {
         let mut next = configuration.clone();
         let chosen;
         if let Some(open) = mutators.get(choice) {
+            // R2: an operation of the same class that returns earlier does the same, and is more urgent.
             let earlier = &mutators[..choice];
             if taken(open.slot) || earlier.iter().any(|e| e.class == open.class && !taken(e.slot)) {
                 return Choice::Barred;
@@ -138,12 +140,14 @@ impl<'a> Graph<'a> {
             let Some(entry) = layout.member(crashed, used, level) else {
                 return Choice::Barred;
             };
+            // R2: a completed operation of the class must be used anyway, so the crashed one is saved.
             if mutators
                 .iter()
                 .any(|open| open.class == class && !taken(open.slot))
             {
                 return Choice::Barred;
             }
+            // R4: to use it up without changing the state gains nothing.
             match self.transitions.next(configuration.state, class) {
                 Some(state) if state != configuration.state => next.state = state,
                 _ => return Choice::Barred,
@@ -165,6 +169,7 @@ impl<'a> Graph<'a> {
             return Choice::Barred;
         }
         self.note(chosen);
+        // R1: observers that fit the new state take effect at once.
         for open in layout.observers(level) {
             if !next.mask.contains(open.slot) && self.transitions.next(next.state, open.class).is_some() {
                 next.mask.insert(open.slot);

@@ -1,5 +1,10 @@
 //! Counts how many crashed operations of each class have taken effect. Counts are interned, so a configuration holds one
 //! number.
+//!
+//! Such a set of counts is a *usage*. A crashed operation need never take effect, so having more of them left is never worse. One
+//! usage therefore *dominates* another if it has used no more of any class, and the search drops the other. For example, "one
+//! `write 1`" dominates "one `write 1` and one `write 2`". It neither dominates "one `write 2`" nor is dominated by it, so both are
+//! kept. A set of usages of which none dominates another is an *antichain*.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;
@@ -114,7 +119,7 @@ impl Default for Antichain {
     }
 }
 
-/// What a number takes in a set of them, whose nodes are at least half full.
+/// The bytes that one usage takes in [`Several::others`], a tree whose nodes are at least half full.
 const OTHER_BYTES: u64 = 12;
 /// With how many members of an antichain a usage is compared.
 const COMPARED_MAX: usize = 128;
@@ -130,8 +135,8 @@ pub(crate) struct Antichains {
 struct Several {
     /// Pairwise incomparable.
     compared: Vec<u32>,
-    /// Those that came when that was full: only known by themselves, as comparing with thousands would take more time
-    /// than is won by it.
+    /// Usages that came when `compared` was full. They are only tested for equality, as comparing with thousands would cost more
+    /// time than it saves.
     others: BTreeSet<u32>,
 }
 
@@ -174,7 +179,7 @@ impl Antichains {
         true
     }
 
-    /// The members of one.
+    /// The usages in an antichain.
     pub(crate) fn iter(&self, chain: Antichain) -> impl Iterator<Item = u32> {
         let (one, several) = match chain.0 {
             EMPTY => (None, None),

@@ -1,4 +1,7 @@
 //! Depth-first search: tries operations in the order of their returns, and backtracks.
+//!
+//! In a correct history the operation that returns first has mostly taken effect first, so this seldom has to go back far. It remembers
+//! every configuration that it has visited, so as not to explore one twice, and that is what costs memory.
 
 use super::bitset::Mask;
 use super::configuration::Configuration;
@@ -36,11 +39,11 @@ pub(crate) fn search<M: Mask>(graph: &mut Graph<'_>, budget: Budget<'_>) -> (Sea
         let key = (level as u32, configuration.state, configuration.mask.clone());
         let is_new = antichains.insert(seen.get_or_default(key), configuration.usage, &graph.usages);
         steps += 1;
-        // What was seen before takes its time, too.
+        // Revisits take time too, so some of them count against the budget.
         visited += u64::from(is_new || steps % SEEN_AGAIN == 0);
         let bytes = || {
             let masks = (seen.len() + path.len()) as u64 * configuration.mask.heap_bytes();
-            // The path may have the double of its memory and the old one at the time.
+            // While a vector grows, it holds both its old buffer and one of twice the size.
             let path = path.capacity() as u64 * 3 * size_of::<Frame<M>>() as u64;
             seen.bytes() + masks + antichains.bytes() + path + graph.bytes()
         };
@@ -89,7 +92,7 @@ fn start<M: Mask>(graph: &mut Graph<'_>) -> (usize, Configuration<M>) {
     (graph.settle(0, &mut configuration), configuration)
 }
 
-/// Walks a path of choices again, and notes what takes effect.
+/// Walks the successful path again to note the order of its operations, which the search itself does not store.
 fn retrace<M: Mask>(graph: &mut Graph<'_>, choices: impl Iterator<Item = usize>) -> Vec<u32> {
     graph.trace = Some(Vec::new());
     let (mut level, mut configuration) = start::<M>(graph);

@@ -1,18 +1,16 @@
 //! A special search for FIFO queues, which also handles repeated items.
 //!
-//! The items come out in the order in which they went in. So an order of all operations is an order of the items, in
-//! which each is put in after the one before, and seen and taken after the one before. This search finds the items one by
-//! one. What it has to remember is which operations it has used up at either end of the queue, and when that was at the
-//! earliest: of the contents, however long they are, it knows nothing. With c clients there are no more than 2^c such
-//! configurations for each item, while the contents may have come about in as many ways as there are histories.
+//! The general search has the queue's contents as its state. After ten pairs of overlapping enqueues there are 1,024 possible contents,
+//! and it learns only much later, from the dequeues, which is right. This search never looks at the contents. Items come out in the
+//! order in which they went in, so it follows one item at a time: it chooses the enqueue of the next item, then the peeks that saw it,
+//! then the dequeue that took it. It remembers which operations it has used at either end of the queue, and how late it is there.
 //!
-//! - Times: an operation takes effect at the time of its invocation, or when the one before it at its end of the queue
-//!   does, if that is later. Earlier is never worse, but for what finds the queue empty: that is a moment which all that
-//!   goes in later comes after.
-//! - An item that was put in by an operation of unknown outcome matters until the last operation that names it ends.
-//!   Several of those with one item are only counted.
-//! - Of operations that do the same the first one is used first, if it also ends first. A removal of unknown outcome takes
-//!   whatever is at the front.
+//! - An operation takes effect when it is invoked, or when the one before it at its end of the queue does, if that is later. Earlier
+//!   is never worse. An operation that finds the queue empty ties the two ends together: all later items go in after it.
+//! - An enqueue of unknown outcome matters until the last operation that names its item ends. Several such enqueues of one item are
+//!   only counted.
+//! - Of two operations that do the same, the one that began first is used first, if it also ends first.
+//! - A removal of unknown outcome takes whatever is at the front.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,9 +29,10 @@ use crate::subhistory::{Subhistory, intern};
 const NONE: u32 = u32::MAX;
 /// How many operations may be open at one end.
 const SLOTS_MAX: u32 = 128;
-/// How many times the operations may be listed as open, on average and besides.
-const LISTED: (usize, usize) = (64, 1 << 20);
-/// How many operations are tried in all other orders before one of unknown outcome is used.
+/// The lists of open operations may have this many entries for each operation, and a fixed number more. That bounds their memory.
+const LISTED_EACH: usize = 64;
+const LISTED_BASE: usize = 1 << 20;
+/// How many steps back it counts to use an operation of unknown outcome; see [`Frontier`].
 const UNKNOWN_COST: i64 = 11;
 
 /// What an operation does at its end of the queue.
@@ -57,7 +56,7 @@ struct Operation {
 }
 
 impl Operation {
-    /// Whether whatever `other` can do first, this one can, too.
+    /// Whether nothing is lost by using this operation before `other`: it does the same, began no later, and is at least as urgent.
     fn goes_before(&self, other: &Operation) -> bool {
         self.does == other.does
             && self.invoked <= other.invoked
@@ -69,7 +68,7 @@ impl Operation {
 #[derive(Debug, Default)]
 struct End {
     operations: Vec<Operation>,
-    /// For each, how many of it and those after it must happen.
+    /// For each operation, how many from it on must take effect.
     due: Vec<usize>,
     open: Vec<u32>,
     /// Where the list of each begins and ends.
@@ -92,8 +91,7 @@ impl End {
             due,
             open: Vec::new(),
         };
-        let (listed, besides) = LISTED;
-        let listed_max = listed * end.operations.len() + besides;
+        let listed_max = LISTED_EACH * end.operations.len() + LISTED_BASE;
         let (mut free, mut slots, mut begun) = (Vec::new(), 0, 0);
         let mut open: BTreeSet<u32> = BTreeSet::new();
         for i in 0..end.operations.len() as u32 {
@@ -121,7 +119,7 @@ impl End {
         Some(end)
     }
 
-    /// Those that are open when the first ends that is not used.
+    /// The operations that are open at the deadline of the first unused one.
     fn open(&self, used: Used) -> impl Iterator<Item = &Operation> {
         let (from, to) = self.lists.get(used.first as usize).copied().unwrap_or((0, 0));
         self.open[from..to].iter().map(|&i| &self.operations[i as usize])
@@ -144,7 +142,8 @@ impl End {
         choices
     }
 
-    /// The first that is neither used nor past, at this time; none if it is too late for one that must have happened.
+    /// Moves `used.first` past the operations that are used, or whose deadline is before `now`. Returns `None` if one of the latter
+    /// had to take effect and has not.
     fn settle(&self, mut used: Used, now: u32) -> Option<Used> {
         while let Some(operation) = self.operations.get(used.first as usize) {
             if used.has(operation) {
@@ -172,7 +171,7 @@ impl End {
     }
 }
 
-/// Which operations of one end are used up: all before the first, and of those that are open when that ends, these.
+/// Which operations of one end are used up: all before `first`, and those in `slots`, which are open at the deadline of `first`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct Used {
     first: u32,
@@ -202,8 +201,9 @@ struct Configuration {
     out_at: u32,
     /// The item at the front, if it was not taken yet.
     front: u32,
-    /// How many of the first contents came to the front.
+    /// How many of the initial items have come to the front.
     initial: u32,
+    /// How many removals of unknown outcome are used.
     removals: u32,
     /// How many of each of [`Queue::spare_puts`] are used, as a number of [`Usages`].
     spare_puts: u32,
@@ -277,7 +277,7 @@ pub(crate) fn search(
         }
         steps += 1;
         seen.get_or_default(configuration);
-        // A vector may have the double of its memory and the old one at a time.
+        // While a vector grows, it holds both its old buffer and one of twice the size.
         let bytes = || {
             let each = 3 * size_of::<Step>() + 4 * size_of::<Event>();
             seen.bytes() + usages.bytes() + (visited.len() * each + 3 * frontier.bytes()) as u64
@@ -316,7 +316,7 @@ impl Queue {
                 Effect::Remove => None,
             })
             .collect();
-        // When each item is named for the last time, and anything is.
+        // When the last operation ends that names each item, and when the last of all ends.
         let mut last: FxHashMap<u32, u32> = FxHashMap::default();
         let mut end = 0;
         for (does, entry) in does.iter().zip(entries) {
@@ -372,14 +372,14 @@ impl Queue {
         })
     }
 
-    /// Until when all that ended has taken effect.
+    /// The earliest deadline of an unused operation: the history is explained up to there.
     fn reached(&self, configuration: &Configuration) -> u32 {
         let (puts, outs) = (&self.puts, &self.outs);
         puts.deadline(configuration.puts)
             .min(outs.deadline(configuration.outs))
     }
 
-    /// Lets take effect what can do so at no cost; none if it is too late for something.
+    /// Lets the observers take effect that fit and have begun, which never does harm. Returns `None` if a deadline was missed.
     fn settle(
         &self,
         mut configuration: Configuration,
@@ -458,7 +458,7 @@ impl Queue {
             };
             add(after, Vec::new());
         } else {
-            // Somebody has to be there for it.
+            // The next item comes to the front at once, so some open operation must be able to see or take it.
             let is_wanted = |item: u32| {
                 let mut outs = self.outs.next(configuration.outs);
                 removal.is_some()
@@ -509,7 +509,7 @@ impl Queue {
                 add(after, vec![operation.at(at)]);
             }
         }
-        // What may never have happened, and would be next to be of no more use, may be left out.
+        // If the next deadline at an end is that of an operation of unknown outcome, another choice is that it never happened.
         for (end, used, is_put) in [
             (&self.puts, configuration.puts, true),
             (&self.outs, configuration.outs, false),

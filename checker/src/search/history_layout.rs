@@ -26,6 +26,7 @@ pub(crate) struct Level {
     pub(crate) due: Open,
     /// The position of the return.
     pub(crate) position: u32,
+    /// Where its lists are in the fields of [`Layout`] that have the same names.
     mutators: Range<usize>,
     observers: Range<usize>,
     arrivals: Range<usize>,
@@ -222,7 +223,7 @@ impl Layout {
         self.crashed[crashed as usize].last_level as usize >= level
     }
 
-    /// The `used`-th operation of a crashed class, if it was invoked before the return of `level`.
+    /// The next operation of a crashed class of which `used` are used, if it was invoked before the return of `level`.
     pub(crate) fn member(&self, crashed: u32, used: u32, level: usize) -> Option<u32> {
         let &(invoked, entry) = self.crashed[crashed as usize].members.get(used as usize)?;
         (invoked < self.levels[level].position).then_some(entry)

@@ -1,5 +1,8 @@
 //! A special search for strings with write and append. All strings that no read begins with are one state, which only a write
 //! ends. Otherwise each order of appends that nobody read would be a state of its own.
+//!
+//! For example, if the only read found `ab`, the states are the empty string, `a`, `ab` and "unread". `ba`, `bac` and `abc` are all
+//! "unread": whatever is appended to them, no read can see the result.
 
 use partita_history::Value;
 

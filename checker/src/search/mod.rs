@@ -1,4 +1,28 @@
-//! The search for a linearization: walks the graph of configurations depth first or breadth first.
+//! The search for a linearization, which works for every model (docs/algorithms.md, Search).
+//!
+//! The search goes through the returns of the history in order; each is a *level*. An operation must have taken effect when it returns.
+//! If it has not, the search chooses open operations to take effect, one at a time, until it has. All that it must remember of its
+//! choices is a *configuration*: the object's state, which of the open operations have taken effect, and how many *crashed* ones,
+//! those of unknown outcome, it has used. Different orders often lead to the same configuration, which is then explored only once.
+//!
+//! ```text
+//! A  write 1    |-------|
+//! B  write 2      |---------|
+//! C  read 1                     |---|
+//! ```
+//!
+//! | level | returns | configurations that get past it |
+//! |---|---|---|
+//! | 0 | A | the value is 1 and B is still to come; or the value is 1 and B came before A |
+//! | 1 | B | the value is 2; or the value is 1 |
+//! | 2 | C | the value is 1 |
+//!
+//! A configuration is left at the end, so the history is linearizable, in the order B, A, C. If none gets past a level, it is not.
+//!
+//! - [`history_layout`] works out the levels, and [`configuration_graph`] the choices at each.
+//! - [`depth_first`] and [`breadth_first`] walk that graph. [`register_pruning`] spares the first some dead ends.
+//! - [`fifo_queue`], [`kv`], [`register_sources`] and [`set`] are faster searches for single models.
+//! - The other modules are compact tables for states, slots and counts.
 
 mod bitset;
 mod breadth_first;
@@ -25,7 +49,7 @@ use crate::subhistory::Subhistory;
 /// How many steps are made between two looks at the caller's stop and at the memory.
 const STOP_INTERVAL: u64 = 1024;
 
-/// One in this many revisits of a configuration counts against the budget.
+/// About one in this many revisits of a configuration counts against the budget, as revisits take time too.
 pub(crate) const SEEN_AGAIN: u64 = 4;
 
 /// What a search may spend.
@@ -65,8 +89,8 @@ pub(crate) enum SearchResult {
 pub(crate) enum Strategy {
     /// Finds linearizations fast, and remembers every configuration.
     DepthFirst {
-        /// With [`Lookahead`], or by the model's [`SpecialSearch`] search, if it has one: the level of a violation is then only one up to
-        /// which there is none.
+        /// Whether to use the model's [`SpecialSearch`], or else [`Lookahead`]. These give up doomed paths early, so the level of a
+        /// violation is then only a lower bound.
         foresight: bool,
     },
     /// Visits all configurations of a level, and remembers only those.
@@ -76,7 +100,7 @@ pub(crate) enum Strategy {
 /// A search for the objects of one model, which gives what [`run`] does; none if it can't search this history.
 pub(crate) type SpecialSearch = fn(&Layout, Subhistory<'_>, Budget<'_>) -> Option<(SearchResult, u64)>;
 
-/// Searches the operations that `problem` lays out; also returns the number of configurations visited.
+/// Searches the operations that `layout` lays out; also returns the number of configurations visited.
 pub(crate) fn run(
     order: Strategy,
     layout: &Layout,
@@ -108,6 +132,7 @@ fn walk(order: Strategy, mut graph: Graph<'_>, budget: Budget<'_>) -> (SearchRes
             }
         };
     }
+    // The narrowest mask that has a bit for each slot keeps configurations small.
     match graph.layout.slots {
         0..=64 => with_mask!(u64),
         65..=128 => with_mask!(u128),

@@ -1,10 +1,12 @@
 //! Prunes the search on registers: a value must not be overwritten while a completed operation still needs it and no
 //! remaining operation could write it again.
 //!
-//! A configuration that does so is dead, though its death may come only many returns later: without foresight
-//! the search visits all that lies between. With unique values little is left to choose. What is pruned might
-//! still have got past a few returns, so a search with foresight says whether there is a linearization, but not
-//! which return is the first that none gets past.
+//! For example, 1 is written only once, and a read that is still to come finds 1. Then each choice that overwrites 1 before that read
+//! is *dead*. The plain search would notice only when the read returns, and would try all orders of the operations in between. With
+//! unique values, this pruning leaves little to choose.
+//!
+//! A dead configuration might still have got past a few returns. So a search with this *foresight* says whether there is a
+//! linearization, but not which return is the first that no configuration gets past.
 
 use partita_history::Value;
 use rustc_hash::FxHashMap;
@@ -32,7 +34,7 @@ struct Uses {
     crashed: Vec<(u32, u32)>,
 }
 
-/// Uses by value.
+/// For each value, the operations that need it and those that produce it.
 #[derive(Default)]
 pub(crate) struct Lookahead {
     uses: Vec<Uses>,
@@ -96,6 +98,7 @@ impl Lookahead {
         };
         let uses = &self.uses[at];
         let position = layout.levels[level].position;
+        // Whether one of these operations has yet to take effect. The slot of one that is not yet invoked belongs to another.
         let remains = |list: &[Due]| {
             list.iter()
                 .rev()

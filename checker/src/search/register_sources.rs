@@ -1,8 +1,12 @@
 //! A special search for registers with repeated values and many clients (docs/algorithms.md, Guessing sources).
 //!
-//! If each operation is told which change it saw, values are unique, and the monitor decides. So sources are guessed, and where
-//! the monitor objects, one is guessed again. A wrong guess costs only its neighbourhood, where a depth-first search tries all orders
-//! of what is open. It can only find an order, so it takes turns with that search.
+//! The *source* of a read or a compare-and-set is the change whose value it found. If two writes of 1 overlap a read of 1, either may
+//! be its source. Once every source is chosen, the two writes can be told apart as if they had written different values, and the fast
+//! monitor of registers decides.
+//!
+//! So this search guesses all sources. As long as the monitor finds a violation, one operation in it gets another source at random.
+//! That mends a wrong guess where it is, whereas a depth-first search would try all orders of the operations that are open there.
+//! Guessing can find an order but never prove that there is none, so it takes turns with the depth-first search.
 
 use super::history_layout::Layout;
 use super::{Budget, SearchResult, Strategy};
@@ -15,7 +19,7 @@ const SLOTS_MIN: usize = 24;
 /// The configurations of that search's first turn: a fixed number, and more for each operation.
 const FIRST_TURN: u64 = 50_000;
 const FIRST_TURN_EACH: u64 = 16;
-/// How many times as many in each further turn.
+/// Each further turn has this many times as many.
 const GROWTH: u64 = 8;
 /// The monitor takes as long for so many operations as the search for one configuration.
 const OPERATIONS_EACH: u64 = 16;
@@ -42,6 +46,7 @@ pub(crate) fn search(
         if !matches!(found, SearchResult::Spent { .. }) {
             return Some((found, visited));
         }
+        // Guessing gets half as much as the search has just had, and so a third of the whole.
         let until = budget.configurations.min(visited + more / 2);
         while visited < until
             && !(budget.stop)()
@@ -52,7 +57,7 @@ pub(crate) fn search(
                 return Some((SearchResult::Linearizable(Some(order)), visited));
             }
         }
-        // The search ended for another reason than its turn.
+        // Another turn helps only if the search ran out of this turn, and not out of memory, time or the whole budget.
         if more <= turn || visited > budget.configurations {
             return Some((found, visited));
         }
@@ -60,13 +65,18 @@ pub(crate) fn search(
     }
 }
 
-/// A change: the version that it makes, when it began, and when it ended.
-type Source = (u32, Time, Time);
+/// A change that others may have seen.
+#[derive(Clone, Copy)]
+struct Source {
+    version: u32,
+    began: Time,
+    ended: Time,
+}
 
 /// The changes that leave one value, in the order of their invocations.
 #[derive(Clone, Default)]
 struct Sources {
-    /// Each with the last end so far.
+    /// Each comes with the latest end among it and those before it, which allows a binary search.
     completed: Vec<(Source, Time)>,
     pending: Vec<Source>,
 }
@@ -77,9 +87,9 @@ struct Guess {
     /// The value that each needs.
     needs: Vec<Option<u32>>,
     by_value: Vec<Sources>,
-    /// The ends of completed changes, ascending, each with the last beginning so far.
+    /// The ends of completed changes, ascending. Each comes with the latest beginning among the changes that had ended by then.
     overwrites: Vec<(Time, Time)>,
-    dice: u64,
+    random_state: u64,
 }
 
 impl Guess {
@@ -91,14 +101,20 @@ impl Guess {
             needs: Vec::new(),
             by_value: vec![Sources::default(); values as usize],
             overwrites: Vec::new(),
-            dice: 1,
+            random_state: 1,
         };
-        let initial = ((INITIAL, BEGINNING, BEGINNING), BEGINNING);
-        this.by_value[INITIAL as usize].completed.push(initial);
+        let initial = Source {
+            version: INITIAL,
+            began: BEGINNING,
+            ended: BEGINNING,
+        };
+        this.by_value[INITIAL as usize]
+            .completed
+            .push((initial, BEGINNING));
         for (to, entry) in (1..).zip(ops.entries) {
             let (began, ended) = (entry.invoked + 1, entry.deadline.map_or(NEVER, |end| end + 1));
             let given = steps[entry.class as usize];
-            // Its own version stands for one that is not chosen yet.
+            // Until a source is chosen, the operation's own version is a placeholder for it.
             let step = match given {
                 Step::Read(_) => Step::Read(to),
                 Step::Write(_) => Step::Write(to),
@@ -109,14 +125,19 @@ impl Guess {
             this.needs.push(given.requires());
             let Some(value) = given.produces() else { continue };
             let sources = &mut this.by_value[value as usize];
+            let source = Source {
+                version: to,
+                began,
+                ended,
+            };
             if ended == NEVER {
-                sources.pending.push((to, began, ended));
+                sources.pending.push(source);
             } else {
                 let last = sources
                     .completed
                     .last()
                     .map_or(ended, |&(_, last)| last.max(ended));
-                sources.completed.push(((to, began, ended), last));
+                sources.completed.push((source, last));
                 this.overwrites.push((ended, began));
             }
         }
@@ -124,12 +145,13 @@ impl Guess {
         for at in 1..this.overwrites.len() {
             this.overwrites[at].1 = this.overwrites[at].1.max(this.overwrites[at - 1].1);
         }
+        // The first guess is the completed change that overlaps the operation most.
         for at in 0..this.operations.len() {
             let Operation { began, ended, .. } = this.operations[at];
             let until = if ended == NEVER { began } else { ended };
-            let overlap = |it: &&Source| i64::from(it.2.min(until)) - i64::from(it.1.max(began));
+            let overlap = |it: &&Source| i64::from(it.ended.min(until)) - i64::from(it.began.max(began));
             let (completed, pending) = this.candidates(at);
-            if let Some(&(version, ..)) = completed.iter().max_by_key(overlap).or(pending.last()) {
+            if let Some(&Source { version, .. }) = completed.iter().max_by_key(overlap).or(pending.last()) {
                 this.choose(at, version);
             }
         }
@@ -142,16 +164,17 @@ impl Guess {
             return (Vec::new(), &[]);
         };
         let Operation { began, ended, .. } = self.operations[at];
+        // A change that ended before `since` was certainly overwritten before this operation began.
         let over = self.overwrites.partition_point(|&(end, _)| end < began);
         let since = self.overwrites[..over]
             .last()
             .map_or(BEGINNING, |&(_, begin)| begin);
         let Sources { completed, pending } = &self.by_value[value as usize];
-        let begun = &completed[..completed.partition_point(|(it, _)| it.1 <= ended)];
+        let begun = &completed[..completed.partition_point(|(it, _)| it.began <= ended)];
         let recent = begun[begun.partition_point(|&(_, last)| last < since)..].iter();
         (
-            recent.map(|&(it, _)| it).filter(|it| it.2 >= since).collect(),
-            &pending[..pending.partition_point(|it| it.1 <= ended)],
+            recent.map(|&(it, _)| it).filter(|it| it.ended >= since).collect(),
+            &pending[..pending.partition_point(|it| it.began <= ended)],
         )
     }
 
@@ -161,9 +184,13 @@ impl Guess {
         }
     }
 
+    /// A pseudo-random number below `bound`. The seed is fixed, so the same history always gets the same result.
     fn below(&mut self, bound: usize) -> usize {
-        self.dice = self.dice.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1);
-        (self.dice >> 33) as usize % bound.max(1)
+        self.random_state = self
+            .random_state
+            .wrapping_mul(0x5851_f42d_4c95_7f2d)
+            .wrapping_add(1);
+        (self.random_state >> 33) as usize % bound.max(1)
     }
 
     /// A linearization, if the guess has one. Otherwise one of the operations that contradict each other gets another source.
@@ -179,7 +206,7 @@ impl Guess {
             let (prefers_pending, pick) = (self.below(PENDING_ODDS) == 0, self.below(usize::MAX));
             let (completed, pending) = self.candidates(at);
             let others = |sources: &[Source]| {
-                let versions = sources.iter().map(|it| it.0);
+                let versions = sources.iter().map(|it| it.version);
                 Vec::from_iter(versions.filter(|&it| Some(it) != self.operations[at].step.requires()))
             };
             let others = match prefers_pending && !pending.is_empty() || completed.is_empty() {

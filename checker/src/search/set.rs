@@ -32,13 +32,13 @@ pub(crate) fn search(_: &Layout, ops: Subhistory<'_>, budget: Budget<'_>) -> Opt
             left,
         );
         visited += more;
-        // Of the other elements nothing is known yet, so no level is certain.
+        // Other elements may fail earlier, so the only level that is certain to be reached is 0.
         let order = match found {
             SearchResult::Linearizable(order) => order?,
             SearchResult::Violation { .. } => return Some((SearchResult::Violation { level: 0 }, visited)),
             SearchResult::Spent { .. } => return Some((SearchResult::Spent { level: 0 }, visited)),
         };
-        // Each operation takes effect as early as it can.
+        // Each operation gets the earliest moment that its order allows. Sorting by these merges the orders of all elements.
         let mut moment = 0;
         for at in order {
             moment = entries[at as usize].invoked.max(moment);

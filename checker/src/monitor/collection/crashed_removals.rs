@@ -1,11 +1,15 @@
 //! Removals of unknown outcome: each may have taken an item that nothing else took, or none (docs/algorithms.md,
 //! Queues, Stacks).
 //!
-//! With k items left, only the k earliest removals matter: an earlier one can do all that a later one can. In a queue,
-//! and in a bag, the item that must be gone first is the one that came first; so the earliest removal is given to the
-//! earliest item, and so on, and if that leads to no order, nothing does. Elsewhere, and if it may be either a removal
-//! or an operation of its own that took an item, this is a guess. If no guess leads to an order, there may be none
-//! even if the items left had never been there; or else the removals are given out in all ways, if these are few.
+//! Suppose that a and then b were enqueued, a dequeue timed out, and a later one returned b. That is correct only if the first dequeue
+//! took a. So such removals are handed out to the items that are *left*, which no completed operation took. With k items left, only
+//! the k earliest removals matter, as an earlier one can do all that a later one can.
+//!
+//! 1. In a queue or a bag, the item that came first must be gone first. So the earliest removal goes to the earliest item, and so on,
+//!    and if that leads to no order, nothing does. For other collections, and for items that a pending operation names or that a
+//!    queue's peek saw, the first assignment is only a guess.
+//! 2. If the guesses fail, the items for which they were made are left out. If the rest has no order either, the violation is real.
+//! 3. Otherwise all assignments are tried, if there are few. If there are many, the monitor does not apply.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -18,10 +22,9 @@ const WAYS_MAX: usize = 24;
 
 /// Which items the removals are given to.
 pub(super) enum Rule {
-    /// The first that came is the first to go. Whether it matters which items were seen without being taken.
+    /// The item that came first gets the earliest removal. With `peeks_matter`, that is only a guess for an item that was seen.
     FirstCome { peeks_matter: bool },
-    /// The first that must be gone is the first to go; what is given is for each of some items when that is, as far
-    /// as it is known. This is a guess.
+    /// The item that must be gone first gets the earliest removal. The function estimates these deadlines, so this is a guess.
     ByDeadline(fn(&ItemTable, &[u32]) -> Vec<Moment>),
 }
 
@@ -31,7 +34,7 @@ pub(super) fn judge(kind: &Kind, table: &ItemTable) -> Result<Vec<u32>, Failure>
     if table.removals.is_empty() || left.is_empty() {
         return (kind.order)(table).map_err(|conflict| Failure::Conflict(flat(table, conflict)));
     }
-    // These may be taken by something else, or it is not clear by when they are to be.
+    // The rule is not exact for an item that a pending operation of its own may have taken, or whose peeks affect when it must go.
     let is_special = |item: &Item| {
         let peeks_matter = matches!(kind.removals, Rule::FirstCome { peeks_matter: true });
         table.is_left(item) && (item.take.began < table.end || peeks_matter && item.is_peeked())
@@ -68,7 +71,7 @@ fn indices(table: &ItemTable, is_meant: impl Fn(&Item) -> bool) -> Vec<u32> {
     found.map(|(i, _)| i).collect()
 }
 
-/// Returns the earliest removals to some of these items, as the rule says. A conflict is given in full: items, and all
+/// Gives the earliest removals to some of these items, as the rule says. A conflict is given in full: items, and all
 /// operations that they stand for.
 fn guess(kind: &Kind, table: &ItemTable, items: &[u32]) -> Result<Vec<u32>, Conflict> {
     // On equal deadlines, the later item is removed first.
@@ -99,7 +102,7 @@ fn guess(kind: &Kind, table: &ItemTable, items: &[u32]) -> Result<Vec<u32>, Conf
     })
 }
 
-/// Returns each of these items a removal of its own, the first one the earliest, as far as there are any.
+/// Gives each of these items a removal of its own, the earliest to the first, until none is left.
 fn give(table: &ItemTable, items: &[u32]) -> ItemTable {
     let mut given = table.clone();
     for (&i, removal) in items.iter().zip(&table.removals) {

@@ -1,11 +1,11 @@
-//! Handles items that are inserted more than once, by guessing which copy each operation saw (docs/algorithms.md, Orphan
-//! reads).
+//! Handles items that are inserted more than once, by guessing which copy each operation saw.
 //!
-//! If it were known which copy each operation saw or took, the copies would be items of their own, and the monitor
-//! would judge them. So it is guessed: for each such item, in the likeliest way that real time allows. If that leads
-//! to no order, the operations that stand in the way show for which items another guess may help, and only these are
-//! tried in their other ways. An order that is found is one, whatever was guessed. That none is found proves nothing:
-//! what stands in the way may depend on other guesses too, so the search has to decide.
+//! If `a` is put in twice, the copies can be called `a1` and `a2`. Once it is chosen which copy each operation saw or took, all items
+//! are distinct, and the monitor can judge them. The first guess is the likeliest that real time allows. If it leads to no order, the
+//! conflict shows for which items another guess may help, and only these are tried in their other *ways*.
+//!
+//! An order that is found is a linearization, whatever was guessed. Finding none proves nothing, as a conflict may also depend on
+//! guesses for other items. So this never reports a violation, and leaves such histories to the search.
 
 use rustc_hash::FxHashMap;
 
@@ -32,7 +32,7 @@ struct Repeated {
     /// What takes or sees a copy.
     uses: Vec<u32>,
     ways: Vec<Way>,
-    /// There are more ways.
+    /// Whether there may be more ways than are listed.
     is_cut: bool,
 }
 
@@ -46,7 +46,7 @@ enum Stuck {
 struct Guesses<'a> {
     kind: &'a Kind,
     operations: &'a [Operation],
-    /// As they are named if no item is repeated.
+    /// The operations, with a number of its own for each copy.
     renamed: Vec<Operation>,
     initial: Vec<u32>,
     copies: usize,
@@ -145,7 +145,7 @@ impl<'a> Guesses<'a> {
             if ways.is_empty() {
                 return Err(Failure::NotApplicable(NO_GUESS));
             }
-            // There is nothing to guess where time tells.
+            // If real time allows only one way, there is nothing to guess.
             let is_known = ways.len() == 1 && !is_cut;
             guesses.settled.push(is_known.then_some(0));
             guesses.repeated.push(Repeated {

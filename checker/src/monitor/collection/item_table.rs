@@ -1,4 +1,8 @@
 //! A table of when each item was inserted, seen and removed.
+//!
+//! Events are numbered, and operations take effect in the *gaps* between them: gap 3 lies between the events 3 and 4. An operation that
+//! is invoked at event 3 and returns at event 6 takes effect in gap 3, 4 or 5. An item that nothing took is treated as if it were taken
+//! after the last event, so that every item has both a put and a take.
 
 use super::{Conflict, NONE, Operation, Step};
 
@@ -25,7 +29,7 @@ pub(super) struct Item {
     pub(super) put: Span,
     /// If nothing took it, it is taken after the end.
     pub(super) take: Span,
-    /// Which of all peeks saw it.
+    /// The range of the table's peeks that saw it.
     peeks: (u32, u32),
     /// The first peek or take that ended.
     pub(super) first_seen: Bound,
@@ -102,7 +106,7 @@ pub(super) enum Failure {
     NotApplicable(&'static str),
 }
 
-/// An item as long as little is known of it.
+/// What is known of an item while the operations are being read.
 #[derive(Clone, Copy)]
 struct Draft {
     put: Span,
@@ -211,7 +215,7 @@ impl ItemTable {
                 Step::Take(item) => {
                     let draft = &mut drafts[item as usize];
                     if is_pending {
-                        // Of several, the first has the most freedom.
+                        // Of several pending operations that may have taken it, the first can do whatever a later one can.
                         if draft.take.began == NEVER {
                             draft.take = span;
                         }

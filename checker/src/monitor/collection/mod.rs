@@ -1,13 +1,23 @@
 //! Monitors for queues, stacks, priority queues and bags whose items are all, or nearly all, distinct (docs/algorithms.md,
 //! Queues, Stacks, Priority queues and bags).
 //!
-//! An item was certainly there from when the first of its operations ended until the last of them began. From these
-//! times each kind of collection decides by its own rule whether there is an order (`queue`, `stack`, `priority_queue`,
-//! `bag`), or finds a few items that allow none: without all others, there is still none.
+//! An item was certainly in the collection from when the first of its operations ended until the last of them began. That is its
+//! *presence*, and during it the item is in the way of some other operations:
 //!
-//! An item that was put in by an operation of unknown outcome is there if something completed saw or took it, and is
-//! left out otherwise. What an operation of unknown outcome may have removed is settled in `crashed_removals`, and which of
-//! several equal items an operation saw or took in `duplicate_items`.
+//! ```text
+//! put a            |---|
+//! take a                              |---|
+//! presence of a        |--------------|
+//! found nothing            |-----|
+//! ```
+//!
+//! The operation that found nothing has no moment at which the collection can have been empty, which is a violation in every kind of
+//! collection. Each kind adds its own rule ([`queue`](mod@queue), [`stack`](mod@stack), [`priority_queue`](mod@priority_queue),
+//! [`bag`](mod@bag)), and returns either an order or a few items that allow none. [`item_table`] has the times that they work with.
+//!
+//! An item that was put in by an operation of unknown outcome counts if a completed operation saw or took it, and is left out
+//! otherwise. [`crashed_removals`] settles what an operation of unknown outcome may have removed, and [`duplicate_items`] which of
+//! several equal items an operation saw or took.
 
 mod bag;
 mod crashed_removals;
@@ -41,7 +51,9 @@ enum Step {
     Put(u32),
     Take(u32),
     Peek(u32),
+    /// It found the collection empty.
     Empty,
+    /// A removal of unknown outcome: it may have taken an item, and nobody knows which.
     Remove,
 }
 
@@ -96,9 +108,9 @@ impl Conflict {
 
 /// A kind of collection.
 struct Kind {
-    /// A linearization, if nothing is left open.
+    /// Finds a linearization, once it is settled which operation took each item.
     order: fn(&ItemTable) -> Result<Vec<u32>, Conflict>,
-    /// Whether items are numbered in their own order, and not as they come.
+    /// Whether items are numbered by their values, so that a larger number means a larger item.
     is_sorted: bool,
     /// Whether what went in last comes out first.
     takes_last: bool,
@@ -106,7 +118,7 @@ struct Kind {
     removals: crashed_removals::Rule,
 }
 
-/// Operations with gaps.
+/// Collects operations with the gaps in which they take effect, and sorts them into a linearization.
 struct Schedule {
     end: Moment,
     /// Gap, phase and place, in one number.
@@ -122,7 +134,8 @@ impl Schedule {
     }
 
     /// In a gap there are up to four phases, in each of which operations are ordered by their places; those of one
-    /// place are in the order in which they are added. What is taken at the end may as well be left.
+    /// place are in the order in which they are added. A removal after the end of the history stands for an item that stays, and is
+    /// left out.
     fn add(&mut self, gap: Moment, phase: u32, place: u32, operation: u32) {
         if gap < self.end && operation != NONE {
             let key = u64::from(gap) << 32 | u64::from(phase) << 30 | u64::from(place);
@@ -260,7 +273,7 @@ impl Monitor for Collection {
 /// Judges operations in the order of their invocations, on items below `items`, of which `initial` were there from
 /// the beginning, in this order.
 fn judge(kind: &Kind, operations: &[Operation], items: usize, initial: &[u32]) -> MonitorResult {
-    // A few of many: tables by item would be mostly empty.
+    // For a small part of a long history, tables with a row for every item would be mostly empty.
     if operations.len() < items / 16 {
         let (operations, items, initial) = renumbered(operations, initial);
         return judge_all(kind, &operations, items, &initial);
@@ -303,10 +316,11 @@ fn renumbered(operations: &[Operation], initial: &[u32]) -> (Vec<Operation>, usi
     )
 }
 
-/// With operations that contradict each other, what else concerns their items, and those that were there from the
-/// beginning, which are part of every part of the history: all that took one of them, and as many removals of
-/// unknown outcome as there are items, the earliest of them being the most useful. (What is of no use as long as all
-/// operations are as they are may be of use once one of them is taken to be pending.)
+/// Makes a core of the operations that contradict each other.
+///
+/// Their items must not seem to stay for ever, and nor must the initial items, which every part of the history has. So this adds
+/// all operations that took one of these items, and as many removals of unknown outcome as there are such items, the earliest first.
+/// They are added even if they can't help here, as they may once the minimiser has made another operation pending.
 fn close(operations: &[Operation], items: usize, initial: &[u32], found: Vec<u32>) -> Vec<u32> {
     let mut is_in = vec![false; operations.len()];
     for i in found.into_iter().filter(|&i| i != NONE) {

@@ -73,8 +73,8 @@ impl Cover {
         Cover { starts, longest }
     }
 
-    /// As few items as possible, none of them `except`, one of which certainly was there in each gap of the window, in
-    /// order; none if in some gap there was none.
+    /// Returns the fewest items, other than `except`, whose presences together cover the window, from left to right. Returns `None`
+    /// if some gap of it is not covered.
     pub(super) fn chain(&self, (mut from, until): (Moment, Moment), except: Option<u32>) -> Option<Vec<u32>> {
         let mut chain = Vec::new();
         while from < until {

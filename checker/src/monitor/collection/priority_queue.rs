@@ -1,11 +1,12 @@
 //! A priority queue (docs/algorithms.md, Priority queues and bags; after Gibbons, Bruno and Phillips, Black-box
-//! correctness tests for basic parallel data structures, 2002): an operation that takes or sees an item needs a gap in
-//! which no larger item had to be there, and that is all.
+//! correctness tests for basic parallel data structures, 2002).
 //!
-//! The order: an item is put in just before it must be, and taken at the first gap from there on in which no larger
-//! one had to be there. A peek comes before the item had to be there only if there is no gap for it afterwards: then
-//! at the last one before, and the item is put in there. In between some larger item had to be there all the while,
-//! so that it is in nobody's way.
+//! An operation that takes or sees an item needs a gap in which no larger item had to be there. For example, taking 3 is a violation
+//! if 5 was put in before that began, and was still there when it ended. If every operation has such a gap, there is a linearization.
+//!
+//! To build it, each item is put in as late as possible, and taken in the first such gap. A peek gets a gap from the time on when the
+//! item had to be there anyway. If it has none, it gets the last one before, and the item is put in earlier for it. That is in nobody's
+//! way, as a larger item had to be there for all the extra time.
 
 use std::collections::BinaryHeap;
 
@@ -14,8 +15,8 @@ use super::min_tree::MinTree;
 use super::presence_intervals::{Cover, place_empties};
 use super::{Conflict, Schedule};
 
-/// In one gap: what was put in before is seen and taken, the largest first; what finds nothing there; what stays is
-/// put in, the smallest first.
+/// The phases within one gap. First items are seen and taken, the largest first. Then come the operations that find nothing. Last,
+/// the items that stay are put in, the smallest first.
 const OUT: u32 = 0;
 const EMPTY: u32 = 1;
 const IN: u32 = 2;
@@ -65,7 +66,7 @@ pub(super) fn order(table: &ItemTable) -> Result<Vec<u32>, Conflict> {
     Ok(schedule.order())
 }
 
-/// For each gap, the largest item that had to be there: its index and 1, or 0 if none had.
+/// For each gap, the largest item that had to be there: its index plus one, or 0 if none had.
 fn largest(table: &ItemTable) -> Vec<u32> {
     let mut presences: Vec<_> = table.presences().collect();
     presences.sort_unstable();

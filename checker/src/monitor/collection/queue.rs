@@ -1,10 +1,18 @@
 //! A first-in, first-out queue (docs/algorithms.md, Queues; without peeks, Gibbons, Bruno and Phillips, Black-box
 //! correctness tests for basic parallel data structures, 2002).
 //!
-//! Item a was certainly put in before b if the first operation of a ends before b begins to be put in; it was
-//! certainly at the front after b if the last gap of b at the front is before the first of a. There is an order of the
-//! items unless some a and b are like that: both relations are interval orders, so that in any longer cycle of them
-//! there is one of two items.
+//! The violation to look for is that one item overtook another:
+//!
+//! ```text
+//! enqueue a    |---|
+//! enqueue b           |---|
+//! dequeue b                  |---|
+//! dequeue a                         |---|
+//! ```
+//!
+//! Item a was certainly put in before b, as one of its operations ended before the enqueue of b began. Yet b was certainly at the
+//! front before a ([`queue_front`](super::queue_front)). It is enough to look for such pairs. Both relations compare intervals of time,
+//! so any longer cycle of them contains a cycle of two items.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -14,7 +22,7 @@ use super::presence_intervals::{counts, place_empties};
 use super::queue_front::{Front, Fronts};
 use super::{Conflict, NONE};
 
-/// An item, or an operation that found nothing there: as if something were put in, and taken at once.
+/// An item, or an operation that found the queue empty. The latter is treated as an item that is put in and taken at once.
 #[derive(Clone, Copy)]
 struct Entrant<'a> {
     /// The first gap in which it may be put in, and the end of the last one.
@@ -86,13 +94,12 @@ fn inversion(entrants: &[Entrant<'_>], by_begin: &[u32], by_end: &[u32]) -> Opti
     None
 }
 
-/// In an order in which they may be put in, and may be at the front.
+/// Sorts the entrants into an order that fits both the times at which they went in and those at which they were at the front.
 fn in_order<'a>(entrants: &[Entrant<'a>], by_begin: &[u32], by_end: &[u32]) -> Vec<Entrant<'a>> {
     let mut is_placed = vec![false; entrants.len()];
     let mut order = Vec::with_capacity(entrants.len());
     let mut begun = by_begin.iter().peekable();
-    // Those that nothing left must be put in before: of these, the first to be at the front has nothing before it
-    // there, either.
+    // The entrants that may be put in next. Of these, the one that can be at the front earliest is taken.
     let mut ready = BinaryHeap::new();
     for &next in by_end {
         while !is_placed[next as usize] {
@@ -108,7 +115,7 @@ fn in_order<'a>(entrants: &[Entrant<'a>], by_begin: &[u32], by_end: &[u32]) -> V
     order
 }
 
-/// All operations in order, the items being in theirs.
+/// Turns an order of the items into an order of all operations.
 fn merge(table: &ItemTable, queue: &[Entrant<'_>]) -> Vec<u32> {
     let mut last = 0;
     let put_in = |entrant: &Entrant<'_>| {
@@ -135,7 +142,7 @@ fn merge(table: &ItemTable, queue: &[Entrant<'_>]) -> Vec<u32> {
                 }
                 entered += 1;
             }
-            // What is taken at the end may as well be left.
+            // A removal after the end of the history stands for an item that stays.
             if seen < table.end {
                 order.push(span.operation);
             }

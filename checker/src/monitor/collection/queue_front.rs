@@ -1,9 +1,11 @@
 //! When each item of a queue may have been at the front (docs/algorithms.md, Queues).
 //!
-//! The peeks that saw an item and its taking belong together: nothing else is taken or seen in between. If the first
-//! of them ends before the last begins, the item was at the front all the time between; no two items can both be.
-//! Seen like this the time of such a *reign* is a single gap, its first, in which nothing else is at the front.
-//! Other items are there and gone within a single gap, outside of all reigns.
+//! From the first peek that sees an item until it is taken, the item stays at the front, and no other is seen or taken. So if a peek of
+//! it ended before another of these operations began, it was certainly at the front for all the time between. That is its *reign*, and
+//! two reigns that overlap are a violation.
+//!
+//! An item without a reign can be seen and taken within a single gap, which must lie outside all reigns. An item with a reign is given
+//! the first gap of it, so that both kinds can be compared.
 
 use super::Conflict;
 use super::item_table::{Item, ItemTable, Moment};
@@ -36,7 +38,7 @@ impl Fronts {
                 of.push(Front { first, last: first });
                 continue;
             }
-            // (The first gap may be in a reign: nothing that is compared with it is.)
+            // The last gap is moved out of a reign that it falls into. The first need not be, as it is only compared with last gaps.
             let last = until - 1;
             let last = reign_at(&reigns, last).map_or(last, |(from, ..)| from - 1);
             if from > last {
@@ -48,8 +50,8 @@ impl Fronts {
         Ok(Fronts { of, reigns })
     }
 
-    /// What must be known for one item to be at the front before another: the two, and what reigns when the first would
-    /// otherwise be there last.
+    /// The items which prove that `early` was at the front before `late`: these two, and the item whose reign cut the time of
+    /// `early` short, if there is one.
     pub(super) fn conflict(&self, table: &ItemTable, early: u32, late: u32) -> Conflict {
         let until = bounds(&table.items[early as usize]).1;
         let reigning = reign_at(&self.reigns, until - 1).map(|(.., item)| item);

@@ -2,9 +2,10 @@
 
 use super::item_table::{Item, ItemTable, Moment};
 
-/// For each of some items v, when the first operation ends that began when v was certainly there, and that can't happen
-/// as long as v is: one that found nothing there, or saw or took an item u with `key(u) < bound(v)`. Keys are positive,
-/// and below `keys`.
+/// Returns for each of `items` the moment by which it must be gone.
+///
+/// An item v blocks the operations that found nothing, and those that saw or took an item u with `key(u) < bound(v)`. Its deadline is
+/// the earliest end of such an operation that began when v was certainly there. Keys are positive, and below `keys`.
 pub(super) fn deadlines(
     table: &ItemTable,
     items: &[u32],

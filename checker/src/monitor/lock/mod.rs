@@ -1,8 +1,11 @@
-//! Locks and semaphores (docs/algorithms.md, Locks).
+//! Locks and semaphores (docs/algorithms.md, Locks). All are judged by [sweeps](super::sweep).
 //!
-//! A lock without an owner is a switch: an acquisition turns it on, a refused one saw it on. Of semaphores with more
-//! permits, and of locks with an owner, an observation that the sweep does not happen to make true raises a doubt; of
-//! semaphores, a sweep that makes it true is then tried.
+//! A lock without an owner is a [switch](super::two_state_sweep): an acquisition turns it on, a release turns it off, and a refused
+//! acquisition saw it on.
+//!
+//! With several permits or with owners, a refused acquisition is harder, as there is a choice of who held the lock at that moment. The
+//! sweep makes no such choice. If its own order happens to explain the refusal, all is well. Otherwise it goes on, and can still find a
+//! violation, but has a *doubt* and can't give a pass. For a semaphore, a second sweep then guesses, and only its passes count.
 
 mod owned_mutex;
 mod semaphore;
@@ -35,7 +38,7 @@ pub(crate) fn mutex_stream(specification: &dyn Specification) -> Box<dyn OnlineS
 }
 
 fn mutex(specification: &dyn Specification) -> Translated<Switch> {
-    // What an acquisition can't find.
+    // The lock is held at first if the model refuses an acquisition in the initial state.
     let acquire = OpClass::new(ACQUIRE, &Value::Null, &Value::Null);
     let is_held = specification.step(&specification.initial(), &acquire).is_none();
     Translated::new(Switch::new(is_held), |class| Ok(turn(class)))
@@ -67,7 +70,7 @@ pub(crate) fn semaphore_monitor(
 /// A semaphore with several permits, or none.
 struct Several {
     sweep: Box<dyn Monitor>,
-    /// What is tried when the sweep does not know; only its passes are to be believed.
+    /// The sweep that is tried if the first has a doubt. Only its passes count.
     guess: Box<dyn Monitor>,
 }
 

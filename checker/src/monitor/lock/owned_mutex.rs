@@ -1,4 +1,8 @@
 //! The sweep for a lock that only its holder can release.
+//!
+//! When an acquisition ends, the holder must have released the lock. So the holder's open release takes effect, and if it has none,
+//! that is a violation. An owner whose acquisition timed out and whose release then succeeded must have held the lock for a moment.
+//! These two are a *pair*, and take effect together as soon as the lock is free, where they are in nobody's way.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -24,14 +28,14 @@ impl Step {
     }
 }
 
-/// What an owner has begun and what has not taken effect, by deadline.
+/// An owner's operations that have begun and have not taken effect, by deadline.
 #[derive(Clone, Debug, Default)]
 struct Owner {
     acquire: BinaryHeap<Reverse<(u32, u32)>>,
     release: BinaryHeap<Reverse<(u32, u32)>>,
     /// When its last completed operation ends.
     busy_until: Option<u32>,
-    /// It has begun to release, and that is pending.
+    /// Whether it has a release of unknown outcome.
     may_have_released: bool,
 }
 
@@ -72,13 +76,13 @@ pub(in crate::monitor) struct Owned {
     holder: Option<u32>,
     initial: Option<u32>,
     owners: Vec<Owner>,
-    /// Observers that have not been right.
+    /// Open observers whose results have not yet fitted the state.
     observers: Vec<(u32, Step)>,
-    /// Owners that may be a pair.
+    /// Owners with a waiting release, which may be part of a pair.
     pairs: Vec<u32>,
     doubt: Option<&'static str>,
-    /// Some owner did two things at once.
-    is_over: bool,
+    /// Whether some owner had two operations open at once. The sweep then reports no more violations.
+    has_given_up: bool,
 }
 
 impl Owned {
@@ -130,7 +134,7 @@ impl Owned {
         }
     }
 
-    fn end_all(&mut self, operation: &Operation<Step>, order: &mut Order) -> Result<(), Violation> {
+    fn force(&mut self, operation: &Operation<Step>, order: &mut Order) -> Result<(), Violation> {
         let ends = Some(&Reverse((operation.deadline, operation.index)));
         match operation.step {
             Step::Acquire(owner) if self.owner(owner).acquire.peek() == ends => {
@@ -141,7 +145,7 @@ impl Owned {
                 if self.holder != Some(owner) {
                     self.release(order)?;
                 }
-                // That may have been all.
+                // Freeing the lock lets pairs take effect, and this release may have been in one.
                 if self.owner(owner).release.peek() == ends {
                     if self.holder != Some(owner) {
                         self.acquire(owner, order)?;
@@ -157,7 +161,7 @@ impl Owned {
                     return Ok(());
                 };
                 if let Step::SawNotHeldBy(_) = operation.step {
-                    // Only its holder can make that true.
+                    // The owner holds the lock, so only its release can make the observer right.
                     return self.release(order);
                 }
                 self.observers.swap_remove(at);
@@ -189,7 +193,7 @@ impl Sweep for Owned {
         if let Step::Acquire(owner) | Step::Release(owner) = operation.step
             && !self.owner(owner).is_next(operation)
         {
-            self.is_over = true;
+            self.has_given_up = true;
             self.doubt = Some("an owner acquires or releases while it is still at something else");
         }
         match operation.step {
@@ -205,9 +209,9 @@ impl Sweep for Owned {
     }
 
     fn end(&mut self, operation: &Operation<Step>, order: &mut Order) -> Result<(), Violation> {
-        match self.is_over {
+        match self.has_given_up {
             true => Ok(()),
-            false => self.end_all(operation, order),
+            false => self.force(operation, order),
         }
     }
 

@@ -1,4 +1,7 @@
 //! The sweep for a semaphore whose permits are acquired and released one at a time.
+//!
+//! It counts the permits that are taken. If an acquisition ends while all are taken, an open release must take effect first, and if
+//! there is none, that is a violation. The same holds the other way round for a release that ends while none is taken.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -32,10 +35,11 @@ pub(in crate::monitor) struct Permits {
     taken: i64,
     acquire: BinaryHeap<Reverse<(u32, u32)>>,
     release: BinaryHeap<Reverse<(u32, u32)>>,
-    /// Observers that have not been right.
+    /// Open observers whose results have not yet fitted the state.
     observers: Vec<(u32, Step)>,
-    /// It acts for observers, too; then a violation may be none.
+    /// Whether it also acquires and releases to make an observer right. A violation may then be a false alarm.
     guesses: bool,
+    /// Whether an observer has ended whose result never fitted.
     is_unsure: bool,
 }
 

@@ -1,6 +1,12 @@
 //! Looks for an order of blocks that has room for all refusals, and for pending conditional deletes (docs/algorithms.md, Refusals).
 //!
-//! It gives up after a linear effort, and its caller tests what it finds. So it may leave out rare cases, and never proves anything.
+//! Suppose that 1 was written and read, and later a compare-and-set from 1 was refused. Some change must have replaced 1 before that
+//! refusal ended. So a refusal is a deadline for the block that comes next. The search places one block after another, depth first,
+//! and tries those that end first. A *spare* block is a pending change that nothing depends on; it is used only where the others
+//! lead nowhere.
+//!
+//! The search gives up after a linear effort, and its caller replays the order that it finds. So it may overlook rare cases, and it
+//! never proves a violation.
 
 use rustc_hash::FxHashMap;
 
@@ -14,7 +20,7 @@ const EFFORT: usize = 2_000;
 const EFFORT_EACH: usize = 40;
 /// How many choices it tries without getting further.
 const IN_VAIN_MAX: u32 = 100_000;
-/// How many blocks are tried in all other orders before a pending operation is used.
+/// How many steps back it counts to use a spare block; see [`Frontier`].
 const SPARE_COST: i64 = 7;
 
 /// The kinds of pending operations that nothing depends on, apart from compare-and-sets from a version.
@@ -32,18 +38,19 @@ struct Job {
     held_until: Option<Time>,
 }
 
-/// Observers that only ask whether the register is absent, by their beginnings; each with the first end from there on.
-struct Observers(Vec<(Time, Time, u32)>);
+/// Things that must happen, sorted by their beginnings. Each has its beginning, the earliest end among it and all after it, and its
+/// first version, if any.
+struct Intervals(Vec<(Time, Time, u32)>);
 
-impl Observers {
-    fn new(mut all: Vec<(Time, Time, u32)>) -> Observers {
+impl Intervals {
+    fn new(mut all: Vec<(Time, Time, u32)>) -> Intervals {
         all.sort_unstable();
         let mut first = NEVER;
         for (_, end, _) in all.iter_mut().rev() {
             first = first.min(*end);
             *end = first;
         }
-        Observers(all)
+        Intervals(all)
     }
 
     fn first_end(&self, done: u32) -> Time {
@@ -56,7 +63,7 @@ impl Observers {
     }
 }
 
-/// Some blocks in order.
+/// The beginning of an order: its last job, and through `parent` those before it.
 #[derive(Clone, Default)]
 struct Node {
     parent: u32,
@@ -78,10 +85,11 @@ struct Node {
 struct Search {
     /// The jobs that must happen, by when they may; then the spare ones.
     jobs: Vec<Job>,
-    /// For the first kind, when they may happen, and the first end from there on.
-    required: Observers,
-    reads: Observers,
-    refusals: Observers,
+    /// The times of the jobs that must happen.
+    required: Intervals,
+    /// The reads that found the register absent, and the refusals that say that it was not.
+    reads: Intervals,
+    refusals: Intervals,
     spares: [Vec<u32>; 3],
     /// The spare jobs that need a version.
     swaps: FxHashMap<u32, Vec<u32>>,
@@ -112,7 +120,7 @@ impl Search {
                 Step::Differs(value) if value == renamed.absent => {
                     refusals.push((operation.began, operation.ended, NONE));
                 }
-                // Otherwise it may as well come before the value.
+                // A refusal is a deadline only if the value had certainly been written when it began. Otherwise it may come first.
                 Step::Differs(value)
                     if renamed.written(value).1.min(versions.get(value).read_ended) < operation.began =>
                 {
@@ -141,9 +149,9 @@ impl Search {
         };
         jobs.sort_unstable_by_key(times);
         let mut search = Search {
-            required: Observers::new(jobs.iter().map(times).collect()),
-            reads: Observers::new(reads.iter().map(times).collect()),
-            refusals: Observers::new(refusals),
+            required: Intervals::new(jobs.iter().map(times).collect()),
+            reads: Intervals::new(reads.iter().map(times).collect()),
+            refusals: Intervals::new(refusals),
             jobs,
             spares: Default::default(),
             swaps: FxHashMap::default(),
@@ -183,6 +191,7 @@ impl Search {
             let version = self.swaps.contains_key(&last.last).then_some(last.last);
             let key = (node.set, node.reads, node.refusals, last.leaves_absent, version);
             let (gone_by, best) = (self.gone_by(&node), seen.entry(key).or_default());
+            // The same jobs were already placed in an order that leaves at least as much time for the next.
             if gone_by <= *best {
                 continue;
             }
@@ -230,6 +239,7 @@ impl Search {
         self.first_end(node, but).min(self.reads.first_end(node.reads))
     }
 
+    /// Adds to the open jobs those that may now come next.
     fn open(&self, node: &mut Node) {
         while let Some(&(begin, ..)) = self.required.0.get(node.begun as usize)
             && begin <= self.limit(node, NONE)
@@ -241,7 +251,7 @@ impl Search {
         }
     }
 
-    /// The likeliest first.
+    /// The jobs that might follow a node, the likeliest first.
     fn candidates<'s>(&'s self, node: &'s Node) -> impl DoubleEndedIterator<Item = u32> + 's {
         let last = &self.jobs[node.job as usize].block;
         let is_write_useful = last.leaves_absent || self.gone_by(node) != NEVER;

@@ -1,6 +1,15 @@
 //! Chains as blocks that need and leave a register absent or not (docs/algorithms.md, Deletes).
 //!
 //! One value may be written again and again. It is called *absent*, because that is mostly what it means.
+//!
+//! A *block* is a chain with two more facts: whether it needs the register absent, and whether it leaves it so.
+//!
+//! | block | needs it absent | leaves it absent |
+//! |---|---|---|
+//! | a write of 1, with its reads | no | no |
+//! | a *create*: a compare-and-set from null to 1 | yes | no |
+//! | a *delete*: a write of null | no | yes |
+//! | a read of null | yes | yes |
 
 use super::version_chains::{Chains, written};
 use super::version_predecessors::Versions;
@@ -25,8 +34,9 @@ pub(super) fn absent(operations: &[Operation], values: u32) -> Result<u32, &'sta
     Ok(absent)
 }
 
-/// The same operations on unique values, and how many values there are then. What needs `absent` becomes a plain write, and what
-/// leaves or reads it writes a new value. That is linearizable if the original is.
+/// Rewrites the operations so that all values are unique, and returns how many values there are then. A compare-and-set from
+/// `absent` becomes a plain write, and an operation that leaves or reads `absent` writes a new value. If the original is
+/// linearizable, so is the result.
 pub(super) fn with_unique_values(
     operations: &[Operation],
     values: u32,

@@ -4,11 +4,11 @@ use super::blocks::Renamed;
 use super::deletes::Overlap;
 use super::{BEGINNING, INITIAL, NONE, Operation, Step, Time};
 
-/// With `found`, what wrote the values that are required, and what shows that pending operations happened.
+/// Adds to `found` the writers of the values that it needs, and the operations that show that its pending ones happened.
 ///
-/// A set closed in this way has a linearization if the whole has one: leaving out a chain, the end of a chain, or a
-/// read is a weakening (docs/algorithms.md, Smaller counterexamples). It is not if something found "not u", unless all
-/// that might have overwritten u is among `found`.
+/// Such a set has a linearization if the whole history has one, because leaving out a chain, the end of a chain, or a read can't
+/// cause a violation (docs/algorithms.md, Smaller counterexamples). If a refusal found "not u", that holds only if `found` has all
+/// that might have overwritten u.
 pub(super) fn closed(renamed: Renamed<'_>, found: Vec<u32>) -> Vec<u32> {
     let operations = renamed.unique;
     let mut closure = Closure {
@@ -95,7 +95,7 @@ impl Closure<'_> {
         let end = ends.max().unwrap_or(BEGINNING);
         let needs = members().filter(|it| it.step.requires() == Some(absent));
         let needs = Vec::from_iter(needs.map(|it| (it.began, it.ended.min(end))));
-        // A chain that needs it absent only gives back what it took.
+        // A chain that begins with a create and ends with a delete leaves the register as it found it, so its delete helps nobody.
         let roots = (0..).zip(unique).filter_map(|(i, it): (usize, _)| match it.step {
             Step::Write(value) if original[i].step.requires() == Some(absent) => Some(value),
             _ => None,
@@ -112,7 +112,7 @@ impl Closure<'_> {
             |&(i, it): &(u32, &Operation)| it.step.produces() == Some(absent) && !is_useless[i as usize];
         let overlap = Overlap::new(needs.clone());
         let (mut kept, mut others) = (Vec::<u32>::new(), Vec::new());
-        // Pending deletes last for ever, so the first can do what any can.
+        // A pending delete stays possible for ever, so the earliest ones are enough: one for each operation that needs one.
         let mut pending_left = needs.len();
         for (i, delete) in (0..).zip(original).filter(is_delete) {
             if !overlap.with((delete.began, delete.ended)) {
@@ -124,7 +124,7 @@ impl Closure<'_> {
                 kept.push(i);
             }
         }
-        // Of those that were over before, each gets the last that is left.
+        // Each operation that needs a delete also gets the latest one that ended before it began and is not yet taken.
         others.sort_unstable();
         let (mut others, mut over) = (others.into_iter().peekable(), Vec::<(Time, u32)>::new());
         for (began, _) in needs {

@@ -1,10 +1,15 @@
 //! Places failed compare-and-sets, which only say that the value was not u (docs/algorithms.md, Refusals).
+//!
+//! For example, a write of 1 ended, then a compare-and-set from 1 was refused, and then a read found 1. Values are unique, so the
+//! register held 1 all the time between the write and the read, and the refusal is a violation. [`contradict`] finds such cases.
+//! [`insert`] looks for a place for each refusal in an order of the other operations. If it finds none, another order may still have
+//! one, so that proves nothing.
 
 use super::version_chains::{Bound, Chains, at, successors, written};
 use super::version_predecessors::Versions;
 use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
 
-/// In the order of their invocations.
+/// The completed refusals, in the order of their invocations.
 fn refusals(operations: &[Operation]) -> Vec<Refusal> {
     (0..)
         .zip(operations)
@@ -16,7 +21,7 @@ fn refusals(operations: &[Operation]) -> Vec<Refusal> {
         .collect()
 }
 
-/// Puts them into an order of all other operations, each at the first place where it may be; none if one has no place.
+/// Puts the refusals into an order of all other operations, each at its first possible place. Returns `None` if one has no place.
 pub(super) fn insert(operations: &[Operation], order: Vec<u32>) -> Option<Vec<u32>> {
     let refusals = refusals(operations);
     if refusals.is_empty() {
@@ -61,7 +66,7 @@ pub(super) fn contradict(
     let mut periods: Vec<(Bound, Bound)> = vec![((NEVER, 0), (BEGINNING, 0)); versions.len()];
     for root in chains.all().iter().map(|chain| chain.root) {
         let chain: Vec<u32> = successors(versions, root).collect();
-        // It was there once something had ended that came after its write ...
+        // A version had been written once any operation of it, or of a later version in its chain, had ended.
         let mut first_end = (NEVER, root);
         for &value in chain.iter().rev() {
             let version = versions.get(value);
@@ -69,8 +74,8 @@ pub(super) fn contradict(
             first_end = first_end.min((ended, value));
             periods[value as usize].0 = first_end;
         }
-        // ... and until something began that came before it was overwritten, or overwrote it itself: it can't have
-        // been gone before that.
+        // It can't have been overwritten before all operations of it and of earlier versions had begun, and the compare-and-set that
+        // replaced it too.
         let mut last_begin = (BEGINNING, root);
         for &value in &chain {
             let version = versions.get(value);
@@ -90,24 +95,28 @@ pub(super) fn contradict(
         if since.0 < began && ended < until.0 {
             let bounds = [at(operations, since, false), at(operations, until, true)];
             let found = bounds.into_iter().flatten().chain([refusal.operation]);
-            let possible = breakers(operations, versions, refusal);
+            let possible = possible_overwriters(operations, versions, refusal);
             return Err(Failure::Violation(found.chain(possible).collect()));
         }
     }
     Ok(())
 }
 
-/// What might have overwritten the refused value in time, other things being different: without these, there
-/// would seem to be no need for all that shows that none of them did.
-fn breakers(operations: &[Operation], versions: &Versions, refusal: Refusal) -> impl Iterator<Item = u32> {
+/// The changes whose times would allow them to have overwritten the refused value. The core needs them: without them the refusal
+/// would look wrong at once, and the reads that prove it wrong would seem needless.
+fn possible_overwriters(
+    operations: &[Operation],
+    versions: &Versions,
+    refusal: Refusal,
+) -> impl Iterator<Item = u32> {
     let since = written(operations, versions.get(refusal.value)).0;
     let until = operations[refusal.operation as usize].ended;
-    let is_breaker = move |operation: &Operation| {
+    let may_overwrite = move |operation: &Operation| {
         operation.step.produces().is_some() && operation.ended >= since && operation.began <= until
     };
     (0..)
         .zip(operations)
-        .filter(move |(_, operation)| is_breaker(operation))
+        .filter(move |(_, operation)| may_overwrite(operation))
         .map(|(i, _)| i)
 }
 

@@ -60,7 +60,7 @@ pub(crate) fn linearization(
 
 /// Numbers values in the order in which they first occur. The tables hold each number plus one.
 struct Values {
-    /// Tests count their values up, so this is used in order, where a hash table misses the cache each time.
+    /// Small integers index this table directly. Tests count their values up, so it is read in order, which is faster than hashing.
     of_integers: Vec<u32>,
     of_others: FxHashMap<Value, u32>,
     /// By number.

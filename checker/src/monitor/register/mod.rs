@@ -1,18 +1,34 @@
 //! A register with reads, writes and compare-and-sets, all values but one written at most once (docs/algorithms.md,
 //! Registers, Compare-and-set, Deletes, Refusals; after Gibbons and Korach, Testing shared memories, 1997).
 //!
-//! Each written value is a *version*. A compare-and-set from u to v makes v the immediate successor of u, so that
-//! versions form *chains*, each begun by a plain write (or by the initial value). Nothing can come between the
-//! operations of one chain, and their order is known. A chain is over the earlier, the earlier its first
-//! operation ends, and lasts at least until its last operation begins; so chain A must precede B if some
-//! operation of A ends before one of B begins, and a linearization exists unless two chains must each precede
-//! the other, or a chain contradicts itself.
+//! Each written value is a *version*, and a read names the version that it saw. A compare-and-set from u to v makes v the immediate
+//! successor of u, so versions form *chains*, each begun by a plain write or by the initial value. The order of the operations within
+//! a chain is known, and nothing else can come between them, as an overwritten value never returns. So only the order of whole chains
+//! is open.
 //!
-//! The one value that may come again is what deletes leave. Chains then also need it or leave it, and a sweep orders them.
+//! Chain A must precede chain B if some operation of A ends before some operation of B begins. A linearization exists unless two
+//! chains must each precede the other, or a chain contradicts itself.
 //!
-//! A pending write that nothing completed depends on is left out. A refused compare-and-set of which only the
-//! refusal is known ("not u") makes the problem NP-complete. It is judged here if a short search finds an order of the
-//! chains that has room for it, or if u was certainly there all the while.
+//! ```text
+//! write 1    |---|
+//! write 2           |---|
+//! read 1                   |---|
+//! ```
+//!
+//! The chain of 1 must come first, as its write ended before the write of 2 began. It must also come second, as the write of 2 ended
+//! before its read began. So this is a violation.
+//!
+//! Two times say all that matters of a chain: the first end and the last beginning among its operations. If the first end is earlier,
+//! as for the chain of 1, the chain is *forward*: it holds the register for all the time between the two, its *zone*. Otherwise it is
+//! *backward*: all its operations overlap, and any one moment between the two is enough for it.
+//!
+//! - [`version_predecessors`] finds the versions. A pending write that nothing completed depends on is left out.
+//! - [`version_chains`] links them to chains, and orders these.
+//! - One value may be written again and again, as deletes do with null. [`blocks`] and [`deletes`] deal with it.
+//! - A refused compare-and-set that says only "the value was not u" makes the problem NP-complete. [`failed_cas`] finds a violation
+//!   if u was certainly there all the while, and otherwise tries to fit the refusal into the order. If it does not fit,
+//!   [`block_search`] tries other orders for a short while. If that fails too, the monitor does not apply.
+//! - [`counterexample`] completes a violation to a core.
 
 mod block_search;
 mod blocks;
@@ -35,7 +51,7 @@ use super::{Failure, Monitor, MonitorResult};
 use crate::specification::{Access, Specification};
 use crate::subhistory::{Classes, Entry, intern};
 
-/// A moment: a position and 1, so that there is one before all events.
+/// A moment: the position of an event plus one, which leaves 0 for a moment before all events.
 pub(crate) type Time = u32;
 /// Before all events: when the initial value was written.
 pub(crate) const BEGINNING: Time = 0;
@@ -51,8 +67,14 @@ pub(crate) const INITIAL: u32 = 0;
 pub(crate) enum Step {
     Read(u32),
     Write(u32),
-    Swap { from: u32, to: u32 },
+    /// A successful compare-and-set.
+    Swap {
+        from: u32,
+        to: u32,
+    },
+    /// A refused compare-and-set: it found some other value than this.
     Differs(u32),
+    /// No state allows its result. It is a violation unless it is pending.
     Never,
 }
 
@@ -86,7 +108,7 @@ impl Step {
         }
     }
 
-    /// The version whose place in its chain is the operation's own.
+    /// The version that the operation belongs to: the one that it read or made.
     fn version(self) -> Option<u32> {
         match self {
             Step::Read(value) | Step::Write(value) | Step::Swap { to: value, .. } => Some(value),
@@ -185,7 +207,8 @@ fn replays(operations: &[Operation], order: &[u32]) -> bool {
     })
 }
 
-/// The versions in order. A pending delete is taken to have no condition, so that a violation is real. None if the order needs that.
+/// Orders the versions of a register with deletes. A pending conditional delete is treated as if it had no condition. That only
+/// allows more, so a violation is real. Returns `None` if the order that was found breaks such a condition.
 fn with_deletes(renamed: Renamed<'_>, chains: &Chains) -> Result<Option<Vec<u32>>, Failure> {
     let versions = renamed.versions;
     let spare = renamed.spares().filter(Block::deletes);
@@ -239,7 +262,7 @@ impl Monitor for Register {
             })
             .collect();
         let mut values = self.values;
-        // A few of many: tables by value would be mostly empty.
+        // For a small part of a long history, tables with a row for every value would be mostly empty.
         if entries.len() < values as usize / 16 {
             values = renumber(&mut operations);
         }

@@ -3,7 +3,7 @@
 use super::version_predecessors::{Version, Versions};
 use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
 
-/// A moment at which an operation of this version begins or ends.
+/// A moment at which an operation begins or ends, and the version that the operation belongs to.
 pub(super) type Bound = (Time, u32);
 
 /// Versions that follow each other by compare-and-set.
@@ -19,13 +19,13 @@ pub(super) struct Chain {
 }
 
 impl Chain {
-    /// Whether it was certainly there for some time.
+    /// Whether it must hold the register for a stretch of time, and not just for a moment.
     fn is_forward(&self) -> bool {
         self.first_end.0 < self.last_begin.0
     }
 
-    /// At the earliest, when it may have been there: for sorting. Of two at the same moment a forward chain comes
-    /// second, since it may have to.
+    /// The key by which chains are sorted: the beginning of a forward chain's zone, or the earliest moment for a backward chain. At
+    /// the same moment the backward chain comes first, as it can be over before the zone begins.
     fn rank(&self) -> (Time, bool) {
         match self.is_forward() {
             true => (self.first_end.0, true),
@@ -68,13 +68,15 @@ impl Chains {
                 reached += length;
             }
         }
+        // A version that no chain reaches is on a cycle of compare-and-sets.
         if reached < happened {
             return Err(Failure::Violation(cycle_ops(versions)));
         }
         chains.sort_unstable_by_key(Chain::rank);
         let mut latest: Option<&Chain> = None;
         for chain in &chains {
-            // What began before the end of the latest forward chain overlaps it; it must not end before that, too.
+            // By its rank, this chain can't come before the latest forward chain. If one of its operations ended within that chain's
+            // zone, it can't come after it either.
             if let Some(latest) = latest
                 && chain.first_end.0 < latest.last_begin.0
             {
@@ -128,7 +130,7 @@ pub(super) fn order(operations: &[Operation], versions: &Versions, values: &[u32
     order
 }
 
-/// A value and what was swapped in for it, again and again.
+/// The versions of a chain, from `root` on.
 pub(crate) fn successors(versions: &Versions, root: u32) -> impl Iterator<Item = u32> {
     std::iter::successors(Some(root), |&value| {
         let next = versions.get(value).successor;
@@ -136,8 +138,8 @@ pub(crate) fn successors(versions: &Versions, root: u32) -> impl Iterator<Item =
     })
 }
 
-/// The chain that begins with `root`, and its length; or an operation that ended before another began that must
-/// come before it.
+/// Returns the chain that begins with `root`, and its length. It is a violation if one of its operations ended before another began
+/// that comes earlier in the chain.
 fn walk(operations: &[Operation], versions: &Versions, root: u32) -> Result<(Chain, usize), Failure> {
     let mut chain = Chain {
         root,
@@ -164,7 +166,7 @@ fn walk(operations: &[Operation], versions: &Versions, root: u32) -> Result<(Cha
     Ok((chain, length))
 }
 
-/// The compare-and-sets of versions that were each made from another one.
+/// The compare-and-sets of a cycle, such as one from 1 to 2 and one from 2 to 1 where nothing else writes either value.
 fn cycle_ops(versions: &Versions) -> Vec<u32> {
     let mut is_reached = vec![false; versions.len()];
     for root in versions.values() {

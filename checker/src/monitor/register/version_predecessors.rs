@@ -9,7 +9,7 @@ pub(crate) struct Version {
     pub(crate) writer: u32,
     /// The value that its writer found, if that is a compare-and-set.
     pub(crate) predecessor: u32,
-    /// The value that was swapped in for it.
+    /// The value that a compare-and-set replaced it with, or [`NONE`].
     pub(crate) successor: u32,
     /// An operation that shows that it was written; none if nothing does.
     pub(crate) reason: u32,
@@ -37,14 +37,14 @@ pub(crate) struct Versions {
 }
 
 impl Versions {
-    /// With a failure, what was found out until then.
+    /// A failure comes with the versions as far as they were worked out, which a counterexample needs.
     pub(crate) fn new(operations: &[Operation], values: u32) -> Result<Versions, (Versions, Failure)> {
         let mut this = Versions {
             all: vec![UNKNOWN; values as usize],
         };
         let found = this
             .read_operations(operations)
-            .and_then(|()| this.close())
+            .and_then(|()| this.mark_predecessors())
             .and_then(|()| this.link());
         match found {
             Ok(()) => Ok(this),
@@ -56,7 +56,7 @@ impl Versions {
         &self.all[value as usize]
     }
 
-    /// How many values there are, those that never were included.
+    /// How many values are numbered, including those that the register never held.
     pub(crate) fn len(&self) -> usize {
         self.all.len()
     }
@@ -114,8 +114,9 @@ impl Versions {
         Ok(())
     }
 
-    /// What was swapped for another value was there before it.
-    fn close(&mut self) -> Result<(), Failure> {
+    /// If a version happened, so did the one that it was made from, even if the compare-and-set is pending. A version that happened
+    /// and has no writer is a violation.
+    fn mark_predecessors(&mut self) -> Result<(), Failure> {
         for value in 0..self.all.len() as u32 {
             let mut value = value;
             while value != INITIAL && self.happened(value) {
@@ -135,6 +136,7 @@ impl Versions {
         Ok(())
     }
 
+    /// Gives each version its successor. Two compare-and-sets from one version are a violation, as it was there only once.
     fn link(&mut self) -> Result<(), Failure> {
         for value in 0..self.all.len() as u32 {
             let Version {

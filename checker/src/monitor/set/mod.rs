@@ -166,12 +166,12 @@ fn of_element(operations: &[OnElement], element: u32) -> Vec<Operation<Step>> {
         .collect()
 }
 
-/// What is done to an element, with unknown results counted.
+/// Which kinds of changes an element has. In each pair, index 0 is for off and index 1 for on.
 #[derive(Clone, Copy, Debug, Default)]
 struct Uses {
-    /// Something may have turned it off, or on.
+    /// Whether some operation may have turned it that way.
     turned: [bool; 2],
-    /// Something completed that left it off, or on, and may have turned it.
+    /// Whether some completed operation left it that way without saying if it changed anything.
     ensured: [bool; 2],
 }
 
@@ -182,7 +182,7 @@ impl Uses {
         self.ensured[to] |= matches!(step, Step::Ensure(_)) && !operation.is_pending();
     }
 
-    /// Whether a violation that the sweep finds may be none.
+    /// Whether a violation that the sweep finds may be a false alarm.
     fn is_doubtful(self) -> bool {
         (0..2).any(|to| self.ensured[to] && self.turned[1 - to])
     }
@@ -192,7 +192,7 @@ impl Uses {
 struct Elements {
     switches: Vec<Switch>,
     uses: Vec<Uses>,
-    /// Doubtful elements for which the sweep found nothing; they are swept no further.
+    /// Doubtful elements on which the sweep got stuck. They are swept no further, and are resolved one by one afterwards.
     troubled: Vec<u32>,
 }
 
@@ -250,7 +250,7 @@ struct Element {
     uses: Uses,
     /// How many completed operations on it are open.
     open: u32,
-    /// Nothing is known of it any more.
+    /// Whether the sweep got stuck on it while it was doubtful, so that its state is unknown.
     is_lost: bool,
 }
 
@@ -293,10 +293,10 @@ impl OnlineSweep for Streamed {
             element.is_lost = true;
             self.doubt = Some(UNKNOWN);
         }
-        // What is doubtful may be otherwise than the sweep has it.
+        // A doubtful element may really be in the other state, so it must not be forgotten.
         let is_certain = !element.is_lost && !element.uses.is_doubtful();
         if element.open == 0 && element.switch.is_idle() && is_certain {
-            // It is as if nobody had ever touched it.
+            // It is back in its initial state, so forgetting it loses nothing and bounds the memory.
             self.elements.remove(&operation.step.argument);
         }
         Ok(())

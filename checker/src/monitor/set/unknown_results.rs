@@ -1,4 +1,7 @@
 //! Resolves additions and removals of one element that do not say whether they changed the set.
+//!
+//! An `add` that returned nothing either put the element in, or found it there. Once that is chosen for each such operation, the sweep
+//! is exact. With n of them there are 2^n choices, and all are tried if that is cheap enough.
 
 use crate::monitor::MonitorResult;
 use crate::monitor::sweep::{self, NEVER, Operation};
@@ -11,12 +14,12 @@ const SWEPT_MAX: usize = 1 << 22;
 pub(super) enum Resolution {
     /// It is linearizable with these operations instead, none of which is unknown.
     Resolved(Vec<Operation<Step>>),
-    /// Not so, because of these.
+    /// It is not linearizable, as these operations show.
     Violation(Vec<u32>),
     Unknown,
 }
 
-/// Tries each completed operation of unknown result as a change and as an observer, if that are not too many trials.
+/// Tries each completed operation of unknown result as a change and as an observer, unless that takes too many trials.
 pub(super) fn resolve(is_on: bool, operations: &[Operation<Step>]) -> Resolution {
     let unknown: Vec<usize> = (0..operations.len())
         .filter(|&at| matches!(operations[at].step, Step::Ensure(_)) && !operations[at].is_pending())
@@ -46,7 +49,8 @@ pub(super) fn resolve(is_on: bool, operations: &[Operation<Step>]) -> Resolution
     Resolution::Violation(begun.map(|operation| operation.index).collect())
 }
 
-/// If these operations may even have been left out, a violation is one.
+/// Treats each such operation as a pending change, which may take effect late or never. That only allows more, so a violation is
+/// real, and a pass says nothing.
 fn weakened(is_on: bool, operations: &[Operation<Step>]) -> Resolution {
     let weakened: Vec<Operation<Step>> = operations
         .iter()

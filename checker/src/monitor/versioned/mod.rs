@@ -1,9 +1,12 @@
-//! The monitor for objects whose changes are numbered: by versions, offsets or returned counts (docs/algorithms.md,
-//! Levels).
+//! The monitor for objects whose changes are numbered: by versions, offsets or returned counts (docs/algorithms.md, Levels).
 //!
-//! The n-th change makes *state* n; state 0 is the initial one. An operation says which change it was, or between which
-//! states it ran. Changes without a known number are pending. They may fill the gaps, each before the end of the first
-//! operation that needs it; gaps are filled from the left with the change that began first.
+//! The n-th change makes *state* n, and state 0 is the initial one. A completed change says which state it made, and an observer says
+//! which states it may have seen. That fixes the order, and [`order_by_level`] checks that real time agrees with it.
+//!
+//! Changes of unknown outcome need more work. If writes returned the versions 1 and 3, then version 2 is a *gap*, and some pending
+//! change must have made it. That change must have begun before the first operation ended that needs version 2 or a later one. If a
+//! read saw version 2, the change must also have written the value that the read found. [`version_gaps`] fills the gaps from the left,
+//! each with the fitting change that began first. A gap that nothing can fill is a violation.
 
 mod operations_to_steps;
 mod version_gaps;
@@ -18,9 +21,9 @@ use crate::subhistory::Entry;
 /// What an operation says of itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
-    /// It made this state, if it returns one, and put that there.
+    /// It wrote `value`, and made `state`, if that is known.
     Change { state: Option<i64>, value: u32 },
-    /// It was in some state from the first to the last of these, and it saw what some change put there.
+    /// It ran in one of the states `from..=to`. If it saw the value of some change, `saw` has that change's state and the value.
     Observe {
         from: i64,
         to: i64,
@@ -56,13 +59,13 @@ impl Monitor for Numbered {
         }
         match order(&operations) {
             Ok(order) => MonitorResult::Pass(order),
-            Err(Failure::Violation(violation)) => MonitorResult::Fail(closed(&operations, &violation)),
+            Err(Failure::Violation(violation)) => MonitorResult::Fail(with_evidence(&operations, &violation)),
             Err(Failure::NotApplicable(why)) => MonitorResult::NotApplicable(why),
         }
     }
 }
 
-/// The lowest state after which the operation can be, if it has to be.
+/// The state that must have been reached once the operation has taken effect.
 fn needs(step: Step) -> i64 {
     match step {
         Step::Change {
@@ -73,9 +76,9 @@ fn needs(step: Step) -> i64 {
     }
 }
 
-/// With all changes that they may need: so it has a linearization if the whole has one, for what comes later may be
-/// left out.
-fn closed(operations: &[Operation<Step>], named: &[u32]) -> Vec<u32> {
+/// Makes a core of the `named` operations by adding all changes that may have made the states up to theirs. Later changes can be
+/// left out without causing a violation.
+fn with_evidence(operations: &[Operation<Step>], named: &[u32]) -> Vec<u32> {
     let of = |index: &u32| &operations[*index as usize];
     let state = named.iter().map(|index| needs(of(index).step)).max().unwrap_or(0);
     let end = named.iter().map(|index| of(index).deadline).max().unwrap_or(0);
@@ -99,13 +102,14 @@ fn closed(operations: &[Operation<Step>], named: &[u32]) -> Vec<u32> {
 /// Operations in the order of their states.
 fn order(operations: &[Operation<Step>]) -> Result<Vec<u32>, Failure> {
     let filled = version_gaps::fill(operations)?;
-    // Those that fill gaps did so in time.
+    // The changes that fill gaps began in time and never end, so none of them is part of an inversion.
     let violation = |Inversion(first, second)| Failure::Violation(vec![first, second]);
     let found = order_by_level::check(&leveled(operations, &filled, false)).map_err(violation)?;
     let differs = |operation: &Operation<Step>| matches!(operation.step, Step::Differ(_));
     if !operations.iter().any(differs) {
         return Ok(found);
     }
+    // A refusal might also be explained by a pending change that was left out, so a failure with refusals proves nothing.
     order_by_level::check(&leveled(operations, &filled, true))
         .map_err(|_| Failure::NotApplicable("a refusal depends on when a version was made"))
 }

@@ -1,4 +1,10 @@
 //! Fills the gaps in a sequence of versions with pending changes.
+//!
+//! Each gap gets the first of these that applies:
+//!
+//! 1. a pending change that can only have made this state, such as a compare-and-set from the version before;
+//! 2. if an observer saw the state's value, the pending change that wrote that value;
+//! 3. any pending change of unknown number that is left, the one that began first.
 
 use rustc_hash::FxHashMap;
 
@@ -20,11 +26,11 @@ pub(super) struct Filled {
 struct State {
     /// The change that made it.
     maker: u32,
-    /// What the maker put there, and the observer that saw that.
+    /// The value that an observer saw in this state, and that observer.
     saw: Option<(u32, u32)>,
-    /// The pending change that began first of those that can only have made this state, what it put there being right.
+    /// Of the changes that can only have made this state, and whose value fits what was seen, the one that began first.
     candidate: u32,
-    /// When the first operation ends that can't be before this state, and which that is.
+    /// The deadline for making this state: the earliest end of an operation that needs it, and that operation.
     needed: (u32, u32),
 }
 
@@ -36,7 +42,7 @@ pub(super) fn fill(operations: &[Operation<Step>]) -> Result<Filled, Failure> {
     let mut states = table(operations)?;
     observe(operations, &mut states)?;
     make(operations, &mut states)?;
-    // What needs a state needs all before it.
+    // An operation that needs a state also needs all earlier ones.
     for at in (1..states.len()).rev() {
         let after = states.get(at + 1).map_or((NEVER, NONE), |state| state.needed);
         states[at].needed = states[at].needed.min(after);
@@ -65,13 +71,13 @@ pub(super) fn fill(operations: &[Operation<Step>]) -> Result<Filled, Failure> {
     .fill()
 }
 
-/// The pending changes of unknown number that put the same there.
+/// The pending changes of unknown number that write one value.
 struct Anonymous {
     first: u32,
     is_alone: bool,
 }
 
-/// A state for each that must have been.
+/// Makes an empty row for each state up to the highest that a completed operation needs.
 fn table(operations: &[Operation<Step>]) -> Result<Vec<State>, Failure> {
     let completed = || operations.iter().filter(|operation| !operation.is_pending());
     let is_impossible = |operation: &&Operation<Step>| match operation.step {
@@ -103,7 +109,7 @@ fn table(operations: &[Operation<Step>]) -> Result<Vec<State>, Failure> {
     }
 }
 
-/// What completed operations say of states.
+/// Enters what the completed operations say about the states. Two makers or two values of one state are a violation.
 fn observe(operations: &[Operation<Step>], states: &mut [State]) -> Result<(), Failure> {
     for operation in operations.iter().filter(|operation| !operation.is_pending()) {
         let index = operation.index;
@@ -125,7 +131,7 @@ fn observe(operations: &[Operation<Step>], states: &mut [State]) -> Result<(), F
     Ok(())
 }
 
-/// What changes put there, and whether that was seen.
+/// Compares the values of numbered changes with what was seen, and notes the candidates for the gaps.
 fn make(operations: &[Operation<Step>], states: &mut [State]) -> Result<(), Failure> {
     for operation in operations {
         let Step::Change {
@@ -157,7 +163,7 @@ fn make(operations: &[Operation<Step>], states: &mut [State]) -> Result<(), Fail
 struct Gaps<'a> {
     operations: &'a [Operation<Step>],
     states: &'a [State],
-    /// By what they put there.
+    /// The pending changes of unknown number, by the values that they write.
     anonymous: FxHashMap<u32, Anonymous>,
     filled: Filled,
     /// States that any change can have made.
@@ -188,7 +194,7 @@ impl Gaps<'_> {
         self.operations[index as usize].invoked
     }
 
-    /// Only what put that there can have made the state.
+    /// Fills a gap in which `seer` saw `value`. Only a change that writes this value can have made it.
     fn by_value(&mut self, number: u32, value: u32, seer: u32) -> Result<(), Failure> {
         let needed = self.states[number as usize].needed;
         match self.anonymous.get(&value) {
@@ -211,6 +217,7 @@ impl Gaps<'_> {
         }
     }
 
+    /// Fills the gaps that any change can have made.
     fn freely(&mut self) -> Result<(), Failure> {
         let mut fillers = self
             .operations
@@ -224,8 +231,8 @@ impl Gaps<'_> {
                     used.insert(filler.index, number);
                 }
                 _ => {
-                    // What was seen there may have kept others from making it, here or by making another state;
-                    // and what needed a state too early kept the one that says it made it.
+                    // The core must show why no change was left. An observer of a gap may have ruled a change out, or tied it to
+                    // that gap. An operation that needed a state early may have ruled out that state's own candidate.
                     let began = |index: u32| self.operations[index as usize].invoked;
                     let gaps = self.states.iter().filter(|state| state.maker == NONE);
                     let witnesses = gaps.flat_map(|state| {

@@ -7,7 +7,7 @@ use crate::monitor::collection::Conflict;
 use crate::monitor::collection::item_table::ItemTable;
 use crate::monitor::collection::presence_intervals::Cover;
 
-/// How many items are tried for a beginning.
+/// From how many items, those with the shortest presence, a counterexample is grown. The smallest result is taken.
 const BEGINNINGS: usize = 32;
 
 /// A small set of items that can't be peeled off by themselves: one step of each has no gap in which none of the others
@@ -39,7 +39,8 @@ pub(super) fn counterexample(table: &ItemTable, stuck: &Stuck) -> Conflict {
     best.unwrap_or_else(|| Conflict::between(stuck.items.iter().copied()))
 }
 
-/// The items that hold `beginning`, those that hold these, and so on, if there are at most so many.
+/// Collects the items that keep `beginning` from being peeled off, those that keep these, and so on. Returns `None` if there are more
+/// than `at_most`.
 fn close(
     beginning: u32,
     at_most: usize,

@@ -138,7 +138,7 @@ pub(super) fn lay_out(table: &ItemTable, empties: &[(Moment, Span)], peeled: &Pe
         let next = list.next[place as usize];
         (next != NONE).then_some(next)
     });
-    // What is taken at the end may as well be left.
+    // A pop after the end of the history stands for an item that stays.
     places
         .filter(|&place| list.gaps[place as usize] < table.end)
         .map(|place| list.operations[place as usize])

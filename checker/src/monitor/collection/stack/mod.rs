@@ -1,10 +1,21 @@
 //! A stack (docs/algorithms.md, Stacks; after Lee and Mathur, Efficient decrease-and-conquer linearizability monitoring,
 //! OOPSLA 2025).
 //!
-//! An item can be around all others, in no matter what order they are, if each of its operations has a gap in which no
-//! other item had to be there. There is a linearization if items can be peeled off in this way, one after another,
-//! until none is left; whatever can be peeled off may be. Items that never had to be there are no obstacle: each is
-//! put in and taken within one gap.
+//! The item at the bottom of a stack is pushed, seen and popped only while no other is there. So an item can be at the bottom if each of
+//! its operations has a gap in which no other item had to be there. Such an item constrains the others no further, and is *peeled off*.
+//! There is a linearization exactly if all items can be peeled off, one after another, and it does not matter which goes first.
+//!
+//! ```text
+//! push a    |---|
+//! push b           |---|
+//! pop a                   |---|
+//! pop b                          |---|
+//! ```
+//!
+//! Here b had to be there during all of `pop a`, and a during all of `push b`. Neither can be peeled off, so this is a violation. With
+//! the two pops swapped, a can be peeled off, and then b.
+//!
+//! An item that never had to be there is no obstacle: it is pushed and popped within one gap.
 
 mod counterexample;
 mod cover_count_tree;

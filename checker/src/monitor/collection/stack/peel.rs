@@ -1,5 +1,9 @@
 //! Peels items off (docs/algorithms.md, Stacks), in time O(n log n): each gap is looked at once, and so is each
 //! operation.
+//!
+//! An item *covers* the gaps in which it had to be there. A gap that no item covers can be given to every operation whose window has it,
+//! and a gap that one item covers to the operations of that item. Once all operations of an item have a gap, it is peeled off. That
+//! uncovers more gaps, and so on until no item is left or none can go.
 
 use super::cover_count_tree::CoverCounts;
 use super::interval_tree::IntervalTree;
@@ -79,7 +83,7 @@ pub(super) fn peel(table: &ItemTable, counts: &[u32]) -> Result<Peeled, Stuck> {
     let mut tally = peeling.start(counts, &presences);
     let mut items = Vec::with_capacity(presences.len());
     loop {
-        while let Some(item) = peeling.bare.pop() {
+        while let Some(item) = peeling.ready.pop() {
             items.push(item);
             if let Some(presence) = table.items[item as usize].presence() {
                 tally.uncover(presence, item);
@@ -99,7 +103,7 @@ pub(super) fn peel(table: &ItemTable, counts: &[u32]) -> Result<Peeled, Stuck> {
                 peeling.free(least.item, least.gap);
                 tally.retire(least.gap);
             }
-            _ if peeling.bare.is_empty() => break,
+            _ if peeling.ready.is_empty() => break,
             _ => {}
         }
     }
@@ -107,14 +111,14 @@ pub(super) fn peel(table: &ItemTable, counts: &[u32]) -> Result<Peeled, Stuck> {
     if items.len() == presences.len() {
         return Ok(Peeled { items, steps });
     }
-    let is_held = |(_, _, item): &(Moment, Moment, u32)| peeling.held[*item as usize] > 0;
+    let is_held = |(_, _, item): &(Moment, Moment, u32)| peeling.steps_without_gap[*item as usize] > 0;
     let items = presences.iter().filter(|presence| is_held(presence));
     Err(Stuck {
         items: items.map(|&(.., item)| item).collect(),
         steps: steps
             .all
             .into_iter()
-            .filter(|step| step.gap == NONE && peeling.held[step.item as usize] > 0)
+            .filter(|step| step.gap == NONE && peeling.steps_without_gap[step.item as usize] > 0)
             .collect(),
     })
 }
@@ -122,19 +126,19 @@ pub(super) fn peel(table: &ItemTable, counts: &[u32]) -> Result<Peeled, Stuck> {
 struct Peeling {
     steps: Steps,
     /// For each item, how many of its steps have no gap yet; 0 for items that never had to be there.
-    held: Vec<u32>,
+    steps_without_gap: Vec<u32>,
     /// Items whose steps all have a gap, not yet peeled off.
-    bare: Vec<u32>,
-    /// By item: steps without a gap.
+    ready: Vec<u32>,
+    /// The windows of the steps that have no gap yet, sorted by item.
     own: IntervalTree,
-    /// By start: the same.
+    /// The same windows, sorted by their starts.
     started: IntervalTree,
     /// For each place in `started`, the step; and the other way round.
     by_start: Vec<u32>,
     places: Vec<u32>,
     /// For each gap, how many steps start in it or before.
     starts: Vec<u32>,
-    /// For each item, a gap that only it covers of all that are left; for each such gap, the next one.
+    /// For each item, a linked list of the gaps that only it still covers. They become free for all when it is peeled off.
     parked: Vec<u32>,
     next_parked: Vec<u32>,
     found: Vec<u32>,
@@ -164,15 +168,15 @@ impl Peeling {
             true => step.window.1,
             false => 0,
         };
-        let held = (0..)
+        let steps_without_gap = (0..)
             .zip(&is_present)
             .map(|(item, &is_present)| match is_present {
                 true => steps.of(item).len() as u32,
                 false => 0,
             });
         Peeling {
-            held: held.collect(),
-            bare: Vec::new(),
+            steps_without_gap: steps_without_gap.collect(),
+            ready: Vec::new(),
             own: IntervalTree::new(steps.all.iter().map(end)),
             started: IntervalTree::new(by_start.iter().map(|&i| end(&steps.all[i as usize]))),
             by_start,
@@ -187,6 +191,7 @@ impl Peeling {
 
     /// Looks at the gaps that at most one item covers.
     fn start(&mut self, counts: &[u32], presences: &[(Moment, Moment, u32)]) -> CoverCounts {
+        // The sum of the indices of the items that cover each gap. If only one does, the sum names it.
         let mut sums = vec![0u32; counts.len()];
         for &(from, until, item) in presences {
             sums[from as usize] = sums[from as usize].wrapping_add(item);
@@ -205,7 +210,7 @@ impl Peeling {
         CoverCounts::new(counts, &sums)
     }
 
-    /// A gap that no item covers.
+    /// Gives a gap that no item covers to all steps that can use it.
     fn free_all(&mut self, gap: Moment) {
         self.started
             .find(0, self.starts[gap as usize], gap, &mut self.found);
@@ -214,7 +219,7 @@ impl Peeling {
         }
     }
 
-    /// A gap that only this item covers.
+    /// Gives a gap that only this item covers to those of the item's steps that can use it.
     fn free(&mut self, item: u32, gap: Moment) {
         let (from, until) = self.steps.range(item);
         let begun = self.steps.of(item).partition_point(|step| step.window.0 <= gap);
@@ -232,10 +237,10 @@ impl Peeling {
         self.started.remove(self.places[step as usize]);
         let step = &mut self.steps.all[step as usize];
         step.gap = gap;
-        let held = &mut self.held[step.item as usize];
-        *held -= 1;
-        if *held == 0 {
-            self.bare.push(step.item);
+        let steps_without_gap = &mut self.steps_without_gap[step.item as usize];
+        *steps_without_gap -= 1;
+        if *steps_without_gap == 0 {
+            self.ready.push(step.item);
         }
     }
 }
