@@ -12,11 +12,12 @@ use crate::support::{partita, root};
 const CRATES: &[(&str, &str, &[&str])] = &[
     ("partita-skip", "harness/tests/skip", &[]),
     ("own-store", "harness/examples/own-store", &["partita"]),
+    ("partita-delta-debug", "checker/delta-debug", &[]),
     ("partita-history", "checker/history", &[]),
     (
         "partita-checker",
         "checker",
-        &["partita-history", "partita-transactions"],
+        &["partita-delta-debug", "partita-history", "partita-transactions"],
     ),
     (
         "partita-transactions",
@@ -31,7 +32,11 @@ const CRATES: &[(&str, &str, &[&str])] = &[
     ),
     ("partita-protocols", "servers/protocols", &[]),
     ("partita-replica", "servers/replica", &["partita-protocols"]),
-    ("partita-simulator", "servers/simulator", &["partita-protocols"]),
+    (
+        "partita-simulator",
+        "servers/simulator",
+        &["partita-delta-debug", "partita-protocols"],
+    ),
     (
         "partita-nemesis",
         "nemesis",
@@ -57,6 +62,7 @@ const CRATES: &[(&str, &str, &[&str])] = &[
 
 /// Crates without async runtime, operating system, clock, or randomness of their own.
 const PURE: &[&str] = &[
+    "partita-delta-debug",
     "partita-history",
     "partita-generator",
     "partita-workloads",
