@@ -111,6 +111,8 @@ pub(crate) struct Plan {
     pub(crate) isolation: Option<&'static str>,
     pub(crate) defect: Option<&'static Defect>,
     network: NetworkChoice,
+    /// Says which faults this machine can't inject. The plans that are varied from this one ask it too.
+    obstacle: Obstacle,
     /// The entry of each of the planned faults.
     entries: Vec<&'static dyn Fault>,
     /// Whether the run adapts the times of the faults to the system. Times from a file or from `--nemesis-interval` are kept.
@@ -179,7 +181,7 @@ impl Plan {
         change(&mut request);
         let mut plan = Plan::settled(request)?;
         plan.placement = self.placement.clone();
-        plan.draw(ON_THIS_MACHINE)
+        plan.draw(self.obstacle)
     }
 
     /// The request for exactly this plan, as `plan.toml` has it.
@@ -217,6 +219,7 @@ impl Plan {
 
     fn draw(mut self, obstacle: Obstacle) -> anyhow::Result<Plan> {
         self.pin_context();
+        self.obstacle = obstacle;
         let file = self.options.schedule_file.take();
         let constraints = self.constraints(obstacle);
         let drawn = if self.schedule.is_empty() {
@@ -340,7 +343,7 @@ impl Plan {
     /// # Errors
     /// When one was asked for by name and is not possible.
     pub(crate) fn kinds(&self) -> anyhow::Result<Vec<FaultKind>> {
-        let constraints = self.constraints(ON_THIS_MACHINE);
+        let constraints = self.constraints(self.obstacle);
         Ok(constraints.kinds(&self.nemesis)?.0)
     }
 

@@ -100,6 +100,7 @@ impl Plan {
             },
             placement,
             entries: entries(&options.faults, target)?,
+            obstacle: super::ON_THIS_MACHINE,
             is_paced: false,
             guided: None,
             until: None,

@@ -19,6 +19,8 @@ pub(crate) mod estimate_unseen_coverage;
 mod fault_timing;
 mod fixed_first_schedule;
 pub(crate) mod options;
+#[cfg(test)]
+mod pinned_seeds;
 mod random_schedule;
 pub(crate) mod reproduce;
 pub(crate) mod run_episodes;
