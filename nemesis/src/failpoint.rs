@@ -43,7 +43,7 @@ impl FromStr for Failpoint {
 
 impl Failpoint {
     /// The [setting](partita_generator::faults::PlannedFault::settings) that holds a fault's failpoint.
-    pub const SETTING: &'static str = "failpoint";
+    pub const SETTING: &'static str = partita_generator::failpoints::SETTING;
 
     /// The failpoint in these settings, if they have a valid one.
     pub fn of(settings: &Settings) -> Option<Failpoint> {

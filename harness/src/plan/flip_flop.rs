@@ -1,19 +1,12 @@
-//! Draws faults as Jepsen's combined nemesis does: each is in force and healed in turn, for times that are uniform between
-//! nothing and twice the interval.
+//! Chooses the tracks and the shapes of `--nemesis-flip-flop`, from which [`partita_generator::flip_flop`] draws the schedule.
 
 use std::collections::BTreeSet;
 
-use partita_generator::faults::{FIRST_MS, FaultKind, PlannedFault};
-use partita_generator::random;
-use partita_generator::settings::Settings;
+use partita_generator::faults::{FaultKind, PlannedFault};
+use partita_generator::flip_flop::{self, INTERVAL_MS};
 use partita_nemesis::fault;
-use rand::RngExt;
-use rand::seq::SliceRandom;
 
 use super::Plan;
-
-/// Jepsen's default interval, in milliseconds.
-pub(super) const INTERVAL_MS: u64 = 10_000;
 
 /// Faults that were asked for by name are independent of each other. Those of sets take turns, as they would be too many at once.
 pub(super) fn draw(plan: &Plan, kinds: Vec<FaultKind>) -> Vec<PlannedFault> {
@@ -43,53 +36,8 @@ pub(super) fn draw(plan: &Plan, kinds: Vec<FaultKind>) -> Vec<PlannedFault> {
         }
     }
     tracks.push(of_sets);
-    let mut faults: Vec<_> = tracks.iter().flat_map(|kinds| track(plan, kinds)).collect();
-    faults.sort_by_key(|fault| fault.at_ms);
-    for (id, fault) in (0..).zip(&mut faults) {
-        fault.id = id;
-    }
-    faults
-}
-
-fn track(plan: &Plan, kinds: &[FaultKind]) -> Vec<PlannedFault> {
-    let Some(first) = kinds.first() else {
-        return Vec::new();
-    };
-    let mut rng = random(plan.seed, &format!("flip-flop {}", first.name));
-    let (load_ms, longest) = (
-        plan.time_limit_ms,
-        2 * plan.nemesis_interval_ms.unwrap_or(INTERVAL_MS),
-    );
-    // Unlike Jepsen's, a run always has a fault that is long enough to matter, and the cluster works before it.
-    let least = FIRST_MS.min(load_ms / 4).min(longest / 2);
-    let mut at_ms = rng.random_range(least..=longest.min(load_ms / 2));
-    let mut shapes = vec![Vec::new(); kinds.len()];
-    let mut faults = Vec::new();
-    for turn in (0..kinds.len()).cycle() {
-        if at_ms >= load_ms {
-            break;
-        }
-        if shapes[turn].is_empty() {
-            shapes[turn].clone_from(&kinds[turn].shapes);
-            shapes[turn].shuffle(&mut rng);
-        }
-        let Some(shape) = shapes[turn].pop() else { break };
-        let shortest = if faults.len() < kinds.len() { least } else { 0 };
-        let for_ms = rng.random_range(shortest..=longest).min(load_ms - at_ms);
-        faults.push(PlannedFault {
-            id: 0,
-            at_ms,
-            for_ms,
-            fault: kinds[turn].name.clone(),
-            shape,
-            required: false,
-            when: None,
-            seed: rng.random::<u32>().into(),
-            settings: Settings::default(),
-        });
-        at_ms += for_ms + rng.random_range(1..=longest);
-    }
-    faults
+    let interval_ms = plan.nemesis_interval_ms.unwrap_or(INTERVAL_MS);
+    flip_flop::draw(plan.seed, &tracks, plan.time_limit_ms, interval_ms)
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, which
 //!   [`schedule_syntax`] parses.
 //! - [`nemesis_syntax`]: how faults are named. [`faults_by_role`]: faults that are aimed at a role.
-//! - [`flip_flop`]: the schedule of `--nemesis-flip-flop`.
-//! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the moments at which random schedules crash nodes.
+//! - [`flip_flop`]: the tracks and shapes of `--nemesis-flip-flop`.
+//! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the calls to a disk at which faults strike.
 //! - [`file`]: plans that are read from files. [`until`]: where a replay stops.
 
 mod attach;

@@ -68,8 +68,9 @@ impl Defaults {
                 .operation_timeout
                 .map_or(OPERATION_TIMEOUT_MS, milliseconds)
                 .max(request.latency_ms.saturating_mul(MESSAGES_IN_TIME)),
-            nemesis_interval_ms: interval
-                .or(request.nemesis_flip_flop.then_some(super::flip_flop::INTERVAL_MS)),
+            nemesis_interval_ms: interval.or(request
+                .nemesis_flip_flop
+                .then_some(partita_generator::flip_flop::INTERVAL_MS)),
             time_limit_ms: target.time_limit.map(milliseconds),
             rate: target.rate,
         }

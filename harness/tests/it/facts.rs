@@ -166,8 +166,8 @@ fn a_wrapper_with_the_older_methods_has_the_faults_facts() {
         let mut expected = fault.facts();
         // These have no older method.
         (expected.since, expected.jepsen_shapes) = (0, &[]);
-        (expected.reorders_threads, expected.stops_gracefully) = (false, false);
-        (expected.damages_files, expected.breaks_promises) = (false, false);
+        (expected.roles, expected.units) = (None, &[]);
+        expected.breaks_promises = false;
         expected.in_virtual_time = false;
         assert_eq!(format!("{:?}", Wrapper(fault).facts()), format!("{expected:?}"));
     }

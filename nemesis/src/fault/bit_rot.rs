@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use partita_generator::possible_fault::{FaultRole, Unit};
 use partita_generator::random;
 use rand::seq::IndexedRandom as _;
 
@@ -32,7 +33,8 @@ pub(super) const BIT_ROT: Builtin = Builtin {
     is_harsh: true,
     settings: &[DAMAGE, FILES, COUNT],
     category: Category::Disk,
-    damages_files: true,
+    roles: &[FaultRole::FileDamage],
+    units: &[(COUNT.name, Unit::Places)],
     inject: |hit| Box::pin(inject(hit, &KINDS[..1])),
     ..Builtin::PLAIN
 };

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use partita_generator::faults::PlannedFault;
+use partita_generator::possible_fault::{FaultRole, Unit};
 use partita_generator::settings::Settings;
 
 use super::disk_call_trigger::strike;
@@ -45,18 +46,14 @@ pub(super) struct Builtin {
     pub(super) lasts: bool,
     pub(super) is_harsh: bool,
     pub(super) is_standard: bool,
-    pub(super) is_outage: bool,
+    pub(super) roles: &'static [FaultRole],
     pub(super) crash_rank: u8,
-    pub(super) rewrites_files: bool,
-    pub(super) slows: bool,
     pub(super) isolates: bool,
-    pub(super) reorders_threads: bool,
-    pub(super) stops_gracefully: bool,
-    pub(super) damages_files: bool,
     pub(super) breaks_promises: bool,
     /// Faults of links need not say so.
     pub(super) in_virtual_time: bool,
     pub(super) settings: &'static [Setting],
+    pub(super) units: &'static [(&'static str, Unit)],
     /// [`Fault::go_together`]
     pub(super) validate: fn(&Settings) -> Result<(), String>,
     pub(super) impossible: fn() -> Option<String>,
@@ -93,17 +90,13 @@ impl Builtin {
         lasts: true,
         is_harsh: false,
         is_standard: false,
-        is_outage: false,
+        roles: &[],
         crash_rank: 0,
-        rewrites_files: false,
-        slows: false,
         isolates: false,
-        reorders_threads: false,
-        stops_gracefully: false,
-        damages_files: false,
         breaks_promises: false,
         in_virtual_time: false,
         settings: &[],
+        units: &[],
         validate: |_| Ok(()),
         impossible: || None,
         impossible_with: |_| None,
@@ -160,13 +153,14 @@ impl Fault for Builtin {
     }
 
     fn facts(&self) -> FaultFacts {
+        let has = |role| self.roles.contains(&role);
         FaultFacts {
             shapes_on_request: self.shapes_on_request.listed,
             category: self.category,
             is_standard: self.is_standard,
-            is_outage: self.is_outage,
+            is_outage: has(FaultRole::Outage),
             crash_rank: self.crash_rank,
-            rewrites_files: self.rewrites_files,
+            rewrites_files: has(FaultRole::Rewrite) || has(FaultRole::Rejoin),
             takes_failpoints: true,
             lengths_ms: self.lengths_ms,
             needs_disks: self.needs_disk.is_some(),
@@ -189,14 +183,13 @@ impl Fault for Builtin {
             runs_twins: self.explicit_victims == ExplicitVictims::Twin,
             is_harsh: self.is_harsh,
             lasts: self.lasts,
-            slows: self.slows,
+            slows: has(FaultRole::Slowdown),
             isolates: self.isolates,
-            reorders_threads: self.reorders_threads,
-            stops_gracefully: self.stops_gracefully,
-            damages_files: self.damages_files,
             breaks_promises: self.breaks_promises,
             in_virtual_time: self.in_virtual_time || self.explicit_victims == ExplicitVictims::Links,
             settings: self.settings,
+            roles: Some(self.roles),
+            units: self.units,
             jepsen_shapes: self.jepsen_shapes,
             since: self.since,
         }

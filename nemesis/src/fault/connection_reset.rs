@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use partita_generator::possible_fault::FaultRole;
 use partita_generator::random;
 use partita_history::counted;
 use rand::RngExt as _;
@@ -29,6 +30,7 @@ pub(super) const RESET: Builtin = Builtin {
     networks: &[NetworkKind::Netns, NetworkKind::Switch],
     needs_connections: true,
     lasts: false,
+    roles: &[FaultRole::Storm],
     impossible: tcp_table::why_unreachable,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN

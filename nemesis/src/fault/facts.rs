@@ -2,6 +2,8 @@
 
 use std::ops::RangeInclusive;
 
+use partita_generator::possible_fault::{FaultRole, Unit};
+
 use super::{Capability, Category, LENGTHS_MS, Setting, Shape};
 use crate::containers::Access;
 use crate::sandbox::NetworkKind;
@@ -69,15 +71,12 @@ pub struct FaultFacts {
     pub isolates: bool,
     /// The settings that can be given, instead of being drawn from its seed.
     pub settings: &'static [Setting],
-    /// Whether it changes the order in which the threads of a node run. Hunts keep it in force during other faults.
+    /// What a built-in fault is good for; `None` for any other. Ask `fault::roles`, which answers for every fault.
     #[doc(hidden)]
-    pub reorders_threads: bool,
-    /// Whether it asks nodes to end, and restarts them when it is healed.
+    pub roles: Option<&'static [FaultRole]>,
+    /// The settings of a built-in fault that hunts set, each with its unit. They are drawn in this order.
     #[doc(hidden)]
-    pub stops_gracefully: bool,
-    /// Whether it damages a file of a node, and then restarts the node.
-    #[doc(hidden)]
-    pub damages_files: bool,
+    pub units: &'static [(&'static str, Unit)],
     /// Whether it makes a node forget what it has promised, without a trace. Most protocols don't survive that, so it is in no set.
     #[doc(hidden)]
     pub breaks_promises: bool,
@@ -121,9 +120,8 @@ impl Default for FaultFacts {
             slows: false,
             isolates: false,
             settings: &[],
-            reorders_threads: false,
-            stops_gracefully: false,
-            damages_files: false,
+            roles: None,
+            units: &[],
             breaks_promises: false,
             jepsen_shapes: &[],
             in_virtual_time: false,

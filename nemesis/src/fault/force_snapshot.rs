@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use partita_generator::possible_fault::FaultRole;
 use tokio::time::Instant;
 
 use super::builtin_definition::Builtin;
@@ -18,7 +19,7 @@ pub(super) const SNAPSHOT: Builtin = Builtin {
     shapes: shapes![ONE, ALL, LEADER],
     needs: Some(Capability::Snapshots),
     lasts: false,
-    rewrites_files: true,
+    roles: &[FaultRole::Storm, FaultRole::Rewrite],
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use partita_generator::possible_fault::FaultRole;
+
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::kill;
@@ -15,7 +17,7 @@ pub(super) const STOP: Builtin = Builtin {
     summary: "Stops node processes gracefully (SIGTERM), as a deployment does. Healing starts them again.",
     nodes_were: "stopped",
     isolates: true,
-    stops_gracefully: true,
+    roles: &[FaultRole::CleanRestart],
     inject: |hit| Box::pin(inject(hit)),
     on_containers: Some(Access::Restart),
     ..Builtin::PLAIN

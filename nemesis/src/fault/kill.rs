@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use partita_generator::possible_fault::FaultRole;
 use tokio::time::Instant;
 
 use super::Context;
@@ -18,7 +19,11 @@ pub(super) const KILL: Builtin = Builtin {
     nodes_were: "killed",
     isolates: true,
     is_standard: true,
-    is_outage: true,
+    roles: &[
+        FaultRole::Outage,
+        FaultRole::PlainAbsence,
+        FaultRole::AtCrashPoints,
+    ],
     crash_rank: 1,
     in_virtual_time: true,
     inject: |hit| Box::pin(inject(hit)),

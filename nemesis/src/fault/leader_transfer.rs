@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use partita_generator::possible_fault::FaultRole;
 use tokio::time::Instant;
 
 use super::admin_interface::acknowledged_leader;
@@ -20,6 +21,7 @@ pub(super) const TRANSFER: Builtin = Builtin {
     least_nodes: 2,
     needs: Some(Capability::Leadership),
     lasts: false,
+    roles: &[FaultRole::Handover, FaultRole::Storm],
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
+use partita_generator::possible_fault::FaultRole;
 use partita_generator::random;
 use rand::seq::IndexedRandom as _;
 
@@ -21,7 +22,7 @@ pub(super) const COMPACT: Builtin = Builtin {
     shapes: shapes![ONE, LEADER],
     needs_maintenance: true,
     lasts: false,
-    rewrites_files: true,
+    roles: &[FaultRole::Storm, FaultRole::Rewrite],
     settings: &[BEHIND],
     inject: |hit| {
         let drawn = DRAWN_BEHIND.choose(&mut random(hit.seed, "behind")).copied();
@@ -39,7 +40,7 @@ pub(super) const DEFRAGMENT: Builtin = Builtin {
     shapes: shapes![ONE, ALL, LEADER],
     needs_maintenance: true,
     lasts: false,
-    rewrites_files: true,
+    roles: &[FaultRole::Storm, FaultRole::Rewrite],
     inject: |hit| Box::pin(inject(hit, &[Maintenance::Defragment])),
     ..Builtin::PLAIN
 };

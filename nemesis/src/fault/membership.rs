@@ -6,6 +6,7 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use partita_generator::possible_fault::FaultRole;
 use partita_generator::random;
 use rand::RngExt as _;
 use tokio::time::Instant;
@@ -25,8 +26,7 @@ pub(super) const MEMBERSHIP: Builtin = Builtin {
     shapes: nodes::MEMBERSHIP,
     explicit_victims: ExplicitVictims::Nothing,
     needs: Some(Capability::Members),
-    is_outage: true,
-    rewrites_files: true,
+    roles: &[FaultRole::Outage, FaultRole::Rejoin],
     // The leader can't be killed during a change that the cluster refuses because it has not settled.
     wait: |context, shape| {
         let administrator = context.administrator.as_ref()?;

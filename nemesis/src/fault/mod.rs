@@ -59,6 +59,7 @@ mod reboot_uptime;
 mod registry;
 mod resource_limit_common;
 mod restart_storm;
+mod roles;
 mod rolling_restart;
 mod settings;
 mod slow_consumer;
@@ -84,6 +85,8 @@ pub use self::injection_result::{Healed, Injected};
 pub use self::membership::restore_members;
 pub use self::named_sets::{SETS, Set};
 pub use self::registry::{add, all, find, find_with};
+#[doc(hidden)]
+pub use self::roles::{possible, roles};
 pub use self::settings::{Allowed, Setting, check};
 use crate::cluster::Cluster;
 use crate::containers::Access;

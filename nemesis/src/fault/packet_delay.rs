@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use partita_generator::Random;
+use partita_generator::possible_fault::{FaultRole, Unit};
 use partita_generator::settings::Settings;
 use rand::RngExt;
 
@@ -14,7 +15,11 @@ use crate::network::{Interference, Jitter};
 pub(super) const DELAY: Builtin = Builtin {
     name: "delay",
     summary: "Delays packets on network links by 5 to 150 ms, with up to as much jitter, uniform or with a long tail.",
-    slows: true,
+    roles: &[FaultRole::Slowdown],
+    units: &[
+        (DELAY_MS.name, Unit::Milliseconds),
+        (JITTER_MS.name, Unit::Milliseconds),
+    ],
     settings: &[DELAY_MS, JITTER_MS],
     inject: |hit| link_traffic_common::inject(hit, draw),
     ..STREAMS

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use partita_generator::possible_fault::FaultRole;
+
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::{Context, PAUSES_MS};
@@ -16,7 +18,11 @@ pub(super) const PAUSE: Builtin = Builtin {
     isolates: true,
     lengths_ms: PAUSES_MS,
     is_standard: true,
-    is_outage: true,
+    roles: &[
+        FaultRole::Outage,
+        FaultRole::PlainAbsence,
+        FaultRole::AtCrashPoints,
+    ],
     in_virtual_time: true,
     inject: |hit| Box::pin(inject(hit)),
     on_containers: Some(Access::Pause),

@@ -1,5 +1,6 @@
 //! Machines lose their power: processes end, and with them whatever they had written and not synced.
 
+use partita_generator::possible_fault::FaultRole;
 use partita_history::counted;
 use partita_history::disk_loss::{DiskLoss, LostChange};
 
@@ -16,7 +17,7 @@ pub(super) const POWER_CUT: Builtin = Builtin {
     isolates: true,
     needs_disk: Some(DiskSupport::Everything),
     category: Category::Disk,
-    is_outage: true,
+    roles: &[FaultRole::Outage, FaultRole::AtCrashPoints],
     crash_rank: 2,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
@@ -29,6 +30,11 @@ pub(super) const STRICT_POWER_CUT: Builtin = Builtin {
               what was not synced may survive. Healing restarts them.",
     nodes_were: "hit by a power failure on a strict disk",
     needs_strict_disks: true,
+    roles: &[
+        FaultRole::Outage,
+        FaultRole::AtCrashPoints,
+        FaultRole::StrictCrash,
+    ],
     impossible: disk::why_not_strict,
     inject: |hit| {
         let seed = hit.seed;

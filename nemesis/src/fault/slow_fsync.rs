@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use partita_generator::possible_fault::{FaultRole, Unit};
 use partita_generator::random;
 use rand::seq::IndexedRandom as _;
 
@@ -29,7 +30,8 @@ pub(super) const SLOW_FSYNC: Builtin = Builtin {
         let io_fault = IoFault::Slow(Some(Duration::from_millis(delay)));
         Box::pin(disk_io_common::inject(hit, io_fault, description))
     },
-    slows: true,
+    roles: &[FaultRole::Slowdown],
+    units: &[(MS.name, Unit::Milliseconds)],
     ..Builtin::PLAIN
 };
 

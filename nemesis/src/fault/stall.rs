@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
+use partita_generator::possible_fault::{FaultRole, Unit};
 use partita_generator::random;
 use partita_history::{counted, printable};
 use rand::RngExt as _;
@@ -22,7 +23,8 @@ pub(super) const STALL: Builtin = Builtin {
     summary: "Stalls single threads at their system calls, for 10 us to 1 s, while the others run.",
     nodes_were: "stalled in single threads",
     lengths_ms: &[1_000..=2_000, 2_000..=3_000],
-    reorders_threads: true,
+    roles: &[FaultRole::ThreadStall],
+    units: &[(LONGEST.name, Unit::Milliseconds)],
     settings: &[LONGEST, CALLS],
     impossible: thread_stall::impossible,
     inject: |hit| Box::pin(inject(hit)),

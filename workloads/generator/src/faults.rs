@@ -1,7 +1,7 @@
 //! Draws a random schedule of faults.
 
 use std::fmt;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
 
 use rand::RngExt;
@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 #[expect(deprecated, reason = "the old paths stay")]
 pub use crate::deprecated::{hits_all, hits_leader, schedule};
-use crate::random;
 use crate::settings::Settings;
+use crate::{Random, random};
 
 /// A fault that may be scheduled, and the shapes that it comes in.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub struct FaultKind {
 
 impl FaultKind {
     /// Draws a length that is no longer than the time that is left; none if it can't be so short.
-    pub(crate) fn length(&self, rng: &mut crate::Random, left_ms: u64) -> Option<u64> {
+    pub(crate) fn length(&self, rng: &mut Random, left_ms: u64) -> Option<u64> {
         let fitting = self.lengths_ms.iter().filter(|range| *range.start() <= left_ms);
         let range = fitting.collect::<Vec<_>>().choose(rng).copied()?.clone();
         Some(rng.random_range(range).min(left_ms))
@@ -120,6 +120,30 @@ pub struct PlannedFault {
     pub settings: Settings,
 }
 
+/// A fault in force during these milliseconds, with a random seed.
+pub(crate) fn planned(rng: &mut Random, fault: &str, shape: &str, ms: Range<u64>) -> PlannedFault {
+    PlannedFault {
+        id: 0,
+        at_ms: ms.start,
+        for_ms: ms.end - ms.start,
+        fault: fault.into(),
+        shape: shape.into(),
+        required: false,
+        when: None,
+        seed: rng.random::<u32>().into(),
+        settings: Default::default(),
+    }
+}
+
+/// Numbers the faults in the order of their times.
+pub(crate) fn numbered(mut faults: Vec<PlannedFault>) -> Vec<PlannedFault> {
+    faults.sort_by_key(|fault| fault.at_ms);
+    for (id, fault) in (0..).zip(&mut faults) {
+        fault.id = id;
+    }
+    faults
+}
+
 /// Quiet time after a fault, in milliseconds, when the next does not overlap it.
 const QUIET_MS: std::ops::RangeInclusive<u64> = 300..=1_000;
 /// Quiet time before the first fault, in milliseconds: it must hit a cluster that works.
@@ -189,7 +213,7 @@ impl<'a> Rounds<'a> {
     }
 
     /// The position of the next kind, and its shape.
-    pub(crate) fn next(&mut self, rng: &mut crate::Random) -> Option<(usize, String)> {
+    pub(crate) fn next(&mut self, rng: &mut Random) -> Option<(usize, String)> {
         if self.faults.is_empty() {
             self.faults = (0..self.kinds.len())
                 .filter(|&kind| !self.kinds[kind].shapes.is_empty())
@@ -201,7 +225,7 @@ impl<'a> Rounds<'a> {
     }
 
     /// The next shape of this kind.
-    pub(crate) fn shape(&mut self, kind: usize, rng: &mut crate::Random) -> Option<String> {
+    pub(crate) fn shape(&mut self, kind: usize, rng: &mut Random) -> Option<String> {
         if self.shapes[kind].is_empty() {
             self.shapes[kind].clone_from(&self.kinds[kind].shapes);
             self.shapes[kind].shuffle(rng);

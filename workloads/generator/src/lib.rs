@@ -5,11 +5,25 @@
 //! - [`faults`]: the schedule of faults, drawn from the seed before the run begins, so that it can be
 //!   recorded, replayed and shrunk.
 //! - [`tracks`]: schedules that the user has written.
+//!
+//! All other schedules of real runs are drawn here too, for the harness alone: `flip_flop` as Jepsen does, `guided_faults` while a
+//! run in virtual time goes on, and `hunt` for each episode. `failpoints` aims faults at crash points. `possible_fault` is what the
+//! last two know about a fault.
 
 mod deprecated;
+#[doc(hidden)]
+pub mod failpoints;
 pub mod faults;
+#[doc(hidden)]
+pub mod flip_flop;
+#[doc(hidden)]
+pub mod guided_faults;
+#[doc(hidden)]
+pub mod hunt;
 pub mod operations;
 pub mod pace;
+#[doc(hidden)]
+pub mod possible_fault;
 pub mod settings;
 pub mod tracks;
 

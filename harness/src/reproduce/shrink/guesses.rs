@@ -3,7 +3,8 @@
 use std::cmp::Reverse;
 
 use partita_generator::faults::PlannedFault;
-use partita_nemesis::fault::{Category, Failpoint, Fault};
+use partita_generator::possible_fault::FaultRole;
+use partita_nemesis::fault::{self, Category, Failpoint, Fault};
 
 use super::plan_reductions::{AFTERWARDS_MS, alone, changed, end_at, suspects};
 use super::sighting::{Sighting, Span};
@@ -25,11 +26,11 @@ pub(super) struct Evidence<'a> {
 
 /// Whether nodes must recover from their files after this fault.
 pub(super) fn restarts(fault: &dyn Fault) -> bool {
-    let facts = fault.facts();
+    let (facts, roles) = (fault.facts(), fault::roles(fault));
     facts.crash_rank > 0
-        || facts.damages_files
+        || roles.contains(&FaultRole::FileDamage)
         || facts.breaks_promises
-        || facts.stops_gracefully
+        || roles.contains(&FaultRole::CleanRestart)
         || facts.category == Category::Disk && facts.isolates
 }
 

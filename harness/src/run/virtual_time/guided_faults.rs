@@ -1,4 +1,5 @@
-//! Draws the faults of a guided run in virtual time: those of the simulator, after the messages that nodes send. Pure.
+//! Lets the simulator's guide propose faults after the messages that nodes send, and translates them into ours.
+//! [`GuidedSchedule`] decides which of them a run in virtual time gets.
 //!
 //! The nodes have no status, so their messages stand for it. Whoever last sent one type to most of its peers at once counts as the
 //! leader. The time until the first success counts as an election timeout.
@@ -7,33 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{bail, ensure};
 use partita_generator::faults::PlannedFault;
-use partita_generator::settings::{Settings, Value};
-use partita_generator::{Random, random};
+use partita_generator::guided_faults::{GuidedSchedule, ON_REQUEST, WITH_PARTITION};
 use partita_protocols::NodeId;
 use partita_simulator::schedule::{Entry, Fault};
 use partita_simulator::{Guide, Seen};
 use partita_target::Sent;
-use rand::RngExt as _;
-use rand::seq::IndexedRandom as _;
 
 use crate::plan::Plan;
 
 /// The bounds of the election timeout, in milliseconds. Faults begin after the longest even if nothing has succeeded.
 const ELECTION_MS: (u64, u64) = (200, 3_000);
-/// The shares of messages that are lost, and that are late, from the first fault on. Each run draws one of each.
-const LOST_PERCENT: [i64; 4] = [0, 0, 5, 20];
-const LATE_PERCENT: [i64; 4] = [0, 5, 15, 30];
-/// The delay of all messages, in percent of the election timeout. The simulator shortens that timeout instead, to the same end: that
-/// nodes stand for election at the same time, and answers come when their question is out of date.
-const DELAY_PERCENT: [i64; 4] = [0, 4, 10, 20];
-/// One run in so many has kills. A start of a program takes longer than all that it does in seconds of virtual time.
-const KILLS_ONE_IN: u32 = 3;
-/// Whole numbers in a plan keep to 52 bits.
-const SEEDS: u64 = 1 << 52;
-
-/// The faults that are drawn only if they are asked for, and those that come with `partition` too.
-const ON_REQUEST: [&str; 5] = ["partition", "pause", "kill", "clock-skew", "clock-jump"];
-const WITH_PARTITION: [&str; 4] = ["delay", "loss", "reorder", "hold"];
 
 /// Refuses a plan that names a fault which would never be drawn: a pass would seem to cover it.
 pub(crate) fn check_possible(plan: &Plan) -> anyhow::Result<()> {
@@ -54,38 +38,27 @@ pub(crate) fn check_possible(plan: &Plan) -> anyhow::Result<()> {
 
 pub(crate) struct GuidedFaults {
     seed: u64,
-    random: Random,
+    schedule: GuidedSchedule,
     names: Vec<String>,
     ids: Vec<NodeId>,
-    /// The faults that were asked for.
-    allowed: BTreeSet<String>,
-    end_ms: u64,
     /// From the first success on: the guide, and the election timeout in milliseconds.
     guide: Option<(Guide, u64)>,
     leader: Option<usize>,
     /// When each node last sent each type, in milliseconds.
     last_sent: BTreeMap<(usize, String), u64>,
-    drawn: u64,
 }
 
 impl GuidedFaults {
     pub(crate) fn new(plan: &Plan, allowed: &BTreeSet<String>) -> GuidedFaults {
         let id = |node| NodeId::new(&format!("n{node}")).expect("it is short");
-        let (mut random, mut allowed) = (random(plan.seed, "guided faults"), allowed.clone());
-        if !random.random_ratio(1, KILLS_ONE_IN) && allowed.len() > 1 {
-            allowed.remove("kill");
-        }
         GuidedFaults {
             seed: plan.seed,
-            random,
+            schedule: GuidedSchedule::new(plan.seed, allowed.clone(), plan.time_limit_ms),
             names: plan.nodes.clone(),
             ids: (0..plan.nodes.len()).map(id).collect(),
-            allowed,
-            end_ms: plan.time_limit_ms,
             guide: None,
             leader: None,
             last_sent: BTreeMap::new(),
-            drawn: 0,
         }
     }
 
@@ -100,7 +73,7 @@ impl GuidedFaults {
                     Guide::new(self.seed, self.ids.clone(), election_ms * 1_000),
                     election_ms,
                 ));
-                faults.extend(self.unreliable_network(now_ms + 1, election_ms));
+                faults.extend(self.schedule.unreliable_network(now_ms + 1, election_ms));
             }
             let Some((guide, _)) = &mut self.guide else {
                 continue;
@@ -138,89 +111,33 @@ impl GuidedFaults {
         }
     }
 
-    /// Any protocol that survives partitions must survive these.
-    fn unreliable_network(&mut self, from_ms: u64, election_ms: u64) -> Vec<PlannedFault> {
-        let [lost, late, slow] = [LOST_PERCENT, LATE_PERCENT, DELAY_PERCENT]
-            .map(|all| all.choose(&mut self.random).copied().unwrap_or(0));
-        let by_ms = self
-            .random
-            .random_range(election_ms / 10..=2 * election_ms)
-            .cast_signed();
-        let percent = |percent| ("percent", Value::Whole(percent));
-        let delay_ms = Value::Whole(election_ms.cast_signed() * slow / 100);
-        let faults = [
-            (
-                "delay",
-                slow,
-                vec![("delay_ms", delay_ms.clone()), ("jitter_ms", delay_ms)],
-            ),
-            ("loss", lost, vec![percent(lost)]),
-            (
-                "reorder",
-                late,
-                vec![percent(late), ("by_ms", Value::Whole(by_ms))],
-            ),
-        ];
-        let faults = faults.into_iter().filter(|(_, percent, _)| *percent > 0);
-        let planned = faults
-            .filter_map(|(fault, _, settings)| self.plan(fault, "all".into(), (from_ms, u64::MAX), settings));
-        planned.collect()
-    }
-
+    /// Our faults for one of the simulator's, as far as the schedule takes them.
     fn translate(&mut self, entry: &Entry) -> Vec<PlannedFault> {
-        let time = (entry.at_us / 1_000 + 1, entry.for_us.div_ceil(1_000));
         let name =
             |node: &NodeId| self.names[self.ids.iter().position(|id| id == node).unwrap_or(0)].as_str();
         let group = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(name)).join("+");
-        let each = |fault, settings: Vec<(&'static str, Value)>| {
-            let of_node = |node| (fault, name(node).to_owned(), settings.clone());
-            Vec::from_iter(entry.fault.nodes().iter().map(of_node))
-        };
-        let faults = match &entry.fault {
-            Fault::Crash(_) => each("kill", Vec::new()),
-            Fault::Pause(_) => each("pause", Vec::new()),
+        let each_node = || Vec::from_iter(entry.fault.nodes().iter().map(|node| name(node).to_owned()));
+        let (fault, shapes) = match &entry.fault {
+            Fault::Crash(_) => ("kill", each_node()),
+            Fault::Pause(_) => ("pause", each_node()),
             Fault::Partition { one, other, one_way } if !one.is_empty() && !other.is_empty() => {
                 let links = [group(one), group(other)].join(if *one_way { ">" } else { "<>" });
-                vec![("partition", links, Vec::new())]
+                ("partition", vec![links])
             }
-            Fault::Storm => vec![("hold", "all".to_owned(), Vec::new())],
-            Fault::Clock { .. } => each("clock-skew", Vec::new()),
-            Fault::ClockJump { .. } => each("clock-jump", Vec::new()),
-            // Of disks, members and snapshots, Maelstrom's protocol knows nothing.
-            _ => Vec::new(),
+            Fault::Storm => ("hold", vec!["all".to_owned()]),
+            Fault::Clock { .. } => ("clock-skew", each_node()),
+            Fault::ClockJump { .. } => ("clock-jump", each_node()),
+            // Maelstrom's protocol has no disks, members or snapshots.
+            _ => return Vec::new(),
         };
-        // A jump of the simulator stays, and one of ours is undone.
-        let time = (time.0, if time.1 == 0 { ELECTION_MS.0 } else { time.1 });
-        let planned = faults
-            .into_iter()
-            .filter_map(|(fault, shape, settings)| self.plan(fault, shape, time, settings));
-        planned.collect()
-    }
-
-    /// `None` if that was not asked for, or the load ends first.
-    fn plan(
-        &mut self,
-        fault: &str,
-        shape: String,
-        (at_ms, for_ms): (u64, u64),
-        settings: Vec<(&str, Value)>,
-    ) -> Option<PlannedFault> {
-        let like_partition = WITH_PARTITION.contains(&fault) && self.allowed.contains("partition");
-        if !(like_partition || self.allowed.contains(fault)) || at_ms >= self.end_ms {
-            return None;
-        }
-        self.drawn += 1;
-        Some(PlannedFault {
-            id: self.drawn - 1,
-            at_ms,
-            for_ms: for_ms.min(self.end_ms - at_ms),
-            fault: fault.to_owned(),
-            shape,
-            required: false,
-            when: None,
-            seed: self.random.random_range(0..SEEDS),
-            settings: Settings::from_iter(settings),
-        })
+        let at_ms = entry.at_us / 1_000 + 1;
+        // The simulator never undoes a jump of a clock, so it gives that no length. Ours is healed, and needs one.
+        let for_ms = match entry.for_us {
+            0 => ELECTION_MS.0,
+            for_us => for_us.div_ceil(1_000),
+        };
+        let plan = |shape| self.schedule.plan(fault, shape, at_ms..at_ms + for_ms);
+        shapes.into_iter().filter_map(plan).collect()
     }
 }
 

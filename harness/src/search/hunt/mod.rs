@@ -1,8 +1,8 @@
 //! Searches for a violation in real processes with a series of episodes: short runs under overlapping random faults.
 //!
 //! - [`Hunt`]: what all episodes have in common. [`search_space`]: how they may differ.
-//! - [`random_schedule`]: draws an episode, with [`fault_timing`]. [`fixed_first_schedule`] is fixed, and
-//!   [`targeted_schedules`] have one theme, as in [`churn_schedules`], or in [`crash_schedule`], whose result is [`crash_point_coverage`].
+//!   [`partita_generator::hunt`] draws each episode from that.
+//! - [`crash_point_coverage`]: which crash points the episodes have visited.
 //! - [`run_episodes`]: runs them until one finds a violation that no [`busy_machine`] explains. [`reproduce`] repeats and shrinks that.
 //! - [`coverage`], [`estimate_unseen_coverage`]: what the system did, and how much more a longer hunt would see. This is only
 //!   reported: steering by it found bugs no sooner.
@@ -10,37 +10,33 @@
 //! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
 
 mod busy_machine;
-mod churn_schedules;
 pub(crate) mod coverage;
 pub(crate) mod crash_point_coverage;
-mod crash_schedule;
 pub(crate) mod directory;
 pub(crate) mod estimate_unseen_coverage;
-mod fault_timing;
-mod fixed_first_schedule;
 pub(crate) mod options;
 #[cfg(test)]
 mod pinned_seeds;
-mod random_schedule;
 pub(crate) mod reproduce;
 pub(crate) mod run_episodes;
 pub(crate) mod saved_state;
 mod search_space;
 pub(crate) mod shards;
 pub(crate) mod summary;
-mod targeted_schedules;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use anyhow::{bail, ensure};
+use partita_generator::hunt::search_space::SearchSpace;
+use partita_generator::hunt::{crash_schedule, random_schedule};
 use rand::RngExt;
 
 use self::directory::HuntDir;
 use self::saved_state::{Corpus, Schedule};
 pub(crate) use self::search_space::VARIED;
-use self::search_space::{SearchSpace, search_space};
+use self::search_space::search_space;
 use crate::os::own_executable::command;
 use crate::plan::{OnViolation, Plan, RunRequest, node_names};
 use crate::text::units::stamp;
@@ -189,7 +185,7 @@ impl Hunt {
             .iter()
             .take(1)
             .flat_map(|(_, kinds)| crash_schedule::crash_faults(&space, kinds));
-        dir.corpus.crash_faults = crashes.map(|it| it.fault.name().to_owned()).collect();
+        dir.corpus.crash_faults = crashes.map(|it| it.name).collect();
         Ok(Hunt {
             dir,
             plan,
@@ -202,12 +198,13 @@ impl Hunt {
     fn request(&self, schedule: &Schedule, number: u64) -> RunRequest {
         let purpose = format!("run {number}");
         let mut rng = partita_generator::random(self.plan.seed, &purpose);
+        let value_size = schedule.value_size.as_ref().and_then(|size| size.parse().ok());
         let mut options = RunRequest {
             concurrency: Some(schedule.concurrency),
             rate: Some(schedule.rate),
             snapshot_entries: schedule.snapshot_entries,
             time_limit_ms: schedule.time_limit_ms.or(Some(self.plan.time_limit_ms)),
-            value_size: schedule.value_size.or(self.plan.value_size),
+            value_size: value_size.or(self.plan.value_size),
             faults: schedule.faults.clone(),
             invariants: self.plan.target.facts().is_ours && !self.plan.names_other_programs(),
             // Short enough to type.
@@ -232,9 +229,8 @@ impl Hunt {
     fn never_took(&self) -> Vec<&str> {
         let kinds = self.space.clusters.iter().flat_map(|(_, kinds)| kinds);
         let names: BTreeSet<&str> = kinds
-            .map(|kind| kind.fault)
-            .chain(self.space.strict_crash)
-            .map(|fault| fault.name())
+            .chain(&self.space.strict_crash)
+            .map(|fault| fault.name.as_str())
             .collect();
         let took = |name: &str| {
             let mut faults = self.dir.corpus.faults.iter();

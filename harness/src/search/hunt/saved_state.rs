@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
-use partita_generator::faults::PlannedFault;
+use partita_generator::hunt::random_schedule::EarlierEpisodes;
+pub(crate) use partita_generator::hunt::search_space::Schedule;
 use partita_nemesis::crash_points::CrashPoints;
 use serde::{Deserialize, Serialize};
 
 use super::coverage::{Observation, ObservationKind};
 use super::crash_point_coverage::CrashPointCoverage;
-use crate::plan::ValueSize;
 
 /// The version of `corpus.json`.
 pub(crate) const FORMAT: u32 = 1;
@@ -88,30 +88,6 @@ pub(crate) struct FaultCounts {
     pub(crate) found_new: u64,
 }
 
-/// What distinguishes an episode from the others.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Schedule {
-    /// How many nodes.
-    pub(crate) nodes: usize,
-    /// How many clients.
-    pub(crate) concurrency: u32,
-    /// Operations a second.
-    pub(crate) rate: f64,
-    /// Entries from one snapshot to the next, in our own servers.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) snapshot_entries: Option<u64>,
-    /// The workload, if it is not the one that all have in common.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) workload: Option<String>,
-    /// The length of the load, if it is not the one that all have in common.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) time_limit_ms: Option<u64>,
-    /// The size of values, if it is not the one that all have in common.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) value_size: Option<ValueSize>,
-    pub(crate) faults: Vec<PlannedFault>,
-}
-
 /// An episode that showed something new.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct KeptEpisode {
@@ -147,6 +123,17 @@ pub(crate) struct EpisodeResult {
 /// The name of a fault in a shape.
 pub(crate) fn named(fault: &str, shape: &str) -> String {
     format!("{fault}:{shape}")
+}
+
+impl From<&Corpus> for EarlierEpisodes {
+    fn from(corpus: &Corpus) -> EarlierEpisodes {
+        let tried = corpus.faults.keys().filter_map(|name| name.split_once(':'));
+        EarlierEpisodes {
+            finished: corpus.episodes,
+            starved: corpus.starved,
+            tried: tried.map(|(fault, shape)| (fault.into(), shape.into())).collect(),
+        }
+    }
 }
 
 impl Corpus {
@@ -260,6 +247,8 @@ impl Corpus {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use partita_generator::faults::PlannedFault;
+
     use super::*;
     use crate::text::documented_formats::assert_documented;
 

@@ -1,11 +1,13 @@
-//! The ways in which the episodes of a hunt may differ.
+//! Describes to the generator how the episodes of a hunt may differ.
 
 use std::collections::BTreeSet;
 
 use anyhow::{Context, bail};
-use partita_nemesis::fault::{self, Fault};
+use partita_generator::hunt::search_space::{Focus, SearchSpace};
+use partita_generator::possible_fault::{FaultRole, PossibleFault};
+use partita_nemesis::fault;
 
-use crate::plan::{Plan, UNPROMISED, ValueSize, failpoints, node_names};
+use crate::plan::{Plan, UNPROMISED, failpoints, node_names};
 use crate::registry::name_lookup;
 
 /// Factors for the number of clients and for the rate. The default load finds the most bugs.
@@ -22,52 +24,7 @@ const VALUE_SIZE: &str = "100B..4KiB";
 /// The options that a hunt varies unless they are given.
 pub(crate) const VARIED: [&str; 5] = ["nodes", "concurrency", "rate", "snapshot_entries", "workload"];
 
-/// A fault, and those of its shapes that a cluster can have.
-#[derive(Clone)]
-pub(crate) struct PossibleFault {
-    pub(crate) fault: &'static dyn Fault,
-    pub(crate) shapes: Vec<String>,
-}
-
-/// How often the episodes of a hunt have a [theme](super::targeted_schedules).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Focus {
-    Never,
-    Sometimes,
-    OnlyFailpoints,
-}
-
-/// The choices for an episode.
-pub(crate) struct SearchSpace {
-    /// The possible numbers of nodes, each with the faults and shapes that such a cluster can have.
-    pub(crate) clusters: Vec<(usize, Vec<PossibleFault>)>,
-    /// The same for a single node, if the target works alone.
-    pub(crate) single_node: Option<(usize, Vec<PossibleFault>)>,
-    pub(crate) focus: Focus,
-    /// Whether nodes may have our disks although the system promises nothing under the crashes that need them.
-    pub(crate) has_disks_anyway: bool,
-    /// A crash on strict disks, for crash points only. No set has it, but a hunt for failpoints does.
-    pub(crate) strict_crash: Option<&'static dyn Fault>,
-    /// Numbers of clients, and rates; the defaults first.
-    pub(crate) concurrency: Vec<u32>,
-    pub(crate) rates: Vec<f64>,
-    pub(crate) snapshot_entries: Vec<Option<u64>>,
-    /// Larger values for some episodes, until the system has refused them.
-    pub(crate) value_size: Option<ValueSize>,
-    /// Workloads besides the default one.
-    pub(crate) workloads: Vec<String>,
-    /// The length of an episode's load.
-    pub(crate) load_ms: u64,
-}
-
-impl SearchSpace {
-    /// The most clients, and the highest rate.
-    pub(super) fn heaviest_load(&self) -> Option<(u32, f64)> {
-        let rate = self.rates.iter().copied().reduce(f64::max)?;
-        Some((*self.concurrency.iter().max()?, rate))
-    }
-}
-
+/// Whether the fault of this name is a crash that needs our disks.
 fn crashes_disk(name: &str) -> bool {
     fault::find(name).is_some_and(|it| it.facts().needs_disks && it.facts().crash_rank > 0)
 }
@@ -113,14 +70,15 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
             }
         });
         let resized = resized?;
-        // A set leaves these out for a definition, as they may find no connection. In a hunt that does no harm.
+        // For a definition, sets leave out the faults of connections, as they may find none. A storm can use them all the same.
         let is_users = |name: &str| plan.target.facts().faults.iter().any(|own| own.name == name);
         let may_miss = resized
             .left_out
             .keys()
             .filter(|name| !is_users(name))
             .filter_map(|name| fault::find(name));
-        let may_miss = may_miss.filter(|it| it.facts().needs_connections && !it.facts().lasts);
+        let may_miss = may_miss
+            .filter(|it| it.facts().needs_connections && fault::roles(*it).contains(&FaultRole::Storm));
         let named = may_miss.filter_map(|it| {
             resized
                 .varied(|request| request.nemesis = vec![it.name().into()])
@@ -130,10 +88,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         let faults = resized.kinds()?.into_iter().chain(more).map(|kind| {
             let fault =
                 fault::find_with(plan.target.facts().faults, &kind.name).context("an unknown fault")?;
-            Ok(PossibleFault {
-                fault,
-                shapes: kind.shapes,
-            })
+            Ok(fault::possible(fault, kind.shapes))
         });
         Ok((nodes, faults.collect::<anyhow::Result<_>>()?))
     };
@@ -150,8 +105,9 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         .left_out
         .iter()
         .any(|(name, why)| crashes_disk(name) && why == UNPROMISED);
+    // No set has it, but a hunt for failpoints does.
     let strict_crash = fault::all().find(|fault| {
-        fault.facts().needs_strict_disks
+        fault::roles(*fault).contains(&FaultRole::StrictCrash)
             && !has_disks_anyway
             && unpromised.iter().all(|name| name != fault.name())
             && plan.nemesis.iter().any(|it| it == failpoints::SET)
@@ -177,13 +133,13 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     // It is part of the load, so a given rate fixes it, too.
     let may_pad = is_varied("rate") && plan.value_size.is_none() && plan.placement.is_local();
     Ok(SearchSpace {
-        value_size: VALUE_SIZE.parse().ok().filter(|_| may_pad),
+        value_size: may_pad.then(|| VALUE_SIZE.to_owned()),
         workloads: others.map(|workload| workload.name().to_owned()).collect(),
         clusters: sizes.into_iter().map(cluster).collect::<anyhow::Result<_>>()?,
         single_node: single_node.flatten(),
         focus,
         has_disks_anyway,
-        strict_crash,
+        strict_crash: strict_crash.map(|fault| fault::possible(fault, [""; 0])),
         concurrency: clients
             .map(|by| (f64::from(plan.concurrency) * by).ceil() as u32)
             .collect(),
@@ -197,17 +153,23 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
 }
 
 #[cfg(test)]
-pub(super) mod tests {
-    use super::*;
+mod tests {
+    use partita_generator::hunt::crash_schedule::crash_faults;
+    use partita_generator::hunt::random_schedule::{EarlierEpisodes, next};
 
-    pub(crate) fn possible(name: &str, shapes: &[&str]) -> PossibleFault {
-        PossibleFault {
-            fault: fault::find(name).unwrap(),
-            shapes: shapes.iter().map(|&shape| shape.into()).collect(),
+    use super::*;
+    use crate::plan::tests::{DEFINITION, asked};
+
+    #[test]
+    fn every_fault_of_an_episode_has_valid_settings() {
+        let plan = asked("etcd --nemesis all --time-limit 10s").unwrap();
+        let space = search_space(&plan, &BTreeSet::new()).unwrap();
+        for number in 0..100 {
+            for it in next(EarlierEpisodes::default(), &space, 1, number).faults {
+                fault::check(fault::find(&it.fault).unwrap(), &it.settings).unwrap();
+            }
         }
     }
-
-    use crate::plan::tests::DEFINITION;
 
     #[test]
     fn a_store_that_promises_less_is_crashed_only_as_it_allows() {
@@ -215,10 +177,10 @@ pub(super) mod tests {
             let folder = tempfile::tempdir().unwrap();
             let file = folder.path().join("store.toml");
             std::fs::write(&file, format!("{DEFINITION}\n[run]\nwithout_faults = {without}")).unwrap();
-            let plan = crate::plan::tests::asked(&format!("{} --nemesis failpoints", file.display()));
+            let plan = asked(&format!("{} --nemesis failpoints", file.display()));
             let space = search_space(&plan.unwrap(), &BTreeSet::new()).unwrap();
-            let crashes = super::super::crash_schedule::crash_faults(&space, &space.clusters[0].1);
-            Vec::from_iter(crashes.iter().map(|it| it.fault.name()))
+            let crashes = crash_faults(&space, &space.clusters[0].1);
+            Vec::from_iter(crashes.into_iter().map(|it| it.name))
         };
         assert_eq!(crashes("[]"), ["kill", "power-cut", "strict-power-cut"]);
         assert_eq!(crashes(r#"["strict-power-cut"]"#), ["kill", "power-cut"]);

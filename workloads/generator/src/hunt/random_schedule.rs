@@ -1,36 +1,56 @@
-//! Draws the schedule of an episode.
+//! Draws the schedule of an episode: a cluster, a load, and random faults that overlap. For example, five nodes work at the highest
+//! rate, the leader is cut off after 1.2 s, and another node is killed after 1.5 s.
 //!
 //! Earlier episodes matter in only two ways: faults that were never tried come first, and faults become rarer if clients
 //! starve. Preferring faults that showed something new, or mutating earlier schedules, found bugs no sooner.
 
+use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
 
-use partita_generator::faults::PlannedFault;
-use partita_generator::settings::Value;
-use partita_generator::{Random, random};
-use partita_nemesis::fault::ShapeFacts;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-use super::fault_timing::{self, Track, numbered, planned};
+use super::fault_timing::{self, Track};
 use super::fixed_first_schedule::first_faults;
-use super::saved_state::{Corpus, Schedule, named};
-use super::search_space::{Focus, PossibleFault, SearchSpace};
+use super::search_space::{Focus, Schedule, SearchSpace};
 use super::targeted_schedules::focus;
+use crate::faults::{PlannedFault, numbered, planned};
+use crate::possible_fault::{FaultRole, PossibleFault, PossibleShape, Unit};
+use crate::settings::Value;
+use crate::{Random, random};
 
-/// One in this many schedules slows something down all the time.
+/// One in this many schedules slows something down all the time, which widens races.
 const SLOW_ONE_IN: u32 = 4;
 /// By how much. With much more, clients would get no answers that could be wrong.
 const SLOWER_MS: RangeInclusive<i64> = 3..=40;
+/// The shapes that a fault prefers; one entry is drawn. Half of the time it hits the leader, where most bugs show. A quarter of the
+/// time it hits all nodes, because data that a disk has lost is missed only if no other node has it.
+const AIMS: [fn(&PossibleShape) -> bool; 4] = [
+    |shape| shape.deposes_leader,
+    |shape| shape.deposes_leader,
+    |shape| shape.hits_all,
+    |_| true,
+];
+
+/// All that a schedule takes from the episodes before it.
+#[derive(Clone, Debug, Default)]
+pub struct EarlierEpisodes {
+    /// How many have finished.
+    pub finished: u64,
+    /// In how many of these too few operations succeeded to test anything.
+    pub starved: u64,
+    /// The faults that they had, each with its shape.
+    pub tried: BTreeSet<(String, String)>,
+}
 
 /// The schedule of the episode with this number.
-pub(super) fn next(corpus: &Corpus, space: &SearchSpace, seed: u64, number: u64) -> Schedule {
+pub fn next(earlier: impl Into<EarlierEpisodes>, space: &SearchSpace, seed: u64, number: u64) -> Schedule {
     let rng = &mut random(seed, &format!("episode {number}"));
     let first = (number == 0 && space.focus != Focus::OnlyFailpoints)
         .then(|| first(rng, space))
         .flatten();
     first.unwrap_or_else(|| {
-        let random = draw(rng, corpus, space);
+        let random = draw(rng, &earlier.into(), space);
         focus(rng, space, number, &random).unwrap_or(random)
     })
 }
@@ -52,16 +72,16 @@ fn first(rng: &mut Random, space: &SearchSpace) -> Option<Schedule> {
     (!schedule.faults.is_empty()).then_some(schedule)
 }
 
-fn draw(rng: &mut Random, corpus: &Corpus, space: &SearchSpace) -> Schedule {
+fn draw(rng: &mut Random, earlier: &EarlierEpisodes, space: &SearchSpace) -> Schedule {
     let (nodes, all) = space.clusters.choose(rng).cloned().unwrap_or_default();
-    let starved = corpus.starved as f64 / (1 + corpus.episodes) as f64;
+    let starved = earlier.starved as f64 / (1 + earlier.finished) as f64;
     let mut faults = Vec::new();
     for (track, ms) in fault_timing::times(rng, space.load_ms, starved) {
-        let kinds = all.iter().filter(|kind| Track::of(kind.fault) == track);
-        faults.extend(draw_fault(rng, corpus, kinds.collect(), ms));
+        let kinds = all.iter().filter(|kind| Track::of(kind) == track);
+        faults.extend(draw_fault(rng, earlier, kinds.collect(), ms));
     }
     if rng.random_ratio(1, SLOW_ONE_IN) {
-        faults.extend(draw_slowness(rng, corpus, all, space.load_ms));
+        faults.extend(draw_slowness(rng, earlier, all, space.load_ms));
     }
     // The default workload comes as often as all others together.
     let others = if rng.random() { &space.workloads[..] } else { &[] };
@@ -80,51 +100,41 @@ fn draw(rng: &mut Random, corpus: &Corpus, space: &SearchSpace) -> Schedule {
 /// A fault that slows something down a little for the whole episode.
 fn draw_slowness(
     rng: &mut Random,
-    corpus: &Corpus,
+    earlier: &EarlierEpisodes,
     mut kinds: Vec<PossibleFault>,
     load_ms: u64,
 ) -> Option<PlannedFault> {
-    kinds.retain(|kind| kind.fault.facts().slows);
-    for PossibleFault { fault, shapes } in &mut kinds {
-        // On all nodes if possible: a race has two sides.
-        *shapes = preferring(shapes.clone(), |shape| fault.shape_facts(shape).hits_all);
+    kinds.retain(|kind| kind.is(FaultRole::Slowdown));
+    for kind in &mut kinds {
+        // It hits all nodes if it can, because a race is between at least two of them.
+        kind.shapes = preferring(kind.shapes.clone(), |shape| shape.hits_all);
     }
-    let fault = draw_fault(rng, corpus, kinds.iter().collect(), 0..load_ms)?;
-    let settings = kinds
-        .iter()
-        .find(|kind| kind.fault.name() == fault.fault)?
-        .fault
-        .facts()
-        .settings;
-    let times = settings
-        .iter()
-        .filter(|it| it.name.rsplit('_').next() == Some("ms"));
-    let times = times.map(|it| (it.name, Value::Whole(rng.random_range(SLOWER_MS))));
+    let fault = draw_fault(rng, earlier, kinds.iter().collect(), 0..load_ms)?;
+    let kind = kinds.iter().find(|kind| kind.name == fault.fault)?;
+    let times = kind.settings_in(Unit::Milliseconds);
+    let times = times.map(|name| (name, Value::Whole(rng.random_range(SLOWER_MS))));
     Some(PlannedFault {
         settings: times.collect(),
         ..fault
     })
 }
 
-/// A fault of one of these kinds. Half of the time it hits the leader, where most bugs show. A quarter of the time it hits all
-/// nodes, because data that a disk has lost is missed only if no other node has it.
+/// A fault of one of these kinds. Kinds and shapes that were never tried come first.
 fn draw_fault(
     rng: &mut Random,
-    corpus: &Corpus,
+    earlier: &EarlierEpisodes,
     kinds: Vec<&PossibleFault>,
     ms: Range<u64>,
 ) -> Option<PlannedFault> {
-    let is_untried =
-        |kind: &PossibleFault, shape: &str| !corpus.faults.contains_key(&named(kind.fault.name(), shape));
+    let is_untried = |kind: &PossibleFault, shape: &PossibleShape| {
+        !earlier.tried.contains(&(kind.name.clone(), shape.name.clone()))
+    };
     let kinds = preferring(kinds, |kind| kind.shapes.iter().all(|it| is_untried(kind, it)));
     let kind = kinds.choose(rng)?;
-    let leader: fn(ShapeFacts) -> bool = ShapeFacts::deposes_leader;
-    let hits = *[leader, leader, |facts| facts.hits_all, |_| true].choose(rng)?;
-    let shapes = preferring(kind.shapes.iter().collect(), |it| {
-        hits(kind.fault.shape_facts(it))
-    });
+    let is_aimed_at = *AIMS.choose(rng)?;
+    let shapes = preferring(kind.shapes.iter().collect(), |shape| is_aimed_at(shape));
     let shape = *preferring(shapes, |shape| is_untried(kind, shape)).choose(rng)?;
-    Some(planned(rng, kind.fault.name(), shape, ms))
+    Some(planned(rng, &kind.name, &shape.name, ms))
 }
 
 /// The preferred items, or all if none is.
@@ -137,11 +147,8 @@ fn preferring<T>(mut items: Vec<T>, is_preferred: impl Fn(&T) -> bool) -> Vec<T>
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
-    use super::super::saved_state::tests::{corpus, result};
-    use super::super::search_space::tests::possible;
     use super::*;
+    use crate::possible_fault::tests::possible;
 
     fn space() -> SearchSpace {
         let names = [
@@ -175,51 +182,33 @@ mod tests {
         }
     }
 
-    /// The schedules of a hunt in which each episode shows what `seen` says.
-    fn hunt(
-        seed: u64,
-        episodes: u64,
-        seen: impl Fn(&Schedule) -> Vec<&'static str>,
-    ) -> (Corpus, Vec<Schedule>) {
-        let (mut corpus, space) = (corpus(), space());
+    /// The schedules of a hunt, and what it has tried afterwards.
+    fn hunt(seed: u64, episodes: u64) -> (EarlierEpisodes, Vec<Schedule>) {
+        let (mut earlier, space) = (EarlierEpisodes::default(), space());
         let schedules = (0..episodes).map(|number| {
-            let schedule = next(&corpus, &space, seed, number);
-            corpus.record(schedule.clone(), "run", result(&seen(&schedule), 0..99));
+            let schedule = next(earlier.clone(), &space, seed, number);
+            let faults = schedule.faults.iter();
+            earlier
+                .tried
+                .extend(faults.map(|it| (it.fault.clone(), it.shape.clone())));
+            earlier.finished += 1;
             schedule
         });
         let schedules = schedules.collect();
-        (corpus, schedules)
+        (earlier, schedules)
     }
 
     #[test]
-    fn the_seed_decides_the_schedules_and_coverage_does_not() {
-        let seen = |schedule: &Schedule| {
-            if schedule.nodes == 3 {
-                vec!["small"]
-            } else {
-                vec!["large"]
-            }
-        };
-        assert_eq!(hunt(1, 40, seen).1, hunt(1, 40, |_| Vec::new()).1);
-        assert_ne!(hunt(1, 40, seen).1, hunt(2, 40, seen).1);
+    fn the_seed_decides_the_schedules() {
+        assert_eq!(hunt(1, 40).1, hunt(1, 40).1);
+        assert_ne!(hunt(1, 40).1, hunt(2, 40).1);
     }
 
     #[test]
     fn every_schedule_can_be_run() {
         let space = space();
         for seed in 0..20 {
-            let (_, schedules) = hunt(seed, 60, |schedule| {
-                let faults = schedule.faults.iter();
-                let seen = faults.map(|fault| {
-                    if fault.at_ms > 5_000 {
-                        "late, but not too late"
-                    } else {
-                        "early"
-                    }
-                });
-                seen.collect()
-            });
-            for schedule in schedules {
+            for schedule in hunt(seed, 60).1 {
                 let (_, kinds) = space
                     .clusters
                     .iter()
@@ -230,8 +219,11 @@ mod tests {
                         fault.id == id && fault.at_ms + fault.for_ms <= space.load_ms,
                         "{fault:?}"
                     );
-                    let kind = kinds.iter().find(|kind| kind.fault.name() == fault.fault);
-                    assert!(kind.unwrap().shapes.contains(&fault.shape), "{fault:?}");
+                    let kind = kinds.iter().find(|kind| kind.name == fault.fault);
+                    assert!(
+                        kind.unwrap().shape(|it| it.name == fault.shape).is_some(),
+                        "{fault:?}"
+                    );
                 }
             }
         }
@@ -240,12 +232,8 @@ mod tests {
     #[test]
     fn every_fault_is_tried_soon() {
         for seed in 0..10 {
-            let (corpus, _) = hunt(seed, 15, |_| vec!["nothing else"]);
-            let tried: BTreeSet<_> = corpus
-                .faults
-                .keys()
-                .filter_map(|name| name.split(':').next())
-                .collect();
+            let (earlier, _) = hunt(seed, 15);
+            let tried = BTreeSet::from_iter(earlier.tried.iter().map(|(fault, _)| fault));
             assert_eq!(tried.len(), 9, "seed {seed}: {tried:?}");
         }
     }
@@ -253,7 +241,7 @@ mod tests {
     #[test]
     fn every_schedule_has_a_cut_and_an_outage() {
         for number in 0..100 {
-            let faults = next(&corpus(), &space(), 1, number).faults;
+            let faults = next(EarlierEpisodes::default(), &space(), 1, number).faults;
             let has = |name| faults.iter().any(|fault| fault.fault == name);
             assert!(has("partition") && (has("pause") || has("kill")), "{faults:?}");
         }
@@ -263,10 +251,10 @@ mod tests {
     fn a_hunt_opens_on_the_smallest_cluster() {
         let mut space = space();
         for (_, kinds) in &mut space.clusters {
-            kinds[0].shapes.push("handover".into());
+            kinds[0] = possible("partition", &["one", "leader", "handover"]);
         }
         for seed in 0..10 {
-            let first = next(&corpus(), &space, seed, 0);
+            let first = next(EarlierEpisodes::default(), &space, seed, 0);
             let shapes: Vec<_> = first.faults.iter().map(|fault| &*fault.shape).collect();
             assert_eq!((first.nodes, shapes), (3, vec!["handover"; 2]));
         }

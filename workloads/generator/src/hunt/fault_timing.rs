@@ -5,10 +5,10 @@
 
 use std::ops::Range;
 
-use partita_generator::Random;
-use partita_generator::faults::PlannedFault;
-use partita_nemesis::fault::{Category, Fault};
 use rand::RngExt;
+
+use crate::Random;
+use crate::possible_fault::{FaultRole, PossibleFault};
 
 /// How long a fault lasts: too short for an election, or long enough.
 const SHORT_MS: Range<u64> = 20..400;
@@ -17,9 +17,13 @@ const LONG_MS: Range<u64> = 1_000..2_000;
 const QUIET_MS_MIN: u64 = 200;
 /// The times here suit an episode of this length. Systems with slow elections get longer episodes, and need longer faults.
 const EPISODE_MS: u64 = 10_000;
+/// However long an episode is, its times are stretched by no more than this factor.
 const STRETCH_MAX: u64 = 10;
-/// Pauses grow by up to this factor if clients starve: a system that doesn't answer can't answer wrongly.
+/// If clients starved in every episode, quiet times grow by so many times their length: a system that doesn't answer can't answer
+/// wrongly.
 const STARVED_QUIET: f64 = 4.0;
+/// No fault begins in the last twentieth of the load, where it would meet hardly any operation.
+const QUIET_END_ONE_IN: u64 = 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Track {
@@ -31,11 +35,13 @@ pub(super) enum Track {
 }
 
 impl Track {
-    pub(super) fn of(fault: &dyn Fault) -> Track {
-        match fault.facts().category {
-            Category::Partition => Track::Cuts,
-            _ if fault.facts().is_outage => Track::Outages,
-            _ => Track::Others,
+    pub(super) fn of(fault: &PossibleFault) -> Track {
+        if fault.is(FaultRole::Cut) {
+            Track::Cuts
+        } else if fault.is(FaultRole::Outage) {
+            Track::Outages
+        } else {
+            Track::Others
         }
     }
 }
@@ -59,9 +65,9 @@ pub(super) fn times(rng: &mut Random, load_ms: u64, starved: f64) -> Vec<(Track,
     for (track, quiet_ms, short) in TRACKS {
         let quiet_ms = (quiet_ms as f64 * (1.0 + STARVED_QUIET * starved)) as u64;
         let quiet = |rng: &mut Random| stretch * (QUIET_MS_MIN + rng.random_range(0..quiet_ms));
+        // Each track has a fault in the first half, however short the episode is.
         let mut at_ms = quiet(rng).min(load_ms / 2);
-        // One at the very end would meet no operation.
-        while at_ms < load_ms - load_ms / 20 {
+        while at_ms < load_ms - load_ms / QUIET_END_ONE_IN {
             let length = if rng.random_bool(short) { SHORT_MS } else { LONG_MS };
             let end_ms = load_ms.min(at_ms + stretch * rng.random_range(length));
             times.push((track, at_ms..end_ms));
@@ -71,35 +77,10 @@ pub(super) fn times(rng: &mut Random, load_ms: u64, starved: f64) -> Vec<(Track,
     times
 }
 
-/// A fault in force during these milliseconds, with a random seed.
-pub(super) fn planned(rng: &mut Random, fault: &str, shape: &str, ms: Range<u64>) -> PlannedFault {
-    PlannedFault {
-        id: 0,
-        at_ms: ms.start,
-        for_ms: ms.end - ms.start,
-        fault: fault.into(),
-        shape: shape.into(),
-        required: false,
-        when: None,
-        seed: rng.random::<u32>().into(),
-        settings: Default::default(),
-    }
-}
-
-/// Numbers the faults in the order of their times.
-pub(super) fn numbered(mut faults: Vec<PlannedFault>) -> Vec<PlannedFault> {
-    faults.sort_by_key(|fault| fault.at_ms);
-    for (id, fault) in (0..).zip(&mut faults) {
-        fault.id = id;
-    }
-    faults
-}
-
 #[cfg(test)]
 mod tests {
-    use partita_generator::random;
-
     use super::*;
+    use crate::random;
 
     fn of_many_seeds(load_ms: u64, starved: f64) -> impl Iterator<Item = Vec<(Track, Range<u64>)>> {
         (0..100).map(move |seed| times(&mut random(seed, "tracks"), load_ms, starved))
@@ -116,21 +97,6 @@ mod tests {
                 }
             }
         }
-    }
-
-    #[test]
-    fn cuts_and_outages_have_tracks_of_their_own() {
-        let on = |track| {
-            let faults = partita_nemesis::fault::ALL
-                .iter()
-                .filter(|it| Track::of(**it) == track);
-            faults.map(|fault| fault.name()).collect::<Vec<_>>()
-        };
-        assert_eq!(on(Track::Cuts), ["partition", "reject"]);
-        assert_eq!(
-            on(Track::Outages),
-            ["kill", "pause", "power-cut", "strict-power-cut", "membership"]
-        );
     }
 
     #[test]

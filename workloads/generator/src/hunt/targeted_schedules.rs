@@ -1,13 +1,22 @@
-//! Which episodes have a theme, for states that overlapping random faults hardly ever reach.
+//! Which episodes have a theme. A theme aims at a state that overlapping random faults hardly ever reach, such as a follower that
+//! lags by thousands of entries.
+//!
+//! Episodes come in rounds of twelve, and each place in a round lists its themes. For example, the fourth episode stalls threads.
+//! If the system can't have that fault, it visits crash points. If that is impossible too, it keeps its random faults.
 
-use partita_generator::Random;
+use std::ops::Range;
 
 use super::churn_schedules::{damage, races, storm};
 use super::crash_schedule::crashes;
-use super::fault_timing::planned;
-use super::saved_state::Schedule;
-use super::search_space::{Focus, PossibleFault, SearchSpace};
-use crate::plan::failpoints;
+use super::search_space::{Focus, Schedule, SearchSpace};
+use crate::Random;
+use crate::faults::planned;
+use crate::possible_fault::FaultRole;
+
+/// When the follower of a long lag is away, in percent of the usual load. Thousands of entries must be written meanwhile.
+const LAG_PERCENT: Range<u64> = 10..160;
+/// The length of that episode, which leaves the follower time to catch up.
+const LAG_EPISODE_PERCENT: u64 = 250;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Theme {
@@ -38,7 +47,7 @@ const ROUND: [&[Theme]; 12] = {
 };
 
 impl Theme {
-    /// The schedule of the episode that has this number among those with this theme; `None` if its faults are not possible.
+    /// The schedule of an episode after `turn` others with this theme; `None` if the theme's faults are not possible.
     fn draw(self, rng: &mut Random, space: &SearchSpace, turn: u64, random: &Schedule) -> Option<Schedule> {
         match self {
             Theme::Crashes => crashes(rng, space, turn, random),
@@ -61,36 +70,42 @@ pub(super) fn focus(
         Focus::Never => None,
         Focus::OnlyFailpoints => crashes(rng, space, number, random),
         Focus::Sometimes => {
-            let is_possible = |theme: &Theme| {
-                theme
-                    .draw(&mut partita_generator::random(0, ""), space, 0, random)
-                    .is_some()
-            };
+            // A theme is possible if it gives a schedule. That trial has a stream of its own, so it changes no episode.
+            let is_possible =
+                |theme: &Theme| theme.draw(&mut crate::random(0, ""), space, 0, random).is_some();
             let round = ROUND.map(|themes| themes.iter().copied().find(is_possible));
             let (rounds, at) = (number / ROUND.len() as u64, number as usize % ROUND.len());
+            let theme = round[at]?;
             let count =
-                |themes: &[Option<Theme>]| themes.iter().filter(|it| **it == round[at]).count() as u64;
-            round[at]?.draw(rng, space, rounds * count(&round) + count(&round[..at]), random)
+                |themes: &[Option<Theme>]| themes.iter().filter(|it| **it == Some(theme)).count() as u64;
+            let turn = rounds * count(&round) + count(&round[..at]);
+            theme.draw(rng, space, turn, random)
         }
     }
 }
 
-/// A system may keep thousands of entries for a node that lags, so this takes the heaviest load and a longer episode.
+/// A follower is cut off until it needs a snapshot. A system may keep thousands of entries for a node that lags, so this takes the
+/// heaviest load and a longer episode.
 fn long_lag(rng: &mut Random, space: &SearchSpace, random: &Schedule) -> Option<Schedule> {
     let (nodes, kinds) = space.clusters.first()?;
-    kinds.iter().find(|it| failpoints::is_cause(it.fault))?;
-    let (fault, shape) = kinds.iter().find_map(|PossibleFault { fault, shapes }| {
-        let shape = shapes.iter().find(|it| fault.shape_facts(it).awaits_snapshot)?;
-        Some((fault.name(), shape))
-    })?;
+    // Only a system that can be made to rewrite its files is known to drop old entries.
+    kinds.iter().find(|kind| kind.is(FaultRole::Rewrite))?;
+    let (fault, shape) = kinds
+        .iter()
+        .find_map(|kind| Some((&kind.name, kind.shape(|shape| shape.awaits_snapshot)?)))?;
     let (concurrency, rate) = space.heaviest_load()?;
-    let load_ms = space.load_ms;
+    let ms = |percent| space.load_ms * percent / 100;
     Some(Schedule {
         nodes: *nodes,
         concurrency,
         rate,
-        time_limit_ms: Some(load_ms * 5 / 2),
-        faults: vec![planned(rng, fault, shape, load_ms / 10..load_ms * 8 / 5)],
+        time_limit_ms: Some(ms(LAG_EPISODE_PERCENT)),
+        faults: vec![planned(
+            rng,
+            fault,
+            shape,
+            ms(LAG_PERCENT.start)..ms(LAG_PERCENT.end),
+        )],
         ..random.clone()
     })
 }
@@ -99,12 +114,10 @@ fn long_lag(rng: &mut Random, space: &SearchSpace, random: &Schedule) -> Option<
 mod tests {
     use std::collections::BTreeSet;
 
-    use partita_nemesis::fault::{self, Failpoint};
-
-    use super::super::random_schedule::next;
-    use super::super::saved_state::tests::corpus;
-    use super::super::search_space::tests::possible;
+    use super::super::random_schedule::{EarlierEpisodes, next};
     use super::*;
+    use crate::failpoints;
+    use crate::possible_fault::tests::possible;
 
     fn schedules(focus: Focus, crash: &str, load_ms: u64) -> Vec<Schedule> {
         with_more(focus, crash, load_ms, &[])
@@ -130,7 +143,7 @@ mod tests {
             load_ms,
         };
         (0..300)
-            .map(|number| next(&corpus(), &space, 1, number))
+            .map(|number| next(EarlierEpisodes::default(), &space, 1, number))
             .collect()
     }
 
@@ -138,7 +151,7 @@ mod tests {
         schedule
             .faults
             .iter()
-            .any(|it| Failpoint::of(&it.settings).is_some())
+            .any(|it| it.settings.text(failpoints::SETTING).is_some())
     }
 
     #[test]
@@ -191,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn every_fault_fits_into_its_episode_and_has_valid_settings() {
+    fn every_fault_fits_into_its_episode() {
         for load_ms in [1, 900, 10_000] {
             for schedule in with_more(
                 Focus::Sometimes,
@@ -202,7 +215,6 @@ mod tests {
                 let limit = schedule.time_limit_ms.unwrap_or(load_ms);
                 for it in schedule.faults {
                     assert!(it.at_ms < limit && it.at_ms + it.for_ms <= limit, "{it:?}");
-                    fault::check(fault::find(&it.fault).unwrap(), &it.settings).unwrap();
                 }
             }
         }

@@ -1,0 +1,70 @@
+//! Aims drawn faults at crash points. A failpoint such as `at any crash point during snapshot within 3s` leaves the call to the run,
+//! which sees what the node does to its disk. So the same schedule suits any system.
+
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+
+use crate::faults::PlannedFault;
+use crate::possible_fault::{FaultRole, PossibleFault, with_role};
+use crate::settings::{Settings, Value};
+use crate::{Random, random};
+
+/// The setting that holds a fault's failpoint.
+pub const SETTING: &str = "failpoint";
+
+/// So many of five crashes come during a rewrite, if a fault can cause one. The load alone seldom reaches those crash points.
+const DURING_IN_FIVE: u32 = 3;
+/// A rewrite begins at once, so a crash waits only this long for one of its calls.
+const REWRITE_SECONDS: u32 = 3;
+
+/// What the node is doing when a failpoint is armed.
+#[derive(Clone, Copy)]
+pub(crate) enum Activity<'a> {
+    /// It serves clients.
+    Load,
+    /// This fault makes it rewrite its files.
+    During(&'a str),
+    /// It is about to be set up anew, as after a change of members.
+    Rejoining,
+}
+
+/// Draws one of these rewrites, or plain load.
+pub(crate) fn activity<'a>(rng: &mut Random, rewrites: &[&'a PossibleFault]) -> Activity<'a> {
+    let rewrite = rewrites
+        .choose(rng)
+        .filter(|_| rng.random_ratio(DURING_IN_FIVE, 5));
+    rewrite.map_or(Activity::Load, |&rewrite| Activity::During(&rewrite.name))
+}
+
+/// The settings of a fault that strikes at the crash point which the run most wants to visit.
+pub(crate) fn any_crash_point(activity: Activity<'_>) -> Settings {
+    let text = match activity {
+        Activity::Load => "at any crash point".to_owned(),
+        Activity::During(rewrite) => format!("at any crash point during {rewrite} within {REWRITE_SECONDS}s"),
+        // The node makes its ordinary calls before it is set up anew. Without `new`, those would get every crash.
+        Activity::Rejoining => "at any new crash point".to_owned(),
+    };
+    Settings::from_iter([(SETTING, Value::Text(text))])
+}
+
+/// Gives a failpoint to each fault of a schedule that is good for one. `faults` describes the planned faults, in their order.
+pub fn aim(seed: u64, schedule: &mut [PlannedFault], faults: &[PossibleFault]) {
+    let rng = &mut random(seed, "failpoints");
+    let rewrites = with_role(faults, FaultRole::Rewrite);
+    // When the previous fault is healed, if that sets a node up anew.
+    let mut rejoins_ms = 0;
+    for (planned, fault) in schedule.iter_mut().zip(faults) {
+        if fault.is(FaultRole::AtCrashPoints) {
+            let mut activity = activity(rng, &rewrites);
+            let again = fault.shape(|shape| shape.hits_previous);
+            if let Some(again) = again.filter(|_| planned.at_ms < rejoins_ms) {
+                (planned.shape, activity) = (again.to_owned(), Activity::Rejoining);
+            }
+            planned.settings = any_crash_point(activity);
+        }
+        rejoins_ms = match fault.is(FaultRole::Rejoin) {
+            true => planned.at_ms + planned.for_ms,
+            false => 0,
+        };
+    }
+}

@@ -1,0 +1,18 @@
+//! Draws the episodes of a hunt: short runs that differ in their faults, their load and their number of nodes.
+//!
+//! The harness describes a [`search_space`], and asks [`random_schedule::next`] for one episode after another.
+//!
+//! - `fixed_first_schedule`: the first episode, which tries what most broken systems fail.
+//! - [`random_schedule`]: overlapping random faults, at the times that `fault_timing` draws.
+//! - `targeted_schedules`: which episodes have a theme instead. Most themes are in `churn_schedules` and [`crash_schedule`].
+//!
+//! A seed must keep its schedules, so every chance here and the order of the random draws are pinned by
+//! `harness/src/search/hunt/pinned_seeds.rs`.
+
+mod churn_schedules;
+pub mod crash_schedule;
+mod fault_timing;
+mod fixed_first_schedule;
+pub mod random_schedule;
+pub mod search_space;
+mod targeted_schedules;
