@@ -35,8 +35,7 @@ pub(crate) struct FaultDriver<'a> {
     run: &'a RunContext<'a>,
     live: &'a LiveCluster,
     nemesis: schedule::Nemesis,
-    /// None if the times in the plan hold.
-    pacer: Option<Pacer>,
+    mode: Mode,
     /// Each task carries out faults, starting at a position of the schedule.
     tasks: JoinSet<(usize, Result<(), ScheduleError>)>,
     /// Signals each task to heal its faults and end.
@@ -46,12 +45,22 @@ pub(crate) struct FaultDriver<'a> {
         mpsc::UnboundedSender<Injection>,
         mpsc::UnboundedReceiver<Injection>,
     ),
-    /// In virtual time, unless faults flip-flop.
-    timed: Option<Timed>,
     result: anyhow::Result<()>,
 }
 
-/// Faults that are each injected at their millisecond. Guided ones take the same way as planned ones, so that the plan which lists
+/// What decides when a fault is injected.
+enum Mode {
+    /// The times in the plan hold. One task carries out all faults.
+    AsPlanned,
+    /// Faults flip-flop: each also waits until the last of its name is healed. Each name has a task.
+    InTurn,
+    /// The system sets the pace. Each fault gets a task when the pacer says so.
+    Paced(Box<Pacer>),
+    /// The run is in virtual time. Each fault gets a task at its millisecond.
+    Timed(Timed),
+}
+
+/// The faults of a run in virtual time. Guided ones are injected in the same way as planned ones, so that the plan which lists
 /// them afterwards repeats the run.
 struct Timed {
     /// By time and id.
@@ -71,48 +80,57 @@ impl<'a> FaultDriver<'a> {
     ) -> FaultDriver<'a> {
         let plan = run.plan;
         live.faults.cluster.crash_points().all = plan.crash_points.clone();
-        let limits = Limits {
-            shortest: plan.time_limit_ms,
-            longest: plan.longest_ms(),
-            rate: plan.rate,
-            // The default rate and the drawn times are made for our own servers.
-            is_rate_open: plan.unset.rate && !plan.target.facts().is_ours,
-            measures: plan.target.facts().has_leader && !plan.target.facts().is_ours,
+        let clock = run.virtual_clock.as_ref();
+        let mode = match clock.map(|clock| clock.begin_load(live.recorder.moment(0))) {
+            _ if plan.nemesis_flip_flop => Mode::InTurn,
+            Some(guided) => {
+                let due = plan
+                    .faults
+                    .iter()
+                    .map(|fault| ((fault.at_ms, fault.id), fault.clone()));
+                let (due, begun) = (due.collect(), Vec::new());
+                Mode::Timed(Timed { due, guided, begun })
+            }
+            None if plan.is_paced => Mode::Paced(Box::new(pacer(plan))),
+            None => Mode::AsPlanned,
         };
         let mut driver = FaultDriver {
             run,
             live,
             nemesis,
-            pacer: plan
-                .is_paced
-                .then(|| Pacer::new(plan.faults.clone(), needed(plan), limits)),
+            mode,
             tasks: JoinSet::new(),
             stops: BTreeMap::new(),
             injections: mpsc::unbounded_channel(),
-            timed: None,
             result: Ok(()),
         };
-        let clock = run.virtual_clock.as_ref();
-        let guided = clock.map(|clock| clock.begin_load(live.recorder.moment(0)));
-        if plan.nemesis_flip_flop {
-            driver.spawn_in_turn();
-        } else if let Some(guided) = guided {
-            let due = plan
-                .faults
-                .iter()
-                .map(|fault| ((fault.at_ms, fault.id), fault.clone()));
-            let (due, begun) = (due.collect(), Vec::new());
-            driver.timed = Some(Timed { due, guided, begun });
-        } else if driver.pacer.is_none() {
-            driver.spawn(0, driver.nemesis.clone(), plan.faults.clone());
+        match driver.mode {
+            Mode::AsPlanned => driver.spawn(0, driver.nemesis.clone(), plan.faults.clone()),
+            Mode::InTurn => driver.spawn_in_turn(),
+            Mode::Paced(_) | Mode::Timed(_) => {}
         }
         driver
     }
 
     /// Injects and heals faults until the load should end.
     pub(crate) async fn until_the_end(&mut self, online: &OnlineChecker) {
+        match self.mode {
+            Mode::AsPlanned | Mode::InTurn => {
+                tokio::time::sleep_until(self.live.recorder.moment(0) + self.run.plan.time_limit()).await;
+            }
+            Mode::Paced(_) => {
+                while self.result.is_ok() && self.step(online).await {
+                    tokio::time::sleep(TICK).await;
+                }
+            }
+            Mode::Timed(_) => self.inject_when_due().await,
+        }
+    }
+
+    /// Injects each fault at its millisecond, until the time limit.
+    async fn inject_when_due(&mut self) {
         let (recorder, plan) = (&self.live.recorder, self.run.plan);
-        while let Some(timed) = &mut self.timed {
+        while let Mode::Timed(timed) = &mut self.mode {
             let next_ms = timed
                 .due
                 .keys()
@@ -128,12 +146,6 @@ impl<'a> FaultDriver<'a> {
                     self.spawn(position, self.nemesis.clone(), vec![PlannedFault { at_ms: 0, ..fault }]);
                 }
             }
-        }
-        if self.pacer.is_none() {
-            return tokio::time::sleep_until(recorder.moment(0) + plan.time_limit()).await;
-        }
-        while self.result.is_ok() && self.step(online).await {
-            tokio::time::sleep(TICK).await;
         }
     }
 
@@ -151,19 +163,24 @@ impl<'a> FaultDriver<'a> {
         }
         let (plan, directory) = (self.run.plan, &self.run.directory);
         let mut carried_out = plan.to_request();
-        if let Some(pacer) = &self.pacer {
-            if let Some(pace) = describe(pacer.measured()) {
-                observed.fact("pace of the system", pace);
+        let is_rescheduled = match self.mode {
+            Mode::Paced(pacer) => {
+                if let Some(pace) = describe(pacer.measured()) {
+                    observed.fact("pace of the system", pace);
+                }
+                observed.lowered_rate = pacer.measured().rate.map(f64::from);
+                let (faults, time_limit_ms) = pacer.schedule(ended);
+                (carried_out.faults, carried_out.time_limit_ms) = (faults, Some(time_limit_ms));
+                carried_out.rate = observed.lowered_rate.or(Some(plan.rate));
+                true
             }
-            observed.lowered_rate = pacer.measured().rate.map(f64::from);
-            let (faults, time_limit_ms) = pacer.schedule(ended);
-            (carried_out.faults, carried_out.time_limit_ms) = (faults, Some(time_limit_ms));
-            carried_out.rate = observed.lowered_rate.or(Some(plan.rate));
-        }
-        if let Some(timed) = self.timed.take().filter(|_| plan.guided.is_some()) {
-            carried_out.faults = timed.begun;
-            carried_out.name_faults();
-        }
+            Mode::Timed(timed) if plan.guided.is_some() => {
+                carried_out.faults = timed.begun;
+                carried_out.name_faults();
+                true
+            }
+            Mode::AsPlanned | Mode::InTurn | Mode::Timed(_) => false,
+        };
         let search = self.live.faults.cluster.crash_points().clone();
         if !search.visits.is_empty() {
             visited_crash_points::name_in(
@@ -178,7 +195,7 @@ impl<'a> FaultDriver<'a> {
                 .result
                 .and(files::write(directory, files::CRASH_POINTS, &text));
         }
-        if self.pacer.is_none() && search.visits.is_empty() && plan.guided.is_none() {
+        if !is_rescheduled && search.visits.is_empty() {
             return self.result;
         }
         self.result
@@ -205,7 +222,7 @@ impl<'a> FaultDriver<'a> {
             leaders: &leaders,
             is_violated: online.is_alarmed(),
         };
-        let Some(pacer) = &mut self.pacer else {
+        let Mode::Paced(pacer) = &mut self.mode else {
             return false;
         };
         for (position, hit) in injected {
@@ -320,6 +337,18 @@ impl<'a> FaultDriver<'a> {
     fn now(&self) -> u64 {
         self.live.recorder.now() / 1_000_000
     }
+}
+
+fn pacer(plan: &Plan) -> Pacer {
+    let limits = Limits {
+        shortest: plan.time_limit_ms,
+        longest: plan.longest_ms(),
+        rate: plan.rate,
+        // The default rate and the drawn times are made for our own servers.
+        is_rate_open: plan.unset.rate && !plan.target.facts().is_ours,
+        measures: plan.target.facts().has_leader && !plan.target.facts().is_ours,
+    };
+    Pacer::new(plan.faults.clone(), needed(plan), limits)
 }
 
 /// The length of the shortest prefix of the schedule that contains every fault that was asked for.
