@@ -3,26 +3,18 @@
 use partita_checker::{Analysis, Model, Options};
 use partita_history::{FaultEvent, History, Operation, Outcome};
 
+use crate::fault_names::{CRASHES_UNTIL_HEALED, OTHER_CRASHES};
 use crate::history_queries::{began, ended, injected};
 use crate::missed_operation;
 
-/// The faults that end a node without warning. The first five leave it down.
-const CRASHES: [&str; 10] = [
-    "kill",
-    "power-cut",
-    "strict-power-cut",
-    "torn-writes",
-    "kill-in-snapshot",
-    "restart-storm",
-    "other-boot",
-    "lost-disk",
-    "bit-rot",
-    "file-damage",
-];
-
 /// Whether the nodes that a fault hit answer nothing from then until it is healed.
 pub(crate) fn ends_node(fault: &FaultEvent) -> bool {
-    CRASHES[..5].contains(&fault.f.as_str())
+    CRASHES_UNTIL_HEALED.contains(&fault.f.as_str())
+}
+
+/// Whether a fault ends nodes without warning.
+fn is_crash(fault: &FaultEvent) -> bool {
+    ends_node(fault) || OTHER_CRASHES.contains(&fault.f.as_str())
 }
 
 /// The crash that most likely took a write, and how many crashes (of this node, if one is given) lie between the write's start and
@@ -35,8 +27,8 @@ pub fn crash_between<'a>(
 ) -> Option<(&'a FaultEvent, usize)> {
     let counts = |name: &String| node.is_none_or(|node| node == name);
     let between = Vec::from_iter(history.faults.iter().filter(|fault| {
-        let is_crash = injected(fault) && CRASHES.contains(&fault.f.as_str());
-        is_crash
+        injected(fault)
+            && is_crash(fault)
             && fault.value.nodes.iter().any(counts)
             && write_began <= fault.time
             && fault.time <= read_ended

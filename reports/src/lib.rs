@@ -7,6 +7,7 @@
 //!   [`write()`] puts the reports into it. A [`Report`] adds the findings of the run's checks. Nothing else touches the disk.
 //! - Analysis. `roles` and `leadership`: who led when. [`availability()`], `missing_failover`: how much a run shows.
 //!   `missed_operation` and `crash_between`: which write a read missed, and which crash came between them.
+//!   `fault_names`: which faults are crashes and pauses.
 //!   `anomaly_context`: the state of the nodes during an anomaly. `item_table`: the items of a set or queue.
 //! - Text. `display`, `anomaly_op_labels`, `transaction_labels`, `headline`: wording that all formats share. [`markup`]: all escaping,
 //!   and the HTML document. [`junit_xml`]: the JUnit writer.
@@ -29,6 +30,8 @@ pub mod compression;
 pub mod crash_between;
 mod deprecated;
 mod display;
+#[doc(hidden)]
+pub mod fault_names;
 mod headline;
 mod history_queries;
 mod html;

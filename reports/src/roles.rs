@@ -6,6 +6,7 @@ use partita_checker::run::RoleChange;
 pub(crate) use partita_checker::run::is_leader as leads;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
 
+use crate::fault_names::PAUSES;
 use crate::history_queries::{began, phase_of};
 use crate::load_run::Run;
 use crate::log_timestamps;
@@ -90,7 +91,7 @@ impl RoleSamples<'_> {
 
 /// Whether this event is a confirmed pause.
 pub(crate) fn is_pause(fault: &FaultEvent) -> bool {
-    matches!(fault.f.as_str(), "pause" | "freeze")
+    PAUSES.contains(&fault.f.as_str())
         && fault.value.phase == FaultPhase::Injected
         && fault.value.outcome == Some(FaultOutcome::Took)
 }
