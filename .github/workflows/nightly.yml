@@ -282,3 +282,33 @@ jobs:
           name: challenges-${{ github.run_number }}
           path: runs/challenges
           retention-days: 30
+
+  # How soon hunts find the bugs of harness/planted. It fails if the search has become clearly worse.
+  planted:
+    needs: build
+    runs-on: ubuntu-24.04
+    # A search that has become worse takes several times as long to show it.
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: What networks and disks need
+        run: |
+          sudo apt-get update -qq
+          sudo apt-get install -y -qq --no-install-recommends iproute2 iptables
+          sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: partita
+          path: target/release
+      - run: chmod +x target/release/partita
+      - name: Bugs are found as soon as recorded, and correct stores pass
+        run: SEED=$((GITHUB_RUN_NUMBER * 10)) ci/planted target/release/partita
+      - name: Reports and logs
+        if: failure()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: planted-${{ github.run_number }}
+          path: runs/planted
+          retention-days: 30

@@ -50,6 +50,7 @@ mod new_samples;
 mod nightly;
 mod online_checker;
 mod padding_and_assertions;
+mod planted;
 mod postgres;
 mod recorders;
 mod recovery;
