@@ -1,7 +1,7 @@
 """An embedded store of lists, with a log, tables and merges: embedded.py BUG ADDRESS DIRECTORY
 
 An append goes to the file `log`. A flush moves the log into a table, which is named after its first and last record, as in
-`061-120.table`. A merge replaces all tables by one. A table is written in place, so a recovery drops one that is incomplete, and
+`031-060.table`. A merge replaces all tables by one. A table is written in place, so a recovery drops one that is incomplete, and
 then those that a merged table covers.
 
 BUG is `none`, or one of the mistakes below.
@@ -14,7 +14,7 @@ from threading import Lock
 from common import Record, lines, parse, read, serve, sync, write
 
 BUG, ADDRESS, DIRECTORY = sys.argv[1:]
-RECORDS_PER_FLUSH = 60
+RECORDS_PER_FLUSH = 30
 FLUSHES_PER_MERGE = 2
 
 
@@ -86,14 +86,15 @@ class Store:
         for record in logged:
             if record.number > self.flushed:
                 self.apply(record)
-        # Mistake: a torn end is removed by writing the log anew, in place. It takes a crash that leaves records in the log, and
+        # The log is written anew, without its torn end.
+        write("log.new", lines(logged))
+        sync("log.new")
+        # Mistake: the old log is removed before the new one takes its name. It takes a crash that leaves records in the log, and
         # another in the recovery.
-        if BUG == "rewrites-log":
-            write("log", lines(logged))
-        else:
-            write("log", b"", "ab")
-            os.truncate("log", len(lines(logged)))
-        sync("log", ".")
+        if BUG == "unlinks-log" and os.path.exists("log"):
+            os.unlink("log")
+        os.rename("log.new", "log")
+        sync(".")
         self.log = os.open("log", os.O_WRONLY | os.O_APPEND)
 
     def apply(self, record: Record) -> None:

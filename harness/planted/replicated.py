@@ -29,7 +29,7 @@ LOG_MAX = 1000
 BATCH_EVERY = 0.05
 PEER_TIMEOUT = 0.5
 TRIM_TIMEOUT = 1.0
-# The seconds between two lines about its progress that a backup prints.
+# The seconds between two reports of a backup's progress.
 REPORT_EVERY = 1.0
 
 
@@ -60,9 +60,11 @@ class Node:
         if os.path.exists("snapshot"):
             if (text := unseal(read("snapshot"))) is not None:
                 self.snapshot, self.lists = json.loads(text)
-            # Mistake: a damaged snapshot counts as none. It takes damage to that file, which a short run has only after a
-            # graceful stop or on request.
-            elif BUG != "skips-damaged-snapshot":
+            # Mistake: a damaged snapshot is thrown away, as if the log had everything. It takes damage to that file, which a
+            # short run has only after a graceful stop or on request.
+            elif BUG == "drops-damaged-snapshot":
+                os.unlink("snapshot")
+            else:
                 stop("the snapshot is damaged")
         self.log = read_log()
         if self.log and self.log[-1].number < self.snapshot:
@@ -151,7 +153,8 @@ def report_progress(position: int) -> None:
     global reported
     if time.monotonic() > reported + REPORT_EVERY:
         reported = time.monotonic()
-        os.write(2, f"copied {position} records\n".encode())
+        for what, count in ("copied", position), ("in the log", len(node.log)), ("in the snapshot", node.snapshot):
+            os.write(2, f"records {what}: {count}\n".encode())
 
 
 def take_records(after: int, records: list[Record]) -> None:

@@ -1,7 +1,38 @@
 //! Decides at which crash points the next fault may strike.
 //!
-//! Nobody knows which call comes next, so the disk gets many candidates, and holds the first that comes. A few that would add most
-//! count at once, and the others only after a while.
+//! # The idea
+//!
+//! A crash at the next call would nearly always hit a write to the log, while most bugs are in rare work, such as a flush or a
+//! recovery. But nobody knows which call comes next, or whether a certain one will ever come again. So [`choose`] does not name one
+//! call. It gives the disk a *candidate* for many crash points, each with a delay, and the disk holds the first call whose delay is
+//! over. The points that we want most have no delay, and the others are a fallback:
+//!
+//! 1. Each known point gets a [`Rank`] for its better side, before or after the call. Fewer visits under this fault rank first, then
+//!    the side that tells more, and then rare points before common ones.
+//! 2. A point is *expected* if it is likely to come during what the node is about to do: serve its load, restart, or take a snapshot.
+//! 3. A random third of the expected points with the best rank is *awaited*. These have no delay, except that a common one waits for
+//!    a short quiet time under load. One time in four under load, the best common points are awaited instead.
+//! 4. Under load the other points *yield*: they count only after the quiet time and 3 s, or 6 s if they are common. Other work is
+//!    over too soon for a fallback, so there they don't count at all.
+//! 5. A point that is not expected, or not even known, may be our only chance to visit it. One time in three it has no delay.
+//!
+//! # An example
+//!
+//! A `kill` is due under load. The quiet time is drawn as 0.1 s, and neither of the chances in steps 3 and 5 comes up.
+//!
+//! | crash point | seen | visits by `kill` | candidate |
+//! |---|---|---|---|
+//! | `write of log following fsync` | 900 times: common | none | after the call, from 6.1 s |
+//! | `create of #.table following start` | 30 times | one, after the call | before the call, from 3.1 s |
+//! | `unlink of #.table following create of #.table` | 8 times | none | after the call, at once: it is awaited |
+//!
+//! The `create` has an unvisited side too, but a kill before a call tells less than one after it, so the `unlink` has the best rank.
+//! If a merge unlinks a table within 3.1 s, the node is killed there. If not, it is killed at the next of these calls whose delay is
+//! over, and the wait is charged to the `unlink`. After 4 s of waiting in vain, that is not expected any more.
+//!
+//! # The constants
+//!
+//! The bugs that are named below are planted in `harness/planted`. After a change here, run `ci/planted`.
 
 use std::time::Duration;
 
@@ -12,62 +43,81 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use super::{Counts, CrashPoints, LOAD};
 use crate::disk::{Candidate, Candidates, CrashPoint, FileCall};
 
-/// How long other crash points yield to the awaited ones, and how long a search watches before its first crash.
+/// How long a rare crash point yields to the awaited ones; a common one yields twice as long. Otherwise a flush would take the
+/// crashes that are meant for the merge after it, where `unlinks-first` is.
 const YIELD: Duration = Duration::from_millis(3_000);
+/// How long a search that knows no crash point under load watches before its first crash. It thereby learns of rare work, such as
+/// the merge of `unlinks-first`, before it spends crashes on the log.
 const FIRST_LOOK: Duration = Duration::from_millis(1_500);
-/// For each visit that a crash point has had, and one more, others yield to it for this long. It may never come again.
+/// How long a crash point may be awaited in vain; each visit to it allows as much again. A point that never comes again would
+/// otherwise keep the best rank for ever, and the repeated visits that `trusts-torn-merge` needs would hardly begin.
 const AWAITED_MS_MAX: u64 = 4_000;
-/// One in so many of the best crash points is awaited. Of all, the earliest would always win, in every run of a hunt; and a
-/// single one may come only after a certain history.
+/// One in so many of the best crash points is awaited. If all were, the earliest would always win, and `unlinks-first` and
+/// `trusts-torn-merge` are late in their work. If a single one were, it might be one that comes only after a certain history.
 const AWAITED_ONE_IN: usize = 3;
-/// A crash point is common if it is seen at least a tenth as often as the most common one.
+/// A crash point that is unknown or not expected has no delay one time in so many. If that were always so, each crash would come at
+/// the first new call, and would hide the calls that follow it.
+const SURPRISE_ONE_IN: u32 = 3;
+/// A crash point is common if the most common one is seen less than so many times as often under load. This tells the ordinary
+/// crash, which `unlinks-log` needs, from one in rare work.
 const COMMON_ONE_IN: u64 = 10;
-/// A crash point is usual in a restart, or in other work, if it is seen there over a quarter as often as the median one.
+/// In a restart, or in other work than the load, a crash point is expected if the median one is seen there less than so many times as
+/// often. Such work has no fallback, so awaiting a point that seldom comes wastes it. No planted bug clearly needs this.
 const USUAL_ONE_IN: u64 = 4;
-/// One in so many crashes under load is at a common point, although rare ones are left.
+/// One in so many crashes under load is at a common point, although rare ones are left. Such a crash leaves records in the log,
+/// and the recovery of `unlinks-log` can lose only those.
 const ORDINARY_ONE_IN: u32 = 4;
-/// The quiet before a visit to a common crash point, with weights. A node that crashes all the time never shows its rare work.
+/// The quiet times in milliseconds, each with its weight. A node that crashes all the time never shows work that begins only after
+/// some seconds, as `unlinks-first` would if merges were seven times as rare.
 const QUIET_MS: [(u64, u32); 3] = [(100, 12), (1_500, 6), (5_000, 1)];
-/// Where chance decides what a crash loses, so many visits count as one.
+/// So many visits by a strict power cut before a rare fsync count as one. Chance decides what that crash loses, and `late-sync`
+/// shows only if it keeps one change and loses another.
 const DRAWS: u64 = 4;
-/// Which of a crash point's calls a repeated visit takes: the turns of a loop all have the same one.
+/// A repeated visit draws from these which call of its crash point it takes: the first that counts, the second, and so on. The turns
+/// of a loop have the same point, and so do two callers of one function. `trusts-torn-merge` is never in the first call.
 const NUMBERS: [usize; 11] = [1, 1, 1, 1, 1, 1, 2, 2, 3, 4, 6];
 
 /// What a crash does to data that is not synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unsynced {
+    /// As in a kill.
     Kept,
+    /// As in a power cut.
     Lost,
+    /// As in a strict power cut, where chance decides.
     PartlyLost,
 }
 
-/// A fault that is about to wait.
+/// A fault that is about to wait for a crash point.
 #[derive(Clone, Copy)]
 pub(crate) struct Wait<'a> {
     pub(crate) fault: &'a str,
     pub(crate) unsynced: Unsynced,
-    /// What the node will be doing.
+    /// What the node will be doing: `LOAD`, `RESTART`, or the name of the fault that sets it to work.
     pub(crate) activity: &'a str,
+    /// Whether it may strike at a side that has had its visit.
     pub(crate) may_repeat: bool,
-    /// Whether it restarts from a crash in rare work. That often leaves little to lose, as the log has just been emptied.
+    /// Whether the node restarts from a crash in rare work. That often leaves little to lose, as the log has just been emptied.
     pub(crate) follows_rare_crash: bool,
+    /// When the fault gives up. Every delay ends well before that.
     pub(crate) within: Duration,
 }
 
-/// The next visit to a crash point. The least adds most.
+/// How much the next visit to a crash point is worth. The fields are compared in their order, and the lowest rank is the best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
-    /// The earlier visits to this side under this fault; those to a common point count twice.
+    /// The earlier visits to this side under this fault. Those to a common point count twice, and for some, [`DRAWS`] count as one.
     repeats: u64,
-    /// Whether the crash leaves what one at a neighbouring side leaves, unless other threads make a difference.
+    /// Whether another visit leaves the same files, unless other threads make a difference.
     is_redundant: bool,
     is_common: bool,
 }
 
-/// The side of a crash point to visit next, and what that adds.
+/// The rank of the side of a crash point that is to be visited next, and whether that side is after the call.
 fn next_visit(point: &CrashPoint, counts: &Counts, wait: Wait<'_>, is_common: bool) -> (Rank, bool) {
-    // In one thread, the state before a call is that after the last, and a kill can't tell whether an fsync was made. So each
-    // fault begins with other sides, and together they soon cover all. Most is left to chance just before an fsync.
+    // In one thread, a crash before a call leaves the same files as one after the call before it. So a kill begins after each change
+    // and a power cut before it, and together they soon cover both sides. A strict power cut begins before each fsync, where most
+    // is unsynced. Without this order, `unlinks-first` takes twice as long to find.
     let telling_side = match (wait.unsynced, point.call == FileCall::Fsync) {
         (Unsynced::Kept, false) => Some(true),
         (Unsynced::Lost, false) | (Unsynced::PartlyLost, true) => Some(false),
@@ -106,14 +156,14 @@ pub(crate) fn is_common(points: &CrashPoints, point: &CrashPoint) -> bool {
     counts.is_some_and(|it| seen(it, LOAD) > most_seen(points) / COMMON_ONE_IN)
 }
 
-/// The candidates, and the crash points that the others yield to.
+/// The candidates for the disk, and the crash points that the others yield to. If none of the latter comes, the caller adds the
+/// time that it waited to their `awaited_ms`. The steps are those at the top of this file.
 pub(crate) fn choose(
     points: &CrashPoints,
     wait: Wait<'_>,
     rng: &mut Random,
 ) -> (Candidates, Vec<CrashPoint>) {
     let most = most_seen(points);
-    // Any other activity is over before it would pay to wait.
     let is_load = wait.activity == LOAD;
     let mut times = Vec::from_iter(
         points
@@ -126,6 +176,7 @@ pub(crate) fn choose(
     let usual = times
         .get(times.len() / 2)
         .map_or(0, |median| median / USUAL_ONE_IN);
+    // Steps 1 and 2: the rank of each point, and whether it is expected.
     let visits = points.0.iter().map(|(point, counts)| {
         let is_common = seen(counts, LOAD) > most / COMMON_ONE_IN;
         let (rank, is_after) = next_visit(point, counts, wait, is_common);
@@ -137,14 +188,14 @@ pub(crate) fn choose(
         (point, rank, is_after, is_expected)
     });
     let mut visits = Vec::from_iter(visits);
+    // Step 3. Among equals the order is random, so that the jobs and shards of a hunt don't all await the same points.
     visits.shuffle(rng);
     let is_allowed = |rank: Rank| wait.may_repeat || rank.repeats == 0;
     let expected = visits
         .iter()
         .filter(|&&(_, rank, _, is_expected)| is_expected && is_allowed(rank))
-        // The first visit to what every restart does is kept for a restart that has data at stake.
+        // The first visit to what every restart does is kept for a restart after an ordinary crash, which has records to lose.
         .filter(|(_, rank, ..)| !wait.follows_rare_crash || rank.repeats > 0);
-    // What a recovery does depends on the crash before it, and the ordinary one is at a common point.
     let is_ordinary = is_load && wait.may_repeat && rng.random_ratio(1, ORDINARY_ONE_IN);
     let best = expected
         .clone()
@@ -159,7 +210,7 @@ pub(crate) fn choose(
         let delay = match awaited.contains(point) {
             true if is_load && rank.is_common => Some(quiet),
             true => Some(Duration::ZERO),
-            // It may not come again.
+            // Step 5, for a rare point that is known, but not expected, and whose visit would tell much.
             false
                 if !is_expected
                     && !rank.is_common
@@ -167,9 +218,9 @@ pub(crate) fn choose(
                     && is_allowed(rank)
                     && (!is_load || rank.repeats == 0) =>
             {
-                rng.random_ratio(1, AWAITED_ONE_IN as u32)
-                    .then_some(Duration::ZERO)
+                rng.random_ratio(1, SURPRISE_ONE_IN).then_some(Duration::ZERO)
             }
+            // Step 4.
             false => (is_load && is_allowed(rank)).then_some(quiet + YIELD * (1 + u32::from(rank.is_common))),
         };
         let candidate = delay.map(|delay| Candidate {
@@ -183,9 +234,8 @@ pub(crate) fn choose(
         });
         candidates.known.insert(point.clone(), candidate);
     }
-    // Mostly a new one is only noted: a crash there would hide the calls that follow it.
-    let takes_unknown =
-        !points.is_full() && (awaited.is_empty() || rng.random_ratio(1, AWAITED_ONE_IN as u32));
+    // Step 5, for all unknown points. If nothing is awaited, they always count. The disk notes them even if they don't.
+    let takes_unknown = !points.is_full() && (awaited.is_empty() || rng.random_ratio(1, SURPRISE_ONE_IN));
     candidates.unknown = takes_unknown.then(|| Candidate {
         is_after: wait.unsynced == Unsynced::Kept,
         number: 1,

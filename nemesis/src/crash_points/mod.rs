@@ -1,4 +1,17 @@
 //! The search of crash points: which ones a system has, how often each was visited, and which to visit next.
+//!
+//! A *crash point* is a kind of call to the disk, told apart by its file and by the call before it, as in
+//! `rename of MANIFEST following create of #.sst`. It has two *sides*: before the call takes effect, and after. A *visit* is a crash
+//! at one side under one fault, such as `kill`. The search aims to visit both sides of every point under every fault.
+//!
+//! Nothing is known in advance, so the search learns while it crashes:
+//!
+//! 1. Before each crash, `candidates.rs` decides from the counts in this file which calls the disk may hold. It explains how.
+//! 2. The disk (`disk/failpoints.rs`) counts the crash points that it sees, and holds the first call that is a candidate.
+//! 3. The fault (`fault/disk_call_trigger.rs`) strikes while the call is held. What was seen and visited is added to the counts, and
+//!    the restart is searched in the same way.
+//!
+//! A hunt adds up the counts of its episodes, so each goes on where those before it ended.
 
 pub(crate) mod candidates;
 
@@ -10,18 +23,19 @@ use serde::{Deserialize, Serialize};
 use crate::disk::{CRASH_POINTS_MAX, CrashPoint};
 use crate::failpoint::Failpoint;
 
-/// What a node is doing at a crash point, if no fault has set it to work.
+/// The activity of a node that only serves its clients. If a fault such as `snapshot` sets it to work, the activity has that name.
 pub(crate) const LOAD: &str = "load";
+/// The activity of a node that recovers from a crash.
 pub(crate) const RESTART: &str = "restart";
 
 /// The crash points that were seen.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CrashPoints(BTreeMap<CrashPoint, Counts>);
 
-/// All of these add up over runs.
+/// What is known of one crash point. All of these add up over runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Counts {
-    /// By what the node was doing.
+    /// How often its call came, by the activity of the node.
     pub(crate) seen: BTreeMap<String, u64>,
     /// The visits on each side of the call, by fault.
     pub(crate) before: BTreeMap<String, u64>,
