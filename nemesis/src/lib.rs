@@ -24,10 +24,12 @@
 //! | `crash_points` | which calls to the disk were visited, and which are next |
 //! | `failpoint` | how the call is written at which a fault strikes |
 //! | `node` | the one interface to a node, with a started, a virtual and an attached implementation |
-//! | `virtual_time` | runs unchanged programs one thread at a time, on a clock of ours |
 //! | `disk`, `clock`, `cgroup_freezer`, `thread_stall` | the mechanisms behind faults of nodes |
 //! | `namespaces`, `mark`, `channel` | making and trying namespaces; recognising a run's processes; messages to and from an agent |
-//! | `procfs`, `tcp_table`, `netlink`, `fd_limit`, `fault_evidence` | interfaces of the kernel; results of probes |
+//! | `tcp_table`, `netlink`, `fault_evidence` | the kernel's sockets and networks; results of probes |
+//!
+//! Two crates lie below all of these. `partita-kernel` has ptrace, seccomp, the vDSO, `/proc` and the start of a child, and with them all
+//! `unsafe` code. `partita-virtual-time` runs unchanged programs one thread at a time, on a clock of ours.
 //!
 //! The call sequence:
 //!
@@ -85,6 +87,8 @@
 //! routes, clock and disks are never changed. Only the user's own commands may do more, and faults on the containers that the
 //! user named.
 
+#![forbid(unsafe_code)]
+
 pub mod agent;
 mod cgroup_freezer;
 mod channel;
@@ -99,7 +103,6 @@ pub mod disk;
 mod failpoint;
 pub mod fault;
 mod fault_evidence;
-mod fd_limit;
 pub mod hosts;
 pub mod image;
 pub mod mark;
@@ -107,7 +110,6 @@ mod namespaces;
 mod netlink;
 mod network;
 mod node;
-mod procfs;
 pub mod sandbox;
 pub mod schedule;
 mod shape;
@@ -115,7 +117,8 @@ mod shape;
 pub mod shard_connection;
 mod tcp_table;
 mod thread_stall;
-mod virtual_time;
+
+use partita_kernel::{fd_limit, procfs};
 
 #[doc(hidden)]
 pub use cluster::diagnostics;

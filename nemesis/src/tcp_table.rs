@@ -1,12 +1,14 @@
 //! The TCP sockets of a network namespace, as `/proc` lists them (proc_pid_net(5)), who holds them, and copies of them.
 
 use std::fmt::Display;
+use std::fs;
 use std::net::{IpAddr, SocketAddr};
-use std::os::fd::{AsRawFd as _, OwnedFd, RawFd};
-use std::{fs, io};
+use std::os::fd::{OwnedFd, RawFd};
 
-use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, getpid, pidfd_getfd, pidfd_open};
-use socket2::{SockAddr, SockAddrStorage, SockRef};
+use partita_kernel::descriptors;
+pub(crate) use partita_kernel::descriptors::why_unreachable;
+use rustix::net::connect_unspec;
+use socket2::SockRef;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TcpSocket {
@@ -57,23 +59,9 @@ pub(crate) fn inode(pid: i32, descriptor: RawFd) -> Option<u64> {
 /// A copy of a process's descriptor, if that is still the socket with this inode.
 pub(crate) fn borrow(pid: i32, descriptor: RawFd, wanted: u64) -> Option<OwnedFd> {
     inode(pid, descriptor).filter(|inode| *inode == wanted)?;
-    let copy = copy_descriptor(Pid::from_raw(pid)?, descriptor).ok()?;
+    let copy = descriptors::copy(pid, descriptor).ok()?;
     // The number may have gone to another file meanwhile.
     (rustix::fs::fstat(&copy).ok()?.st_ino == wanted).then_some(copy)
-}
-
-fn copy_descriptor(pid: Pid, descriptor: RawFd) -> io::Result<OwnedFd> {
-    let process = pidfd_open(pid, PidfdFlags::empty())?;
-    Ok(pidfd_getfd(process, descriptor, PidfdGetfdFlags::empty())?)
-}
-
-/// Why the sockets of other processes can't be reached here.
-pub(crate) fn why_unreachable() -> Option<String> {
-    let copied = io::pipe().and_then(|(pipe, _)| copy_descriptor(getpid(), pipe.as_raw_fd()));
-    let error = copied.err()?;
-    Some(format!(
-        "pidfd_getfd fails ({error}): it needs Linux 5.6, and in a container --cap-add SYS_PTRACE"
-    ))
 }
 
 /// Resets the wanted connections of these processes, which share a network namespace. Both ends get `ECONNRESET`. Returns how many
@@ -81,9 +69,6 @@ pub(crate) fn why_unreachable() -> Option<String> {
 pub(crate) fn reset(holders: &[i32], is_wanted: impl Fn(&TcpSocket) -> bool) -> u64 {
     let mut sockets = holders.first().map(read).unwrap_or_default();
     sockets.retain(|socket| socket.is_established && is_wanted(socket));
-    // Connecting to AF_UNSPEC dissolves a connection (connect(2)). Unlike SOCK_DESTROY, every kernel has that.
-    #[expect(unsafe_code, reason = "zeros are a valid address of the family AF_UNSPEC")]
-    let nowhere = unsafe { SockAddr::new(SockAddrStorage::zeroed(), size_of::<nix::libc::sockaddr>() as _) };
     let held = holders
         .iter()
         .flat_map(|&pid| held_by(pid).map(move |it| (pid, it)));
@@ -91,10 +76,8 @@ pub(crate) fn reset(holders: &[i32], is_wanted: impl Fn(&TcpSocket) -> bool) -> 
         sockets.swap_remove(sockets.iter().position(|it| it.inode == inode)?);
         borrow(pid, descriptor, inode)
     });
-    let is_reset = |copy: &OwnedFd| {
-        let socket = SockRef::from(copy);
-        socket.connect(&nowhere).is_ok() && socket.peer_addr().is_err()
-    };
+    // Connecting to AF_UNSPEC dissolves a connection (connect(2)). Unlike SOCK_DESTROY, every kernel has that.
+    let is_reset = |copy: &OwnedFd| connect_unspec(copy).is_ok() && SockRef::from(copy).peer_addr().is_err();
     copies.filter(is_reset).count() as u64
 }
 
@@ -135,7 +118,7 @@ mod tests {
 
     #[test]
     fn a_reset_reaches_both_ends_and_spares_other_connections() {
-        use std::io::{Read as _, Write as _};
+        use std::io::{self, Read as _, Write as _};
         use std::net::{TcpListener, TcpStream};
         if let Some(why) = why_unreachable() {
             partita_skip::skip_optional(&why, false);
@@ -151,7 +134,8 @@ mod tests {
         let ((client, server), (mut spared, mut its_server)) = (connect(), connect());
         let ends = (client.local_addr().unwrap(), client.peer_addr().unwrap());
         assert_eq!(
-            reset(&[getpid().as_raw_pid()], |it| (it.local, it.remote) == ends),
+            reset(&[std::process::id().cast_signed()], |it| (it.local, it.remote)
+                == ends),
             1
         );
         for mut end in [client, server] {

@@ -3,8 +3,8 @@
 use std::fs;
 use std::io;
 
-use nix::sys::signal::Signal;
 use nix::unistd::{Gid, Uid};
+use partita_kernel::child::Parent;
 
 /// The uid that root becomes. No other user is in its namespace, so any but 0 will do.
 const USER: u32 = 1000;
@@ -22,6 +22,7 @@ pub(crate) fn drop_root(why: &str) -> io::Result<bool> {
     if !user.is_root() {
         return Ok(crate::linux_syscalls::unshare_ipc(false).is_ok());
     }
+    let parent = Parent::current();
     crate::linux_syscalls::unshare_ipc(true).map_err(|error| {
         io::Error::other(format!(
             "{why}, and no user namespace can be made for it here ({error}): run Partita as an ordinary user"
@@ -31,7 +32,7 @@ pub(crate) fn drop_root(why: &str) -> io::Result<bool> {
     fs::write("/proc/self/setgroups", "deny")?;
     fs::write("/proc/self/uid_map", format!("{USER} {user} 1"))?;
     fs::write("/proc/self/gid_map", format!("{USER} {group} 1"))?;
-    // Changing credentials may clear the parent-death signal.
-    crate::linux_syscalls::set_pdeathsig(Signal::SIGKILL)?;
+    // Changing credentials may clear the tie to the parent.
+    parent.tie()?;
     Ok(true)
 }

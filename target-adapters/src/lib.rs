@@ -6,6 +6,8 @@
 //! that the table calls definite becomes `fail`; any other is `info`. The remaining modules are helpers: `http`, `tcp`, `tls`,
 //! `micro_ops`, `bank_over_registers`, `executable`, `server_launcher_common` and `drop_root`.
 
+#![forbid(unsafe_code)]
+
 mod bank_over_registers;
 mod client_skeleton;
 mod constant_methods_macro;

@@ -2,7 +2,7 @@
 //! and `partita check` use its tables.
 
 #[cfg(target_os = "linux")]
-pub(crate) use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
+pub(crate) use nix::sys::prctl::set_child_subreaper;
 
 /// Gives this process its own System V shared memory and semaphores, and with `user` a user namespace.
 #[cfg(target_os = "linux")]
@@ -14,9 +14,7 @@ pub(crate) fn unshare_ipc(user: bool) -> nix::Result<()> {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(crate) use self::{
-    unsupported as set_child_subreaper, unsupported as set_pdeathsig, unsupported as unshare_ipc,
-};
+pub(crate) use self::{unsupported as set_child_subreaper, unsupported as unshare_ipc};
 
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn unsupported<T>(_: T) -> nix::Result<()> {

@@ -10,10 +10,10 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use nix::sys::prctl;
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::{Pid, getppid, gettid};
+use nix::unistd::{Pid, gettid};
 use partita_checker::Verdict;
+use partita_kernel::child::Parent;
 use partita_reports::run::{FaultCount, Outcomes, Rate};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -292,9 +292,7 @@ fn json_until<T: DeserializeOwned>(
 
 /// Makes the kernel kill this process when its parent ends.
 pub(crate) fn end_with(parent: i32) {
-    let asked = prctl::set_pdeathsig(Signal::SIGKILL);
-    // It may have ended before that took effect.
-    if asked.is_err() || getppid().as_raw() != parent {
+    if Parent::with_id(parent).tie().is_err() {
         std::process::exit(128 + Signal::SIGKILL as i32);
     }
 }

@@ -2,12 +2,11 @@
 
 use std::ffi::OsStr;
 use std::io;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
+use partita_kernel::child::TiedGroup;
 
 /// Lets a script import `partita` although the package is not installed, and show where it hangs.
 const PYTHON_START: &str = r#"
@@ -26,13 +25,10 @@ runpy.run_path(sys.argv[0], run_name="__main__")
 /// A link to the package's file, because maturin moves the package elsewhere in a source distribution.
 const PYTHON_PACKAGE: &str = include_str!("script.py");
 
-/// Ends its own process group once its standard input closes. `go run` has a child, which no signal of a dying parent reaches.
-const WATCHDOG: &str = "trap '' QUIT; read _; kill -9 0";
-
 /// A running script. Dropping it ends the script and its children, and so does our own death.
 pub(super) struct Process {
     pub(super) child: Child,
-    watchdog: Child,
+    group: TiedGroup,
     /// Whether SIGQUIT makes it print its stack.
     dumps_stack: bool,
 }
@@ -66,14 +62,8 @@ impl Process {
             _ => Command::new(path),
         };
         // In a group of its own, it outlives the first Ctrl-C, after which a run still has its final reads and its check.
-        let mut watchdog = Command::new("/bin/sh")
-            .args(["-c", WATCHDOG])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .process_group(0)
-            .spawn()?;
-        command.process_group(watchdog.id().cast_signed());
+        let group = TiedGroup::start()?;
+        group.add(&mut command);
         match command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -82,32 +72,25 @@ impl Process {
         {
             Ok(child) => Ok(Process {
                 child,
-                watchdog,
+                group,
                 dumps_stack: matches!(extension, Some("py" | "go")),
             }),
-            Err(error) => {
-                watchdog.wait()?;
-                Err(cannot_start(command.get_program(), path, &error))
-            }
+            Err(error) => Err(cannot_start(command.get_program(), path, &error)),
         }
     }
 
     /// Returns whether a stack will follow on its standard error.
     pub(super) fn ask_for_stack(&self) -> bool {
-        self.dumps_stack && self.signal(Signal::SIGQUIT)
-    }
-
-    fn signal(&self, signal: Signal) -> bool {
-        killpg(Pid::from_raw(self.watchdog.id().cast_signed()), signal).is_ok()
+        self.dumps_stack && self.group.signal(Signal::SIGQUIT).is_ok()
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        self.signal(Signal::SIGKILL);
+        let _ = self.group.signal(Signal::SIGKILL);
         // It may have left the group.
         let _ = self.child.kill();
-        let _ = (self.child.wait(), self.watchdog.wait());
+        let _ = self.child.wait();
     }
 }
 

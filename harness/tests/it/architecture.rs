@@ -31,10 +31,22 @@ const CRATES: &[(&str, &str, &[&str])] = &[
     ("partita-protocols", "servers/protocols", &[]),
     ("partita-replica", "servers/replica", &["partita-protocols"]),
     ("partita-simulator", "servers/simulator", &["partita-protocols"]),
+    ("partita-kernel", "nemesis/kernel", &[]),
+    (
+        "partita-virtual-time",
+        "nemesis/virtual-time",
+        &["partita-generator", "partita-history", "partita-kernel"],
+    ),
     (
         "partita-nemesis",
         "nemesis",
-        &["partita-generator", "partita-history", "partita-target"],
+        &[
+            "partita-generator",
+            "partita-history",
+            "partita-kernel",
+            "partita-target",
+            "partita-virtual-time",
+        ],
     ),
     (
         "partita-target",
@@ -45,7 +57,12 @@ const CRATES: &[(&str, &str, &[&str])] = &[
     (
         "partita-targets",
         "target-adapters",
-        &["partita-history", "partita-protocols", "partita-target"],
+        &[
+            "partita-history",
+            "partita-kernel",
+            "partita-protocols",
+            "partita-target",
+        ],
     ),
     (
         "partita-reports",

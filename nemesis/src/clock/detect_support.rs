@@ -8,8 +8,7 @@ use std::sync::OnceLock;
 
 use nix::errno::Errno;
 
-use super::skew_over_time::Distortion;
-use super::{ClockError, ClockKind, Epoch, Wanted, arch, faketime, shows};
+use super::{ClockError, ClockKind, Distortion, Epoch, Wanted, arch, faketime, shows};
 use crate::namespaces::{CONTAINER, Unsupported};
 
 /// How clocks are changed.

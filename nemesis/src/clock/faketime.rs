@@ -18,8 +18,7 @@ use std::time::{Duration, Instant};
 use nix::mount::{MsFlags, mount};
 use parking_lot::{Condvar, Mutex};
 
-use super::skew_over_time::Distortion;
-use super::{ClockError, ClockKind, Epoch, shows};
+use super::{ClockError, ClockKind, Distortion, Epoch, shows};
 use crate::procfs;
 
 const LIBRARY: &str = "libfaketimeMT.so.1";

@@ -4,10 +4,9 @@
 //! system call and then add an offset, one for the wall clock and one for the monotonic clock. Healing writes the original
 //! bytes back.
 //!
-//! - [`skew_over_time`]: how far a clock is off, and how it comes back.
-//! - [`vdso_patch`]: the machine code of the patch.
-//! - [`vdso`]: where they go.
-//! - [`ptrace_stop`]: stopping a process for as long as that takes.
+//! The formula for how far a clock is off is in [`partita_kernel::clock`], and the patch in `partita_kernel::vdso`.
+//!
+//! - [`stopped_threads`]: stopping a process while it is patched.
 //! - [`read_clock`]: what a process's clock shows.
 //! - [`time_namespace`]: another time since boot, which takes a start.
 //! - [`faketime`]: a fallback for the wall clock, where ptrace is not allowed.
@@ -25,15 +24,10 @@ mod arch;
 mod detect_support;
 mod faketime;
 #[cfg(target_arch = "x86_64")]
-mod ptrace_stop;
-#[cfg(target_arch = "x86_64")]
 mod read_clock;
-mod skew_over_time;
+#[cfg(target_arch = "x86_64")]
+mod stopped_threads;
 mod time_namespace;
-#[cfg(target_arch = "x86_64")]
-mod vdso;
-#[cfg(target_arch = "x86_64")]
-mod vdso_patch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -44,56 +38,15 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
+use partita_kernel::clock::CLOCKS;
 
 pub(crate) use detect_support::{Mechanism, mechanism};
 pub(crate) use faketime::{SHARED_MEMORY, own_shared_memory};
-pub(crate) use skew_over_time::{ClockFault, ClockFaults, Distortion, UNIT};
-pub(crate) use time_namespace::{boot_ahead, shift_boot_time, try_boot};
-#[cfg(target_arch = "x86_64")]
-pub(crate) use vdso::redirect as redirect_vdso;
+pub(crate) use partita_kernel::clock::{ClockFault, ClockFaults, ClockKind, Distortion, UNIT};
+pub(crate) use time_namespace::{boot_ahead, try_boot};
 
 use crate::procfs;
 use faketime::Preload;
-
-/// Which clock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum ClockKind {
-    /// The time of day. It may be set, backwards too.
-    Wall,
-    /// The time that passes. It never goes back.
-    Monotonic,
-}
-
-impl ClockKind {
-    pub(crate) const ALL: [ClockKind; 2] = [ClockKind::Wall, ClockKind::Monotonic];
-
-    /// The kind of the clock with this id (linux/time.h); `None` if we never distort it.
-    pub(crate) fn of(number: usize) -> Option<ClockKind> {
-        match number {
-            // REALTIME, REALTIME_COARSE, TAI
-            0 | 5 | 11 => Some(ClockKind::Wall),
-            // MONOTONIC, MONOTONIC_RAW, MONOTONIC_COARSE, BOOTTIME
-            1 | 4 | 6 | 7 => Some(ClockKind::Monotonic),
-            _ => None,
-        }
-    }
-
-    /// The number of the clock that stands for all of its kind.
-    fn number(self) -> usize {
-        match self {
-            ClockKind::Wall => 0,
-            ClockKind::Monotonic => 1,
-        }
-    }
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            ClockKind::Wall => "wall",
-            ClockKind::Monotonic => "monotonic",
-        }
-    }
-}
 
 /// Why the clock of a process can't be changed or read.
 #[derive(Debug, thiserror::Error)]
@@ -114,9 +67,6 @@ pub(crate) enum ClockError {
     #[error("{0}")]
     Other(String),
 }
-
-/// How many clocks have a number of their own (linux/time.h).
-const CLOCKS: usize = 12;
 
 /// One moment, read from every clock. All offsets are computed from it.
 #[derive(Clone, Copy, Debug)]

@@ -1,22 +1,18 @@
 //! Reads the clock that a process sees, by making one of its threads call its own vDSO function.
 
-use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
-use nix::sys::ptrace;
-use nix::unistd::Pid;
+use partita_kernel::ptrace::{NO_SYSTEM_CALL, Resume, Stop, Tracee};
+use partita_kernel::vdso::Image;
 
 use super::ClockError;
-use super::ptrace_stop::{Resume, Stop, StoppedThreads};
-use super::vdso::Image;
+use super::stopped_threads::StoppedThreads;
 
 /// How far below the stack pointer our call works: beyond the red zone of 128 bytes (System V ABI, 3.2.2).
 const BELOW: u64 = 256;
 /// For the function's answer: two numbers of eight bytes, above the return address.
 const ANSWER_ABOVE: u64 = 32;
-/// "Not in a system call", so the kernel restarts none.
-const NO_SYSTEM_CALL: u64 = u64::MAX;
 
 /// Reads the process's clock with this id, in nanoseconds. `thread` must be stopped, and the vDSO mapped at the given
 /// address.
@@ -24,19 +20,14 @@ const NO_SYSTEM_CALL: u64 = u64::MAX;
 /// The function returns to a `syscall` instruction, where we catch it and cancel the call. The registers are restored in a
 /// stop in which the kernel can still restart the interrupted system call, so the process notices nothing.
 pub(super) fn read(
-    pid: i32,
     held: &StoppedThreads,
-    thread: i32,
+    thread: Tracee,
     mapped: &Range<u64>,
     image: &Image,
     clock: usize,
 ) -> Result<i64, ClockError> {
-    let tracee = Pid::from_raw(thread);
-    let saved = ptrace::getregs(tracee)?;
-    let memory = File::options()
-        .read(true)
-        .write(true)
-        .open(format!("/proc/{pid}/mem"))?;
+    let saved = thread.registers()?;
+    let memory = thread.memory()?;
 
     let mut call = saved;
     call.rsp = ((saved.rsp - BELOW) & !15) - 8;
@@ -46,7 +37,7 @@ pub(super) fn read(
     call.orig_rax = NO_SYSTEM_CALL;
     let back_at = mapped.start + image.system_call();
     memory.write_all_at(&back_at.to_le_bytes(), call.rsp)?;
-    ptrace::setregs(tracee, call)?;
+    thread.set_registers(call)?;
 
     let back = (back_at + 2, call.rsp + 8);
     let returned = run(held, thread, back);
@@ -55,16 +46,17 @@ pub(super) fn read(
     // Whatever came of it, the registers must be put back. With ours, the thread would crash its process.
     loop {
         let signal = match held.required_stop(thread)? {
-            Stop::Interrupted => break,
             Stop::Signal(signal) => signal,
-            Stop::SystemCall => catch(tracee, back).map(|_| 0)?,
-            Stop::Ended => return Err(ClockError::Gone),
+            Stop::SystemCall => catch(thread, back).map(|_| 0)?,
+            Stop::Ended(_) => return Err(ClockError::Gone),
+            // It is interrupted or paused. Only there has the kernel yet to decide whether to restart its system call.
+            _ => break,
         };
         // Each time: a stop of any other kind makes the kernel forget an interruption.
-        ptrace::interrupt(tracee)?;
+        thread.interrupt()?;
         held.resume(thread, Resume::Freely, signal)?;
     }
-    ptrace::setregs(tracee, saved)?;
+    thread.set_registers(saved)?;
     let result = returned?;
     read?;
     if result != 0 {
@@ -82,29 +74,28 @@ pub(super) fn read(
 }
 
 /// Runs the thread until it has returned. Returns what the function returned.
-fn run(held: &StoppedThreads, thread: i32, back: (u64, u64)) -> Result<i32, ClockError> {
-    let tracee = Pid::from_raw(thread);
+fn run(held: &StoppedThreads, thread: Tracee, back: (u64, u64)) -> Result<i32, ClockError> {
     let mut signal = 0;
     loop {
         held.resume(thread, Resume::ToSystemCall, signal)?;
         signal = 0;
         match held.stop(thread)? {
             Stop::SystemCall => {
-                if let Some(result) = catch(tracee, back)? {
+                if let Some(result) = catch(thread, back)? {
                     return Ok(result);
                 }
             }
             Stop::Signal(number) => signal = number,
-            Stop::Interrupted => {}
-            Stop::Ended => return Err(ClockError::Gone),
+            Stop::Ended(_) => return Err(ClockError::Gone),
+            _ => {}
         }
     }
 }
 
 /// The function's result, if a thread that enters a system call has the instruction and stack pointers of `back`. The call
 /// is then cancelled.
-fn catch(tracee: Pid, back: (u64, u64)) -> Result<Option<i32>, ClockError> {
-    let mut registers = ptrace::getregs(tracee)?;
+fn catch(thread: Tracee, back: (u64, u64)) -> Result<Option<i32>, ClockError> {
+    let mut registers = thread.registers()?;
     // The function itself may make a call from there, but then with more on its stack.
     if (registers.rip, registers.rsp) != back {
         return Ok(None);
@@ -112,6 +103,6 @@ fn catch(tracee: Pid, back: (u64, u64)) -> Result<Option<i32>, ClockError> {
     // The kernel interprets the return value as the number of the call.
     let result = registers.orig_rax as i32;
     registers.orig_rax = NO_SYSTEM_CALL;
-    ptrace::setregs(tracee, registers)?;
+    thread.set_registers(registers)?;
     Ok(Some(result))
 }

@@ -1,7 +1,6 @@
 //! Stands in for `x86_64.rs` on processors for which there is no vDSO patch.
 
-use super::skew_over_time::Distortion;
-use super::{ClockError, Patched, Wanted};
+use super::{ClockError, Distortion, Patched, Wanted};
 
 fn not_here<T>() -> Result<T, ClockError> {
     let machine = std::env::consts::ARCH;

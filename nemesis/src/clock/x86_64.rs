@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use super::ptrace_stop::StoppedThreads;
-use super::skew_over_time::Distortion;
-use super::vdso::{Image, VdsoState};
-use super::{ClockError, Patched, Wanted, read_clock};
+use partita_kernel::vdso::{Image, VdsoState};
+
+use super::stopped_threads::StoppedThreads;
+use super::{ClockError, Distortion, Patched, Wanted, read_clock};
 use crate::procfs;
 
 /// Patches the clocks of a process, or restores them if no distortion is wanted. `None` if there was nothing to do, or it has
@@ -69,7 +69,7 @@ pub(super) fn read(pid: i32, clock: usize) -> Result<i64, ClockError> {
     let (held, thread) = StoppedThreads::one(pid)?;
     // Looked up now that it is held: a process that only just started has none yet.
     let mapped = mapped(pid)?.ok_or_else(|| ClockError::Other("it has no vDSO".into()))?;
-    read_clock::read(pid, &held, thread, &mapped, image()?, clock)
+    read_clock::read(&held, thread, &mapped, image()?, clock)
 }
 
 fn image() -> Result<&'static Image, ClockError> {
@@ -90,8 +90,7 @@ mod tests {
     use std::process::{Child, Command};
 
     use super::super::detect_support::obstacle;
-    use super::super::skew_over_time::UNIT;
-    use super::super::{CLOCKS, ClockKind, Epoch, shows};
+    use super::super::{CLOCKS, ClockKind, Epoch, UNIT, shows};
     use super::*;
 
     struct Sleeper(Child);

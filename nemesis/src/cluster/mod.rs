@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use partita_history::disk_loss::DiskLoss;
+use partita_virtual_time::Supervisor;
 use tokio::time::Instant;
 
 use self::command_faults::InForce;
@@ -31,7 +32,6 @@ use crate::network::{Endpoint, Interference, Link, LinkFault, Netns, Network, Po
 use crate::node::{AttachedNode, CommandSpec, LocalNode, Node, OsError, ProcessState, UnexpectedExit};
 use crate::sandbox::{NetworkKind, Sandbox};
 use crate::shape::CLIENTS;
-use crate::virtual_time::Supervisor;
 
 /// Why a cluster can't be built or controlled. This is a failure of the harness, not of the system under test.
 #[derive(Debug, thiserror::Error)]

@@ -1,4 +1,4 @@
-//! A cluster in [virtual time](crate::virtual_time), which is the paused clock of the caller's runtime.
+//! A cluster in [virtual time](partita_virtual_time), which is the paused clock of the caller's runtime.
 //!
 //! That runtime has one thread, on which clients and faults take their turns with the nodes. When all wait, its clock jumps.
 
@@ -9,6 +9,7 @@ use std::time::{Duration, SystemTime};
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use partita_target::{Step, Wake};
+use partita_virtual_time::{Supervisor, since};
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, sleep_until};
 
@@ -18,7 +19,6 @@ use crate::clock::{SHARED_MEMORY, own_shared_memory};
 use crate::network::MessageSwitch;
 use crate::node::{Node, VirtualNode};
 use crate::sandbox::{NetworkKind, Sandbox};
-use crate::virtual_time::{Supervisor, since};
 
 /// The runtime's timers fire only on whole ticks.
 const TICK: Duration = Duration::from_millis(1);

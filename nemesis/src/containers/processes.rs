@@ -9,17 +9,16 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use parking_lot::Mutex;
+use partita_kernel::ptrace::{Options, Tracee};
 use serde::{Deserialize, Serialize};
 
 use crate::channel::{Channel, Topic};
 use crate::node::poll;
 use crate::procfs;
 
-const FIRST: Pid = Pid::from_raw(1);
+const FIRST: Tracee = Tracee(1);
 /// The number of the machine's own PID namespace (`PROC_PID_INIT_INO`).
 const HOST_NAMESPACE: u64 = 0xefff_fffc;
 /// How long threads may take to stop, or the last tracer to let go of them.
@@ -57,14 +56,10 @@ pub(crate) fn serve(controller: &Arc<Channel>) -> Result<(), String> {
         }
         match request {
             Request::Pause if tracer.is_none() => *tracer = Some(pause()?),
-            Request::Terminate => kill(FIRST, Signal::SIGTERM).map_err(|error| error.to_string())?,
+            Request::Terminate => kill(FIRST.pid(), Signal::SIGTERM).map_err(|error| error.to_string())?,
             // The kernel then ends the whole namespace, with this agent.
             Request::Kill => {
-                let seize = || {
-                    poll(TIMEOUT, || {
-                        ptrace::seize(FIRST, Options::PTRACE_O_EXITKILL).is_ok()
-                    })
-                };
+                let seize = || poll(TIMEOUT, || FIRST.seize(Options::PTRACE_O_EXITKILL).is_ok());
                 if !std::thread::spawn(seize).join().unwrap_or(false) {
                     return Err("can't trace it".into());
                 }
@@ -104,13 +99,9 @@ fn pause() -> Result<Tracer, String> {
         let (mut seized, mut error) = (BTreeSet::new(), Errno::ESRCH);
         // A thread that still runs may start another.
         poll(TIMEOUT, || {
-            for thread in processes()
-                .into_iter()
-                .flat_map(procfs::threads)
-                .map(Pid::from_raw)
-            {
+            for thread in processes().into_iter().flat_map(procfs::threads).map(Tracee) {
                 if !seized.contains(&thread) {
-                    match ptrace::seize(thread, Options::empty()).and_then(|()| ptrace::interrupt(thread)) {
+                    match thread.seize(Options::empty()).and_then(|()| thread.interrupt()) {
                         Ok(()) => drop(seized.insert(thread)),
                         Err(refused) => error = refused,
                     }

@@ -13,6 +13,7 @@ use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::unistd::{getegid, geteuid};
 use parking_lot::Mutex;
+use partita_kernel::seccomp::Listener;
 
 use super::Options;
 use super::fd_cache::proc_path;
@@ -22,8 +23,7 @@ use super::fuse_request_handler::Passthrough;
 use super::inode_table::InodeTable;
 use super::io_faults::IoFaults;
 use super::power_switch::{Power, PowerSwitch};
-use super::seccomp::{HIDDEN_FROM_FUSE, Listener};
-use super::seccomp_disk::SyncInterceptor;
+use super::seccomp_disk::{HIDDEN_FROM_FUSE, SyncInterceptor};
 use super::undo_unsynced_writes::{self, Extent, Loss};
 use crate::fd_limit;
 use crate::namespaces::{self, Unsupported};

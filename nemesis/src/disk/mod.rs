@@ -47,7 +47,6 @@ mod inode_table;
 mod io_faults;
 mod power_switch;
 mod scattered_loss;
-mod seccomp;
 mod seccomp_disk;
 mod synced_range;
 mod undo_log;
@@ -80,8 +79,6 @@ pub(crate) use fuse_disk::FuseDisk;
 pub use fuse_or_seccomp::DiskSupport;
 pub(crate) use fuse_or_seccomp::{Disk, detect, impossible, mechanism, why_not_strict};
 pub(crate) use io_faults::{Calls, Hits, IoError, IoFault};
-#[cfg(target_arch = "x86_64")]
-pub(crate) use seccomp::step as filter_step;
 pub(crate) use seccomp_disk::SyncInterceptor;
 pub(crate) use undo_unsynced_writes::{Extent, Loss};
 

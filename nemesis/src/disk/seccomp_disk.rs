@@ -1,4 +1,6 @@
 //! The disk backend for machines without FUSE: a plain folder whose syncs are intercepted with seccomp.
+//!
+//! It needs no root. It does not see syncs by io_uring, msync, or writes to files opened with `O_DSYNC`.
 
 use std::fs;
 use std::io;
@@ -7,12 +9,18 @@ use std::process::Command;
 use std::sync::{Arc, OnceLock};
 
 use nix::errno::Errno;
+use nix::libc::{self, c_long};
+use partita_kernel::child::{self, PendingListener};
+use partita_kernel::seccomp::{Calls, Listener, TrappedCall};
 
 use super::crash_point::{DiskCall, FileCall};
 use super::io_faults::{Call, IoFaults};
 use super::power_switch::PowerSwitch;
-use super::seccomp::{self, Listener, ListenerSocket, SyncCall, SystemCalls};
-use crate::namespaces::reset_sigchld;
+
+/// The system calls that sync by a descriptor, which is their first argument.
+const BY_DESCRIPTOR: &[c_long] = &[libc::SYS_fsync, libc::SYS_fdatasync, libc::SYS_syncfs];
+/// The syncs that the kernel does not pass to FUSE.
+pub(super) const HIDDEN_FROM_FUSE: &[c_long] = &[libc::SYS_sync, libc::SYS_syncfs];
 
 #[derive(Debug)]
 pub(crate) struct SeccompDisk {
@@ -28,12 +36,12 @@ pub(super) struct SyncHandler {
 }
 
 /// Answers an intercepted call.
-type Decide = Box<dyn Fn(&Arc<Listener>, SyncCall) + Send>;
+type Decide = Box<dyn Fn(&Arc<Listener>, TrappedCall) + Send>;
 
 /// A child whose syncs will be intercepted.
 pub(crate) struct SyncInterceptor {
     decide: Decide,
-    socket: ListenerSocket,
+    socket: PendingListener,
 }
 
 impl SeccompDisk {
@@ -52,13 +60,13 @@ impl SeccompDisk {
     pub(super) fn watch(&self, command: &mut Command) -> io::Result<SyncInterceptor> {
         let (folder, answers) = (self.folder.clone(), Arc::clone(&self.answers));
         let decide: Decide = Box::new(move |listener, call| answers.decide(listener, call, &folder));
-        SyncInterceptor::new(command, seccomp::BY_DESCRIPTOR, decide)
+        SyncInterceptor::new(command, BY_DESCRIPTOR, decide)
     }
 }
 
 impl SyncInterceptor {
-    pub(super) fn new(command: &mut Command, calls: SystemCalls, decide: Decide) -> io::Result<Self> {
-        let socket = seccomp::intercept_syncs(command, calls)?;
+    pub(super) fn new(command: &mut Command, trapped: &[c_long], decide: Decide) -> io::Result<Self> {
+        let socket = child::intercept(command, Calls { trapped, except: &[] })?;
         Ok(SyncInterceptor { decide, socket })
     }
 
@@ -87,9 +95,9 @@ impl SyncInterceptor {
 }
 
 impl SyncHandler {
-    fn decide(self: &Arc<Self>, listener: &Arc<Listener>, call: SyncCall, folder: &Path) {
+    fn decide(self: &Arc<Self>, listener: &Arc<Listener>, call: TrappedCall, folder: &Path) {
         // The file that the thread has open. A thread that has ended since needs no answer.
-        let file = format!("/proc/{}/fd/{}", call.thread, call.descriptor);
+        let file = format!("/proc/{}/fd/{}", call.thread, call.arguments[0]);
         let file = fs::read_link(file).unwrap_or_default();
         // A node from an image has its folder at the same path below its own root.
         let root = fs::read_link(format!("/proc/{}/root", call.thread)).unwrap_or_default();
@@ -126,8 +134,8 @@ impl SyncHandler {
 pub(super) fn why_unsupported() -> Option<&'static str> {
     static FOUND: OnceLock<Option<String>> = OnceLock::new();
     let found = FOUND.get_or_init(|| {
-        reset_sigchld();
-        let error = seccomp::trial().err()?;
+        child::reset_sigchld();
+        let error = child::try_intercepting().err()?;
         Some(match error.raw_os_error().map(Errno::from_raw) {
             Some(Errno::EBUSY) => "another seccomp listener is already installed".to_owned(),
             _ => format!("can't install a seccomp filter ({error})"),

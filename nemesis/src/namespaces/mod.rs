@@ -4,24 +4,22 @@
 mod netns_thread;
 mod try_in_child;
 
-use std::io::{self, Read, Write};
+use std::io;
 use std::os::fd::OwnedFd;
 use std::{fmt, fs};
 
 use nix::errno::Errno;
-use nix::fcntl::OFlag;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
-use nix::sys::prctl;
-use nix::sys::signal::{SigHandler, SigSet, Signal, kill, signal};
+use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use nix::unistd::{ForkResult, Gid, Pid, Uid, fork, pipe2, setpgid};
+use nix::unistd::{Gid, Pid, Uid, setpgid};
+use partita_kernel::child::{self, Parent};
 
 pub(crate) use self::netns_thread::NetnsThread;
 pub(crate) use self::try_in_child::{
-    CONTAINER, Unsupported, attempt, becomes_possible, first_that_works, is_possible, isolation,
-    why_unsupported,
+    CONTAINER, Unsupported, attempt, first_that_works, is_possible, isolation, why_unsupported,
 };
 use crate::procfs;
 
@@ -82,7 +80,7 @@ pub(crate) enum Side {
 
 /// Forks into a new PID namespace. The child dies when this process does, and with it its namespaces.
 ///
-/// The process must have one thread only; the caller sees to that. The child still has to
+/// The process must have one thread only. The child still has to
 /// [settle](finish_isolation).
 pub(crate) fn split(isolation: Isolation) -> Result<Side, Refused> {
     let (user, group) = (Uid::effective(), Gid::effective());
@@ -92,19 +90,12 @@ pub(crate) fn split(isolation: Isolation) -> Result<Side, Refused> {
     if isolation.user {
         map_to_root(user, group)?;
     }
-    // Buffered output would otherwise be written by both processes.
-    let _ = (io::stdout().flush(), io::stderr().flush());
-    let (pulse, liveness_pipe) = pipe2(OFlag::O_CLOEXEC | OFlag::O_NONBLOCK).map_err(refused("pipe"))?;
-    #[expect(
-        unsafe_code,
-        reason = "the process has one thread, so no lock can be held across the fork"
-    )]
-    let forked = unsafe { fork() };
-    match forked.map_err(refused("fork"))? {
-        ForkResult::Parent { child } => Ok(Side::Outer { child, liveness_pipe }),
-        ForkResult::Child => {
+    let (parent, liveness_pipe) = Parent::outside_namespace().map_err(refused("pipe"))?;
+    match child::fork().map_err(refused("fork"))? {
+        Some(child) => Ok(Side::Outer { child, liveness_pipe }),
+        None => {
             drop(liveness_pipe);
-            die_with_parent(pulse)?;
+            parent.tie().map_err(refused("prctl"))?;
             // In a group of its own: a signal to the group, as the terminal or `timeout` sends it, comes once, by
             // way of the parent.
             setpgid(Pid::from_raw(0), Pid::from_raw(0)).map_err(refused("setpgid"))?;
@@ -139,15 +130,6 @@ fn map_to_root(user: Uid, group: Gid) -> Result<(), Refused> {
     Ok(())
 }
 
-fn die_with_parent(pulse: OwnedFd) -> Result<(), Refused> {
-    prctl::set_pdeathsig(Signal::SIGKILL).map_err(refused("prctl"))?;
-    // The parent may have died before that took effect. `getppid` is 0 here either way; the pipe shows it.
-    match fs::File::from(pulse).read(&mut [0]) {
-        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(()),
-        _ => std::process::exit(128 + Signal::SIGKILL as i32),
-    }
-}
-
 /// Completes the child's isolation: its own mounts, its own `/proc`, its own network.
 pub(crate) fn finish_isolation(isolation: Isolation) -> Result<(), Refused> {
     let mut flags = CloneFlags::CLONE_NEWNS;
@@ -158,17 +140,6 @@ pub(crate) fn finish_isolation(isolation: Isolation) -> Result<(), Refused> {
         .map_err(refused("make mounts private"))?;
     let plain = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
     mount(Some("proc"), "/proc", Some("proc"), plain, none).map_err(refused("mount /proc"))
-}
-
-/// Restores the default handling of SIGCHLD. If a parent had it ignored, the kernel would reap our children, and their exit
-/// statuses would be lost.
-pub(crate) fn reset_sigchld() {
-    #[expect(
-        unsafe_code,
-        reason = "sets the default disposition; no handler of ours is ever run"
-    )]
-    // It can only fail for an invalid signal.
-    let _ = unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) };
 }
 
 /// The signals that may reach the waiting parent.

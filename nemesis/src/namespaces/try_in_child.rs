@@ -2,20 +2,17 @@
 
 use std::fmt;
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{Read, Write};
 use std::sync::OnceLock;
-use std::time::{Duration, Instant};
 
 use nix::fcntl::OFlag;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::waitpid;
-use nix::unistd::{ForkResult, Uid, fork, pipe2};
+use nix::unistd::{Uid, pipe2};
+use partita_kernel::child;
 
 use super::{Isolation, Refused, Side, finish_isolation, refused, split};
 use crate::{netlink, procfs};
-
-/// How long threads that have ended may stay listed.
-const THREADS_END: Duration = Duration::from_secs(2);
 
 /// Why something is not possible on this machine, and how to change that.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,14 +87,7 @@ pub(crate) fn attempt(
 /// that one of them wrote.
 fn in_child(isolation: Isolation, work: impl FnOnce() -> Result<(), String>) -> Result<String, Refused> {
     let (report, reporter) = pipe2(OFlag::O_CLOEXEC).map_err(refused("pipe"))?;
-    // Buffered output would otherwise be written by both processes.
-    let _ = (io::stdout().flush(), io::stderr().flush());
-    #[expect(
-        unsafe_code,
-        reason = "the process has one thread, so no lock can be held across the fork"
-    )]
-    let forked = unsafe { fork() }.map_err(refused("fork"))?;
-    let ForkResult::Parent { child } = forked else {
+    let Some(child) = child::fork().map_err(refused("fork"))? else {
         drop(report);
         let attempt = match split(isolation) {
             Ok(Side::Outer { child, liveness_pipe }) => {
@@ -165,13 +155,4 @@ fn blocking_sysctl(is_root: bool) -> Option<String> {
 /// A trial forks, and a fork of several threads inherits their locks but not the threads.
 pub(crate) fn is_possible() -> bool {
     procfs::own_threads() == 1
-}
-
-/// The same, once threads that have ended are gone: on a busy machine the kernel lists them for a while longer.
-pub(crate) fn becomes_possible() -> bool {
-    let until = Instant::now() + THREADS_END;
-    while !is_possible() && Instant::now() < until {
-        std::thread::sleep(Duration::from_millis(1));
-    }
-    is_possible()
 }

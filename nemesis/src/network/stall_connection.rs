@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::os::fd::{AsRawFd as _, OwnedFd, RawFd};
+use std::os::fd::{AsFd as _, OwnedFd, RawFd};
 use std::time::Duration;
 
-use nix::errno::Errno;
 use nix::libc;
+use partita_kernel::sockets;
 use rustix::process::getpid;
 use socket2::{SockFilter, SockRef};
 
@@ -85,26 +85,7 @@ impl ClientConnection {
 
     /// How long no data has arrived; `None` if the client has closed it.
     pub(crate) fn silence(&self) -> Option<Duration> {
-        let socket = self.borrow()?;
-        let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
-        #[expect(
-            unsafe_code,
-            reason = "a C struct that is valid when zeroed; the kernel fills at most its length"
-        )]
-        let (result, info) = unsafe {
-            let mut info: libc::tcp_info = std::mem::zeroed();
-            let into = (&raw mut info).cast();
-            let result = libc::getsockopt(
-                socket.as_raw_fd(),
-                libc::IPPROTO_TCP,
-                libc::TCP_INFO,
-                into,
-                &raw mut length,
-            );
-            (result, info)
-        };
-        Errno::result(result).ok()?;
-        Some(Duration::from_millis(info.tcpi_last_data_recv.into()))
+        sockets::silence(self.borrow()?.as_fd()).ok()
     }
 
     /// Lets no more data arrive, until it is [resumed](Self::resume) or dropped. False if the client has closed it.

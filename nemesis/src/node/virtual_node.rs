@@ -1,4 +1,4 @@
-//! A node that runs in [virtual time](crate::virtual_time). It serves the requests for its process, its clocks and its log.
+//! A node that runs in [virtual time](partita_virtual_time). It serves the requests for its process, its clocks and its log.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -9,6 +9,7 @@ use nix::mount::{MsFlags, mount};
 use nix::sys::signal::Signal;
 use parking_lot::Mutex;
 use partita_target::LOG_TIMES;
+use partita_virtual_time::{Launch, Supervisor};
 
 use super::local::{LAST_LINES, describe_offset, last_words};
 use super::process_spec::Exits;
@@ -17,7 +18,6 @@ use super::{
 };
 use crate::clock::ClockKind;
 use crate::fault_evidence::Evidence;
-use crate::virtual_time::{Launch, Supervisor};
 
 #[derive(Debug)]
 pub(crate) struct VirtualNode {

@@ -46,7 +46,7 @@ impl Finding {
 /// Checks everything that decides what runs can do here. It tries namespaces in child processes, so call it before
 /// threads are started.
 pub fn probe(search: &SearchPath) -> Vec<Finding> {
-    namespaces::reset_sigchld();
+    partita_kernel::child::reset_sigchld();
     if !namespaces::is_possible() {
         return vec![Finding::failed(
             "namespaces",

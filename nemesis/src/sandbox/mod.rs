@@ -244,7 +244,7 @@ fn tried_once(
         return None;
     }
     let tried = tried.get_or_init(|| {
-        namespaces::reset_sigchld();
+        partita_kernel::child::reset_sigchld();
         attempt().err().map(|why| why.to_string())
     });
     tried.clone()
@@ -270,10 +270,10 @@ pub fn enter(options: impl Into<SandboxOptions>) -> Result<Sandbox, EnterError> 
 /// interrupt end it.
 pub fn enter_with(options: impl Into<SandboxOptions>, search: &SearchPath) -> Result<Sandbox, EnterError> {
     let options = options.into();
-    if !namespaces::becomes_possible() {
+    if !partita_kernel::child::becomes_single_threaded() {
         return Err(EnterError::Threads);
     }
-    namespaces::reset_sigchld();
+    partita_kernel::child::reset_sigchld();
     clean::clean();
     clean::clean_groups();
     let no_proc = || EnterError::Refused {

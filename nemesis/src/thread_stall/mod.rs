@@ -1,12 +1,13 @@
 //! Stalls single threads of a node at their system calls, while its other threads run.
 //!
 //! - [`choice`]: which calls, and for how long.
-//! - [`tracer`]: holds them, by [`ptrace_calls`].
+//! - [`tracer`]: holds them, by ptrace.
+//! - [`calls`]: their names, and what they log.
 //!
 //! The kernel ties a traced thread to the thread that traces it. So nothing stays stalled when that ends, however it ends.
 
+mod calls;
 mod choice;
-mod ptrace_calls;
 mod tracer;
 
 use std::collections::BTreeSet;
@@ -16,12 +17,11 @@ use std::sync::{Arc, OnceLock, mpsc};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use partita_kernel::ptrace::{self, Tracee};
 use serde::{Deserialize, Serialize};
 
 use self::choice::Chooser;
 pub(crate) use self::choice::StallOptions;
-#[cfg(target_arch = "x86_64")]
-pub(crate) use self::ptrace_calls::resume_freely;
 use self::tracer::Tracer;
 use crate::procfs;
 
@@ -166,7 +166,7 @@ impl Stalls {
                     let _ = send.send(list_threads(leader));
                 }
                 is_over.store(!goes_on(), SeqCst);
-                ptrace_calls::wake(own_id.load(SeqCst));
+                ptrace::wake(own_id.load(SeqCst));
                 std::thread::sleep(TICK);
             }
         });
@@ -183,7 +183,10 @@ fn list_threads(leader: i32) -> BTreeSet<i32> {
     let family = procfs::live_family(leader);
     for &pid in &family {
         let ended = procfs::ended_threads(pid).into_iter();
-        ended.filter(|&thread| thread != pid).for_each(ptrace_calls::reap);
+        ended
+            .filter(|&thread| thread != pid)
+            .map(Tracee)
+            .for_each(Tracee::reap);
     }
     family.into_iter().flat_map(procfs::threads).collect()
 }

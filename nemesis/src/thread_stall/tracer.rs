@@ -6,10 +6,10 @@ use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 use nix::errno::Errno;
+use partita_kernel::ptrace::{self, Options, Resume, Stop, Tracee, Wait};
 
 use super::choice::CallKind;
-use super::ptrace_calls::{self, Stop};
-use super::{Stalls, TICK};
+use super::{Stalls, TICK, calls};
 use crate::procfs;
 
 /// How often to look for stops while a stall is about to end, sooner than the next tick would show.
@@ -32,13 +32,13 @@ pub(super) struct Tracer<'a> {
     /// The node's first process.
     leader: i32,
     known: BTreeSet<i32>,
-    naps: BTreeMap<i32, u32>,
+    naps: BTreeMap<Tracee, u32>,
     /// The threads that may stop at the entry of a call next.
-    between_calls: BTreeSet<i32>,
+    between_calls: BTreeSet<Tracee>,
     /// The threads that are to be held when their call returns.
-    after_call: BTreeMap<i32, Stall>,
+    after_call: BTreeMap<Tracee, Stall>,
     /// The threads that are held, by when they go on.
-    held: BTreeSet<(Duration, i32)>,
+    held: BTreeSet<(Duration, Tracee)>,
 }
 
 impl<'a> Tracer<'a> {
@@ -61,13 +61,13 @@ impl<'a> Tracer<'a> {
             let now = self.stalls.now();
             while let Some(&(_, thread)) = self.held.first().filter(|(until, _)| *until <= now) {
                 self.held.pop_first();
-                ptrace_calls::resume(thread, Stop::SystemCall);
+                follow(thread, Stop::SystemCall);
             }
             let blocks = self.held.first().is_none_or(|(until, _)| *until > now + TICK);
-            match ptrace_calls::next_stop(blocks) {
-                Ok(Some((thread, Stop::Ended))) if thread == self.leader => return,
-                Ok(Some((thread, Stop::Ended))) => {
-                    ptrace_calls::reap(thread);
+            match ptrace::wait(None, if blocks { Wait::Peek } else { Wait::Poll }) {
+                Ok(Some((thread, Stop::Ended(_)))) if thread.0 == self.leader => return,
+                Ok(Some((thread, Stop::Ended(_)))) => {
+                    thread.reap();
                     self.after_call.remove(&thread);
                     self.naps.remove(&thread);
                     self.between_calls.remove(&thread);
@@ -76,7 +76,7 @@ impl<'a> Tracer<'a> {
                 Ok(Some((thread, Stop::SystemCall))) => self.at_call(thread),
                 Ok(Some((thread, stop))) => {
                     self.between_calls.insert(thread);
-                    ptrace_calls::resume(thread, stop);
+                    follow(thread, stop);
                 }
                 Ok(None) => std::thread::sleep(POLL_INTERVAL),
                 Err(Errno::EINTR) => {}
@@ -90,26 +90,25 @@ impl<'a> Tracer<'a> {
     /// When a tracer ends, the kernel wakes each stopped thread as for a signal, which would fail the call that it is about to make.
     /// So none may be stopped at a call then, nor on its way to one.
     fn release_all(&mut self) {
-        self.between_calls
-            .retain(|&thread| ptrace_calls::interrupt(thread));
+        self.between_calls.retain(|thread| thread.interrupt().is_ok());
         for &(_, thread) in &self.held {
-            ptrace_calls::release(thread, Stop::SystemCall);
+            release(thread, Stop::SystemCall);
         }
         let limit = self.stalls.now() + RELEASE_LIMIT;
         while self.stalls.now() < limit {
-            match ptrace_calls::next_stop(false) {
-                Ok(Some((thread, Stop::Ended))) if thread == self.leader => return,
+            match ptrace::wait(None, Wait::Poll) {
+                Ok(Some((thread, Stop::Ended(_)))) if thread.0 == self.leader => return,
                 Ok(Some((thread, Stop::SystemCall))) => {
                     // This stop has used up any interruption.
-                    ptrace_calls::interrupt(thread);
+                    let _ = thread.interrupt();
                     self.between_calls.insert(thread);
-                    ptrace_calls::release(thread, Stop::SystemCall);
+                    release(thread, Stop::SystemCall);
                 }
                 Ok(Some((thread, stop))) => {
                     self.between_calls.remove(&thread);
                     match stop {
-                        Stop::Ended => ptrace_calls::reap(thread),
-                        _ => ptrace_calls::release(thread, stop),
+                        Stop::Ended(_) => thread.reap(),
+                        _ => release(thread, stop),
                     }
                 }
                 Ok(None) if !self.between_calls.is_empty() => std::thread::sleep(POLL_INTERVAL),
@@ -119,9 +118,10 @@ impl<'a> Tracer<'a> {
     }
 
     fn seize(&mut self, threads: BTreeSet<i32>) {
-        for &thread in threads.difference(&self.known) {
+        let options = Options::PTRACE_O_TRACESYSGOOD | Options::PTRACE_O_TRACECLONE;
+        for thread in threads.difference(&self.known).copied().map(Tracee) {
             // It fails also for one that has ended, or that a traced thread has started.
-            match ptrace_calls::seize(thread) {
+            match thread.seize(options).and_then(|()| thread.interrupt()) {
                 Ok(()) => _ = self.between_calls.insert(thread),
                 Err(error) => self.stalls.record.lock().refusal = Some(error.to_string()),
             }
@@ -129,22 +129,26 @@ impl<'a> Tracer<'a> {
         self.known = threads;
     }
 
-    fn at_call(&mut self, thread: i32) {
-        let stall = match ptrace_calls::entry(thread) {
+    fn at_call(&mut self, thread: Tracee) {
+        let stall = match thread.entry() {
             Ok(Some(entry)) => {
                 self.between_calls.remove(&thread);
                 let naps = self.naps.entry(thread).or_default();
-                *naps = naps.saturating_add_signed(if entry.is_nap() { 1 } else { -1 });
+                *naps = naps.saturating_add_signed(if calls::is_nap(&entry) { 1 } else { -1 });
                 if *naps > NAPS_MAX {
-                    ptrace_calls::resume_freely(thread, 0);
+                    release(thread, Stop::SystemCall);
                     return;
                 }
-                let kind = CallKind::new(entry.number, entry.stack_pointer, entry.logged(thread).as_deref());
+                let kind = CallKind::new(
+                    entry.number,
+                    entry.stack_pointer,
+                    calls::logged(&entry, thread).as_deref(),
+                );
                 let chosen = self.stalls.chooser.lock().choose(&kind, self.stalls.now());
                 chosen.and_then(|(length, is_after)| {
                     let call = kind
                         .log_line
-                        .map_or_else(|| entry.name(), |line| format!("it logged \"{line}\""));
+                        .map_or_else(|| calls::name(&entry), |line| format!("it logged \"{line}\""));
                     let place = format!("{} {call}", if is_after { "after" } else { "before" });
                     if is_after {
                         self.after_call.insert(thread, Stall { length, place });
@@ -155,7 +159,7 @@ impl<'a> Tracer<'a> {
             }
             Ok(None) => {
                 self.between_calls.insert(thread);
-                ptrace_calls::prepare_restart(thread);
+                thread.prepare_restart();
                 self.after_call.remove(&thread)
             }
             Err(error) => {
@@ -164,18 +168,29 @@ impl<'a> Tracer<'a> {
             }
         };
         let Some(Stall { length, place }) = stall else {
-            return ptrace_calls::resume(thread, Stop::SystemCall);
+            return follow(thread, Stop::SystemCall);
         };
         let now = self.stalls.now();
-        ptrace_calls::hold(thread);
+        thread.hold();
         self.held.insert((now + length, thread));
         let mut record = self.stalls.record.lock();
-        if record.first.is_none() && procfs::stat(thread).is_some_and(procfs::Stat::is_stopped) {
+        if record.first.is_none() && procfs::stat(thread.0).is_some_and(procfs::Stat::is_stopped) {
             record.first = Some(format!(
-                "of {} threads, thread {thread} was stopped (t) {place}",
-                self.known.len()
+                "of {} threads, thread {} was stopped (t) {place}",
+                self.known.len(),
+                thread.0
             ));
         }
         record.add(now, length, place);
     }
+}
+
+/// Lets a thread go on to its next system call. If it was killed meanwhile, the next wait says so.
+fn follow(thread: Tracee, stop: Stop) {
+    let _ = thread.resume_unnoticed(stop, Resume::ToSystemCall);
+}
+
+/// Like [`follow`], but the thread does not stop at further system calls.
+fn release(thread: Tracee, stop: Stop) {
+    let _ = thread.resume_unnoticed(stop, Resume::Freely);
 }

@@ -8,9 +8,8 @@ use std::sync::OnceLock;
 use std::sync::mpsc;
 use std::time::Duration;
 
-use nix::errno::Errno;
 use nix::sys::signal::{Signal, killpg};
-use nix::unistd::{Pid, getpid, getppid};
+use nix::unistd::Pid;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::{Child, Command};
 use tokio::runtime::Handle;
@@ -105,23 +104,7 @@ pub(super) fn spawn(mut command: Command) -> io::Result<Child> {
         let _ = std::thread::Builder::new().name("starter".into()).spawn(work);
         jobs
     });
-    let controller = getpid();
-    let tie = move || {
-        crate::linux_syscalls::set_pdeathsig(Signal::SIGKILL)?;
-        // The controller may have died before that took effect.
-        if getppid() == controller {
-            Ok(())
-        } else {
-            Err(io::Error::from_raw_os_error(Errno::ESRCH as i32))
-        }
-    };
-    #[expect(
-        unsafe_code,
-        reason = "between fork and exec it makes two system calls and allocates nothing"
-    )]
-    unsafe {
-        command.pre_exec(tie);
-    }
+    partita_kernel::child::tie(command.as_std_mut());
     let (done, started) = mpsc::sync_channel(1);
     let closed = || io::Error::other("the thread that starts programs has ended");
     starter

@@ -1,10 +1,8 @@
 //! A node's child process: started, signalled, and watched by a thread that records how it ends.
 
 use std::collections::BTreeMap;
-use std::ffi::CString;
 use std::fs::{self, OpenOptions};
 use std::io;
-use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::{CommandExt, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -12,19 +10,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
-use nix::sys::prctl;
-use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
-use nix::unistd::{Pid, chdir, chroot, getpid, getppid};
+use nix::unistd::Pid;
 use parking_lot::{Condvar, Mutex};
+use partita_kernel::child;
 use serde::{Deserialize, Serialize};
 
 use super::expected_exit::{ExpectedExit, ExpectedExits};
 use crate::mark::{Mark, VARIABLE};
 use crate::namespaces::NetnsThread;
 use crate::node::process_spec::{CommandSpec, Exit, Exits, ProcessState, UnexpectedExit};
-use crate::{fd_limit, procfs};
+use crate::procfs;
 
 /// How many lines of its log are kept with an unexpected exit.
 pub(in crate::node) const LAST_LINES: usize = 3;
@@ -325,19 +322,8 @@ pub(crate) struct Root {
 
 impl Root {
     fn put_into(&self, command: &mut Command) -> io::Result<()> {
-        let [root, directory] =
-            [&self.path, &self.directory].map(|path| CString::new(path.as_os_str().as_bytes()));
-        let (root, directory) = (root?, directory?);
         command.env_clear().envs(&self.environment);
-        let enter = move || Ok(chroot(root.as_c_str()).and_then(|()| chdir(directory.as_c_str()))?);
-        #[expect(
-            unsafe_code,
-            reason = "between fork and exec it makes two system calls and allocates nothing"
-        )]
-        unsafe {
-            command.pre_exec(enter);
-        }
-        Ok(())
+        child::change_root(command, &self.path, &self.directory)
     }
 }
 
@@ -367,26 +353,7 @@ pub(super) fn command(
 
 /// Makes the kernel kill the child when the thread that starts it ends, and gives it our original limit on open files.
 pub(crate) fn tied_to_thread(mut command: Command) -> Command {
-    let parent = getpid();
-    let descriptors = fd_limit::given();
-    let tie = move || {
-        if let Some((soft, hard)) = descriptors {
-            setrlimit(Resource::RLIMIT_NOFILE, soft, hard)?;
-        }
-        prctl::set_pdeathsig(Signal::SIGKILL)?;
-        // The parent may have died before that took effect.
-        if getppid() == parent {
-            Ok(())
-        } else {
-            Err(io::Error::from_raw_os_error(Errno::ESRCH as i32))
-        }
-    };
-    #[expect(
-        unsafe_code,
-        reason = "between fork and exec it makes three system calls and allocates nothing"
-    )]
-    unsafe {
-        command.pre_exec(tie);
-    }
+    child::restore_fd_limit(&mut command);
+    child::tie(&mut command);
     command
 }

@@ -43,7 +43,7 @@ pub(crate) use self::rlimit::Resource;
 use super::process_spec::Exits;
 use super::{CommandSpec, OsError, ProcessState};
 use crate::cgroup_freezer::{self, Freezer};
-use crate::clock::{self, NodeClock};
+use crate::clock::NodeClock;
 use crate::disk::{DamageTurns, Disk, SyncInterceptor};
 use crate::fault_evidence::Evidence;
 use crate::mark::Mark;
@@ -143,7 +143,7 @@ impl LocalNode {
         self.clock.put_into(&mut command);
         let ahead = self.uptime_shift();
         if ahead != 0 {
-            clock::shift_boot_time(&mut command, ahead);
+            partita_kernel::child::shift_boot_time(&mut command, ahead);
         }
         let started = self
             .process

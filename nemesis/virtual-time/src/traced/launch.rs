@@ -1,0 +1,68 @@
+//! Starts the first process of a node: traced, with a filter that stops it at the system calls that we handle.
+
+use std::collections::BTreeMap;
+use std::ffi::{CString, OsStr, OsString};
+use std::io;
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::process::{ChildStdin, ChildStdout};
+
+use nix::libc::{self, c_long};
+use partita_kernel::child::TracedCommand;
+use partita_kernel::descriptors;
+use partita_kernel::ptrace::Tracee;
+use partita_kernel::seccomp::Calls;
+
+use crate::Launch;
+
+/// Writes to standard error don't stop a thread, so that logging is cheap and does not change the order of threads.
+const LOGGING: [(c_long, i32); 2] = [
+    (libc::SYS_write, libc::STDERR_FILENO),
+    (libc::SYS_writev, libc::STDERR_FILENO),
+];
+
+/// Shells and CI set these anew for each command, and their lengths would move a node's memory.
+const CHANGING_VARIABLES: [&str; 5] = ["_", "OLDPWD", "PWD", "SHLVL", "GITHUB_STEP_SUMMARY"];
+
+const NOT_ALLOWED: &str =
+    "virtual time needs ptrace and seccomp, and this machine allows only one or none (see `partita doctor`)";
+
+/// Returns the process, which has stopped before the first instruction of its program, and its standard input and output.
+pub(super) fn launch(launch: &Launch, calls: &[c_long]) -> io::Result<(Tracee, ChildStdin, ChildStdout)> {
+    // Some containers allow ptrace but not copying descriptors. Each wait for one would then be blamed on the node.
+    if let Some(why) = descriptors::why_unreachable() {
+        let text = format!("virtual time must look at the nodes' descriptors, but {why}");
+        return Err(io::Error::other(text));
+    }
+    let text = |text: &OsStr| CString::new(text.as_bytes());
+    let program = which::which(&launch.program).unwrap_or_else(|_| launch.program.clone());
+    let arguments = launch.arguments.iter().map(|word| text(word.as_ref()));
+    let ((its_input, input), (output, its_output)) = (io::pipe()?, io::pipe()?);
+    let command = TracedCommand {
+        program: text(program.as_os_str())?,
+        arguments: arguments.collect::<Result<_, _>>()?,
+        variables: environment()?,
+        directory: text(launch.directory.as_os_str())?,
+        standard: [its_input.as_fd(), its_output.as_fd(), launch.log.as_fd()],
+        calls: Calls {
+            trapped: calls,
+            except: &LOGGING,
+        },
+    };
+    let child = command.spawn()?.ok_or_else(|| io::Error::other(NOT_ALLOWED))?;
+    Ok((child, OwnedFd::from(input).into(), OwnedFd::from(output).into()))
+}
+
+/// Our own environment, sorted by name.
+fn environment() -> io::Result<Vec<CString>> {
+    let mut variables = BTreeMap::from_iter(std::env::vars_os());
+    variables.retain(|name, _| CHANGING_VARIABLES.iter().all(|changing| name != changing));
+    // Otherwise each of these runtimes leaves files that change its next start: a cache, and the JVM's counters in /tmp.
+    variables.insert("PYTHONDONTWRITEBYTECODE".into(), "1".into());
+    variables
+        .entry("JAVA_TOOL_OPTIONS".into())
+        .or_insert("-XX:-UsePerfData".into());
+    let joined =
+        |(name, value): (OsString, OsString)| CString::new([name, value].join(OsStr::new("=")).into_vec());
+    Ok(variables.into_iter().map(joined).collect::<Result<_, _>>()?)
+}

@@ -1,0 +1,19 @@
+//! The processes of one life of a node, under ptrace. Only one of their threads runs at a time.
+//!
+//! - [`scheduler`]: which thread runs, and what happens when it stops.
+//! - [`system_calls`]: the calls that we answer, or that wait. [`file_calls`]: those on descriptors. [`timers`]: those that set timers.
+//! - [`waits`]: what a thread waits for, and when that is over. [`state`]: the threads and processes.
+//! - [`launch`]: the start of the first process. [`clock_page`]: how a program reads the clock without stopping.
+
+mod clock_page;
+mod file_calls;
+mod launch;
+mod scheduler;
+mod state;
+mod system_calls;
+#[cfg(test)]
+mod tests;
+mod timers;
+mod waits;
+
+pub(crate) use self::state::Traced;

@@ -1,0 +1,253 @@
+//! The system calls at which a thread stops, and what becomes of them.
+//!
+//! An error here means that the arguments are wrong. The kernel then gets the call, and refuses it in its own way.
+
+use nix::libc::{self, c_long};
+use partita_kernel::clock::ClockKind;
+use partita_kernel::procfs;
+
+use super::clock_page::{kind, timespec};
+use super::state::{Call, RANDOM_MAX, TimerId};
+use super::waits::{Answer, Awaited, Wait, error};
+use crate::{MICROSECOND, MILLISECOND, SECOND, Time};
+
+/// The mask of the processors that a node sees, on any machine. With only one, runtimes would start fewer threads, and fewer
+/// orders of threads would be tested.
+const PROCESSORS: u8 = 0b11;
+/// A thread's idle count grows by this much each time that it has used up the readings of its clock page.
+const CLOCK_IDLING: u32 = 8;
+
+/// The numbers of system calls: those in libc, and three of Linux 6.7 that it lacks.
+#[expect(non_upper_case_globals, reason = "named as in libc")]
+mod numbers {
+    pub(super) use nix::libc::*;
+    pub(super) const SYS_futex_wake: c_long = 454;
+    pub(super) const SYS_futex_wait: c_long = 455;
+    pub(super) const SYS_futex_requeue: c_long = 456;
+}
+
+/// Defines the list of the calls that stop a thread, and [`handle`]. Each call names its arguments, up to the last that it needs.
+macro_rules! calls {
+    (|$call:ident| $($($name:ident)|+ ($($argument:pat_param),*) => $answer:expr,)*) => {
+        pub(super) const HANDLED: &[c_long] = &[$($(numbers::$name),+),*];
+
+        pub(super) fn handle($call: &mut Call<'_>, number: c_long, arguments: [u64; 6]) -> nix::Result<Answer> {
+            Ok(match (number, arguments) {
+                $(($(numbers::$name)|+, [$($argument,)* ..]) => $answer,)*
+                _ => Answer::Pass,
+            })
+        }
+    };
+}
+
+calls! { |call|
+    SYS_futex(address, operation, value, timeout, _, bits) => call.futex(address, operation as i32, value as u32, timeout, bits as u32)?,
+    SYS_read(file, buffer, length) => call.read(file, Some(&[[buffer, length]]), 0)?,
+    SYS_readv(file, pieces, count) => call.read(file, Some(&call.pieces(pieces, count)?), 0)?,
+    SYS_pread64(file, buffer, length, offset) => call.read_at(file, &[[buffer, length]], offset)?,
+    SYS_preadv(file, pieces, count, offset) => call.read_at(file, &call.pieces(pieces, count)?, offset)?,
+    SYS_preadv2(file, pieces, count, offset, _, flags) => {
+        let pieces = call.pieces(pieces, count)?;
+        // The offset -1 stands for the file's position, which makes this an ordinary read.
+        match offset {
+            u64::MAX if flags as i32 & libc::RWF_NOWAIT != 0 => call.read(file, Some(&pieces), libc::MSG_DONTWAIT)?,
+            u64::MAX => call.read(file, Some(&pieces), 0)?,
+            _ => call.read_at(file, &pieces, offset)?,
+        }
+    },
+    SYS_accept | SYS_accept4(socket) => call.read(socket, None, 0)?,
+    SYS_recvfrom(socket, _, _, flags) => call.read(socket, None, flags as i32)?,
+    SYS_recvmsg(socket, _, flags) => call.read(socket, None, flags as i32)?,
+    SYS_write(file, buffer, length) => call.write(file, &[[buffer, length]])?,
+    SYS_writev(file, pieces, count) => call.write(file, &call.pieces(pieces, count)?)?,
+    SYS_epoll_wait(epoll, _, _, timeout) => call.epoll(epoll, milliseconds(timeout), 0)?,
+    SYS_epoll_pwait(epoll, _, _, timeout, mask) => call.epoll(epoll, milliseconds(timeout), mask)?,
+    SYS_epoll_pwait2(epoll, _, _, timeout, mask) => call.epoll(epoll, call.duration(timeout, 1)?, mask)?,
+    SYS_poll(files, count, timeout) => call.poll(files, count, milliseconds(timeout), 0)?,
+    SYS_ppoll(files, count, timeout, mask) => call.poll(files, count, call.duration(timeout, 1)?, mask)?,
+    SYS_select(count, readable, writable, urgent, timeout) => call.select(count, [readable, writable, urgent], (timeout, MICROSECOND), 0)?,
+    SYS_pselect6(count, readable, writable, urgent, timeout, mask_and_size) => {
+        let [mask] = if mask_and_size == 0 { [0] } else { call.tracee.read_words(mask_and_size)? };
+        call.select(count, [readable, writable, urgent], (timeout, 1), mask.cast_unsigned())?
+    },
+
+    SYS_nanosleep(length, left) => call.sleep(None, length, left)?,
+    SYS_clock_nanosleep(clock, flags, time, left) => call.sleep((flags as i32 & libc::TIMER_ABSTIME != 0).then(|| kind(clock)), time, left)?,
+    SYS_sched_yield() => Answer::Wait(Wait::on(Awaited::Turn(Some(0)), Some(call.idles(1)))),
+    SYS_clock_gettime(clock, result) => {
+        call.tracee.write_words(result, &timespec(call.clocks.read(kind(clock), call.now)))?;
+        call.has_read_clock(0)
+    },
+    SYS_gettimeofday(result) => {
+        let [seconds, nanoseconds] = timespec(call.clocks.read(ClockKind::Wall, call.now));
+        call.tracee.write_words(result, &[seconds, nanoseconds / MICROSECOND])?;
+        call.has_read_clock(0)
+    },
+    SYS_time(result) => {
+        let seconds = call.clocks.read(ClockKind::Wall, call.now) / SECOND;
+        call.tracee.write_words(result, &[seconds])?;
+        call.has_read_clock(seconds)
+    },
+    SYS_alarm(seconds) => call.alarm(seconds as u32),
+    SYS_setitimer(which, new, old) => call.set_interval_timer(which as i32, new, old)?,
+    SYS_getitimer(which, result) => call.get_timer((which as i32 == libc::ITIMER_REAL).then_some(TimerId::Alarm), result, MICROSECOND)?,
+    SYS_timer_gettime(timer, result) => call.get_timer(Some(TimerId::Posix(timer as u32)), result, 1)?,
+    SYS_timerfd_gettime(file, result) => call.get_timer(Some(TimerId::File(file as i32)), result, 1)?,
+    SYS_timer_create(clock, event, result) => call.create_timer(clock, event, result)?,
+    SYS_timer_settime(timer, flags, new, old) => call.set_posix_timer(timer as u32, flags as i32, new, old)?,
+    SYS_timer_delete(timer) => call.set_posix_timer(timer as u32, 0, 0, 0)?,
+    SYS_timerfd_create(clock, flags) => call.create_timer_file(clock, flags)?,
+    SYS_timerfd_settime(file, flags, new, old) => call.set_timer_file(file, flags as i32, new, old)?,
+
+    SYS_pause() => Answer::Wait(Wait::on(Awaited::Signal(0), call.until(None))),
+    SYS_rt_sigsuspend(mask) => call.masked(Wait::on(Awaited::Signal(0), None), mask)?,
+    SYS_rt_sigtimedwait(set, _, timeout) => {
+        let ([set], timeout) = (call.tracee.read_words(set)?, call.duration(timeout, 1)?);
+        call.node.is_signalled = true;
+        Answer::Wait(Wait::on(Awaited::Signal(set.cast_unsigned()), call.until(timeout)))
+    },
+    SYS_kill | SYS_tkill | SYS_tgkill | SYS_pidfd_send_signal() => {
+        call.node.is_signalled = true;
+        Answer::Pass
+    },
+    SYS_wait4(child, _, options) => call.wait_for_child(child as i32, options as i32),
+    SYS_waitid(kind_of_id, id, _, options) => {
+        let child = match kind_of_id as u32 {
+            libc::P_PID => Some(id as i32),
+            libc::P_PIDFD => procfs::process_of_descriptor(call.process, id as i32),
+            _ => None,
+        };
+        call.wait_for_child(child.unwrap_or(-1), options as i32)
+    },
+    // The kernel reports the end of a process's first thread only after all others have ended, so we would wait for it for ever. While
+    // there are others, it stays stopped instead.
+    SYS_exit() => match call.tracee.0 == call.process && call.node.threads.iter().filter(|it| it.process == call.process).count() > 1 {
+        true => Answer::Wait(Wait::on(Awaited::Turn(None), None)),
+        false => Answer::Pass,
+    },
+
+    SYS_getrandom(buffer, length) => call.random(buffer, length)?,
+    SYS_sched_getaffinity(_, _, mask) => {
+        call.tracee.write_words(mask, &[PROCESSORS.into()])?;
+        Answer::Return(8)
+    },
+    SYS_getcpu(processor, numa_node) => {
+        [processor, numa_node].into_iter().filter(|&to| to != 0).try_for_each(|to| call.tracee.write(to, &[0; 4]))?;
+        Answer::Return(0)
+    },
+    SYS_getrusage(_, result) => {
+        call.tracee.write(result, &[0; size_of::<libc::rusage>()])?;
+        Answer::Return(0)
+    },
+    SYS_times(result) => {
+        call.tracee.write_words(result, &[0; 4])?;
+        Answer::Return(call.clocks.read(ClockKind::Monotonic, call.now) / (10 * MILLISECOND))
+    },
+    // Syncs can be skipped, because virtual time has no power cuts. A node stays on the processor that we have bound it to.
+    SYS_fsync | SYS_fdatasync | SYS_sched_setaffinity() => Answer::Return(0),
+    // We could not tell when a signalfd is ready: our copy of it would show our own signals, and not the node's.
+    SYS_signalfd | SYS_signalfd4() => Answer::Unknown("signalfd"),
+    // With these, the kernel would wait or write for the program at moments that we don't control. They fail as on older kernels, and
+    // programs do without them.
+    SYS_io_uring_setup | SYS_rseq | SYS_futex_waitv | SYS_futex_wake | SYS_futex_wait | SYS_futex_requeue() => error(libc::ENOSYS),
+}
+
+/// A timeout of `poll`.
+fn milliseconds(argument: u64) -> Option<Time> {
+    let timeout = argument as i32;
+    (timeout >= 0).then(|| Time::from(timeout) * MILLISECOND)
+}
+
+impl Call<'_> {
+    fn random(&mut self, address: u64, length: u64) -> nix::Result<Answer> {
+        let bytes = self.node.random_bytes(length.min(RANDOM_MAX) as usize);
+        self.tracee.write(address, &bytes)?;
+        Ok(Answer::Return(bytes.len() as i64))
+    }
+
+    /// Begins a wait during which the signals in the mask at this address are blocked. The address 0 leaves the thread's own mask.
+    pub(super) fn masked(&mut self, mut wait: Wait, mask: u64) -> nix::Result<Answer> {
+        if mask != 0 {
+            wait.mask = Some(self.tracee.read_words::<1>(mask)?[0].cast_unsigned());
+            self.node.is_signalled = true;
+        }
+        Ok(Answer::Wait(wait))
+    }
+
+    fn has_read_clock(&mut self, result: i64) -> Answer {
+        if let Some(process) = self.node.processes.get_mut(&self.process) {
+            process.clock_set = None;
+        }
+        match self.idles(CLOCK_IDLING) {
+            until if until > self.now => Answer::Wait(Wait::on(Awaited::Turn(Some(result)), Some(until))),
+            _ => Answer::Return(result),
+        }
+    }
+
+    /// How long the timeout at this address lasts. With a clock, the address holds a moment on that clock, and otherwise a length.
+    fn timeout(&self, address: u64, clock: Option<ClockKind>) -> nix::Result<Option<Time>> {
+        let start = clock.map_or(0, |clock| self.clocks.read(clock, self.now));
+        Ok(self.duration(address, 1)?.map(|time| time - start))
+    }
+
+    fn sleep(&mut self, clock: Option<ClockKind>, time: u64, left: u64) -> nix::Result<Answer> {
+        let length = self.timeout(time, clock)?.ok_or(nix::errno::Errno::EFAULT)?;
+        let left = if clock.is_some() { 0 } else { left };
+        Ok(Answer::Wait(Wait::on(
+            Awaited::Sleep(left),
+            Some(self.after(length)),
+        )))
+    }
+
+    fn futex(
+        &mut self,
+        address: u64,
+        operation: i32,
+        value: u32,
+        time: u64,
+        bits: u32,
+    ) -> nix::Result<Answer> {
+        let (process, is_private) = (self.process, operation & libc::FUTEX_PRIVATE_FLAG != 0);
+        let mut wake = |most: usize, wanted: u32| {
+            let woken = self.node.wake(most, |thread, awaited, _, bits| {
+                awaited == address && bits & wanted != 0 && thread.process == process
+            });
+            if !is_private {
+                self.node.wake_changed(|other| other != process);
+            }
+            Ok(Answer::Return(woken as i64))
+        };
+        let (clock, bits) = match operation & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
+            libc::FUTEX_WAKE => return wake(value as usize, u32::MAX),
+            libc::FUTEX_WAKE_BITSET => return wake(value as usize, bits),
+            // Waking all waiters instead of moving some is allowed, because a waiter must expect to be woken without a reason.
+            libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => return wake(usize::MAX, u32::MAX),
+            libc::FUTEX_WAIT => (None, u32::MAX),
+            libc::FUTEX_WAIT_BITSET if operation & libc::FUTEX_CLOCK_REALTIME != 0 => {
+                (Some(ClockKind::Wall), bits)
+            }
+            libc::FUTEX_WAIT_BITSET => (Some(ClockKind::Monotonic), bits),
+            // glibc tries this to see whether the kernel has such futexes.
+            libc::FUTEX_UNLOCK_PI => return Ok(Answer::Pass),
+            libc::FUTEX_WAKE_OP => return Ok(Answer::Unknown("futex with FUTEX_WAKE_OP")),
+            ..=libc::FUTEX_LOCK_PI2 => return Ok(Answer::Unknown("futex with priority inheritance")),
+            // An unknown operation or flag fails as on a kernel that does not have it yet.
+            _ => return Ok(error(libc::ENOSYS)),
+        };
+        if self.tracee.read_u32(address)? != value {
+            return Ok(error(libc::EAGAIN));
+        }
+        let timeout = self.timeout(time, clock)?;
+        Ok(Answer::Wait(Wait::on(
+            Awaited::Futex { address, value, bits },
+            self.until(timeout),
+        )))
+    }
+
+    fn wait_for_child(&mut self, child: i32, options: i32) -> Answer {
+        Answer::Wait(match options & libc::WNOHANG {
+            0 => Wait::on(Awaited::Child(child), self.until(None)),
+            _ => Wait::on(Awaited::Turn(None), Some(self.idles(1))),
+        })
+    }
+}

@@ -1,0 +1,205 @@
+//! What a stopped thread waits for, and how its system call ends.
+
+use std::os::fd::{AsFd as _, OwnedFd};
+
+use nix::libc;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use partita_kernel::procfs;
+use partita_kernel::ptrace::{Registers, Tracee};
+
+use super::clock_page::timespec;
+use crate::Time;
+
+/// What to do with a system call.
+#[derive(Debug)]
+pub(super) enum Answer {
+    /// The kernel carries it out. It does not block.
+    Pass,
+    Return(i64),
+    Wait(Wait),
+    /// It would wait in a way that we don't know.
+    Unknown(&'static str),
+}
+
+pub(super) fn error(errno: i32) -> Answer {
+    Answer::Return(-i64::from(errno))
+}
+
+#[derive(Debug)]
+pub(super) struct Wait {
+    pub(super) on: Awaited,
+    /// When it ends anyway.
+    pub(super) until: Option<Time>,
+    /// The signals that are blocked meanwhile, if the call names them.
+    pub(super) mask: Option<u64>,
+}
+
+#[derive(Debug)]
+pub(super) enum Awaited {
+    /// It waits only for its turn, from `until` on. Its call then returns this value, or with `None` goes to the kernel.
+    Turn(Option<i64>),
+    /// It waits for its next slice of time. Its call is handled only then, because a file that is ready now may not be ready then.
+    Slice,
+    /// The end of a sleep. If a signal comes first, the time that is left goes to this address.
+    Sleep(u64),
+    Futex {
+        address: u64,
+        value: u32,
+        bits: u32,
+    },
+    Files(Files),
+    /// Room in a pipe for the rest of a write.
+    Room(PipeWrite),
+    /// The end of this child, or of any if it is not positive.
+    Child(i32),
+    /// It has called vfork, and waits until this child starts a program or ends.
+    Vfork(i32),
+    /// A signal with a handler, or one of this set.
+    Signal(u64),
+}
+
+/// Our copies of descriptors, one of which must become ready.
+#[derive(Debug, Default)]
+pub(super) struct Files {
+    pub(super) files: Vec<(OwnedFd, PollFlags)>,
+    /// If none becomes ready in time, the call writes these bytes to these addresses.
+    pub(super) on_timeout: Vec<(u64, Vec<u8>)>,
+    /// For `select`: where it keeps the time that is left, and the unit of its fraction.
+    pub(super) time_left: Option<(u64, Time)>,
+    /// Whether the call is a read, which fails at a timeout, and which the kernel restarts after a signal.
+    pub(super) is_read: bool,
+}
+
+impl Files {
+    pub(super) fn is_ready(&self) -> bool {
+        let files = self
+            .files
+            .iter()
+            .map(|(file, events)| PollFd::new(file.as_fd(), *events));
+        !self.files.is_empty() && is_ready(&mut Vec::from_iter(files))
+    }
+}
+
+fn is_ready(files: &mut [PollFd<'_>]) -> bool {
+    loop {
+        match poll(files, PollTimeout::ZERO) {
+            Err(nix::errno::Errno::EINTR) => {}
+            ready => return ready != Ok(0),
+        }
+    }
+}
+
+/// A write to a pipe or a stream socket, which we carry out in pieces that can't block.
+#[derive(Debug)]
+pub(super) struct PipeWrite {
+    pub(super) pipe: OwnedFd,
+    pub(super) bytes: Vec<u8>,
+    pub(super) written: usize,
+}
+
+impl PipeWrite {
+    /// Writes what fits. Returns whether the write is over.
+    pub(super) fn proceed(&mut self) -> bool {
+        while self.written < self.bytes.len() {
+            if !is_ready(&mut [PollFd::new(self.pipe.as_fd(), PollFlags::POLLOUT)]) {
+                return false;
+            }
+            let rest = &self.bytes[self.written..];
+            match rustix::io::write(&self.pipe, &rest[..rest.len().min(libc::PIPE_BUF)]) {
+                Ok(length) => self.written += length,
+                Err(_) => break,
+            }
+        }
+        true
+    }
+
+    /// The result of a write that is over. `None` if nothing was written: the call then goes to the kernel, which gives the
+    /// caller the error and SIGPIPE.
+    pub(super) fn result(&self) -> Option<i64> {
+        (self.written > 0).then_some(self.written as i64)
+    }
+}
+
+/// Why a wait ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Wakeup {
+    Ready,
+    Signal,
+    Timeout,
+}
+
+/// The signals that do nothing unless they have a handler.
+const HARMLESS: u64 = bit(libc::SIGCHLD) | bit(libc::SIGCONT) | bit(libc::SIGURG) | bit(libc::SIGWINCH);
+
+const fn bit(signal: i32) -> u64 {
+    1 << (signal - 1)
+}
+
+impl Wait {
+    pub(super) fn on(on: Awaited, until: Option<Time>) -> Wait {
+        Wait {
+            on,
+            until,
+            mask: None,
+        }
+    }
+
+    /// The thread can run at once.
+    pub(super) fn turn(result: Option<i64>) -> Wait {
+        Wait::on(Awaited::Turn(result), Some(0))
+    }
+
+    /// Whether the thread has a signal that would end this wait in the kernel.
+    pub(super) fn is_interrupted(&self, thread: Tracee) -> bool {
+        let awaited = match self.on {
+            Awaited::Turn(_) | Awaited::Slice | Awaited::Room(_) | Awaited::Vfork(_) => return false,
+            Awaited::Signal(set) => set,
+            _ => 0,
+        };
+        procfs::signals(thread.0).is_some_and(|signals| {
+            let effective = signals.caught | !(signals.ignored | HARMLESS);
+            signals.pending & (awaited | effective & !self.mask.unwrap_or(signals.blocked)) != 0
+        })
+    }
+
+    /// Ends the call that has these registers. We either give it a result, or leave it to the kernel, which does not block if a file is
+    /// ready or a signal is pending.
+    pub(super) fn end(self, thread: Tracee, registers: Registers, why: Wakeup, now: Time) {
+        let left = timespec(self.until.map_or(0, |until| (until - now).max(0)));
+        let failure = |errno: i32| Some(-i64::from(errno));
+        // Errors of writes are ignored, so a thread that gave us a bad address still gets its result.
+        let result = match (self.on, why) {
+            (Awaited::Turn(result), _) => result,
+            (Awaited::Room(write), _) => write.result(),
+            (Awaited::Sleep(address), Wakeup::Signal) => {
+                let _ = thread.write_words(address, &left);
+                failure(libc::EINTR)
+            }
+            (Awaited::Sleep(_), _) => Some(0),
+            (Awaited::Futex { .. }, Wakeup::Timeout) => failure(libc::ETIMEDOUT),
+            // Without a timeout, `SA_RESTART` decides whether it fails (signal(7)).
+            (Awaited::Futex { .. }, _) => self.until.and(failure(libc::EINTR)),
+            (Awaited::Signal(_), Wakeup::Timeout) => failure(libc::EAGAIN),
+            (Awaited::Files(files), _) => {
+                if let Some((address, unit)) = files.time_left {
+                    let _ = thread.write_words(address, &[left[0], left[1] / unit]);
+                }
+                match why {
+                    Wakeup::Timeout if files.is_read => failure(libc::EAGAIN),
+                    Wakeup::Timeout => {
+                        for (address, bytes) in &files.on_timeout {
+                            let _ = thread.write(*address, bytes);
+                        }
+                        Some(0)
+                    }
+                    Wakeup::Signal if !files.is_read && self.mask.is_none() => failure(libc::EINTR),
+                    _ => None,
+                }
+            }
+            (Awaited::Slice | Awaited::Child(_) | Awaited::Vfork(_) | Awaited::Signal(_), _) => None,
+        };
+        if let Some(result) = result {
+            let _ = thread.answer(registers, result);
+        }
+    }
+}
