@@ -8,6 +8,11 @@
 //! | 8 | the microseconds of the time of day, for `gettimeofday` |
 //! | 16 + 16 × id | the `timespec` of the clock with this id |
 
+#![expect(
+    unsafe_code,
+    reason = "the assembly only defines read-only data, which has the size and alignment of its static"
+)]
+
 use std::io;
 
 use nix::libc;

@@ -6,6 +6,11 @@
 //! 2. the distortion of the wall clock, and that of the monotonic clock;
 //! 3. a table with a byte for each clock: the offset of its distortion among these parameters, or 0 if it has none.
 
+#![expect(
+    unsafe_code,
+    reason = "the assembly only defines read-only data, which has the size and alignment of its static"
+)]
+
 use nix::libc;
 
 use super::machine_code::machine_code;

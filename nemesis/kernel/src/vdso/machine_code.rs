@@ -8,38 +8,32 @@ pub(super) struct MachineCode<const FUNCTIONS: usize, const LENGTH: usize> {
     pub(super) text: [u8; LENGTH],
 }
 
-/// Defines a static [`MachineCode`] from Intel syntax, with a label for each function, and constants for the source.
+/// Defines the static `CODE`, a [`MachineCode`], from Intel syntax, with a label for each function, and constants for the source.
 ///
 /// The text is padded to `length`, and the assembler refuses a longer one. The source finds what is copied behind it at the label
 /// `.L<name>_end`. All labels share one namespace, so each source gives its own a prefix.
 macro_rules! machine_code {
     ($name:ident, length: $length:expr, functions: [$($label:literal),+], $source:literal, $($constant:ident = $value:expr,)*) => {
-        #[expect(unsafe_code, reason = "it only defines read-only data, which has the size and alignment of the static")]
-        mod assembled {
-            use super::*;
+        std::arch::global_asm!(
+            ".pushsection .rodata",
+            ".balign 8",
+            concat!(".globl ", stringify!($name)),
+            concat!(stringify!($name), ":"),
+            $(concat!(".quad ", $label, " - .L", stringify!($name), "_text"),)+
+            concat!(".L", stringify!($name), "_text:"),
+            $source,
+            concat!(".org .L", stringify!($name), "_text + {length}"),
+            concat!(".L", stringify!($name), "_end:"),
+            ".balign 8",
+            ".popsection",
+            length = const $length,
+            $($constant = const $value,)*
+        );
 
-            std::arch::global_asm!(
-                ".pushsection .rodata",
-                ".balign 8",
-                concat!(".globl ", stringify!($name)),
-                concat!(stringify!($name), ":"),
-                $(concat!(".quad ", $label, " - .L", stringify!($name), "_text"),)+
-                concat!(".L", stringify!($name), "_text:"),
-                $source,
-                concat!(".org .L", stringify!($name), "_text + {length}"),
-                concat!(".L", stringify!($name), "_end:"),
-                ".balign 8",
-                ".popsection",
-                length = const $length,
-                $($constant = const $value,)*
-            );
-
-            unsafe extern "C" {
-                #[link_name = stringify!($name)]
-                pub(super) safe static CODE: $crate::vdso::machine_code::MachineCode<{ [$($label),+].len() }, { $length }>;
-            }
+        unsafe extern "C" {
+            #[link_name = stringify!($name)]
+            safe static CODE: $crate::vdso::machine_code::MachineCode<{ [$($label),+].len() }, { $length }>;
         }
-        use self::assembled::CODE;
     };
 }
 
