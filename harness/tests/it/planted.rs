@@ -34,8 +34,8 @@ fn text_below(path: &Path) -> String {
 fn the_table_and_the_stores_have_the_same_bugs() {
     let mut planted = BTreeSet::new();
     for store in ["embedded", "replicated"] {
-        let definition: Table = read(&format!("{store}.toml")).parse().unwrap();
-        let program = read(&format!("{store}.py"));
+        let definition: Table = read(&format!("stores/{store}.toml")).parse().unwrap();
+        let program = read(&format!("stores/{store}.py"));
         let tests = ["BUG == \"", "BUG != \""].map(|test| program.split(test).skip(1));
         for rest in tests.into_iter().flatten() {
             let (name, _) = rest.split_once('"').unwrap();
