@@ -2,7 +2,7 @@
 //!
 //! - [`console`]: all terminal output passes through it, and is made safe there.
 //! - [`html_builder`]: pages in which every value is escaped.
-//! - [`units`]: durations and sizes, read and written.
+//! - [`units`]: durations and sizes, read and written. The parser of durations is in `partita-history`, as other crates need it too.
 
 pub(crate) mod console;
 #[cfg(test)]

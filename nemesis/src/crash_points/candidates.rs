@@ -5,20 +5,25 @@
 //! A crash at the next call would nearly always hit a write to the log, while most bugs are in rare work, such as a flush or a
 //! recovery. But nobody knows which call comes next, or whether a certain one will ever come again. So [`choose`] does not name one
 //! call. It gives the disk a *candidate* for many crash points, each with a delay, and the disk holds the first call whose delay is
-//! over. The points that we want most have no delay, and the others are a fallback:
+//! over (or, for a repeated visit, one of the [first few](NUMBERS)). The points that we want most have no delay, and the others are a
+//! fallback:
 //!
 //! 1. Each known point gets a [`Rank`] for its better side, before or after the call. Fewer visits under this fault rank first, then
 //!    the side that tells more, and then rare points before common ones.
 //! 2. A point is *expected* if it is likely to come during what the node is about to do: serve its load, restart, or take a snapshot.
 //! 3. A random third of the expected points with the best rank is *awaited*. These have no delay, except that a common one waits for
-//!    a short quiet time under load. One time in four under load, the best common points are awaited instead.
-//! 4. Under load the other points *yield*: they count only after the quiet time and 3 s, or 6 s if they are common. Other work is
+//!    a short quiet time under load. If visits may be repeated, then one time in four under load the best common
+//!    points are awaited instead.
+//! 4. A call that comes unexpectedly may be our only chance to visit its point. So one time in three, unknown points have no delay,
+//!    and otherwise they don't count. The same holds for a rare point that is not expected, if its visit would tell much.
+//! 5. Under load all other points *yield*: they count only after the quiet time and 3 s, or 6 s if they are common. Other work is
 //!    over too soon for a fallback, so there they don't count at all.
-//! 5. A point that is not expected, or not even known, may be our only chance to visit it. One time in three it has no delay.
+//!
+//! No delay is longer than three quarters of the time after which the fault gives up.
 //!
 //! # An example
 //!
-//! A `kill` is due under load. The quiet time is drawn as 0.1 s, and neither of the chances in steps 3 and 5 comes up.
+//! A `kill` is due under load. The quiet time is drawn as 0.1 s, and neither of the chances in steps 3 and 4 comes up.
 //!
 //! | crash point | seen | visits by `kill` | candidate |
 //! |---|---|---|---|
@@ -27,8 +32,9 @@
 //! | `unlink of #.table following create of #.table` | 8 times | none | after the call, at once: it is awaited |
 //!
 //! The `create` has an unvisited side too, but a kill before a call tells less than one after it, so the `unlink` has the best rank.
-//! If a merge unlinks a table within 3.1 s, the node is killed there. If not, it is killed at the next of these calls whose delay is
-//! over, and the wait is charged to the `unlink`. After 4 s of waiting in vain, that is not expected any more.
+//! If a merge unlinks a table within 3.1 s, the node is killed there. From then on a `create` can come first, and from 6.1 s
+//! a `write`. If one of them does, the node is killed at that call, and the wait is charged to the `unlink`. After 4 s of waiting in
+//! vain, the `unlink` is not expected any more.
 //!
 //! # The constants
 //!
@@ -58,11 +64,11 @@ const AWAITED_ONE_IN: usize = 3;
 /// A crash point that is unknown or not expected has no delay one time in so many. If that were always so, each crash would come at
 /// the first new call, and would hide the calls that follow it.
 const SURPRISE_ONE_IN: u32 = 3;
-/// A crash point is common if the most common one is seen less than so many times as often under load. This tells the ordinary
+/// A crash point is common if, under load, it is seen more than a tenth as often as the most common one. This tells the ordinary
 /// crash, which `unlinks-log` needs, from one in rare work.
 const COMMON_ONE_IN: u64 = 10;
-/// In a restart, or in other work than the load, a crash point is expected if the median one is seen there less than so many times as
-/// often. Such work has no fallback, so awaiting a point that seldom comes wastes it. No planted bug clearly needs this.
+/// In a restart, or in other work than the load, a crash point is expected if it is seen there more than a quarter as often as the
+/// median one. Such work has no fallback, so awaiting a point that seldom comes wastes it. No planted bug clearly needs this.
 const USUAL_ONE_IN: u64 = 4;
 /// One in so many crashes under load is at a common point, although rare ones are left. Such a crash leaves records in the log,
 /// and the recovery of `unlinks-log` can lose only those.
@@ -106,18 +112,20 @@ pub(crate) struct Wait<'a> {
 /// How much the next visit to a crash point is worth. The fields are compared in their order, and the lowest rank is the best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
-    /// The earlier visits to this side under this fault. Those to a common point count twice, and for some, [`DRAWS`] count as one.
+    /// The earlier visits to this side under this fault. Those to a common point count twice. For a strict power cut before a
+    /// rare fsync, [`DRAWS`] count as one.
     repeats: u64,
-    /// Whether another visit leaves the same files, unless other threads make a difference.
+    /// Whether a visit to a neighbouring call, or under another fault, leaves the same files, unless other threads make a difference.
     is_redundant: bool,
     is_common: bool,
 }
 
 /// The rank of the side of a crash point that is to be visited next, and whether that side is after the call.
 fn next_visit(point: &CrashPoint, counts: &Counts, wait: Wait<'_>, is_common: bool) -> (Rank, bool) {
-    // In one thread, a crash before a call leaves the same files as one after the call before it. So a kill begins after each change
-    // and a power cut before it, and together they soon cover both sides. A strict power cut begins before each fsync, where most
-    // is unsynced. Without this order, `unlinks-first` takes twice as long to find.
+    // In one thread, a crash before a call leaves the same files as one after the call before it. So kills visit the side after each
+    // change first, and power cuts the side before it; together they soon cover both. For these two, neither side of an fsync tells
+    // much. Strict power cuts first visit the side before each fsync, where most is unsynced.
+    // Without this order, `unlinks-first` takes twice as long to find.
     let telling_side = match (wait.unsynced, point.call == FileCall::Fsync) {
         (Unsynced::Kept, false) => Some(true),
         (Unsynced::Lost, false) | (Unsynced::PartlyLost, true) => Some(false),
@@ -194,7 +202,8 @@ pub(crate) fn choose(
     let expected = visits
         .iter()
         .filter(|&&(_, rank, _, is_expected)| is_expected && is_allowed(rank))
-        // The first visit to what every restart does is kept for a restart after an ordinary crash, which has records to lose.
+        // A restart after a crash in rare work has little to lose. So it awaits no unvisited point, and leaves the first visits to
+        // restarts after ordinary crashes.
         .filter(|(_, rank, ..)| !wait.follows_rare_crash || rank.repeats > 0);
     let is_ordinary = is_load && wait.may_repeat && rng.random_ratio(1, ORDINARY_ONE_IN);
     let best = expected
@@ -210,7 +219,7 @@ pub(crate) fn choose(
         let delay = match awaited.contains(point) {
             true if is_load && rank.is_common => Some(quiet),
             true => Some(Duration::ZERO),
-            // Step 5, for a rare point that is known, but not expected, and whose visit would tell much.
+            // Step 4, for a rare point that is known, but not expected, and whose visit would tell much.
             false
                 if !is_expected
                     && !rank.is_common
@@ -220,7 +229,7 @@ pub(crate) fn choose(
             {
                 rng.random_ratio(1, SURPRISE_ONE_IN).then_some(Duration::ZERO)
             }
-            // Step 4.
+            // Step 5.
             false => (is_load && is_allowed(rank)).then_some(quiet + YIELD * (1 + u32::from(rank.is_common))),
         };
         let candidate = delay.map(|delay| Candidate {
@@ -234,7 +243,8 @@ pub(crate) fn choose(
         });
         candidates.known.insert(point.clone(), candidate);
     }
-    // Step 5, for all unknown points. If nothing is awaited, they always count. The disk notes them even if they don't.
+    // Step 4, for all unknown points, as long as there is room to remember more. If nothing is awaited, they need no luck to count.
+    // The disk notes them even if they don't count.
     let takes_unknown = !points.is_full() && (awaited.is_empty() || rng.random_ratio(1, SURPRISE_ONE_IN));
     candidates.unknown = takes_unknown.then(|| Candidate {
         is_after: wait.unsynced == Unsynced::Kept,

@@ -7,7 +7,7 @@
 //! Nothing is known in advance, so the search learns while it crashes:
 //!
 //! 1. Before each crash, `candidates.rs` decides from the counts in this file which calls the disk may hold. It explains how.
-//! 2. The disk (`disk/failpoints.rs`) counts the crash points that it sees, and holds the first call that is a candidate.
+//! 2. The disk (`disk/failpoints.rs`) counts the crash points that it sees, and holds the first call that meets the terms of a candidate.
 //! 3. The fault (`fault/disk_call_trigger.rs`) strikes while the call is held. What was seen and visited is added to the counts, and
 //!    the restart is searched in the same way.
 //!

@@ -73,7 +73,7 @@ pub(crate) enum Awaited {
 /// The call that a failpoint has waited for.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Reached {
-    /// What selects it, if calls are counted after the delay.
+    /// A description that picks this call again in a replay, where calls are counted from the end of the delay.
     pub(crate) chosen: ChosenCall,
     pub(crate) delay: Duration,
     pub(crate) file: PathBuf,
@@ -104,7 +104,7 @@ struct Armed {
 impl Armed {
     /// Counts a call on the file at this path. If it is the chosen one, returns whether it is held after its effect.
     fn count(&mut self, made: &DiskCall, path: &Path, previous: &Previous) -> Option<bool> {
-        // What other threads do while a call is held would hardly come again.
+        // Calls of other threads while one is held are not counted. They come in that order only because of the hold.
         if self.progress.reached.is_some() {
             return None;
         }

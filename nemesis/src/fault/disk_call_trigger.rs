@@ -24,7 +24,7 @@ use crate::fault_evidence::Evidence;
 const HEAD_START: Duration = Duration::from_millis(30);
 /// How long it is held at most once the fault has begun. Some faults need the node to go on: a thread stops only after its call.
 const HOLD_MAX: Duration = Duration::from_millis(250);
-/// How long the call may come after its cause is over.
+/// How long the call may come after its *cause* is over. That is the fault, such as `snapshot`, that we inject to make the call come.
 const WAIT_AFTER_CAUSE: Duration = Duration::from_millis(300);
 /// A search crashes so many restarts in a row at most. Then clients get to see what is left.
 const RESTARTS_MAX: usize = 4;
@@ -289,7 +289,8 @@ impl Restart {
             fault: self.fault.name(),
             unsynced: unsynced(self.fault),
             activity: RESTART,
-            // A recovery may find something else to do after each crash, but seldom after its own.
+            // The first restart may find other work after each crash, so its points are worth repeating. A restart after a crashed
+            // restart mostly does the same again.
             may_repeat: self.failpoint.place == Place::AnyCrashPoint && round == 0,
             follows_rare_crash: self.is_after_rare_crash,
             within: self.failpoint.within,

@@ -49,8 +49,9 @@ pub(super) fn judge(versions: &Versions<'_>) -> MonitorResult {
 
 /// Completes the register's counterexample, so that it is also a violation when it is read as operations on a string.
 ///
-/// An append is a compare-and-set only because some read shows what it followed, so it brings that read with it. A read brings the
-/// makers of all its pieces. If no append was left for a piece, it brings the read that has used the append up.
+/// - For an append, the read that shows what it followed is added. Only that read makes the append a compare-and-set.
+/// - For a read, the makers of all its pieces are added.
+/// - For a piece that has no maker because its append was used for another version, a read of that other version is added.
 fn with_evidence(versions: &Versions<'_>, core: &[u32]) -> Vec<u32> {
     let entries = versions.entries;
     let (mut is_included, mut is_visited) = (vec![false; entries.len()], vec![false; versions.count()]);

@@ -24,8 +24,8 @@
 //! 2. So the string has been `x`, then `xb`, then `xba`. These are its *versions* v1, v2 and v3. Each gets a *maker*: an operation
 //!    that writes or appends its last piece. An append makes at most one version, as it takes effect only once.
 //! 3. An append that made a version must have found the version before it, so it becomes a compare-and-set. No read shows the
-//!    append of `c`, so no read can have come between it and the next write. The same is true of a write of a value that nobody
-//!    read, so the append becomes such a write.
+//!    append of `c`, so no read can have come between it and the next write. A write of a value that nobody reads
+//!    forbids exactly those reads too, so the append becomes such a write.
 //! 4. The monitor of registers finds the order 0, 2, 1, 3, 4.
 //!
 //! Had a later read found `xb`, it would have read v2 after v3 had been read, which is a violation. Had it found `xab`, it would
@@ -36,10 +36,10 @@
 //! A read is *ambiguous* if it can be cut in several ways, or if several operations that began in time could have supplied one of
 //! its pieces. The monitor then guesses. A wrong guess can miss an order but can't invent one, so a pass always stands. A failure
 //! may be due to a guess, so the monitor judges once more without the ambiguous reads. If the rest fails, the violation is real.
-//! If the rest passes, the monitor does not apply, and the search decides.
+//! If the rest passes, the monitor does not apply, and the [engine](crate::engine) goes on to its other algorithms.
 //!
-//! This file cuts the reads, once for all operations on a key. [`versions`] does step 2, and [`as_register`] steps 3 and 4. They run
-//! for each list of entries that is judged: to make a counterexample smaller, many parts of one history are.
+//! This file cuts the reads, once for all operations on a key. [`versions`] does step 2, and [`as_register`] steps 3 and 4. Those
+//! run again for each list of entries that is judged, because the search for a small counterexample judges many parts of one history.
 
 mod as_register;
 mod ids;
@@ -57,7 +57,7 @@ use crate::models::kv_pieces::Pieces;
 use crate::specification::Specification;
 use crate::subhistory::{Classes, Entry};
 
-/// What the operations of a class do.
+/// What the operations of a class do. A class is all operations with the same function, argument and result.
 #[derive(Clone, Copy)]
 enum Action {
     Write(Piece),

@@ -7,7 +7,7 @@ use super::{Action, Strings};
 use crate::monitor::register;
 use crate::subhistory::Entry;
 
-/// Of the operations that could have supplied a piece, only this many of the latest are looked at. That bounds the cost of a guess
+/// Of the operations that could have supplied a piece, a guess compares only this many of the latest. That bounds its cost
 /// when one piece is written or appended very often.
 const CANDIDATES_MAX: usize = 16;
 
@@ -19,7 +19,8 @@ const INITIAL: VersionId = VersionId::new(register::INITIAL as usize);
 pub(super) struct Version {
     /// The version that was appended to. A written version has none, and nor has the initial one.
     pub(super) parent: Option<VersionId>,
-    /// The write or append that made it. The initial version needs none; any other without one is a violation.
+    /// The write or append that made it. The initial version needs none; if any other has none, no read of it can be
+    /// explained, and the judgement fails.
     pub(super) maker: Option<EntryId>,
     /// Of the reads that show it, whole or as their beginning, the one that ended first. The initial version has none.
     pub(super) first_reader: Option<EntryId>,
@@ -179,8 +180,8 @@ impl<'a> Versions<'a> {
         } else {
             (writes.first(), writes.get(1))
         };
-        // The guess is the latest write that was over when the read began, as one that overlaps the read is more often too late
-        // for it than not.
+        // The guess is the latest write that was over when the read began, because a write that overlaps the read
+        // usually takes effect too late for it. If no write was over, the guess is the first source.
         let in_time = &writes[..self.count_in_time(writes, read)];
         let mut candidates = in_time.iter().rev().take(CANDIDATES_MAX);
         let latest = candidates.find(|&&write| self.ended(write) < self.began(read));

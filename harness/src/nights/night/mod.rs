@@ -4,7 +4,8 @@
 //! - [`directory`]: the directory of a night, from which it can be resumed.
 //! - [`shard`]: a part of a night. [`merge`]: makes one night of those.
 //! - [`summary`]: the verdict of the night.
-//! - [`html`], [`junit`], [`markdown`]: the result for a browser, a CI system, and the summary of its job.
+//! - [`html`], [`junit`], [`markdown`]: the result for a browser, a CI system, and the summary of its job. The XML
+//!   itself is written by `partita-reports`, as for a single run.
 
 pub(crate) mod cell;
 pub(crate) mod directory;

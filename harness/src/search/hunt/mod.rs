@@ -70,7 +70,7 @@ pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usiz
         );
         return Ok(1);
     }
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let cores = crate::os::jobs::cores();
     let default = match plan.target.facts().is_ours {
         // Our cores say nothing about theirs.
         _ if plan.placement.has_agents() => 1,

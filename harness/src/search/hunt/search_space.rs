@@ -18,7 +18,7 @@ const NODES: [usize; 2] = [3, 5];
 /// A second snapshot interval for our own servers: snapshot bugs need many snapshots.
 const SNAPSHOT_ENTRIES: u64 = 20;
 
-/// With these values, most stores flush within an episode.
+/// With these values, most stores flush within an episode. Records also outgrow small buffers, as the planted bug `short-lines` needs.
 const VALUE_SIZE: &str = "100B..4KiB";
 
 /// The options that a hunt varies unless they are given.

@@ -2,6 +2,8 @@
 //!
 //! The schedule says only how and how often nodes crash, such as `power-cut:one` at any crash point, five times a second. The run
 //! chooses the calls, as only it sees which come. Episodes take the kinds of crashes in turn; a round has one episode for each.
+//!
+//! The bugs that are named here are planted in `harness/planted`.
 
 use std::ops::Range;
 
@@ -25,7 +27,8 @@ const SLOW_EVERY_MS: usize = 2_400;
 const CRASHES_MAX: usize = 10_000;
 /// A crash has done its work at once, so the node is restarted after this time.
 const CRASH_MS: u64 = 10;
-/// One of so many episodes pauses nodes instead.
+/// One of so many episodes pauses nodes instead, so that the others move on while a write is half done. The number shares no factor
+/// with the number of kinds of crashes, so each kind gives up as many turns.
 const PAUSE_ONE_IN: u64 = 13;
 /// A pause shows something only once the others have moved on, so it may last longer.
 const PAUSE_MS: Range<u64> = 10..2_000;
@@ -33,19 +36,19 @@ const PAUSE_MS: Range<u64> = 10..2_000;
 const ALONE_IN_FIVE: u32 = 2;
 /// For the same reason, one of so many crashes in a cluster hits all nodes.
 const ALL_NODES_ONE_IN: u32 = 3;
-/// One of so many episodes crashes a node while it is set up anew.
+/// One of so many episodes crashes a node while it is set up anew. It then makes calls that no other node makes.
 const REJOIN_ONE_IN: u32 = 8;
 
 /// How often each load is drawn, relative to the others. The heaviest comes most often, because a node does its rare work sooner
-/// under load, and an episode mostly waits for that work.
+/// under load, such as the merge of `unlinks-first`, and an episode mostly waits for that work.
 const HEAVIEST_WEIGHT: usize = 3;
 const USUAL_WEIGHT: usize = 1;
 const NEARLY_IDLE_WEIGHT: usize = 2;
 /// The lowest rate is lowered by this factor again: some states last only until the next write.
 const NEARLY_IDLE: f64 = 0.2;
 
-/// Some work begins only with more data. So of every three rounds, the second has larger values. In a hunt that only visits crash
-/// points, the third has longer episodes.
+/// Some work begins only with more data. So of every three rounds, the second has larger values, which `short-lines` needs. In a
+/// hunt that only visits crash points, the third has longer episodes: `three-digits` shows only after a thousand writes.
 const ROUNDS: u64 = 3;
 const LARGE_VALUES_ROUND: u64 = 1;
 const LONG_ROUND: u64 = 2;
@@ -83,7 +86,7 @@ pub(super) fn crashes(
     let aimed = with_role(kinds, FaultRole::AtCrashPoints);
     let pause = aimed.into_iter().rfind(|it| it.crash_rank == 0);
     let pause = pause.filter(|_| (turn + 1).is_multiple_of(PAUSE_ONE_IN));
-    // The whole episode has one fault, because only those of one name wait for each other.
+    // All crashes of an episode are of one kind. A `kill` waits until the last `kill` is healed, but not for a `power-cut`.
     let outage = pause.unwrap_or(&crashes[(turn % crashes.len() as u64) as usize]);
     let rewrites = with_role(kinds, FaultRole::Rewrite);
     // Few systems sync the directories that they make for a new member, so nearly all would fail on strict disks.

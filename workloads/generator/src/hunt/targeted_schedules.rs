@@ -3,6 +3,8 @@
 //!
 //! Episodes come in rounds of twelve, and each place in a round lists its themes. For example, the fourth episode stalls threads.
 //! If the system can't have that fault, it visits crash points. If that is impossible too, it keeps its random faults.
+//!
+//! Each theme names a bug that needs it. These are planted in `harness/planted`.
 
 use std::ops::Range;
 
@@ -20,10 +22,15 @@ const LAG_EPISODE_PERCENT: u64 = 250;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Theme {
+    /// One crash point after another. A random kill hardly ever falls between two particular calls to the disk, as `unlinks-log` needs.
     Crashes,
+    /// Threads stand still while leaders are deposed. `checks-then-appends` needs a thread that stands still until its peer has given up.
     Races,
+    /// A follower is away for longer than a leader keeps its log. `mislabelled-state` is in the code that then sends it the whole state.
     LongLag,
+    /// One brief fault comes several times a second. `stale-offset` needs two snapshots within a second, while a node is away.
     Storm,
+    /// Files are damaged, one after another. `drops-damaged-snapshot` needs damage to a file that a graceful stop has written.
     Damage,
 }
 
