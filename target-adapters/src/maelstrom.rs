@@ -2,8 +2,8 @@
 //! and write messages to standard output, one JSON object a line. They need no networking code.
 //!
 //! A [relay](router_thread) in the controller carries their messages. So network faults act on single messages, and a killed node
-//! restarts with the files in its directory. A [client](client) sends the requests that [`translations`] makes of operations.
-//! Nodes can also call Maelstrom's [services](services). All that depends on the workload is in the table [`workloads`].
+//! restarts with the files in its directory. A [client] sends the requests that [`translations`] makes of operations.
+//! Nodes can also call Maelstrom's [services]. All that depends on the workload is in the table [`workloads`].
 
 mod client;
 mod client_names;

@@ -4,9 +4,9 @@
 //! An *object* is one key of the history, and keys are judged independently: [`all_keys`] shares time and memory among them, and
 //! [`one_key`] judges one. For that it asks, in this order:
 //!
-//! 1. the model's [monitor](crate::monitor), which is fast, but applies only to some histories, such as those with unique values;
+//! 1. the model's [monitor], which is fast, but applies only to some histories, such as those with unique values;
 //! 2. the [rules for contradictions](crate::contradiction), which can only find violations;
-//! 3. the [search](crate::search), which always applies, but may spend its budget and leave the key unknown.
+//! 3. the [search], which always applies, but may spend its budget and leave the key unknown.
 
 pub(crate) mod all_keys;
 pub(crate) mod one_key;

@@ -34,7 +34,7 @@ impl Source {
     }
 }
 
-/// Values are unique; see [`RegisterHistory::muddle`].
+/// What each client wrote and read, in a history whose values are unique.
 pub(super) struct Sessions {
     /// For each client, in its own order. Writes of unknown outcome are not among them.
     pub(super) all: Vec<Vec<SessionEvent>>,

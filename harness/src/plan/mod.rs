@@ -12,7 +12,7 @@
 //! - [`nemesis_syntax`]: how faults are named. [`faults_by_role`]: faults that are aimed at a role.
 //! - [`flip_flop`]: the tracks and shapes of `--nemesis-flip-flop`.
 //! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the calls to a disk at which faults strike.
-//! - [`file`]: plans that are read from files. [`until`]: where a replay stops.
+//! - [`file`](mod@file): plans that are read from files. [`until`]: where a replay stops.
 
 mod attach;
 mod attach_syntax;

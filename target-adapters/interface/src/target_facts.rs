@@ -49,7 +49,7 @@ pub struct TargetFacts<'a> {
     pub image: Option<&'a str>,
     /// Whether its nodes are expected to keep their data when they are killed. If not, the default faults kill none.
     pub is_durable: bool,
-    /// Whether every node needs its own IP address, because it uses more ports than the two that a [`Node`](crate::Node) has.
+    /// Whether every node needs its own IP address, because it uses more ports than the two that a [`Node`] has.
     pub needs_own_addresses: bool,
     /// How long the nodes may take to form a cluster after their start.
     pub start_limit: Duration,

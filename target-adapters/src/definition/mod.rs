@@ -3,7 +3,7 @@
 //! - [`toml_schema`]: the file's syntax. [`parse`]: validates it, and builds a [`validated`].
 //! - [`template`]: strings with placeholders. [`placeholders`]: the values for a node. [`saved_values`]: those from answers.
 //! - [`shipped`]: the definitions in the binary. [`installation`]: finds the software that a definition needs.
-//! - [`life_cycle`]: the steps that make started nodes a cluster.
+//! - [`setup_steps`]: the steps that make started nodes a cluster.
 //! - [`http_client`], [`program_client`], [`multiplexed_program_client`]: the kinds of client. [`request_log`]: what they sent and received.
 //! - [`call_pointers`], [`extract_from_response`], [`http_outcome`], [`error_heuristics`], [`program_response`]: from a response to an outcome.
 //! - [`status_observer`]: status and checksums, with the [`member_list`]. [`administrator`]: changes. [`diagnostics_command`]: `[node] diagnostics`.

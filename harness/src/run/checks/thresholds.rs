@@ -1,4 +1,4 @@
-//! Checks the [figures](crate::run::figures) of a run against the thresholds in its plan.
+//! Checks the [figures](crate::run::observe::gossip_stats) of a run against the thresholds in its plan.
 
 use partita_history::object;
 

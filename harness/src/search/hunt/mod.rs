@@ -1,6 +1,6 @@
 //! Searches for a violation in real processes with a series of episodes: short runs under overlapping random faults.
 //!
-//! - [`Hunt`]: what all episodes have in common. [`search_space`]: how they may differ.
+//! - [`Hunt`]: what all episodes have in common. [`search_space`](mod@search_space): how they may differ.
 //!   [`partita_generator::hunt`] draws each episode from that.
 //! - [`crash_point_coverage`]: which crash points the episodes have visited.
 //! - [`run_episodes`]: runs them until one finds a violation that no [`busy_machine`] explains. [`reproduce`] repeats and shrinks that.
