@@ -5,7 +5,6 @@ use std::pin::pin;
 use std::time::Duration;
 
 use partita_generator::faults::PlannedFault;
-use partita_generator::possible_fault::FaultRole;
 use partita_generator::random;
 use partita_generator::settings::{Settings, Value};
 use partita_history::{FaultOutcome, counted, printable};
@@ -47,7 +46,7 @@ pub(super) fn check(fault: &dyn Fault, value: &Value) -> Result<(), String> {
             fault.name()
         ));
     }
-    let causes = || super::all().filter(|fault| super::roles(*fault).contains(&FaultRole::Rewrite));
+    let causes = || super::all().filter(|fault| fault.facts().rewrites_files && !fault.facts().lasts);
     match failpoint.cause {
         Some(cause) if causes().all(|fault| fault.name() != cause) => {
             let names: Vec<&str> = causes().map(|fault| fault.name()).collect();
