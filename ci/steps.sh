@@ -2,8 +2,10 @@
 
 logs=$(mktemp -d)
 background=()
+# Whether to go on after a step has failed. The script fails at its end all the same.
+goes_on=false
 
-# Runs a command, and notes its result and its times for the summary. A failure ends the steps of this shell.
+# Runs a command, and notes its result and its times for the summary.
 step() {
     printf '\n== %s\n' "$*"
     local TIMEFORMAT="%0R %0U %0S" status real user system
@@ -14,7 +16,7 @@ step() {
     set -e
     read -r real user system <"$logs/$BASHPID.time"
     printf '%-6s %5d %5d  %s\n' "$([ $status = 0 ] && echo ok || echo FAILED)" "$real" $((user + system)) "$*" >>"$logs/summary"
-    return $status
+    $goes_on || return $status
 }
 
 # Runs a command in the background, in a process group of its own. What it prints is shown by `wait_for_steps`.
@@ -48,7 +50,8 @@ repeats_on_purpose=longer_runs::only_an_inconclusive_run_is_repeated
 repeats() { listed REPEATED | grep -v "$repeats_on_purpose" || true; }
 
 summary() {
-    local group
+    local status=$? group
+    ! grep -q ^FAILED "$logs/summary" || status=1
     for group in "${background[@]}"; do kill -- "-$group" 2>/dev/null || true; done
     # If the step that failed was one in the background, its output has not been shown yet.
     for group in "${!background[@]}"; do cat "$logs/beside-$group"; done
@@ -60,5 +63,6 @@ summary() {
     cat "$logs/summary"
     printf '%12d        in all\n' $SECONDS
     rm -r "$logs"
+    exit $status
 }
 trap summary EXIT
