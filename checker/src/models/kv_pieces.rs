@@ -52,8 +52,8 @@ impl<'a> Pieces<'a> {
         self.prefixes_up_to(self.texts.partition_point(|other| *other <= text), text)
     }
 
-    /// A string that sorts between a prefix of `text` and `text` itself begins with that prefix too. So every piece that `text` begins
-    /// with is among the prefixes of the last piece before `end`.
+    /// A string that sorts between a prefix of `text` and `text` itself begins with that prefix too. So each piece before `end`
+    /// that `text` begins with is a prefix of the last piece before `end`.
     fn prefixes_up_to(&self, end: usize, text: &str) -> impl Iterator<Item = u32> {
         let last = end.checked_sub(1).map(|last| last as u32);
         std::iter::successors(last, |&piece| self.shorter[piece as usize])

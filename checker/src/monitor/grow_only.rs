@@ -137,7 +137,8 @@ fn has_repeated_items(operations: &[Operation<&Step>]) -> bool {
 }
 
 /// Makes a core of a violation by adding the operations that put in the items of its reads. Without these, the reads would be wrong
-/// for another reason than in the whole history.
+/// for another reason than in the whole history. Items that none of these reads holds can be left out, so the core has a
+/// linearization if the whole history has one.
 fn with_evidence(operations: &[Operation<&Step>], violation: Violation<'_>) -> Vec<u32> {
     let needed: FxHashSet<u32> = violation
         .reads

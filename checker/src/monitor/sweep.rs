@@ -6,8 +6,8 @@
 //! [`counter`](super::counter) has an example. The sweeps of sets and locks depart from this in a few cases, and say where.
 //!
 //! When an operation begins, a sweep must already know its result and its end. A recorded history has both. A running test is swept
-//! with a lag, up to the moment before which all operations that began have ended. A sweep holds only the operations that are open or
-//! stay pending.
+//! with a lag, up to the first invocation whose outcome has not yet been recorded. A sweep holds only the operations that are open
+//! or stay pending.
 
 use super::MonitorResult;
 
@@ -64,7 +64,9 @@ pub(crate) trait Sweep {
     /// The operation, which is completed, ends.
     ///
     /// # Errors
-    /// At the first end at which the history so far has no linearization. The sweep must not be used after that.
+    /// When the sweep is stuck. For an exact sweep, that is at the first end at which the history so far has no linearization. A
+    /// sweep with a doubt may miss a violation, and those that can raise a false alarm say so. The sweep must not be used after
+    /// that.
     fn end(&mut self, operation: &Operation<Self::Step>, order: &mut Order) -> Result<(), Violation>;
 
     /// Why what has been seen can't be said to have a linearization, as the end of a sentence that begins with

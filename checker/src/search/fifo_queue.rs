@@ -3,7 +3,8 @@
 //! The general search has the queue's contents as its state. After ten pairs of overlapping enqueues there are 1,024 possible contents,
 //! and it learns only much later, from the dequeues, which is right. This search never looks at the contents. Items come out in the
 //! order in which they went in, so it follows one item at a time: it chooses the enqueue of the next item, then the peeks that saw it,
-//! then the dequeue that took it. It remembers which operations it has used at either end of the queue, and how late it is there.
+//! then the dequeue that took it. It remembers which operations it has used at either end of the queue, and when the last of them
+//! took effect. With c clients, that makes at most 2^c configurations for each item.
 //!
 //! - An operation takes effect when it is invoked, or when the one before it at its end of the queue does, if that is later. Earlier
 //!   is never worse. An operation that finds the queue empty ties the two ends together: all later items go in after it.

@@ -27,7 +27,8 @@ const LATE_BY_PERCENT: (u64, u64) = (10, 200);
 /// The delay of all messages, in percent of the election timeout. It makes nodes stand for election at the same time, and answers
 /// come when their question is out of date. The simulator gets the same effect by shortening the timeout.
 const DELAY_PERCENT: [i64; 4] = [0, 4, 10, 20];
-/// Only one run in so many has kills, because restarting a program takes more real time than seconds of its work in virtual time.
+/// Unless `kill` is the only fault that was asked for, only one run in so many has kills, because restarting a program takes more
+/// real time than seconds of its work in virtual time.
 const KILLS_ONE_IN: u32 = 3;
 
 /// Numbers the faults of a guided run, and draws what is left open about them.

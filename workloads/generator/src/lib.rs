@@ -7,8 +7,8 @@
 //! - [`tracks`]: schedules that the user has written.
 //!
 //! All other schedules of real runs are drawn here too, for the harness alone: `flip_flop` as Jepsen does, `guided_faults` while a
-//! run in virtual time goes on, and `hunt` for each episode. `failpoints` aims faults at crash points. `possible_fault` is what the
-//! last two know about a fault.
+//! run in virtual time goes on, and `hunt` for each episode. `failpoints` aims faults at crash points. `possible_fault` is what
+//! `hunt` and `failpoints` know about a fault.
 
 mod deprecated;
 #[doc(hidden)]

@@ -1,7 +1,7 @@
 //! All that schedules know about a fault: what it is good for, its shapes, and the units of its settings.
 //!
-//! Schedules choose faults by their roles, and not by their names or needs. For example, a storm repeats a fault with the role
-//! [`Storm`](FaultRole::Storm). That may be `transfer`, `snapshot`, or a fault that a user has written.
+//! Hunts and failpoints choose faults by their roles and the other facts here, and not by their names. For example, a storm repeats
+//! a fault with the role [`Storm`](FaultRole::Storm). That may be `transfer`, `snapshot`, or a fault that a user has written.
 
 /// What a fault is good for. It may have several roles. One without any is still drawn at random.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

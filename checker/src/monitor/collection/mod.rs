@@ -13,7 +13,8 @@
 //!
 //! The operation that found nothing has no moment at which the collection can have been empty, which is a violation in every kind of
 //! collection. Each kind adds its own rule ([`queue`](mod@queue), [`stack`](mod@stack), [`priority_queue`](mod@priority_queue),
-//! [`bag`](mod@bag)), and returns either an order or a few items that allow none. [`item_table`] has the times that they work with.
+//! [`bag`](mod@bag)), and returns either an order or a few items that allow none, even with all other items left out.
+//! [`item_table`] has the times that they work with.
 //!
 //! An item that was put in by an operation of unknown outcome counts if a completed operation saw or took it, and is left out
 //! otherwise. [`crashed_removals`] settles what an operation of unknown outcome may have removed, and [`duplicate_items`] which of

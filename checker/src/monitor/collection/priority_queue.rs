@@ -2,7 +2,9 @@
 //! correctness tests for basic parallel data structures, 2002).
 //!
 //! An operation that takes or sees an item needs a gap in which no larger item had to be there. For example, taking 3 is a violation
-//! if 5 was put in before that began, and was still there when it ended. If every operation has such a gap, there is a linearization.
+//! if 5 was put in before that began, and was still there when it ended. The gap of a take must come after all other operations of
+//! the item have begun. The gap of a peek must come after the put began and before the take ended. If every operation has such a
+//! gap, and each that found nothing has one in which no item had to be there, there is a linearization.
 //!
 //! To build it, each item is put in as late as possible, and taken in the first such gap. A peek gets a gap from the time on when the
 //! item had to be there anyway. If it has none, it gets the last one before, and the item is put in earlier for it. That is in nobody's

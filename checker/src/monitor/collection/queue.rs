@@ -11,8 +11,9 @@
 //! ```
 //!
 //! Item a was certainly put in before b, as one of its operations ended before the enqueue of b began. Yet b was certainly at the
-//! front before a ([`queue_front`](super::queue_front)). It is enough to look for such pairs. Both relations compare intervals of time,
-//! so any longer cycle of them contains a cycle of two items.
+//! front before a ([`queue_front`](super::queue_front)). Once `queue_front` has cut each item's time at the front to what the
+//! reigns of others leave, it is enough to look for such pairs. Both relations compare intervals of time, so any longer cycle of
+//! them contains a cycle of two items. Operations that found nothing are checked separately.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

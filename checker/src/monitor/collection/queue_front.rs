@@ -38,7 +38,8 @@ impl Fronts {
                 of.push(Front { first, last: first });
                 continue;
             }
-            // The last gap is moved out of a reign that it falls into. The first need not be, as it is only compared with last gaps.
+            // The last gap is moved out of a reign that it falls into. The first may stay there: an overtaking is found by
+            // comparing it with last gaps, and those have been moved.
             let last = until - 1;
             let last = reign_at(&reigns, last).map_or(last, |(from, ..)| from - 1);
             if from > last {

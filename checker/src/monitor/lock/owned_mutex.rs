@@ -81,7 +81,8 @@ pub(in crate::monitor) struct Owned {
     /// Owners with a waiting release, which may be part of a pair.
     pairs: Vec<u32>,
     doubt: Option<&'static str>,
-    /// Whether some owner had two operations open at once. The sweep then reports no more violations.
+    /// Whether some owner began to acquire or release while another acquisition or release of its own was open. Acquisitions of
+    /// unknown outcome don't count. The sweep then reports no more violations.
     has_given_up: bool,
 }
 

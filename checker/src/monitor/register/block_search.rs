@@ -2,8 +2,8 @@
 //!
 //! Suppose that 1 was written and read, and later a compare-and-set from 1 was refused. Some change must have replaced 1 before that
 //! refusal ended. So a refusal is a deadline for the block that comes next. The search places one block after another, depth first,
-//! and tries those that end first. A *spare* block is a pending change that nothing depends on; it is used only where the others
-//! lead nowhere.
+//! and tries those that end first. A *spare* block is a pending change that nothing depends on; it is tried only after other orders
+//! of the last few blocks, unless those take too long.
 //!
 //! The search gives up after a linear effort, and its caller replays the order that it finds. So it may overlook rare cases, and it
 //! never proves a violation.

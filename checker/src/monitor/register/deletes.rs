@@ -1,8 +1,9 @@
 //! Orders blocks so that each finds the register absent if it needs to (docs/algorithms.md, Deletes).
 //!
 //! To each other, [blocks](super::blocks) are operations on a switch between absent and present, and none needs it to be present. So
-//! deletes are what can run out: two creates need a delete between them. The sweep saves them. It uses a delete only when that delete
-//! ends, or when a block ends that needs the register absent, and then takes the delete that ends first.
+//! deletes are what can run out: two creates need a delete between them. The sweep saves them. It uses a delete only when that
+//! delete, or a block that needs the register absent, can wait no longer. For such a block it takes, of the deletes that have
+//! begun, the one that ends first.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -94,8 +95,8 @@ impl Sweep<'_> {
             return true;
         }
         if !self.blocks[index as usize].needs_absent {
-            // This block overwrites the register anyway. So a waiting create first uses its being absent, and waiting writes go
-            // first too, where they do no harm.
+            // This block overwrites the register anyway. If the register is absent, one waiting create goes before this block. So
+            // do all waiting writes, which do no harm there.
             if self.is_absent
                 && let Some(create) = first_open(&mut self.creates, &self.is_placed)
             {

@@ -5,8 +5,9 @@
 //!
 //! Changes of unknown outcome need more work. If writes returned the versions 1 and 3, then version 2 is a *gap*, and some pending
 //! change must have made it. That change must have begun before the first operation ended that needs version 2 or a later one. If a
-//! read saw version 2, the change must also have written the value that the read found. [`version_gaps`] fills the gaps from the left,
-//! each with the fitting change that began first. A gap that nothing can fill is a violation.
+//! read saw version 2, the change must also have written the value that the read found. [`version_gaps`] first fills the gaps that
+//! need a particular change, and then the others from the left, each with the unused change that began first. If several changes of
+//! unknown number wrote the value that was read in a gap, the monitor may not apply. A gap that nothing can fill is a violation.
 
 mod operations_to_steps;
 mod version_gaps;

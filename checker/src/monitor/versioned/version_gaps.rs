@@ -2,8 +2,10 @@
 //!
 //! Each gap gets the first of these that applies:
 //!
-//! 1. a pending change that can only have made this state, such as a compare-and-set from the version before;
-//! 2. if an observer saw the state's value, the pending change that wrote that value;
+//! 1. a pending change that can only have made this state, such as a compare-and-set from the version before, if it began in time
+//!    and its value fits what was seen;
+//! 2. if an observer saw the state's value, the pending change of unknown number that wrote that value (if there are several, the
+//!    monitor does not apply);
 //! 3. any pending change of unknown number that is left, the one that began first.
 
 use rustc_hash::FxHashMap;

@@ -46,7 +46,7 @@ use crate::verdict::failure::Failure;
 pub(crate) const FAULTS: &str = "hard";
 /// The default length of an episode's load, in seconds.
 pub(crate) const EPISODE_SECONDS: u64 = 10;
-/// Clusters of our own servers for each core. Even an unoptimised build keeps up with that.
+/// Clusters of our own servers for each core. Even a debug build keeps up with that.
 const OURS_PER_CORE: usize = 4;
 
 /// What `partita hunt` alone asks for.

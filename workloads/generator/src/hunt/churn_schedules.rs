@@ -1,4 +1,4 @@
-//! Themes with only two or three kinds of faults, again and again: [`races`], a [`storm`] and [`damage`].
+//! Themes that repeat a few kinds of faults: [`races`], a [`storm`] and [`damage`].
 //!
 //! A bug that needs these faults to meet gets many tries, and no other fault hides it. For example, a storm asks the leader to hand
 //! over four times a second, while one leader after another is cut off or paused.
@@ -160,7 +160,7 @@ pub(super) fn storm(rng: &mut Random, space: &SearchSpace, turn: u64, random: &S
     with_faults(space, random, faults)
 }
 
-/// Files of one node are damaged, one kind after another. The leader is deposed each time, so that the damaged node may come to lead.
+/// Files of one node are damaged, one after another. The leader is deposed each time, so that the damaged node may come to lead.
 pub(super) fn damage(
     rng: &mut Random,
     space: &SearchSpace,

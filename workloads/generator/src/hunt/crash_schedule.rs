@@ -1,7 +1,8 @@
 //! The theme that visits crash points: one crash after another, each at a call that a node makes to its disk.
 //!
 //! The schedule says only how and how often nodes crash, such as `power-cut:one` at any crash point, five times a second. The run
-//! chooses the calls, as only it sees which come. Episodes take the kinds of crashes in turn; a round has one episode for each.
+//! chooses the calls, as only it sees which come. Episodes with this theme take the kinds of crashes in turn. In this file, a
+//! *round* is one such episode for each kind.
 //!
 //! The bugs that are named here are planted in `harness/planted`.
 

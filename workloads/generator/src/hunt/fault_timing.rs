@@ -46,7 +46,7 @@ impl Track {
     }
 }
 
-/// Each track, with the longest quiet time in milliseconds and the share of short faults.
+/// Each track, with the most milliseconds that are added to [`QUIET_MS_MIN`], and the share of short faults.
 const TRACKS: [(Track, u64, f64); 3] = [
     (Track::Cuts, 1_200, 0.33),
     (Track::Outages, 3_600, 0.67),

@@ -11,7 +11,8 @@
 //! 1. The first five find signs that a part of the history is in the member, or is missing.
 //! 2. The sixth clears a member that only repeats what was read. It comes after those, as a member can follow the function or the
 //!    key and still hold values.
-//! 3. The last two doubt what is left, if it looks like a version, an outcome or a key.
+//! 3. The last two weaken a pass if what is left looks like a version, an outcome or a key. If it looks like the offsets of a log,
+//!    a violation is refused too.
 
 use rustc_hash::FxHashSet;
 
@@ -24,7 +25,8 @@ use Judgement::{Bearing, Doubt, Evidence, Harmless};
 
 /// Outcomes, modes and levels have at most so many values. What has more is an id or a measurement.
 pub(super) const FEW_VALUES_MAX: usize = 12;
-/// A small number can equal the key's previous value by chance. If this many different ones do, it is taken for no chance.
+/// A small number can equal the key's previous value by chance. If this many different numbers do, that is not taken for a
+/// coincidence.
 const CONVINCING_VALUES_MIN: usize = 3;
 /// A history of at most this many operations is too short to ask for [`CONVINCING_VALUES_MIN`] values.
 const EXAMPLE_OPERATIONS_MAX: usize = 20;
@@ -107,7 +109,8 @@ fn stands_in_for_values(it: &Profile<'_, '_>) -> Option<Judgement> {
     let operations = it.operations;
     let column = operations.lacking().filter(|_| it.count() > 0)?;
     let fills_the_gaps = it.ok().all(|(row, _)| operations.value(row).is_none());
-    // A constant that no client has written is a setting, such as `consistency` on each read.
+    // A constant that no client has written, if it is on every operation or only the results are missing, is a setting, such as
+    // `consistency` on each read.
     let is_setting = || {
         it.is_constant()
             && it.all(|datum| !operations.is_given(datum))
@@ -163,7 +166,8 @@ fn holds_values_of_others(it: &Profile<'_, '_>) -> Option<Judgement> {
     Some(Evidence(HOLDS_VALUES, column))
 }
 
-/// The member is inside the argument or the result of some operations, but not of all.
+/// The member is inside the argument or the result of some operations, but not of all. Inside the argument of a function that needs
+/// none, it counts even if all have it.
 ///
 /// Examples: `rev` in the argument of a `range`, or `at` in that of a read. These ask for an older state, so the model would answer
 /// another question than was asked.

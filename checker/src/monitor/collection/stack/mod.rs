@@ -3,7 +3,8 @@
 //!
 //! The item at the bottom of a stack is pushed, seen and popped only while no other is there. So an item can be at the bottom if each of
 //! its operations has a gap in which no other item had to be there. Such an item constrains the others no further, and is *peeled off*.
-//! There is a linearization exactly if all items can be peeled off, one after another, and it does not matter which goes first.
+//! If each operation that found nothing has a gap in which no item had to be there, there is a linearization exactly if all items
+//! can be peeled off, one after another, and it does not matter which goes first.
 //!
 //! ```text
 //! push a    |---|
