@@ -2,7 +2,7 @@
 //!
 //! - [`sandbox`]: the namespaces that a run happens in. Enter it first.
 //! - [`Cluster`]: the nodes of a run and the network between them.
-//! - [`fault`]: the faults, one file each, and the registry [`fault::ALL`].
+//! - [`fault`]: the faults, each in a file that also states its roles in hunts, and the registry [`fault::ALL`].
 //! - [`schedule`]: runs a schedule of faults, and heals all of them whatever happens.
 //! - [`disk`]: the file system under the nodes' data, for disk faults.
 //! - [`hosts`], [`containers`], [`image`]: nodes on other machines, in running containers, and from an image.

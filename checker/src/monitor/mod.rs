@@ -2,8 +2,9 @@
 //!
 //! In general, finding an order of the operations takes a search. But often the results give the order away: if each value is written
 //! only once, a read names the write that it saw. A monitor uses such a precondition. Where that does not hold it says so, and the
-//! search decides. A pass comes with a linearization, a failure with a few operations that have none. A monitor may guess in order to
-//! find a linearization, but a failure never rests on a guess. So where it answers, it agrees with the search, and tests compare them.
+//! engine goes on to its other algorithms. A pass comes with a linearization, a failure with a few operations that have none. A
+//! monitor may guess in order to find a linearization, but a failure never rests on a guess. So where it answers, it agrees with
+//! the search, and tests compare them.
 //!
 //! | idea | monitors |
 //! |---|---|

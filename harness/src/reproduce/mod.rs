@@ -1,4 +1,4 @@
-//! Takes a run that has failed to the person who can mend the bug.
+//! Takes a run that has failed to the person who can mend the bug. As everywhere, what the commands print is in `cli`.
 //!
 //! - [`replay`] runs its plan again. In virtual time, [`exact_replay`] shows that two runs were the same, or where they part.
 //! - [`shrink`] finds the smallest plan, or the smallest history, that still fails.

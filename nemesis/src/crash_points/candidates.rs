@@ -14,10 +14,11 @@
 //! 3. A random third of the expected points with the best rank is *awaited*. These have no delay, except that a common one waits for
 //!    a short quiet time under load. If visits may be repeated, then one time in four under load the best common
 //!    points are awaited instead.
-//! 4. A call that comes unexpectedly may be our only chance to visit its point. So one time in three, unknown points have no delay,
-//!    and otherwise they don't count. The same holds for a rare point that is not expected, if its visit would tell much.
-//! 5. Under load all other points *yield*: they count only after the quiet time and 3 s, or 6 s if they are common. Other work is
-//!    over too soon for a fallback, so there they don't count at all.
+//! 4. A call that comes unexpectedly may be our only chance to visit its point. So unknown points count one time in three, and
+//!    always if nothing is awaited. They have no delay, except for a [first look](FIRST_LOOK). A rare point that is known but not
+//!    expected also counts one time in three, if its visit would tell much.
+//! 5. Under load the other points that may still be visited *yield*: they count only after the quiet time and 3 s, or 6 s if they
+//!    are common. Other work is over too soon for a fallback, so there they don't count at all.
 //!
 //! No delay is longer than three quarters of the time after which the fault gives up.
 //!
@@ -61,8 +62,8 @@ const AWAITED_MS_MAX: u64 = 4_000;
 /// One in so many of the best crash points is awaited. If all were, the earliest would always win, and `unlinks-first` and
 /// `trusts-torn-merge` are late in their work. If a single one were, it might be one that comes only after a certain history.
 const AWAITED_ONE_IN: usize = 3;
-/// A crash point that is unknown or not expected has no delay one time in so many. If that were always so, each crash would come at
-/// the first new call, and would hide the calls that follow it.
+/// While others are awaited, a crash point that is unknown or not expected counts one time in so many. If that were always so, each
+/// crash would come at the first new call, and would hide the calls that follow it.
 const SURPRISE_ONE_IN: u32 = 3;
 /// A crash point is common if, under load, it is seen more than a tenth as often as the most common one. This tells the ordinary
 /// crash, which `unlinks-log` needs, from one in rare work.
@@ -101,7 +102,7 @@ pub(crate) struct Wait<'a> {
     pub(crate) unsynced: Unsynced,
     /// What the node will be doing: `LOAD`, `RESTART`, or the name of the fault that sets it to work.
     pub(crate) activity: &'a str,
-    /// Whether it may strike at a side that has had its visit.
+    /// Whether it may strike at a side whose [`Rank`] has repeats.
     pub(crate) may_repeat: bool,
     /// Whether the node restarts from a crash in rare work. That often leaves little to lose, as the log has just been emptied.
     pub(crate) follows_rare_crash: bool,

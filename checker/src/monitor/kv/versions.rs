@@ -181,7 +181,7 @@ impl<'a> Versions<'a> {
             (writes.first(), writes.get(1))
         };
         // The guess is the latest write that was over when the read began, because a write that overlaps the read
-        // usually takes effect too late for it. If no write was over, the guess is the first source.
+        // usually takes effect too late for it. If none of the candidates was over, the guess is the first source.
         let in_time = &writes[..self.count_in_time(writes, read)];
         let mut candidates = in_time.iter().rev().take(CANDIDATES_MAX);
         let latest = candidates.find(|&&write| self.ended(write) < self.began(read));
