@@ -84,7 +84,8 @@ impl Judgement {
         matches!(self.outcome, KeyOutcome::Violated(_))
     }
 
-    /// Takes the outcome of a second attempt, and adds up what both have verified and spent.
+    /// Takes the outcome of a second attempt. It keeps the longer of the two verified prefixes, and adds up the configurations that
+    /// both have visited.
     pub(crate) fn and_then(&mut self, second: Judgement) {
         *self = Judgement {
             verified_events: self.verified_events.max(second.verified_events),

@@ -126,7 +126,6 @@ fn next_visit(point: &CrashPoint, counts: &Counts, wait: Wait<'_>, is_common: bo
     // In one thread, a crash before a call leaves the same files as one after the call before it. So kills visit the side after each
     // change first, and power cuts the side before it; together they soon cover both. For these two, neither side of an fsync tells
     // much. Strict power cuts first visit the side before each fsync, where most is unsynced.
-    // Without this order, `unlinks-first` takes twice as long to find.
     let telling_side = match (wait.unsynced, point.call == FileCall::Fsync) {
         (Unsynced::Kept, false) => Some(true),
         (Unsynced::Lost, false) | (Unsynced::PartlyLost, true) => Some(false),
