@@ -5,7 +5,7 @@
 //! 4 :ok :read 3
 //! 1 :info :cas :timed-out
 //! ```
-//! Jepsen's log has them after the logger's prefix ([`jepsen_log_prefix`](super::jepsen_log_prefix)), as does the test data of
+//! Jepsen's log has them after the logger's prefix ([`jepsen_log_prefix`]), as does the test data of
 //! <https://github.com/anishathalye/porcupine>; `history.txt` has no prefix. Lines of other loggers and of the nemesis
 //! are ignored. If the value of a `:fail` or `:info` is a keyword such as `:timed-out`, it is the error, and the value
 //! is that of the invocation.
