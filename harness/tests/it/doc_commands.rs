@@ -12,7 +12,7 @@ const NOT_RUN: &[(&str, &str)] = &[
     ("cargo test --workspace", "it runs this test"),
     ("cargo install", "`ci/install-test` installs"),
     (".ci/run", "it runs this test"),
-    ("ci/", "it builds the workspace and runs its tests"),
+    ("ci/quick", "it builds the workspace and runs its tests"),
     ("docker ", "it builds and runs an image on the machine"),
     (
         "--example ",
