@@ -16,20 +16,29 @@
 //!
 //! Other systems than Linux get only the ties of `child`. Registers, the vDSO and traced children need x86-64.
 
+#[doc(hidden)]
 pub mod child;
 #[cfg(target_os = "linux")]
+#[doc(hidden)]
 pub mod clock;
 #[cfg(target_os = "linux")]
+#[doc(hidden)]
 pub mod descriptors;
 #[cfg(target_os = "linux")]
+#[doc(hidden)]
 pub mod fd_limit;
 #[cfg(target_os = "linux")]
+#[doc(hidden)]
 pub mod procfs;
 #[cfg(target_os = "linux")]
+#[doc(hidden)]
 pub mod ptrace;
 #[cfg(target_os = "linux")]
+#[doc(hidden)]
 pub mod seccomp;
 #[cfg(target_os = "linux")]
+#[doc(hidden)]
 pub mod sockets;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[doc(hidden)]
 pub mod vdso;

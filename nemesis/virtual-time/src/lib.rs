@@ -66,10 +66,13 @@ mod traced;
 mod traced;
 mod watchdog;
 
+#[doc(hidden)]
 pub use self::launch::Launch;
+#[doc(hidden)]
 pub use self::supervisor::{Supervisor, since};
 
 /// Nanoseconds of virtual time since the cluster was made.
+#[doc(hidden)]
 pub type Time = i64;
 
 const MICROSECOND: Time = 1_000;
@@ -78,6 +81,7 @@ const SECOND: Time = 1_000_000_000;
 
 /// Why virtual time can't go on. It says nothing about the correctness of the node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[doc(hidden)]
 pub enum Stuck {
     /// A thread waits in a way that we don't handle. This has the name or the number of the system call.
     #[error(
