@@ -68,6 +68,7 @@
 //! | tell late from lost | the models `eventual-set`, `eventual-counter`, ...; [`eventual`] has their figures |
 //! | check logs in Kafka's style | the model `kafka-log`; [`kafka_log`] has the figures |
 //! | check revisions and watches, as in etcd | the models `revisions` and `watch`; [`revisions`] describes each watch |
+//! | check all calls of a storage engine | the models `ordered-map` and `prefix-ordered-map` |
 //! | re-check the proof of a pass | [`verify`], which shares no code with the search |
 //! | find mistakes in the test itself | [`lint()`] |
 //! | measure how far a history is from linearizable | [`severity`] |
@@ -86,7 +87,7 @@
 //! |---|---|
 //! | `verdict`, `findings`, `specification`, `models`, `input_error`, `interruption`, `prose` | results, the trait of a model, and the built-in models; they know no algorithm |
 //! | `subhistory`, `per_key_specification`, `unreadable_results`, `brute_force`, `witness`, `history_checker`, `collector` | the operations of a key, proofs of a pass, the trait of a whole-history check, and the collector of its anomalies |
-//! | `search`, `monitor`, `contradiction`, `isolation`, `invariants`, `eventual`, `kafka_log`, `revisions` | the algorithms |
+//! | `search`, `monitor`, `contradiction`, `isolation`, `invariants`, `eventual`, `kafka_log`, `revisions`, `ordered_map` | the algorithms |
 //! | `engine` | runs the cheapest algorithm for each key, in parallel |
 //! | `minimise`, `severity`, `explain`, `lints` | what is said about a violation, and about the test |
 //! | `sequential` | sequential consistency of all keys together |
@@ -122,6 +123,7 @@ mod minimise;
 mod models;
 mod monitor;
 pub mod online;
+mod ordered_map;
 mod per_key_specification;
 mod prose;
 mod registry;

@@ -50,6 +50,17 @@ impl Failpoint {
         settings.text(Failpoint::SETTING)?.parse().ok()
     }
 
+    /// `at any crash point`.
+    #[doc(hidden)]
+    pub fn any_crash_point() -> Failpoint {
+        Failpoint {
+            place: Place::AnyCrashPoint,
+            cause: None,
+            within: WITHIN,
+            then: Vec::new(),
+        }
+    }
+
     /// The name of the fault that is injected first, to make the node write.
     pub fn cause(&self) -> Option<&str> {
         self.cause.as_deref()
@@ -65,6 +76,12 @@ impl Failpoint {
     #[doc(hidden)]
     pub fn within(self, within: Duration) -> Failpoint {
         Failpoint { within, ..self }
+    }
+
+    /// The same with the usual time to wait.
+    #[doc(hidden)]
+    pub fn within_usual_time(self) -> Failpoint {
+        self.within(WITHIN)
     }
 
     /// One for each of its crashes, in order.

@@ -32,6 +32,7 @@ mod tcp;
 mod tls;
 mod zookeeper;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -111,6 +112,22 @@ pub fn check_has_nodes(named: &str) -> Result<(), String> {
 #[doc(hidden)]
 pub fn version_command(definition: &Path) -> Option<(Vec<String>, ProcessEnv)> {
     defined(definition).ok()?.version_command()
+}
+
+/// The same target with these values for variables of its definition.
+///
+/// # Errors
+/// When it is no definition, or is not valid with them.
+#[doc(hidden)]
+pub fn with_variables(
+    target: &dyn Target,
+    values: BTreeMap<String, String>,
+) -> Result<&'static dyn Target, String> {
+    let copy = target
+        .facts()
+        .definition
+        .ok_or("only a definition has variables")?;
+    Ok(definition::with_variables(target.name(), copy, values)?)
 }
 
 /// Whether a target is a definition that says how many nodes it has.

@@ -15,6 +15,8 @@ mod long_fork;
 mod monotonic;
 mod multi_register;
 mod mvcc;
+#[doc(hidden)]
+pub mod ordered_map;
 mod queue;
 mod register;
 mod rotating_register_groups;
@@ -23,6 +25,7 @@ mod settings;
 mod transactions;
 mod txn_append;
 mod txn_register;
+mod txn_roles;
 mod unique_ids;
 mod write_skew;
 
@@ -113,7 +116,30 @@ pub const ALL: &[&dyn Workload] = &[
     &mvcc::KUBERNETES,
     &mvcc::REVISIONS,
     &mvcc::PLAIN_REVISIONS,
+    &txn_roles::TXN_ROLES,
+    &ordered_map::ORDERED_MAP,
+    &ordered_map::SHORT_LIVES,
 ];
+
+/// The name of a workload that makes the same calls as this one, or more, and demands as much. A hunt that can run that needs
+/// no episodes with this one.
+#[doc(hidden)]
+pub fn covered_by(workload: &dyn Workload) -> Option<&'static str> {
+    let pairs = [
+        (&register::PLAIN, &register::REGISTER),
+        (&register::LIN_KV, &register::REGISTER),
+        (&txn_register::TXN_RW_REGISTER, &txn_register::TXN_REGISTER),
+        (&broadcast_and_crdts::G_SET, &set::SET),
+        (&broadcast_and_crdts::G_COUNTER, &counter::COUNTER),
+        (&broadcast_and_crdts::PN_COUNTER, &counter::COUNTER),
+        (&mvcc::PLAIN_WATCH, &mvcc::WATCH),
+        (&mvcc::PLAIN_REVISIONS, &mvcc::REVISIONS),
+    ];
+    let pair = pairs
+        .into_iter()
+        .find(|(lesser, _)| lesser.name() == workload.name());
+    pair.map(|(_, greater)| greater.name())
+}
 
 /// What runs for this workload if eventual consistency is checked: itself, unless its operations would then prove too little.
 pub fn for_eventual_consistency(workload: &'static dyn Workload) -> &'static dyn Workload {
@@ -141,6 +167,45 @@ pub const OK_MIN: u64 = 20;
 /// A message for each function with too few ok operations. A run that did too little must not pass.
 pub fn shortfalls(workload: &dyn Workload, history: &History) -> Vec<String> {
     too_few(workload.functions(), history, OK_MIN)
+}
+
+/// The same for a workload that makes some calls seldom or never. Most are only missed if they fail again and again.
+#[doc(hidden)]
+pub fn shortfalls_on_map(history: &History, least: u64) -> Vec<String> {
+    /// A fault may spoil a few calls in a row.
+    const FAILURES_MAX: u64 = 10;
+    let mut counts: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
+    // A call that must change nothing may have nothing to do, and say so with an error.
+    for row in history
+        .rows()
+        .filter(|it| it.f() != partita_history::ordered_map::MAINTAIN)
+    {
+        let (all, ok) = counts.entry(row.f()).or_default();
+        (*all, *ok) = (*all + 1, *ok + u64::from(row.outcome() == Outcome::Ok));
+    }
+    let sum = |functions: &[&str]| {
+        functions
+            .iter()
+            .filter_map(|f| counts.get(f))
+            .map(|(_, ok)| ok)
+            .sum::<u64>()
+    };
+    let kinds = [
+        ("writes", sum(&["put", "batch", "multi-batch", "load"]), least),
+        (
+            "reads",
+            sum(&["get", "scan", "range", "reverse-range", "spaces"]),
+            least.min(1),
+        ),
+    ];
+    let kinds = kinds.into_iter().filter(|(_, ok, least)| ok < least);
+    let few =
+        kinds.map(|(kind, ok, least)| format!("only {ok} {kind} ended ok (the least for a pass is {least})"));
+    let failing = counts
+        .iter()
+        .filter(|(_, (all, ok))| *ok == 0 && *all > FAILURES_MAX);
+    few.chain(failing.map(|(f, (all, _))| format!("none of {all} `{f}` operations ended ok")))
+        .collect()
 }
 
 /// A message for each function that is `wanted` or was called, and has fewer ok operations than `least`.
@@ -253,8 +318,9 @@ mod tests {
 
     #[test]
     fn workloads_call_their_functions_and_no_others_and_look_at_all_objects_in_the_end() {
-        // Those for `mvcc` need a clock and real results, and are tested with them in their own folder.
-        for workload in ALL.iter().filter(|it| it.object() != object::MVCC.name) {
+        // Those for `mvcc` need a clock and real results, and those for maps call what is offered. They have tests of their own.
+        let others = [object::MVCC.name, object::ORDERED_MAP.name];
+        for workload in ALL.iter().filter(|it| !others.contains(&it.object())) {
             let name = workload.name();
             let mut generator = workload.generator();
             let asked = run(&mut *generator, 5_000);

@@ -23,6 +23,12 @@ pub struct Parameters {
     pub key_count: Option<u32>,
     /// After how many writes a key is replaced by a new one. The values of each key then count from 1.
     pub max_writes_per_key: Option<u32>,
+    /// The functions that the target offers, for a workload that calls as many as it can; `None` for all.
+    #[doc(hidden)]
+    pub offered: Option<&'static [&'static str]>,
+    /// Whether there is one node, and the generator is told of its restarts.
+    #[doc(hidden)]
+    pub sees_restarts: bool,
 }
 
 /// The name of [`Parameters::key_count`].

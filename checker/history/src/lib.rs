@@ -23,6 +23,8 @@ pub mod format;
 pub mod fuzzing;
 pub mod history;
 pub mod object;
+#[doc(hidden)]
+pub mod ordered_map;
 mod units_and_escaping;
 pub mod value;
 

@@ -37,7 +37,8 @@ pub enum Contents {
 /// operation must fail.
 pub type Step = (&'static str, &'static str, Option<&'static str>);
 
-/// What a function takes, changes and returns. It is the same in every type that has a function of that name.
+/// What a function takes, changes and returns. It is the same in every type that has a function of that name, except for the
+/// [`ORDERED_MAP`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Signature {
@@ -55,6 +56,10 @@ pub struct Signature {
 
 /// A function of no object: a new client takes the place of the one that is asked. It ends `info`, and reaches no target.
 pub const CRASH: &str = "crash";
+
+/// In place of a type of object: the calls that must change nothing. The target names them.
+#[doc(hidden)]
+pub const MAINTENANCE: &str = "maintenance";
 
 const UPDATE: Signature = Signature {
     is_read_only: false,
@@ -94,9 +99,22 @@ pub fn find(name: &str) -> Option<&'static ObjectType> {
 
 /// The signature of the function with this name. An unknown function counts as an update without a result.
 pub fn signature(f: &str) -> Signature {
-    let mut all = ALL
-        .iter()
-        .flat_map(|object| object.functions.iter().zip(object.signatures));
+    // Users' own types may have a `get` or a `scan` that changes the object, so the ordered map does not speak for those names.
+    signature_among(ALL.iter().filter(|object| object.name != ORDERED_MAP.name), f)
+}
+
+/// The signature of the function with this name in this type of object.
+#[doc(hidden)]
+pub fn signature_in(object: &str, f: &str) -> Signature {
+    match object == ORDERED_MAP.name {
+        true => signature_among([&ORDERED_MAP], f),
+        false => signature(f),
+    }
+}
+
+fn signature_among<'a>(objects: impl IntoIterator<Item = &'a ObjectType>, f: &str) -> Signature {
+    let objects = objects.into_iter();
+    let mut all = objects.flat_map(|object| object.functions.iter().zip(object.signatures));
     all.find(|(name, _)| **name == f)
         .map_or(UPDATE, |(_, signature)| *signature)
 }
@@ -203,6 +221,27 @@ object_types! {
         ("watch", r#"{"watch":1,"key":"a"}"#, ANY), ("put", r#"{"key":"a","value":1}"#, ANY),
         ("range", r#"{"key":"a"}"#, ANY), ("delete", r#"{"key":"a"}"#, ANY), ("poll", "null", ANY)
     }
+    /// A whole store with sorted keys. A store offers any part of it. The example is that of a store with spaces.
+    ORDERED_MAP = "ordered-map" of Item {
+        "put": UPDATE, "get": QUERY, "delete": UPDATE, "batch": UPDATE, "load": UPDATE,
+        "scan": QUERY, "range": QUERY, "reverse-range": QUERY, "delete-range": UPDATE, "clear": UPDATE,
+        "snapshot": PREPARE, "snapshot-get": QUERY, "snapshot-scan": QUERY, "release": PREPARE,
+        "create-space": PREPARE, "drop-space": UPDATE, "spaces": QUERY, "multi-batch": UPDATE, "sync": UPDATE;
+        ("create-space", r#"{"space":"s1"}"#, ANY), ("spaces", "null", ANY),
+        ("get", r#"{"space":"s1","key":"a"}"#, Some("null")),
+        ("put", r#"{"space":"s1","key":"a","value":1}"#, ANY), ("put", r#"{"space":"s1","key":"b","value":2}"#, ANY),
+        ("put", r#"{"space":"s1","key":"c","value":3}"#, ANY), ("get", r#"{"space":"s1","key":"a"}"#, Some("1")),
+        ("scan", r#"{"space":"s1"}"#, ANY),
+        ("range", r#"{"space":"s1","from":"a","to":"c"}"#, Some(r#"[["a",1],["b",2]]"#)),
+        ("reverse-range", r#"{"space":"s1","from":"a","to":"c"}"#, Some(r#"[["b",2],["a",1]]"#)),
+        ("snapshot", r#"{"snapshot":1}"#, ANY), ("delete", r#"{"space":"s1","key":"a"}"#, ANY),
+        ("snapshot-get", r#"{"space":"s1","snapshot":1,"key":"a"}"#, Some("1")),
+        ("snapshot-scan", r#"{"space":"s1","snapshot":1}"#, ANY), ("release", r#"{"snapshot":1}"#, ANY),
+        ("batch", r#"{"space":"s1","value":[["a",4],["b",5]]}"#, ANY), ("multi-batch", r#"{"value":[["s1","a",6]]}"#, ANY),
+        ("load", r#"{"space":"s1","value":[["a",7],["d",8]]}"#, ANY), ("sync", "null", ANY),
+        ("delete-range", r#"{"space":"s1","from":"a","to":"c"}"#, ANY), ("clear", r#"{"space":"s1"}"#, ANY),
+        ("drop-space", r#"{"space":"s1"}"#, ANY)
+    }
 }
 
 #[cfg(test)]
@@ -215,7 +254,7 @@ mod tests {
         for object in ALL {
             assert_eq!(ALL.iter().filter(|other| other.name == object.name).count(), 1);
             for (f, declared) in object.functions.iter().zip(object.signatures) {
-                assert_eq!(signature(f), *declared, "{} {f}", object.name);
+                assert_eq!(signature_in(object.name, f), *declared, "{} {f}", object.name);
             }
             for (f, argument, _) in object.example {
                 assert!(object.functions.contains(f), "{} {f}", object.name);

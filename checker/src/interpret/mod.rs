@@ -27,7 +27,7 @@ use partita_history::{EventType, History, Operation, Outcome, PairingError, Row,
 use crate::registry::DEFAULT;
 use crate::revisions::{REVISIONS, WATCH};
 use crate::specification::{Function, Model, Options};
-use crate::{kafka_log, revisions};
+use crate::{kafka_log, ordered_map, revisions};
 
 pub use self::model_choice::fitting;
 pub use self::model_mismatch::ModelMismatch;
@@ -152,6 +152,10 @@ fn normalise(
             .into_iter()
             .find(|&it| it == bare)
     })?;
+    // Its histories have one form, and its check refuses any other.
+    if let Some(found) = model.filter(|model| ordered_map::is_model(model)) {
+        return Ok(interpreted(history, found, notes));
+    }
     // Logs have one shape in all tools, and offsets must not be mistaken for keys or values.
     if model.map_or_else(
         || kafka_log::fits(&history),

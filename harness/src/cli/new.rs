@@ -27,8 +27,8 @@ pub(super) struct Arguments {
     /// Write a node for this workload of Maelstrom instead, in Python or Go
     #[arg(short, long, value_parser = workloads())]
     workload: Option<&'static MaelstromWorkload>,
-    /// Copy the definition of this target instead, to change it; `embedded` is a sample that puts an embedded store behind HTTP
-    #[arg(long, value_name = "TARGET", value_parser = originals(), conflicts_with_all = ["language", "workload"])]
+    /// Copy the definition of this target instead, to change it; `embedded` is a sample that puts an embedded store behind HTTP, in Python, Go or Rust
+    #[arg(long, value_name = "TARGET", value_parser = originals(), conflicts_with = "workload")]
     from: Option<Original>,
     /// Write a script instead, in Python or Go: a model, a check or a workload of your own
     #[arg(long, value_name = "PART", value_enum, conflicts_with_all = ["from", "workload"])]
@@ -117,7 +117,13 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         return script(&arguments.folder, arguments.language, part).map(|()| Verdict::Valid);
     }
     match (arguments.from, arguments.workload) {
-        (Some(Original::Embedded), _) => embedded(&arguments.folder)?,
+        (Some(Original::Embedded), _) => embedded(&arguments.folder, arguments.language)?,
+        (Some(Original::Shipped(shipped)), _) if !matches!(arguments.language, Language::Python) => {
+            return Err(usage!(
+                "`{}` is copied as it is: leave out --language",
+                shipped.name()
+            ));
+        }
         (Some(Original::Shipped(shipped)), _) => copy(&arguments.folder, shipped)?,
         (None, Some(workload)) => node(&arguments.folder, arguments.language, workload)?,
         (None, None) => system(&arguments.folder, arguments.language)?,
@@ -151,23 +157,49 @@ fn copy(folder: &Path, shipped: &Shipped) -> Result<(), Failure> {
     Ok(())
 }
 
-fn embedded(folder: &Path) -> Result<(), Failure> {
-    let files = [
-        template!("embedded", "definition.toml"),
-        template!("embedded", "server.py"),
-    ];
-    let definition = write_definition(folder, &files)?;
+fn embedded(folder: &Path, language: Language) -> Result<(), Failure> {
+    let (store, files): (_, &[Template]) = match language {
+        Language::Python => (
+            "SQLite",
+            &[
+                template!("embedded/python", "definition.toml"),
+                template!("embedded/python", "server.py"),
+            ],
+        ),
+        Language::Go => (
+            "a small store",
+            &[
+                template!("embedded/go", "definition.toml"),
+                template!("embedded/go", "store.go"),
+                template!("embedded/go", "server.go"),
+            ],
+        ),
+        Language::Rust => (
+            "a small store",
+            &[
+                template!("embedded/rust", "definition.toml"),
+                template!("embedded/rust", "store.rs"),
+                template!("embedded/rust", "server.rs"),
+            ],
+        ),
+        Language::Node | Language::Shell => {
+            return Err(usage!(
+                "`--from embedded` comes in Python, Go and Rust only. A server of your own can be in any language (docs/storage-engines.md)"
+            ));
+        }
+    };
+    let definition = write_definition(folder, files)?;
     let hunt = |target: &str| {
-        let words = ["hunt", target, "--nemesis", "failpoints", "--time-budget", "1m"];
+        let words = ["hunt", target, "--time-budget", "1m"];
         own_executable::command(&words.map(str::to_owned))
     };
     print(&format!(
-        "{} puts SQLite behind HTTP. This crashes it at its calls to the disk, and should find nothing:\n  {}\n\
+        "{definition} puts {store} behind HTTP. This makes all its calls, crashes it, fails its writes, and should find nothing:\n  {}\n\
          Its variant `unsynced` acknowledges commits before they are synced. This finds the loss:\n  {}\n\
-         Then put your own engine where the file says YOUR ENGINE GOES HERE. What comes next: docs/your-own-system.md\n",
-        folder.join(files[1].0).display(),
+         Then put your own engine where {} says YOUR ENGINE GOES HERE. What comes next: docs/storage-engines.md\n",
         hunt(&definition),
         hunt(&format!("{definition}:unsynced")),
+        folder.join(files[1].0).display(),
     ));
     Ok(())
 }

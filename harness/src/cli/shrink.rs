@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use partita_checker::transactions::Level;
 use partita_checker::{Anomaly, Model, Verdict};
-use partita_history::jsonl;
+use partita_history::{jsonl, printable};
 use partita_simulator::{Scenario, Violation};
 
 pub(super) use self::status_line::StatusLine;
@@ -17,7 +17,8 @@ use super::{Failure, print, print_json, say, terminal, units};
 use crate::check::input::InputOptions;
 use crate::os::files;
 use crate::os::own_executable::quoted;
-use crate::plan::Plan;
+use crate::plan::variables::split;
+use crate::plan::{Plan, Step};
 use crate::reproduce::replay::Original;
 use crate::reproduce::shrink::{self, Options, Shrinking, Shrunk, Tally, Totals, history};
 use crate::run::progress::{self, OnInterrupt};
@@ -312,6 +313,14 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
             confidence(hits, runs)
         ),
     };
+    let reproduce = format!(
+        "reproduce: {program} run --plan {}\n  {again}\n",
+        quoted(&file.display().to_string())
+    );
+    let reproduce = variables(shrunk) + &reproduce;
+    if let Some((steps, all)) = shrunk.plan.steps.as_ref().zip(before.steps.as_ref()) {
+        return life(shrunk, steps, all) + "  " + &reproduce;
+    }
     let load = match &shrunk.plan.requests {
         Some(requests) => units::counted(requests.len() as u64, "request"),
         None => format!("{} of {} operations per second", shrunk.plan.rate, before.rate),
@@ -333,8 +342,7 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
         ""
     };
     format!(
-        "{not}smaller: {} of {} faults ({faults}), {} of {} nodes, {} of {} clients, {load}, {} of {} s\n  \
-         reproduce: {program} run --plan {}\n  {again}\n",
+        "{not}smaller: {} of {} faults ({faults}), {} of {} nodes, {} of {} clients, {load}, {} of {} s\n  {reproduce}",
         shrunk.plan.faults.len(),
         before.faults.len(),
         shrunk.plan.nodes.len(),
@@ -343,8 +351,46 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
         before.concurrency,
         shrunk.plan.time_limit_ms as f64 / 1000.0,
         before.time_limit_ms as f64 / 1000.0,
-        quoted(&file.display().to_string()),
     )
+}
+
+/// The steps of the smallest life, and what goes wrong in it.
+fn life(shrunk: &Shrunk, steps: &[Step], before: &[Step]) -> String {
+    /// A longer life is better read in the plan.
+    const LISTED_MAX: usize = 30;
+    let not = if steps == before { "not " } else { "" };
+    let values = shrunk
+        .plan
+        .value_size
+        .map(|size| format!(", with values padded to {size}"));
+    let mut text = format!(
+        "{not}smaller: {} of {} steps on an empty store{}:\n",
+        steps.len(),
+        before.len(),
+        values.unwrap_or_default()
+    );
+    for step in steps.iter().take(LISTED_MAX) {
+        text += &format!("    {}\n", printable(&step.to_string()));
+    }
+    if steps.len() > LISTED_MAX {
+        text += &format!("    and {} more\n", steps.len() - LISTED_MAX);
+    }
+    text + &format!("  then: {}\n", printable(&shrunk.story))
+}
+
+/// Lines that name the values of variables that are not their first, each followed by the indentation of the next.
+fn variables(shrunk: &Shrunk) -> String {
+    let given = shrunk.plan.variables.iter().map(|it| printable(it));
+    let (needed, others): (Vec<_>, Vec<_>) =
+        given.partition(|it| shrunk.needed.iter().any(|name| name == split(it).0));
+    let lines = [
+        ("variables that matter", needed),
+        ("variables that may matter", others),
+    ];
+    let lines = lines.iter().filter(|(_, values)| !values.is_empty());
+    lines
+        .map(|(what, values)| format!("{what}: {}\n  ", values.join(", ")))
+        .collect()
 }
 
 #[cfg(test)]
@@ -363,6 +409,8 @@ mod tests {
         (small.concurrency, small.rate, small.time_limit_ms) = (3, 62.5, 4_500);
         let shrunk = Shrunk {
             plan: small,
+            needed: Vec::new(),
+            story: String::new(),
             hits: 7,
             runs: 10,
         };
@@ -378,6 +426,8 @@ mod tests {
         let before = plan("partition");
         let same = Shrunk {
             plan: before.clone(),
+            needed: Vec::new(),
+            story: String::new(),
             hits: 0,
             runs: 0,
         };

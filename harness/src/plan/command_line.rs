@@ -47,6 +47,9 @@ impl Plan {
                 .model
                 .take_if(|name| target.facts().run_defaults.model == Some(name));
         }
+        if target.facts().run_defaults.keeps_only_a_prefix {
+            request.model.take_if(|name| name == super::lives::PREFIX_MODEL);
+        }
         let level = super::target_defaults::consistency(target, self.workload.object());
         omit(&mut request.consistency, level.and_then(|name| name.parse().ok()));
         request
@@ -102,6 +105,7 @@ impl RunRequest {
         (counts.iter()).all(|(count, range)| count.is_none_or(|count| range.contains(&count.into())))
             && self.snapshot_entries != Some(0)
             && self.requests.is_none()
+            && self.steps.is_none()
             && self
                 .topology
                 .as_deref()
@@ -135,6 +139,7 @@ impl RunRequest {
             key_count,
             max_writes_per_key,
             value_size,
+            variables,
             topology,
             min_ok,
             consistency,
@@ -165,6 +170,7 @@ impl RunRequest {
             on_violation,
             seed,
             requests: _,
+            steps: _,
             left_out: _,
             schedule: _,
             faults: _,
@@ -195,6 +201,9 @@ impl RunRequest {
         words.value("key-count", *key_count);
         words.value("max-writes-per-key", *max_writes_per_key);
         words.value("value-size", *value_size);
+        for variable in variables {
+            words.value("variable", Some(variable));
+        }
         words.value("topology", topology.as_ref());
         words.value("min-ok", *min_ok);
         words.value("consistency", consistency.map(Consistency::name));

@@ -72,6 +72,10 @@ impl RunRequest {
 
     /// Asks for the faults that are planned, and for no others, so that no other counts as not exercised.
     pub(crate) fn name_faults(&mut self) {
+        // Its steps say which faults it has.
+        if self.steps.is_some() {
+            return;
+        }
         let faults = self.faults.iter();
         let names: BTreeSet<String> = faults
             .map(|fault| format!("{}:{}", fault.fault, fault.shape))

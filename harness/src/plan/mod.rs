@@ -12,6 +12,7 @@
 //! - [`nemesis_syntax`]: how faults are named. [`faults_by_role`]: faults that are aimed at a role.
 //! - [`flip_flop`]: the tracks and shapes of `--nemesis-flip-flop`.
 //! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the calls to a disk at which faults strike.
+//! - [`variables`]: the values of a definition's variables. [`lives`]: a run whose faults are steps.
 //! - [`file`](mod@file): plans that are read from files. [`until`]: where a replay stops.
 
 mod attach;
@@ -24,6 +25,7 @@ mod faults_by_role;
 mod file;
 mod flip_flop;
 mod hosts;
+mod lives;
 mod nemesis;
 mod nemesis_syntax;
 mod nodes;
@@ -39,6 +41,7 @@ mod target_defaults;
 mod until;
 mod validate_thresholds;
 mod value_size;
+pub(crate) mod variables;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -58,6 +61,7 @@ use partita_workloads::Workload;
 use serde::{Serialize, Serializer};
 
 pub(crate) use self::attach_syntax::AttachedNode;
+pub(crate) use self::lives::{FaultStep, Step};
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 pub(crate) use self::nemesis::UNPROMISED;
 use self::nemesis::{Constraints, Obstacle};
@@ -104,6 +108,8 @@ pub(crate) struct Plan {
     pub(crate) operation_timeout_ms: u64,
     pub(crate) seed: u64,
     pub(crate) target: &'static dyn Target,
+    /// The same with the variables of a node's second start, its third, and so on. After the last comes the first again.
+    pub(crate) later_targets: Vec<&'static dyn Target>,
     pub(crate) workload: &'static dyn Workload,
     /// The checks of the history at the level asked for: the workload's model, and then its extra checks.
     pub(crate) models: Vec<&'static Model>,
@@ -233,7 +239,11 @@ impl Plan {
                 self.time_limit_ms,
             )?
         };
-        self.options.faults = drawn.faults;
+        self.options.faults = if self.has_lives() {
+            Vec::new()
+        } else {
+            drawn.faults
+        };
         self.options.left_out = drawn.left_out;
         // In virtual time the plan must repeat the run, so its times are not changed afterwards.
         self.is_paced = !self.virtual_time
@@ -307,6 +317,12 @@ impl Plan {
     /// A message for each function with too few ok operations.
     pub(crate) fn shortfalls(&self, history: &History) -> Vec<String> {
         match self.min_ok {
+            least if partita_workloads::ordered_map::is_on_map(self.workload) => {
+                partita_workloads::shortfalls_on_map(
+                    history,
+                    least.map_or(partita_workloads::OK_MIN, u64::from),
+                )
+            }
             None => partita_workloads::shortfalls(self.workload, history),
             Some(least) => partita_workloads::too_few(&[], history, least.into()),
         }
@@ -391,7 +407,7 @@ impl Plan {
             .filter(|&asked| self.faults_of(asked).next().is_none())
             .map(|(name, shape)| shape.map_or(format!("`{name}`"), |shape| format!("`{name}:{shape}`")))
             .collect();
-        let last = names.pop().filter(|_| self.is_as_drawn())?;
+        let last = names.pop().filter(|_| !self.has_lives() && self.is_as_drawn())?;
         let and = if names.is_empty() { "" } else { " and " };
         Some(format!(
             "the time limit of {} s left no time for {}{and}{last}",
@@ -402,12 +418,30 @@ impl Plan {
 
     /// The names of the planned faults for which nodes must keep their data on disks that can be made to fail.
     pub(crate) fn disk_faults(&self) -> BTreeSet<&'static str> {
+        let in_lives = self.life_faults().into_iter();
+        let in_lives = in_lives.filter(|fault| fault.facts().needs_disks || self.has_failpoints_in_lives());
         self.planned()
             .filter(|(fault, planned)| {
                 fault.facts().needs_disks || Failpoint::of(&planned.settings).is_some()
             })
-            .map(|(fault, _)| fault.name())
+            .map(|(fault, _)| fault)
+            .chain(in_lives)
+            .map(|fault| fault.name())
             .collect()
+    }
+
+    /// Whether those disks must promise only what POSIX does.
+    pub(crate) fn has_strict_disks(&self) -> bool {
+        let mut faults = self.planned().map(|(fault, _)| fault).chain(self.life_faults());
+        faults.any(|fault| fault.facts().needs_strict_disks)
+    }
+
+    /// All that the generator of its operations is told.
+    pub(crate) fn parameters(&self) -> partita_workloads::Parameters {
+        let mut parameters = self.settings();
+        parameters.offered = Some(self.target.functions(self.workload.object()));
+        parameters.sees_restarts = self.records_restarts();
+        parameters
     }
 
     /// Is a fault planned that changes the clocks of nodes?

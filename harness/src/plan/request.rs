@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::option_values::{
     self, KEY_COUNTS, RANDOM, READ_PERCENTS, TXN_LENGTHS, USUAL, WRITES_PER_KEY, or_unset, program,
 };
-use super::{AttachedNode, ScheduleTable, ValueSize, nemesis_syntax};
+use super::{AttachedNode, ScheduleTable, Step, ValueSize, nemesis_syntax};
 use crate::registry::consistency::Consistency;
 use crate::text::units;
 
@@ -128,6 +128,11 @@ pub(crate) struct RunRequest {
     #[arg(long, value_name = "SIZE")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) value_size: Option<ValueSize>,
+    /// A value for a variable of the definition [default: its first]. For one that changes, repeat it: the starts of a node take
+    /// the values in turn
+    #[arg(long = "variable", value_name = "NAME=VALUE")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) variables: Vec<String>,
     /// For broadcast: the topology that nodes are given [default: grid]
     #[arg(long, value_parser = partita_targets::TOPOLOGIES)]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -242,6 +247,10 @@ pub(crate) struct RunRequest {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) requests: Option<Vec<(u32, u64)>>,
+    /// With lives: the steps of the only one. A run lists those of the life that went wrong.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) steps: Option<Vec<Step>>,
     /// The faults left out of a set that was asked for, and why.
     #[arg(skip)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -280,6 +289,7 @@ impl Default for RunRequest {
             key_count: None,
             max_writes_per_key: None,
             value_size: None,
+            variables: Vec::new(),
             topology: None,
             min_ok: None,
             consistency: None,
@@ -310,6 +320,7 @@ impl Default for RunRequest {
             on_violation: OnViolation::default(),
             seed: None,
             requests: None,
+            steps: None,
             left_out: BTreeMap::new(),
             schedule: Vec::new(),
             faults: Vec::new(),

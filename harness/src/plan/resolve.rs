@@ -5,6 +5,7 @@ use partita_nemesis::sandbox::NetworkChoice;
 use partita_protocols::Defect;
 use partita_targets::{Reads, Target};
 use partita_workloads::Workload;
+use partita_workloads::ordered_map::is_on_map;
 
 use super::option_values::{SEED_MAX, random_seed};
 use super::target_defaults::{self, Defaults, Unset};
@@ -30,6 +31,8 @@ impl Plan {
             options.target = std::path::absolute(&options.target)?.display().to_string();
         }
         let target = target_and_fault_lookup::target(&options.target)?;
+        let mut later_targets = super::variables::targets(target, &options.variables)?;
+        let target = later_targets.remove(0);
         check_own_faults(target)?;
         let placement = match attach::settle(&mut options, target)? {
             Some(attached) => attached,
@@ -89,6 +92,7 @@ impl Plan {
                 .unwrap_or(defaults.operation_timeout_ms),
             seed: options.seed.unwrap_or_else(random_seed),
             target,
+            later_targets,
             workload,
             models,
             isolation,
@@ -117,6 +121,7 @@ impl Plan {
             );
         }
         check_ranges(&plan)?;
+        plan.check_map_workload()?;
         plan.check_value_size()?;
         plan.check_thresholds()?;
         Ok(plan)
@@ -140,6 +145,9 @@ pub(crate) fn fitting_workloads(
     is_attached: bool,
 ) -> anyhow::Result<Vec<&'static dyn Workload>> {
     let fitting = name_lookup::workloads().filter(|workload| missing_function(*workload, target).is_none());
+    // The other models demand that no write is lost.
+    let fitting =
+        fitting.filter(|workload| is_on_map(*workload) || !target.facts().run_defaults.keeps_only_a_prefix);
     let (compacting, others): (Vec<_>, Vec<_>) =
         fitting.partition(|workload| is_attached && workload.functions().contains(&"compact"));
     match (others.is_empty(), compacting.first()) {
@@ -188,7 +196,13 @@ fn workload(
         Some(name) => name,
         None => usual?.to_owned(),
     };
-    name_lookup::workload_or_script(options.workload.insert(name))
+    let workload = name_lookup::workload_or_script(options.workload.insert(name))?;
+    if is_on_map(workload) && target.facts().run_defaults.keeps_only_a_prefix {
+        options
+            .model
+            .get_or_insert_with(|| super::lives::PREFIX_MODEL.to_owned());
+    }
+    Ok(workload)
 }
 
 fn check_fit(workload: &dyn Workload, target: &dyn Target) -> anyhow::Result<()> {

@@ -22,7 +22,9 @@ const OPERATIONS_PER_KEY: usize = 150;
 const ELEMENTS: usize = 10;
 /// The default of `--max-writes-per-key`.
 const WRITES_PER_KEY: u32 = 64;
-/// How many values a poll may return when it catches up.
+/// The most keys of a space in a life.
+const KEYS_IN_A_LIFE: usize = 340;
+/// How many values a poll may return when it catches up, or a scan of all that several clients have written.
 const POLLED: usize = 2048;
 
 /// A size such as `4KiB`, or a range such as `100B..64KiB`.
@@ -108,7 +110,8 @@ impl Plan {
             "set" if workload.functions().contains(&"remove") => Ok(ELEMENTS),
             "list" | "set" | "queue" => Ok(OPERATIONS_PER_KEY),
             "multi-list" => Ok(writes),
-            "log" => Ok(POLLED),
+            "ordered-map" if self.has_lives() => Ok(KEYS_IN_A_LIFE),
+            "log" | "ordered-map" => Ok(POLLED),
             "mvcc" if facts.takes_padded_values => Ok(POLLED),
             "mvcc" => Err("a trial of them would show in the revisions that are checked"),
             name if [object::COUNTER.name, object::ACCOUNTS.name].contains(&name) => {

@@ -5,6 +5,7 @@
 //! | [`cluster`] | starts the nodes, or attaches to them, and polls their status |
 //! | [`load`] | injects faults while the [`clients`] work |
 //! | [`recovery`] | heals all faults, waits for the cluster to serve, and reads everything once more |
+//! | [`lives`] | takes the place of those two if the workload consists of lives |
 //! | [`finish`] | checks the whole history, stops the nodes, explains, and saves the evidence |
 //! | [`observe`] | records what is seen meanwhile |
 //! | [`checks`] | judges that, apart from the history: recovery, two leaders, replicas that differ |
@@ -16,10 +17,11 @@
 
 pub(crate) mod check_target;
 mod checks;
-mod clients;
+pub(crate) mod clients;
 pub(crate) mod cluster;
 pub(crate) mod directory;
 pub(crate) mod finish;
+pub(crate) mod lives;
 mod load;
 pub(crate) mod observe;
 pub(crate) mod phases;

@@ -25,7 +25,7 @@ use super::observe::controller_observations::Observations;
 use super::observe::gossip_stats::Figures;
 use super::observe::{actual_message_latency, broken_clients, node_diagnostics};
 use super::recovery::replica_catch_up;
-use super::{load, recovery};
+use super::{lives, load, recovery};
 use crate::verdict::{self, CheckResults, EndReason};
 
 /// How long the verdict waits for the online checker, which can be far behind when many outcomes are unknown.
@@ -153,24 +153,28 @@ async fn test(
 
     // 3. and 4. Clients work while the nemesis injects faults. All events go to the history and to the online checker.
     let mut checksums = None;
-    let next_process = tokio::select! {
-        biased;
-        next = load::apply(run, &live, online, invariants, assertions, observed) => next?,
-        never = async {
-            replica_catch_up::follow_checksums(run, &live, &mut checksums).await;
-            std::future::pending().await
-        } => never,
-    };
-
-    run.plan.check_generator()?;
-
-    // 5. All faults are healed, the cluster must serve again, and everything that was used is read once more.
-    observed.unsettled = Some("the run ended before its final reads were done".into());
     let remarks = || node_diagnostics::of(cluster, &*live.clients.factory.target);
-    if observed.ended == EndReason::Violation || node_diagnostics::ends_the_run(cluster, &remarks()) {
-        cluster.final_heal()?;
+    if run.plan.has_lives() {
+        // 5. is a part of each life.
+        lives::apply(run, &live, observed).await?;
     } else {
-        recovery::heal_and_read(run, &live, online, next_process, observed).await?;
+        let next_process = tokio::select! {
+            biased;
+            next = load::apply(run, &live, online, invariants, assertions, observed) => next?,
+            never = async {
+                replica_catch_up::follow_checksums(run, &live, &mut checksums).await;
+                std::future::pending().await
+            } => never,
+        };
+        run.plan.check_generator()?;
+
+        // 5. All faults are healed, the cluster must serve again, and everything that was used is read once more.
+        observed.unsettled = Some("the run ended before its final reads were done".into());
+        if observed.ended == EndReason::Violation || node_diagnostics::ends_the_run(cluster, &remarks()) {
+            cluster.final_heal()?;
+        } else {
+            recovery::heal_and_read(run, &live, online, next_process, observed).await?;
+        }
     }
     run.plan.check_generator()?;
     observed.remarks.extend(remarks());

@@ -365,7 +365,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "verdict findings specification models input_error interruption prose",
             "subhistory per_key_specification unreadable_results brute_force witness history_checker collector",
-            "search monitor contradiction isolation invariants eventual kafka_log revisions",
+            "search monitor contradiction isolation invariants eventual kafka_log revisions ordered_map",
             "engine",
             "minimise severity explain lints",
             "sequential",

@@ -3,6 +3,7 @@
 mod command_faults;
 mod corrupted_nodes;
 pub mod diagnostics;
+mod lives;
 mod node_names;
 mod node_setup;
 mod stdio_cluster;
@@ -15,7 +16,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -110,6 +111,7 @@ pub struct Cluster {
     /// How many faults were healed.
     pub(crate) healings: AtomicU64,
     crash_points: Mutex<crate::crash_points::Search>,
+    has_lives: AtomicBool,
     relay: stdio_cluster::RelaySlot,
     /// In virtual time, it runs the nodes.
     supervisor: Option<Arc<Mutex<Supervisor>>>,
@@ -195,6 +197,7 @@ impl Cluster {
             disk_losses: Mutex::default(),
             healings: AtomicU64::new(0),
             crash_points: Mutex::default(),
+            has_lives: AtomicBool::new(false),
             relay: stdio_cluster::RelaySlot::default(),
             supervisor: None,
             twins: twin::Twins::new(sandbox),
@@ -322,6 +325,12 @@ impl Cluster {
     /// Sets the command for a node's later starts. A running process is not affected.
     pub fn set_command(&self, node: usize, spec: CommandSpec) {
         self.nodes[node].set_command(spec);
+    }
+
+    /// Makes a node's restarts take these commands in turn, until it is given another.
+    #[doc(hidden)]
+    pub fn set_commands_in_turn(&self, node: usize, specs: Vec<CommandSpec>) {
+        self.nodes[node].set_commands_in_turn(specs);
     }
 
     /// The state of a node's process.

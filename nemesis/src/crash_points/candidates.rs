@@ -82,7 +82,7 @@ const QUIET_MS: [(u64, u32); 3] = [(100, 12), (1_500, 6), (5_000, 1)];
 const DRAWS: u64 = 4;
 /// A repeated visit draws from these which call of its crash point it takes: the first that counts, the second, and so on. The turns
 /// of a loop have the same point, and so do two callers of one function. `trusts-torn-merge` is never in the first call.
-const NUMBERS: [usize; 11] = [1, 1, 1, 1, 1, 1, 2, 2, 3, 4, 6];
+pub(super) const NUMBERS: [usize; 11] = [1, 1, 1, 1, 1, 1, 2, 2, 3, 4, 6];
 
 /// What a crash does to data that is not synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,6 +93,8 @@ pub(crate) enum Unsynced {
     Lost,
     /// As in a strict power cut, where chance decides.
     PartlyLost,
+    /// There is no crash: the call fails, which it can only before its effect.
+    Failed,
 }
 
 /// A fault that is about to wait for a crash point.
@@ -128,7 +130,7 @@ fn next_visit(point: &CrashPoint, counts: &Counts, wait: Wait<'_>, is_common: bo
     // much. Strict power cuts first visit the side before each fsync, where most is unsynced.
     let telling_side = match (wait.unsynced, point.call == FileCall::Fsync) {
         (Unsynced::Kept, false) => Some(true),
-        (Unsynced::Lost, false) | (Unsynced::PartlyLost, true) => Some(false),
+        (Unsynced::Lost, false) | (Unsynced::PartlyLost, true) | (Unsynced::Failed, _) => Some(false),
         _ => None,
     };
     let (before, after) = counts.visits(wait.fault);
@@ -146,7 +148,10 @@ fn next_visit(point: &CrashPoint, counts: &Counts, wait: Wait<'_>, is_common: bo
         };
         (rank, is_after)
     };
-    side(before, false).min(side(after, true))
+    match wait.unsynced {
+        Unsynced::Failed => side(before, false),
+        _ => side(before, false).min(side(after, true)),
+    }
 }
 
 fn seen(counts: &Counts, activity: &str) -> u64 {

@@ -11,9 +11,12 @@
 //! 3. The fault (`fault/disk_call_trigger.rs`) strikes while the call is held. What was seen and visited is added to the counts, and
 //!    the restart is searched in the same way.
 //!
+//! A life is over too soon for the delays of that first step, so `in_lives.rs` takes its place there.
+//!
 //! A hunt adds up the counts of its episodes, so each goes on where those before it ended.
 
 pub(crate) mod candidates;
+pub(crate) mod in_lives;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -27,6 +30,9 @@ use crate::failpoint::Failpoint;
 pub(crate) const LOAD: &str = "load";
 /// The activity of a node that recovers from a crash.
 pub(crate) const RESTART: &str = "restart";
+
+/// The activity of a node during a life, which may be anything from a call to a clean close.
+pub(crate) const LIFE: &str = "life";
 
 /// The crash points that were seen.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

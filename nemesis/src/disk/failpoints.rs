@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::crash_point::{CrashPoint, DiskCall, FileCall, LastCalls, Previous};
 use super::file_kind::file_kind;
 use super::file_pattern::FilePattern;
+use super::io_faults::IoError;
 use super::power_switch::PowerSwitch;
 
 /// A system with more crash points has files whose names only look distinct.
@@ -81,9 +82,20 @@ pub(crate) struct Reached {
     pub(crate) point: Option<CrashPoint>,
 }
 
+/// How a held call fails.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Failure {
+    pub(crate) error: IoError,
+    /// For a write: the share of its bytes that it stores and reports, in place of the error.
+    pub(crate) share: Option<f64>,
+    /// Whether the next write to the file then gets the error, as when the disk fills up.
+    pub(crate) fails_rest: bool,
+}
+
 /// How far a node has come towards a failpoint.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Progress {
+    pub(crate) is_armed: bool,
     /// The calls that counted.
     pub(crate) calls: usize,
     pub(crate) reached: Option<Reached>,
@@ -180,6 +192,10 @@ pub(super) struct Failpoints {
     any: AtomicBool,
     by_fault: Mutex<BTreeMap<u64, Armed>>,
     last_calls: Mutex<LastCalls>,
+    /// How held calls are to fail once they go on, by fault.
+    failures: Mutex<BTreeMap<u64, Failure>>,
+    /// The file whose next write fails, because one before it was short.
+    failing_file: Mutex<Option<(PathBuf, Failure)>>,
 }
 
 impl Failpoints {
@@ -189,7 +205,10 @@ impl Failpoints {
             since: Instant::now(),
             first_files: Vec::new(),
             points: BTreeMap::new(),
-            progress: Progress::default(),
+            progress: Progress {
+                is_armed: true,
+                ..Progress::default()
+            },
         };
         let mut by_fault = self.by_fault.lock();
         by_fault.insert(fault, armed);
@@ -209,6 +228,14 @@ impl Failpoints {
 
     pub(super) fn node_starts(&self) {
         *self.last_calls.lock() = LastCalls::default();
+        *self.failing_file.lock() = None;
+    }
+
+    /// Makes the held call fail when it goes on. Returns which kind of call it is; `None` if none is held.
+    pub(super) fn fail(&self, fault: u64, failure: Failure) -> Option<FileCall> {
+        let held = self.progress(fault).filter(|it| it.is_held)?.reached?;
+        self.failures.lock().insert(fault, failure);
+        Some(held.chosen.call)
     }
 
     pub(super) fn is_armed(&self) -> bool {
@@ -220,17 +247,25 @@ impl Failpoints {
     }
 
     /// Performs a call, and holds it where a failpoint says so. If the caller is killed while
-    /// it is held before its effect, it has none.
+    /// it is held before its effect, it has none. `perform` is told if it is to fail.
     pub(super) fn around<T>(
         &self,
         gate: &PowerSwitch,
         made: &DiskCall,
-        perform: impl FnOnce() -> io::Result<T>,
+        perform: impl FnOnce(Option<Failure>) -> io::Result<T>,
     ) -> io::Result<T> {
         let noted = self.last_calls.lock().note(made);
+        let is_next_write =
+            |(file, _): &mut (PathBuf, Failure)| made.call == FileCall::Write && made.names.contains(file);
+        if let Some((_, failure)) = self.failing_file.lock().take_if(is_next_write) {
+            return perform(Some(Failure {
+                share: None,
+                ..failure
+            }));
+        }
         // Between a kill and the next start, the calls are our own.
         let Some((path, previous)) = noted.filter(|_| self.is_armed() && !gate.is_dying()) else {
-            return perform();
+            return perform(None);
         };
         let mut reached = Vec::new();
         for (&fault, armed) in self.by_fault.lock().iter_mut() {
@@ -250,10 +285,17 @@ impl Failpoints {
                 gate.pass() && !gate.is_dying()
             })
         };
-        if !hold(false) {
+        let is_alive = hold(false);
+        let failure = reached
+            .iter()
+            .find_map(|(fault, _)| self.failures.lock().remove(fault));
+        if !is_alive {
             return Err(Errno::EIO.into());
         }
-        let result = perform();
+        let result = perform(failure);
+        if let Some(failure) = failure.filter(|it| it.fails_rest && result.is_ok()) {
+            *self.failing_file.lock() = Some((path.to_owned(), failure));
+        }
         hold(true);
         result
     }
@@ -319,7 +361,7 @@ mod tests {
             let (failpoints, gate) = (Failpoints::default(), PowerSwitch::new());
             failpoints.arm(1, chosen(is_after, Write, 1, Files::Nth(1)));
             let is_done = AtomicBool::new(false);
-            let perform = || {
+            let perform = |_| {
                 is_done.store(true, Relaxed);
                 Ok(())
             };

@@ -292,6 +292,20 @@ impl Volume {
             .fail(&changes, pages, self.next_handle.load(Relaxed))
     }
 
+    /// Fails a sync of these bytes. The descriptor has thereby had the error, so its next sync succeeds and writes nothing.
+    pub(super) fn fail_sync(
+        &self,
+        inode: &Inode,
+        handle: u64,
+        bytes: &Range<u64>,
+        error: io::Error,
+    ) -> io::Result<()> {
+        self.admit()?;
+        self.fail_pages(inode, &pages_of(bytes))?;
+        self.failed.lock().tell(inode.key, handle);
+        Err(error)
+    }
+
     /// Whether a sync of a part of this file would leave something that a sync of all of it does not.
     pub(super) fn may_sync_a_part(&self, inode: &Inode) -> bool {
         inode.is_synced_in_parts.load(Relaxed) && self.log.lock().changes_of(inode.key).next().is_some()

@@ -7,7 +7,8 @@ use std::process::Command;
 use serde::{Deserialize, Serialize};
 
 use super::Options;
-use super::failpoints::{Awaited, Progress, Seen};
+use super::crash_point::FileCall;
+use super::failpoints::{Awaited, Failure, Progress, Seen};
 use super::file_pattern::FilePattern;
 use super::fuse_disk::{self, FuseDisk};
 use super::io_faults::{Hits, IoFault, IoFaults};
@@ -182,6 +183,10 @@ impl Disk {
 
     pub(crate) fn failpoint_progress(&self, fault: u64) -> Option<Progress> {
         self.io_faults().failpoints.progress(fault)
+    }
+
+    pub(crate) fn fail_held_call(&self, fault: u64, failure: Failure) -> Option<FileCall> {
+        self.io_faults().failpoints.fail(fault, failure)
     }
 
     pub(crate) fn disarm_failpoint(&self, fault: u64) -> Seen {

@@ -18,6 +18,7 @@ use rustix::fs::RenameFlags;
 
 use super::crash_point::{DiskCall, FileCall};
 use super::dir_entry::DirEntry;
+use super::failpoints::Failure;
 use super::file_operations::{Descriptor, Volume};
 use super::fuse::{
     self, Attributes, DirectoryEntry, FileSystem, FuseRequest, Operation, Reply, SetAttributes,
@@ -26,7 +27,7 @@ use super::inode::Inode;
 use super::inode_table::InodeTable;
 use super::power_switch::Power;
 use super::synced_range;
-use super::undo_record::ALL;
+use super::undo_record::{ALL, PAGE};
 
 /// A volume, and what the kernel knows of it.
 pub(super) struct Passthrough {
@@ -277,7 +278,7 @@ impl Passthrough {
         syncs_directory: bool,
         may_wait: bool,
         reply: Reply,
-        sync: impl FnOnce(&Volume, &Inode) -> io::Result<()> + Send + 'static,
+        sync: impl FnOnce(&Volume, &Inode, Option<Failure>) -> io::Result<()> + Send + 'static,
     ) {
         let (inode, volume) = (self.table.get(inode), Arc::clone(&self.volume));
         aside(may_wait || self.volume.is_slow(), move || {
@@ -286,7 +287,7 @@ impl Passthrough {
                     syncs_directory,
                     ..DiskCall::new(FileCall::Fsync, inode.path())
                 };
-                at_failpoints(&volume, &call, || sync(&volume, &inode))
+                at_failpoints(&volume, &call, |failure| sync(&volume, &inode, failure))
             };
             reply.send(inode.and_then(sync).map(|()| Vec::new()));
         });
@@ -296,13 +297,22 @@ impl Passthrough {
         let (thread, inode) = (request.thread, self.table.get(request.inode));
         let may_be_part = inode.is_ok_and(|inode| self.volume.may_sync_a_part(&inode));
         // Looking at the caller waits for locks of its process, whose holders may wait for this disk.
-        self.sync(request.inode, false, may_be_part, reply, move |volume, inode| {
-            let bytes = match may_be_part {
-                true => synced_range::of_thread(thread, inode.key.1),
-                false => ALL,
-            };
-            volume.sync_part(inode, handle, bytes, data_only)
-        });
+        self.sync(
+            request.inode,
+            false,
+            may_be_part,
+            reply,
+            move |volume, inode, failure| {
+                let bytes = match may_be_part {
+                    true => synced_range::of_thread(thread, inode.key.1),
+                    false => ALL,
+                };
+                match failure {
+                    Some(failure) => volume.fail_sync(inode, handle, &bytes, failure.error.into()),
+                    None => volume.sync_part(inode, handle, bytes, data_only),
+                }
+            },
+        );
     }
 
     fn write(&self, inode: u64, offset: u64, data: &[u8], by: Descriptor, of_pages: bool, reply: Reply) {
@@ -314,10 +324,13 @@ impl Passthrough {
                 .map_err(|_| Errno::ESTALE.into())
                 .and_then(|inode| {
                     inode.is_synced_in_parts.fetch_or(durable || of_pages, Relaxed);
-                    let write = || volume.write(inode, offset, data, by);
+                    let write = |failure| {
+                        let data = &data[..written_bytes(data.len(), by, failure)?];
+                        volume.write(inode, offset, data, by).map(|()| data.len())
+                    };
                     // Mapped pages are written by the kernel, whatever becomes of the process.
                     match of_pages {
-                        true => write(),
+                        true => write(None),
                         false => at_failpoints(&volume, &DiskCall::new(FileCall::Write, inode.path()), write),
                     }
                 });
@@ -327,8 +340,8 @@ impl Passthrough {
             if let (true, Err(_), Ok(inode)) = (is_lost, &written, inode) {
                 volume.late_pages.lock().entry(inode.key).or_insert((inode, 0)).1 += data.len() as u64;
             }
-            let written = if is_lost { Ok(()) } else { written };
-            reply.send(written.map(|()| fuse::written(data.len())));
+            let written = if is_lost { Ok(data.len()) } else { written };
+            reply.send(written.map(fuse::written));
         };
         if durable && self.volume.is_slow() {
             let data = data.to_vec();
@@ -364,9 +377,13 @@ impl FileSystem for Passthrough {
                 );
             }
             Operation::Fsync { handle, data_only } => self.sync_file(request, handle, data_only, reply),
-            Operation::FsyncDir => self.sync(request.inode, true, false, reply, Volume::sync_directory),
+            Operation::FsyncDir => self.sync(request.inode, true, false, reply, |volume, inode, failure| {
+                unless(failure, || volume.sync_directory(inode))
+            }),
             _ => reply.send(match self.change_of(request) {
-                Some(call) => at_failpoints(&self.volume, &call, || self.respond(request)),
+                Some(call) => at_failpoints(&self.volume, &call, |failure| {
+                    unless(failure, || self.respond(request))
+                }),
                 None => self.respond(request),
             }),
         }
@@ -377,9 +394,28 @@ impl FileSystem for Passthrough {
 fn at_failpoints<T>(
     volume: &Volume,
     call: &DiskCall,
-    perform: impl FnOnce() -> io::Result<T>,
+    perform: impl FnOnce(Option<Failure>) -> io::Result<T>,
 ) -> io::Result<T> {
     volume.io_faults.failpoints.around(&volume.gate, call, perform)
+}
+
+fn unless<T>(failure: Option<Failure>, perform: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    failure.map_or_else(perform, |failure| Err(failure.error.into()))
+}
+
+/// How many of so many bytes a write stores. One that is too small to be cut short fails instead.
+fn written_bytes(bytes: usize, by: Descriptor, failure: Option<Failure>) -> io::Result<usize> {
+    let Some(failure) = failure else { return Ok(bytes) };
+    // The rest of a direct write must be aligned too.
+    let unit = if by.flags.contains(OFlag::O_DIRECT) {
+        PAGE as usize
+    } else {
+        1
+    };
+    let part = failure
+        .share
+        .map(|share| ((bytes as f64 * share) as usize / unit).max(1) * unit);
+    part.filter(|&part| part < bytes).ok_or(failure.error.into())
 }
 
 fn list(inode: &Inode) -> io::Result<Vec<DirectoryEntry>> {

@@ -61,6 +61,12 @@ pub(crate) enum IoError {
     NoSpace = nix::libc::ENOSPC as isize,
 }
 
+impl From<IoError> for std::io::Error {
+    fn from(error: IoError) -> std::io::Error {
+        std::io::Error::from_raw_os_error(error as i32)
+    }
+}
+
 impl IoFault {
     /// Whether to drop the page cache, so that reads reach the disk. Not if writes fail too, because dirty pages would be
     /// lost.

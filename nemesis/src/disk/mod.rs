@@ -71,7 +71,7 @@ pub(crate) use corruption::{Damage, DamageKind, files};
 pub(crate) use crash_point::{CrashPoint, FileCall, Previous, Words};
 pub(crate) use damage_in_turn::DamageTurns;
 pub(crate) use failpoints::{
-    Awaited, CRASH_POINTS_MAX, Candidate, Candidates, ChosenCall, Files, Progress, Reached, Seen,
+    Awaited, CRASH_POINTS_MAX, Candidate, Candidates, ChosenCall, Failure, Files, Progress, Reached, Seen,
 };
 pub(crate) use file_pattern::FilePattern;
 pub(crate) use fuse::UNSUPPORTED_CALLS;

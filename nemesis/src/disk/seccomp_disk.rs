@@ -114,7 +114,7 @@ impl SyncHandler {
         let (answers, theirs) = (Arc::clone(self), Arc::clone(listener));
         let hold = move || {
             let SyncHandler { gate, io_faults } = &*answers;
-            let delay = || Ok(io_faults.delay_sync(gate, &|| Some(below.clone())));
+            let delay = |_| Ok(io_faults.delay_sync(gate, &|| Some(below.clone())));
             // This fails only if the caller is being killed.
             let _ =
                 io_faults

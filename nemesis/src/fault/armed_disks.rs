@@ -7,6 +7,7 @@ use partita_history::printable;
 
 use crate::cluster::Cluster;
 use crate::crash_points::candidates::{Wait, choose};
+use crate::crash_points::{LIFE, in_lives};
 use crate::disk::{Awaited, Candidates, ChosenCall, CrashPoint, Progress, Reached};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -89,7 +90,13 @@ impl<'a> Armed<'a> {
         wait: Wait<'_>,
         rng: &mut Random,
     ) -> Armed<'a> {
-        let (candidates, preferred) = choose(&cluster.crash_points().all, wait, rng);
+        let (candidates, preferred) = match wait.activity {
+            LIFE => (
+                in_lives::choose(&cluster.crash_points().all, wait, rng),
+                Vec::new(),
+            ),
+            _ => choose(&cluster.crash_points().all, wait, rng),
+        };
         let mut armed = Armed::new(cluster, fault, nodes, &Awaited::AnyOf(candidates), wait.activity);
         armed.preferred = preferred;
         armed

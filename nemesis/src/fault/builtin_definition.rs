@@ -130,7 +130,11 @@ impl Builtin {
                 Some(_) => {}
             }
         }
-        let Some(failpoint) = Failpoint::of(&planned.settings) else {
+        let usual = self
+            .roles
+            .contains(&FaultRole::FailedCall)
+            .then(Failpoint::any_crash_point);
+        let Some(failpoint) = Failpoint::of(&planned.settings).or(usual) else {
             let mut injected = (self.inject)(hit).await?;
             injected.effect.nodes_were = self.nodes_were.to_owned();
             return Ok(injected);

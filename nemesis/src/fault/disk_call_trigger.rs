@@ -13,8 +13,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::armed_disks::Armed;
 use super::injection_context::{Hit, Injection};
 use super::{BoxFuture, Context, Fault, Healed, Injected};
+use crate::cluster::Cluster;
 use crate::crash_points::candidates::{Unsynced, Wait, is_common};
-use crate::crash_points::{LOAD, RESTART, Visit};
+use crate::crash_points::{LIFE, LOAD, RESTART, Visit};
+use crate::disk::ChosenCall;
 use crate::failpoint::{Failpoint, Place, SYNTAX};
 use crate::fault_evidence::Evidence;
 
@@ -31,6 +33,13 @@ const RESTARTS_MAX: usize = 4;
 const SETTLE_ALONE: Duration = Duration::from_millis(150);
 const SETTLE: Duration = Duration::from_millis(700);
 
+/// In a life, what takes the place of those waits. Its one client goes on at once, and a few calls are enough.
+const IN_A_LIFE: Duration = Duration::from_millis(3);
+
+fn wait(cluster: &Cluster, usual: Duration) -> tokio::time::Sleep {
+    sleep(if cluster.has_lives() { IN_A_LIFE } else { usual })
+}
+
 /// Checks the value of the setting for a fault.
 pub(super) fn check(fault: &dyn Fault, value: &Value) -> Result<(), String> {
     if !fault.facts().takes_failpoints {
@@ -46,6 +55,11 @@ pub(super) fn check(fault: &dyn Fault, value: &Value) -> Result<(), String> {
             fault.name()
         ));
     }
+    if super::failed_call::is_it(&fault.facts())
+        && matches!(failpoint.place, Place::Call(ChosenCall { is_after: true, .. }))
+    {
+        return Err("a call can fail only before it has taken effect: write `before`".into());
+    }
     let causes = || super::all().filter(|fault| fault.facts().rewrites_files && !fault.facts().lasts);
     match failpoint.cause {
         Some(cause) if causes().all(|fault| fault.name() != cause) => {
@@ -59,6 +73,7 @@ pub(super) fn check(fault: &dyn Fault, value: &Value) -> Result<(), String> {
 
 fn unsynced(fault: &dyn Fault) -> Unsynced {
     match fault.facts() {
+        facts if super::failed_call::is_it(&facts) => Unsynced::Failed,
         facts if facts.needs_strict_disks => Unsynced::PartlyLost,
         facts if facts.needs_disks => Unsynced::Lost,
         _ => Unsynced::Kept,
@@ -66,7 +81,7 @@ fn unsynced(fault: &dyn Fault) -> Unsynced {
 }
 
 /// A fault that hits this node now, as part of the one with this id.
-fn now(fault: &str, node: &str, id: u64, seed: u64) -> PlannedFault {
+pub(super) fn now(fault: &str, node: &str, id: u64, seed: u64) -> PlannedFault {
     PlannedFault {
         id,
         at_ms: 0,
@@ -104,7 +119,9 @@ pub(super) async fn strike(
             let wait = Wait {
                 fault: name,
                 unsynced: context.find(name).map_or(Unsynced::Kept, unsynced),
-                activity: failpoint.cause().unwrap_or(LOAD),
+                activity: failpoint
+                    .cause()
+                    .unwrap_or(if cluster.has_lives() { LIFE } else { LOAD }),
                 may_repeat: *place == Place::AnyCrashPoint,
                 follows_rare_crash: false,
                 within: failpoint.within,
@@ -151,7 +168,7 @@ pub(super) async fn strike(
             printable(&text)
         ));
     }
-    sleep(HEAD_START).await;
+    wait(cluster, HEAD_START).await;
     hit.update_roles().await;
     let (held, struck) = (armed.held(), Instant::now().into_std());
     let during = failpoint.cause().map(|cause| format!(", during `{cause}`"));
@@ -217,16 +234,19 @@ impl Restart {
             let is_named = round < self.failpoint.then.len();
             let settled = async {
                 let healed = healing.await;
-                sleep(if cluster.len() > 1 || is_named {
-                    SETTLE
-                } else {
-                    SETTLE_ALONE
-                })
+                wait(
+                    cluster,
+                    if cluster.len() > 1 || is_named {
+                        SETTLE
+                    } else {
+                        SETTLE_ALONE
+                    },
+                )
                 .await;
                 healed
             };
             tokio::select! {
-                () = armed.until_held() => sleep(HEAD_START).await,
+                () = armed.until_held() => wait(cluster, HEAD_START).await,
                 healed = settled => {
                     evidence.check(healed.outcome == FaultOutcome::Took, healed.evidence);
                     if is_named {

@@ -30,6 +30,7 @@ mod disk_call_trigger;
 mod disk_full;
 mod disk_io_common;
 mod facts;
+mod failed_call;
 mod flapping_partition;
 mod force_snapshot;
 mod graceful_stop;
@@ -127,6 +128,7 @@ pub const ALL: &[&dyn Fault] = &[
     &slow_fsync::SLOW_FSYNC,
     &stuck_fsync::STUCK_FSYNC,
     &io_errors::IO_ERRORS,
+    &failed_call::FAILED_CALL,
     &disk_full::DISK_FULL,
     &bit_rot::BIT_ROT,
     &bit_rot::FILE_DAMAGE,

@@ -61,8 +61,12 @@ impl Set {
     }
 }
 
-/// Most correct systems don't survive the others, so those must be asked for by name.
+/// Most correct systems don't survive the others, so those must be asked for by name. A failed call needs a search of its own,
+/// which hunts make.
 fn may_be_in_sets(fault: &dyn Fault) -> bool {
     let facts = fault.facts();
-    !facts.runs_twins && !facts.needs_strict_disks && !facts.breaks_promises
+    !facts.runs_twins
+        && !facts.needs_strict_disks
+        && !facts.breaks_promises
+        && !super::failed_call::is_it(&facts)
 }

@@ -46,6 +46,7 @@ pub fn possible(fault: &dyn Fault, shapes: impl IntoIterator<Item = impl Into<St
         lasts: facts.lasts,
         overlaps_itself: facts.overlaps_itself,
         needs_disks: facts.needs_disks,
+        is_of_network: facts.takes_grudges || facts.needs_connections,
     }
 }
 
@@ -71,6 +72,7 @@ fn derived_roles(facts: &FaultFacts) -> Vec<FaultRole> {
         copied(FaultRole::ThreadStall),
         copied(FaultRole::FileDamage),
         copied(FaultRole::CleanRestart),
+        copied(FaultRole::FailedCall),
         (FaultRole::AtCrashPoints, is_aimed),
         (FaultRole::StrictCrash, facts.needs_strict_disks),
         (FaultRole::Rewrite, facts.rewrites_files && !facts.lasts),

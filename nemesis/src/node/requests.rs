@@ -16,7 +16,8 @@ use super::{
 };
 use crate::clock::{ClockFault, ClockKind};
 use crate::disk::{
-    self, Awaited, Damage, DamageKind, DiskSupport, Extent, FilePattern, Hits, IoFault, Loss, Progress, Seen,
+    self, Awaited, Damage, DamageKind, DiskSupport, Extent, Failure, FileCall, FilePattern, Hits, IoFault,
+    Loss, Progress, Seen,
 };
 use crate::fault_evidence::Evidence;
 use crate::thread_stall::{StallOptions, StallRecord};
@@ -71,6 +72,8 @@ requests! {
     fn restart() -> Result<Option<i32>, OsError> => failed;
     /// Sets the command for later starts.
     fn set_command(spec: CommandSpec) -> ();
+    /// Makes its restarts take these commands in turn, until it is given another.
+    fn set_commands_in_turn(specs: Vec<CommandSpec>) -> ();
     /// The command of its next start; `None` if it never had one.
     fn command() -> Option<CommandSpec>;
     /// Selects its other program for later starts, or its own. False if it has no other.
@@ -117,6 +120,8 @@ requests! {
     fn crash_ages() -> Vec<Duration>;
     /// Keeps the data of the crash at this position among those, and of no other.
     fn keep_crash(number: Option<usize>) -> ();
+    /// Forgets its crashes so far, and their data.
+    fn forget_crashes() -> ();
     /// What became of its data at that crash, or else at its last one.
     fn kept_data() -> KeptData;
     /// That data, as an archive in Base64.
@@ -183,6 +188,8 @@ requests! {
     /// Makes its disk count calls from now on, and hold the chosen one until it is disarmed, or the node is killed.
     fn arm_failpoint(fault: u64, awaited: Awaited) -> ();
     fn failpoint_progress(fault: u64) -> Progress;
+    /// Makes the held call fail when it goes on. Returns its kind; `None` if none is held.
+    fn fail_held_call(fault: u64, failure: Failure) -> Option<FileCall>;
     /// Returns the crash points that it saw, if it waited for any.
     fn disarm_failpoint(fault: u64) -> Seen;
     /// Makes its disk lose power in the next write that is long enough to be torn.

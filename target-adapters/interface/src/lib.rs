@@ -154,9 +154,9 @@ pub use status_observer::{Checksum, Observer, Status};
 pub use target::{
     ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, ProcessEnv, Program, RunDefaults, Start, Target,
 };
-#[doc(hidden)]
-pub use target_facts::NodeCommand;
 pub use target_facts::TargetFacts;
+#[doc(hidden)]
+pub use target_facts::{NodeCommand, Variable};
 pub use upgrade_support::{Compatibility, Downgrade};
 
 /// A future that can be sent to another thread. It makes traits with async methods usable as objects.

@@ -74,8 +74,7 @@ pub trait Target: Send + Sync {
             administers: self.administers(),
             is_maintained: self.is_maintained(),
             ends_when_removed: self.ends_when_removed(),
-            takes_padded_values: false,
-            diagnostics: None,
+            ..TargetFacts::default()
         }
     }
 
@@ -388,6 +387,9 @@ pub struct RunDefaults {
     pub workload: Option<&'static str>,
     #[doc(hidden)]
     pub model: Option<&'static str>,
+    /// Whether a crash may undo the latest writes to its ordered map.
+    #[doc(hidden)]
+    pub keeps_only_a_prefix: bool,
 }
 
 /// How a process is run: its directory, environment and stop signal.

@@ -82,6 +82,26 @@ pub struct TargetFacts<'a> {
     /// the nodes' folders.
     #[doc(hidden)]
     pub diagnostics: Option<&'a dyn NodeCommand>,
+    /// The variables of its definition.
+    #[doc(hidden)]
+    pub variables: &'a [Variable],
+    /// The names of its calls that must change nothing.
+    #[doc(hidden)]
+    pub maintenance: &'static [&'static str],
+    /// Whether its nodes serve only after steps that follow their first start.
+    #[doc(hidden)]
+    pub has_setup_steps: bool,
+}
+
+/// A variable of a definition.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Variable {
+    pub name: String,
+    /// There is at least one, and the first is the default.
+    pub values: Vec<String>,
+    /// Whether it may have another value after a restart.
+    pub changes: bool,
 }
 
 /// A command that is run for each node.
@@ -123,6 +143,9 @@ impl Default for TargetFacts<'_> {
             ends_when_removed: false,
             takes_padded_values: false,
             diagnostics: None,
+            variables: &[],
+            maintenance: &[],
+            has_setup_steps: false,
         }
     }
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use partita_history::Value;
 
 use super::extract_from_response::{Condition, Pointer};
-use super::http_client::{Call, HttpClient};
+use super::http_client::{Call, HttpClient, argument};
 use super::saved_values::{self, Origin, Saved};
 use crate::client_skeleton::to_json;
 use crate::{Reads, Request};
@@ -28,21 +28,17 @@ impl HttpClient {
         {
             return Cow::Borrowed(call);
         }
-        let (from, to) = request.value.as_pair().unzip();
         let value = |name: &str| {
             let value = match name {
-                "key" => request.key,
-                "value" => Some(request.value),
-                "from" => from,
-                "to" => to,
                 "client" => return Some(self.name.clone()),
                 "local" => return Some((self.reads == Reads::Local).to_string()),
-                _ => return saved.get(name).cloned(),
+                _ => argument(self.object, request, name),
             };
-            Some(match value.unwrap_or(&Value::Null) {
-                Value::Str(text) => text.clone(),
-                other => to_json(other),
-            })
+            match value {
+                Some(Value::Str(text)) => Some(text.clone()),
+                Some(other) => Some(to_json(other)),
+                None => saved.get(name).cloned(),
+            }
         };
         Cow::Owned(Call {
             value: call.value.as_ref().map(|pointer| pointer.filled(&value)),

@@ -1,5 +1,6 @@
 //! Extracts values from responses, and turns them into completions.
 
+mod ordered_map;
 mod pointer;
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -79,6 +80,9 @@ pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, ra
             Ok(result) => Completion::ok(result.unwrap_or_default()),
             Err(_) => no_result(request, &shown(raw)),
         };
+    }
+    if object == object::ORDERED_MAP.name {
+        return ordered_map::done(request, result, raw);
     }
     let argument = request.value.clone();
     let result = result.map(value);

@@ -26,6 +26,9 @@ use crate::{Completion, Node, Reads, Request};
 /// The placeholders of a call.
 pub(super) const PLACEHOLDERS: &[&str] = &["key", "value", "from", "to", "client", "local"];
 
+/// Those that only the calls of an ordered map have.
+pub(super) const MAP_PLACEHOLDERS: &[&str] = &["space", "snapshot"];
+
 /// The call for a compare-and-set whose expected value is null.
 pub(super) const CREATE: &str = "create";
 
@@ -137,6 +140,12 @@ impl HttpRequest {
 }
 
 impl Call {
+    /// Whether one of its requests has this placeholder.
+    pub(super) fn says(&self, name: &str) -> bool {
+        let mut requests = self.before.iter().chain([self]).map(|step| &step.ask);
+        requests.any(|ask| ask.path.has(name) || ask.body.as_ref().is_some_and(|body| body.has(name)))
+    }
+
     /// Whether its body has quotes of its own around this placeholder.
     fn quotes(&self, name: &str) -> bool {
         self.ask.body.as_ref().is_some_and(|body| body.quotes(name))
@@ -204,8 +213,22 @@ pub(super) fn written(value: &Value, form: Encoding, location: Location) -> Cow<
 }
 
 /// Does the function change nothing?
-pub(super) fn only_reads(f: &str) -> bool {
-    object::signature(f).is_read_only
+pub(super) fn only_reads(object: &str, f: &str) -> bool {
+    object::signature_in(object, f).is_read_only
+}
+
+/// The part of a request that a placeholder stands for; `None` if it stands for none.
+pub(super) fn argument<'a>(object: &str, request: Request<'a>, name: &str) -> Option<&'a Value> {
+    let (from, to) = request.value.as_pair().unzip();
+    let part = match name {
+        _ if object == object::ORDERED_MAP.name => return request.value.get(name),
+        "key" => request.key,
+        "value" => Some(request.value),
+        "from" => from,
+        "to" => to,
+        _ => return None,
+    };
+    Some(part.unwrap_or(&Value::Null))
 }
 
 /// A response, as one line.
@@ -244,9 +267,10 @@ impl Driver for HttpClient {
             return Err(OpError::Definite(format!("the definition has no `{f}`")));
         };
 
-        let stays = !self.fails_over || (only_reads(f) && self.reads == Reads::Local);
+        let only_reads = only_reads(self.object, f);
+        let stays = !self.fails_over || (only_reads && self.reads == Reads::Local);
         let nodes = self.cluster.len();
-        let mut at = self.at[usize::from(only_reads(f))];
+        let mut at = self.at[usize::from(only_reads)];
         let mut asked = 0;
         // After an operation that could not reach some node, the client returns to its home node, as others of its site do.
         let mut returns = !self.fails_over;
@@ -265,7 +289,7 @@ impl Driver for HttpClient {
             };
             if is_over || Instant::now() + MIN_ATTEMPT_TIME >= deadline {
                 let node = (at != self.home).then(|| self.cluster[at].name.clone());
-                self.at[usize::from(only_reads(f))] = if serves && !returns { at } else { self.home };
+                self.at[usize::from(only_reads)] = if serves && !returns { at } else { self.home };
                 return Ok(Completion { node, ..completion });
             }
             asked += 1;
@@ -296,7 +320,14 @@ impl HttpClient {
             }
         }
         match self
-            .exchange(at, call, request, &saved, only_reads(request.f), deadline)
+            .exchange(
+                at,
+                call,
+                request,
+                &saved,
+                only_reads(self.object, request.f),
+                deadline,
+            )
             .await
         {
             Ok(answer) => self
@@ -318,19 +349,15 @@ impl HttpClient {
         is_harmless: bool,
         deadline: Instant,
     ) -> Result<HttpResponse, OpError> {
-        let (from, to) = request.value.as_pair().unzip();
         let fill = |name: &str, form, location| {
             let value = match (name, saved.get(name)) {
                 (_, Some(text)) if (form, location) == (Encoding::Plain, Location::Body) => {
                     return text.into();
                 }
                 (_, Some(text)) => return written(&text.as_str().into(), form, location),
-                ("key", _) => request.key,
-                ("from", _) => from,
-                ("to", _) => to,
                 ("client", _) => return written(&self.name.as_str().into(), form, location),
                 ("local", _) => return (self.reads == Reads::Local).to_string().into(),
-                _ => Some(request.value),
+                _ => argument(self.object, request, name),
             };
             match value.unwrap_or(&Value::Null) {
                 value if name != "key" && padding::is_padded(value) => {
@@ -340,7 +367,7 @@ impl HttpClient {
             }
         };
         let (mut path, body) = call.ask.filled(fill);
-        let stays = only_reads(request.f) && self.reads == Reads::Local;
+        let stays = only_reads(self.object, request.f) && self.reads == Reads::Local;
         let mut redirects = 0;
         loop {
             let (node, method) = (&self.cluster[*at], &call.ask.method);

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use std::sync::atomic::Ordering::Relaxed;
 
 use partita_history::Outcome;
-use partita_history::object::{self, signature};
+use partita_history::object::{self, signature_in};
 use serde_json::Value as Json;
 
 use super::error_heuristics;
@@ -24,8 +24,8 @@ const NO_CONTENT: u16 = 204;
 const NOT_FOUND: u16 = 404;
 
 /// Whether the function can find no value. For any other, a 404 does not say what happened.
-fn may_find_nothing(f: &str) -> bool {
-    only_reads(f) || f == "dequeue"
+fn may_find_nothing(object: &str, f: &str) -> bool {
+    only_reads(object, f) || f == "dequeue"
 }
 
 impl Call {
@@ -34,7 +34,7 @@ impl Call {
         let (status, body) = (answer.status, &answer.body[..]);
         let says = |list: &[ResponseMatcher]| list.iter().any(|matcher| matcher.is_in(status, body));
         // Whatever went wrong, a read has changed nothing.
-        let open = |completion| match only_reads(request.f) {
+        let open = |completion| match only_reads(object, request.f) {
             true => Attempt::Redirect(completion),
             false => Attempt::Done(completion),
         };
@@ -56,7 +56,7 @@ impl Call {
                 completion => Attempt::Done(completion),
             };
         }
-        if may_find_nothing(request.f) {
+        if may_find_nothing(object, request.f) {
             let is_absence = error_heuristics::is_absence(&json);
             let is_null = |matcher: &ResponseMatcher| match matcher {
                 ResponseMatcher::Status(null) => *null == status,
@@ -162,7 +162,7 @@ impl Call {
         let is_vouched_for = is_done || self.ok.is_some();
         // These may answer `false`: the item was there already, or was not.
         let is_count = matches!(request.f, "add" | "remove");
-        if !signature(request.f).has_result {
+        if !signature_in(object, request.f).has_result {
             if !is_vouched_for && (is_error || (!is_count && error_heuristics::denies(json))) {
                 return unclear();
             }
@@ -183,7 +183,7 @@ impl Call {
         let is_understood = completion.error.is_none() && completion.value.as_unreadable().is_none();
         let found = result.as_deref().unwrap_or(json);
         let is_nothing = is_understood && found.is_null();
-        if may_find_nothing(request.f)
+        if may_find_nothing(object, request.f)
             && (error_heuristics::is_absence(json) || error_heuristics::is_absence(found))
         {
             return if is_nothing || (is_understood && !is_error) {
@@ -209,10 +209,10 @@ impl Call {
         let is_empty = found.as_str() == Some("") && (self.null.is_empty() || answer.status == NO_CONTENT);
         match &result {
             // The body is not valid JSON, so no pointer can match.
-            None if json.is_string() && !is_empty && signature(request.f).returns_written => {
+            None if json.is_string() && !is_empty && signature_in(object, request.f).returns_written => {
                 Completion::unreadable(&answer.body)
             }
-            _ if signature(request.f).returns_written && (result.is_none() || is_empty) => {
+            _ if signature_in(object, request.f).returns_written && (result.is_none() || is_empty) => {
                 no_result(request, answer)
             }
             _ => completion,

@@ -36,6 +36,7 @@ mod toml_schema;
 mod validated;
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -101,10 +102,34 @@ pub(crate) fn target(path: &Path, variant: Option<&str>) -> Result<&'static Defi
         return Ok(*defined);
     }
     let text = std::fs::read_to_string(&key.0).map_err(cannot)?;
-    let defined: &DefinedTarget =
-        Box::leak(Box::new(DefinedTarget::new(parse::read(&key.0, &text, variant)?)));
+    let definition = parse::read(&key.0, &text, variant)?;
+    // A value that makes it invalid must not wait for the episode that draws it.
+    for variable in &definition.variables {
+        for value in &variable.values[1..] {
+            let chosen = BTreeMap::from([(variable.name.clone(), value.clone())]);
+            parse::read_with(&key.0, &text, variant, &chosen)?;
+        }
+    }
+    let defined: &DefinedTarget = Box::leak(Box::new(DefinedTarget::new(definition)));
     read.insert(key, defined);
     Ok(defined)
+}
+
+/// The target of the definition with this name and text, with these values for its variables.
+pub(crate) fn with_variables(
+    name: &str,
+    copy: &str,
+    values: BTreeMap<String, String>,
+) -> Result<&'static DefinedTarget, String> {
+    type Read = BTreeMap<(String, BTreeMap<String, String>), &'static DefinedTarget>;
+    static READ: Mutex<Read> = Mutex::new(BTreeMap::new());
+    Ok(match lock(&READ).entry((copy.to_owned(), values)) {
+        Entry::Occupied(known) => known.get(),
+        Entry::Vacant(new) => {
+            let definition = parse::read_with(Path::new(name), copy, None, &new.key().1)?;
+            new.insert(Box::leak(Box::new(DefinedTarget::new(definition))))
+        }
+    })
 }
 
 /// Whether the definition with this text has `[run] nodes`.
@@ -302,6 +327,9 @@ impl Target for DefinedTarget {
         attached: &self.definition.attached,
         faults: self.definition.faults,
         diagnostics: self.definition.diagnostics.as_ref().map(|_| self as _),
+        variables: &self.definition.variables,
+        maintenance: self.definition.maintenance,
+        has_setup_steps: !self.definition.bootstrap.is_empty() || !self.definition.setup.is_empty(),
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {

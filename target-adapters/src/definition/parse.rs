@@ -3,9 +3,11 @@
 mod attached;
 mod clients;
 mod nodes;
+mod ordered_map;
 mod probes_and_admin;
 mod run_defaults;
 mod setup_steps;
+mod variables;
 mod variants;
 
 use std::collections::BTreeMap;
@@ -32,6 +34,16 @@ const SEPARATOR: &str = ",";
 /// # Errors
 /// What is wrong with it: `mykv.toml:3: unknown field ...`.
 pub(super) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Definition, String> {
+    read_with(path, text, variant, &BTreeMap::new())
+}
+
+/// The same, with these values for variables.
+pub(super) fn read_with(
+    path: &Path,
+    text: &str,
+    variant: Option<&str>,
+    chosen: &BTreeMap<String, String>,
+) -> Result<Definition, String> {
     let variables = Variables::new();
     let source = Source {
         path,
@@ -49,8 +61,11 @@ pub(super) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Def
     };
     let mut root = toml::de::DeTable::parse(text).map_err(syntax)?;
     let variants = source.apply_variant(root.get_mut(), variant)?;
+    let variables = source.choose_values(root.get_mut(), chosen)?;
     let tables = toml_schema::Definition::of(root).map_err(syntax)?;
-    source.with(&tables.variables).definition(&tables, variants)
+    source
+        .with(&tables.variables)
+        .definition(&tables, variants, variables)
 }
 
 /// The name of a key, the position of its value if the text has one, and the value that it should have.
@@ -107,6 +122,7 @@ impl Source<'_> {
         &self,
         tables: &toml_schema::Definition,
         variants: variants::Variants,
+        variables: Vec<partita_target::Variable>,
     ) -> Result<Definition, String> {
         let stem = self.path.file_stem().unwrap_or_default().to_string_lossy();
         let (name, at) = match &tables.name {
@@ -188,6 +204,16 @@ impl Source<'_> {
 
         let (faults, fault_commands) = self.faults(&tables.fault, &later)?;
         let (clients, functions) = self.clients(tables, &of_node, &saved)?;
+        if tables.run.durability.is_some()
+            && functions
+                .iter()
+                .all(|(name, _)| *name != object::ORDERED_MAP.name)
+        {
+            return Err(self.wrong(
+                0..0,
+                "[run] durability is about the calls of [ordered-map], and there are none",
+            ));
+        }
         let reads_locally = match &clients {
             Clients::Program(_) | Clients::SharedProgram(_) => tables.client.local_reads,
             Clients::Http(calls) => calls.values().any(|calls| {
@@ -239,6 +265,7 @@ impl Source<'_> {
             },
             summary: (tables.summary.clone()).map_or("a system of your own", |summary| summary.leak()),
             variants: variants.all,
+            variables,
             requirements: self.requirements(&tables.requires)?,
             needs_own_addresses: node.own_address || is_shared || !placeholders.ports.is_empty(),
             placeholders,
@@ -273,6 +300,7 @@ impl Source<'_> {
                 .transpose()?,
             clients,
             functions,
+            maintenance: self.maintenance(tables)?,
             reads_locally,
             ready,
             status,

@@ -44,7 +44,7 @@ impl Interpreter {
         let shown = || extract_from_response::shown(line);
         let answered: ProgramResponse = serde_json::from_slice(line).map_err(|error| {
             // A program that copies a corrupt value into its response verbatim breaks the JSON.
-            let has_read = object::signature(request.f).returns_written
+            let has_read = object::signature_in(self.object, request.f).returns_written
                 && contains(line, id.to_string().as_bytes())
                 && contains(line, b"\"ok\"");
             let kind = if has_read {

@@ -74,6 +74,8 @@ pub(super) struct Definition {
     pub(super) checksum: Option<Spanned<Checksum>>,
     #[serde(default)]
     pub(super) change: Changes,
+    #[serde(default)]
+    pub(super) maintenance: Calls,
     /// The tables of calls of the user's own types of objects.
     #[serde(default)]
     pub(super) object: BTreeMap<Spanned<String>, Calls>,
@@ -185,8 +187,17 @@ pub(super) struct Run {
     pub(super) consistency: Option<String>,
     pub(super) workload: Option<String>,
     pub(super) model: Option<String>,
+    pub(super) durability: Option<Durability>,
     #[serde(default, alias = "without-faults")]
     pub(super) without_faults: Vec<String>,
+}
+
+/// Which writes to an ordered map survive a crash.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Durability {
+    Full,
+    Prefix,
 }
 
 /// What all clients have in common, and their program, if they are one.
@@ -195,6 +206,7 @@ pub(super) struct Run {
 pub(super) struct Client {
     pub(super) command: Option<Command>,
     pub(super) functions: Option<BTreeMap<Spanned<String>, Vec<Spanned<String>>>>,
+    pub(super) maintenance: Vec<Spanned<String>>,
     pub(super) local_reads: bool,
     pub(super) shared: bool,
     pub(super) authority: Option<Text>,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use partita_target::Variable;
 use reqwest::header::HeaderName;
 
 use super::extract_from_response::{Condition, Pointer};
@@ -24,6 +25,7 @@ pub(super) struct Definition {
     pub(super) summary: &'static str,
     /// The name and summary of each variant.
     pub(super) variants: Vec<(String, String)>,
+    pub(super) variables: Vec<Variable>,
     pub(super) placeholders: Placeholders,
     pub(super) requirements: Vec<Requirement>,
     /// The nodes of a cluster that already runs.
@@ -62,6 +64,8 @@ pub(super) struct Definition {
     pub(super) authority: Option<Template>,
     pub(super) clients: Clients,
     pub(super) functions: Functions,
+    /// The calls that must change nothing.
+    pub(super) maintenance: &'static [&'static str],
     pub(super) reads_locally: bool,
     pub(super) needs_own_addresses: bool,
     /// When a node counts as ready; by default, when it reports its status.

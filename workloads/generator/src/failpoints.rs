@@ -12,6 +12,9 @@ use crate::{Random, random};
 /// The setting that holds a fault's failpoint.
 pub const SETTING: &str = "failpoint";
 
+/// The setting that says how a node is restarted after a failed call.
+pub const THEN: &str = "then";
+
 /// So many of five crashes come during a rewrite, if a fault can cause one. The load alone seldom reaches those crash points.
 const DURING_IN_FIVE: u32 = 3;
 /// A rewrite begins at once, so a crash waits only this long for one of its calls.
@@ -26,6 +29,8 @@ pub(crate) enum Activity<'a> {
     During(&'a str),
     /// It is about to be set up anew, as after a change of members.
     Rejoining,
+    /// It has just been cut off, or begins to catch up. That is soon over.
+    InSituation,
 }
 
 /// Draws one of these rewrites, or plain load.
@@ -43,6 +48,7 @@ pub(crate) fn any_crash_point(activity: Activity<'_>) -> Settings {
         Activity::During(rewrite) => format!("at any crash point during {rewrite} within {REWRITE_SECONDS}s"),
         // The node makes its ordinary calls before it is set up anew. Without `new`, those would get every crash.
         Activity::Rejoining => "at any new crash point".to_owned(),
+        Activity::InSituation => "at any crash point within 1s".to_owned(),
     };
     Settings::from_iter([(SETTING, Value::Text(text))])
 }

@@ -32,6 +32,8 @@ pub enum FaultRole {
     Rewrite,
     /// It has a node set up anew when it is healed, which passes crash points that nothing else does.
     Rejoin,
+    /// It fails the one call at its failpoint, and restarts the node when it is healed.
+    FailedCall,
 }
 
 /// What the number in a setting measures.
@@ -62,6 +64,8 @@ pub struct PossibleFault {
     pub overlaps_itself: bool,
     /// Whether the nodes run on Partita's own disks if it is planned.
     pub needs_disks: bool,
+    /// Whether it acts on links or connections. On a single node, those are the clients'.
+    pub is_of_network: bool,
 }
 
 /// A shape of a fault: which nodes or links it hits.
@@ -159,6 +163,7 @@ pub(crate) mod tests {
             lasts: !roles.contains(&Storm),
             overlaps_itself: roles.contains(&Cut),
             needs_disks: name == "power-cut",
+            is_of_network: roles.contains(&Cut),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use partita_history::printable;
 use serde_json::json;
 
 use super::super::shrink;
@@ -19,6 +20,8 @@ use crate::text::console::json_result;
 
 /// So many of an episode's faults fit into its line.
 const FAULTS_MAX: usize = 3;
+/// So many functions or values are named in the text.
+const NAMES_MAX: usize = 20;
 
 /// The first lines of a hunt.
 pub(super) fn start(hunt: &Hunt, time: Duration) -> String {
@@ -74,11 +77,12 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>) -> String {
                 none if none.known == 0 => String::new(),
                 points => format!("; {} of {} crash points", points.visited, points.known),
             };
+            let nodes = counted(schedule.nodes as u64, "node");
+            let parts = [nodes].into_iter().chain(schedule.workload.clone()).chain(faults);
             format!(
-                "{seconds:>5.0} s  episode {number}: {new} new, {} in all{points}; {}, {}",
+                "{seconds:>5.0} s  episode {number}: {new} new, {} in all{points}; {}",
                 corpus.observations.len(),
-                counted(schedule.nodes as u64, "node"),
-                faults.join(", ")
+                Vec::from_iter(parts).join(", ")
             )
         }
     }
@@ -110,6 +114,7 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
         return text + &format!("  report: {}\n", quoted(&report.display().to_string()));
     }
     text += &format!("  succeeded: {}", counted(corpus.operations, "operation"));
+    text.extend((corpus.lives > 0).then(|| format!(", with {} lives", corpus.lives)));
     text += &match corpus.starved {
         0 => "\n".to_owned(),
         starved => format!("; too few in {}\n", counted(starved, "episode")),
@@ -132,7 +137,12 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
         never => format!("; never: {}\n", never.join(", ")),
     };
     text += &roles(summary);
+    let unused = &summary.unused;
+    text += &listed("never called", &unused.never_called);
+    text += &listed("never succeeded", &unused.never_ok);
+    text += &listed("never drawn", &unused.never_drawn);
     text += &corpus.crash_point_coverage().text();
+    text += &corpus.error_point_coverage().text();
     if let Some(Estimate { next, hour }) = summary.estimate() {
         text += &format!(
             "  The next episode shows something new with a chance of about {:.0} %. Another hour would add about {} \
@@ -143,6 +153,16 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
         );
     }
     text + &format!("  go on: {}\n", summary.command())
+}
+
+/// A line with the first of these names, if there are any.
+fn listed(what: &str, names: &[String]) -> String {
+    let first = Vec::from_iter(names.iter().take(NAMES_MAX).map(|name| printable(name))).join(", ");
+    match names.len().checked_sub(NAMES_MAX) {
+        _ if names.is_empty() => String::new(),
+        Some(more @ 1..) => format!("  {what}: {first}, and {more} more, which --json lists\n"),
+        _ => format!("  {what}: {first}\n"),
+    }
 }
 
 /// Which roles nodes had, and which of these no fault hit.
@@ -194,6 +214,11 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "never_took": summary.never_took,
         "roles": corpus.roles,
         "crash_points": corpus.crash_point_coverage(),
+        "error_points": corpus.error_point_coverage(),
+        "lives": corpus.lives,
+        "never_called": summary.unused.never_called,
+        "never_ok": summary.unused.never_ok,
+        "never_drawn": summary.unused.never_drawn,
         "next_new": estimate.map(|estimate| estimate.next),
         "hour_new": estimate.map(|estimate| estimate.hour),
         "found": found,
@@ -233,6 +258,7 @@ mod tests {
             corpus,
             directory: Path::new("runs/a hunt"),
             never_took: vec!["pause"],
+            unused: Default::default(),
             undecided: 0,
             has_leader: true,
             found: None,
@@ -243,9 +269,12 @@ mod tests {
     #[test]
     fn a_hunt_in_which_clients_had_hardly_any_answers_is_no_pass() {
         let mut corpus = three_episodes();
-        corpus.starved = 2;
+        corpus.starved = 1;
         assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
-        assert!(text(&ended(&corpus)).contains("succeeded: 300 operations; too few in 2 episodes"));
+        assert!(text(&ended(&corpus)).contains("succeeded: 300 operations; too few in 1 episode"));
+        corpus.starved = 2;
+        assert_eq!(ended(&corpus).verdict(), Verdict::NotExercised);
+        assert!(ended(&corpus).reason().ends_with("succeeded in 2 of them"));
         corpus.starved = 3;
         assert_eq!(ended(&corpus).verdict(), Verdict::NotExercised);
         assert!(
@@ -318,6 +347,8 @@ mod tests {
         small.faults.truncate(1);
         let shrunk = Shrunk {
             plan: small,
+            needed: Vec::new(),
+            story: String::new(),
             hits: 4,
             runs: 5,
         };

@@ -1,7 +1,7 @@
 //! Finds the smallest plan that still fails: the fewest faults, nodes, clients and operations, and the shortest time.
 //!
 //! - [`sighting`]: what a failed run knows. [`symptom`]: which violations are the same.
-//! - [`guesses`]: the plans that a run suggests. [`plan_reductions`], [`fewer_nodes`]: single changes. [`search`]: their order.
+//! - [`guesses`]: the plans that a run suggests. [`plan_reductions`], [`fewer_nodes`], [`fewer_writes`]: single changes. [`search`]: their order.
 //! - [`trials`]: which plans count as failing. [`child_runs`] runs them, as far as the [`time_budget`] allows.
 //! - [`progress`], [`shrunk`]: what the user is told.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
@@ -9,6 +9,7 @@
 pub(crate) mod build_subhistory;
 mod child_runs;
 mod fewer_nodes;
+mod fewer_writes;
 mod guesses;
 pub(crate) mod history;
 mod plan_reductions;
@@ -92,11 +93,13 @@ pub(crate) fn shrink(
             .div_ceil(repeats.hits.max(1))
             .min(TRIES_MAX);
     }
-    Search {
+    let mut search = Search {
         trials: &mut trials,
         symptom: &symptom,
-    }
-    .run()?;
+        needed: Vec::new(),
+    };
+    search.run()?;
+    let needed = search.needed;
     let delivered = trials.deliver(if plan.virtual_time { 1 } else { options.final_runs });
     match &delivered {
         Some(it) => runner.keep(&it.plan, it.again)?,
@@ -106,6 +109,8 @@ pub(crate) fn shrink(
         repeats,
         shrunk: delivered.map(|it| Shrunk {
             plan: it.plan,
+            needed,
+            story: it.sighting.story,
             hits: it.again.hits,
             runs: it.again.runs,
         }),

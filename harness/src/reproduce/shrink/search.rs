@@ -1,16 +1,19 @@
 //! The order in which a plan is made smaller: first its faults, which explain the most, then all else.
 
+use std::collections::BTreeSet;
+
 use partita_delta_debug::Shrinker;
 use partita_nemesis::fault::Failpoint;
 
 use super::fewer_nodes;
+use super::fewer_writes::{with_writes, writes};
 use super::guesses::{Evidence, restarts};
 use super::plan_reductions::{RATE_MIN, changed, end_at, with_clients, with_rate, with_requests};
 use super::progress::Progress;
 use super::sighting::Nearness;
 use super::symptom::Symptom;
 use super::trials::{FEW_FAULTS, Trials};
-use crate::plan::{Plan, RunRequest, failpoints};
+use crate::plan::{Plan, RunRequest, Step, failpoints, variables};
 
 /// So many groups of a list are proposed at a time: each is a whole plan, and all are outdated once one has failed.
 const GROUPS: usize = 8;
@@ -18,6 +21,8 @@ const GROUPS: usize = 8;
 pub(super) struct Search<'a, 'b> {
     pub(super) trials: &'b mut Trials<'a>,
     pub(super) symptom: &'b Symptom,
+    /// The variables without whose values a plan has passed.
+    pub(super) needed: Vec<String>,
 }
 
 impl Search<'_, '_> {
@@ -26,6 +31,9 @@ impl Search<'_, '_> {
     /// # Errors
     /// When a plan can't be stored.
     pub(super) fn run(&mut self) -> anyhow::Result<()> {
+        if self.plan().steps.is_some() {
+            return self.shorter_life();
+        }
         self.open()?;
         if !self.trials.is_repeated() {
             return Ok(());
@@ -40,6 +48,7 @@ impl Search<'_, '_> {
         }
         self.leave_out_faults(usize::MAX)?;
         self.less_time()?;
+        self.usual_variables()?;
         self.fewer_restarts()?;
         self.fewer_nodes()?;
         self.fewer_clients()?;
@@ -47,6 +56,79 @@ impl Search<'_, '_> {
             true => self.fewer_requests(),
             false => self.lower_rate().and_then(|()| self.less_time()),
         }
+    }
+
+    /// A life has only its steps, the size of its values, and variables. Large values and tiny thresholds spare steps, so they stay
+    /// until the steps are few.
+    fn shorter_life(&mut self) -> anyhow::Result<()> {
+        self.trials.unchanged = Vec::from_iter(changed(self.plan(), |_| {}));
+        if !self.trials.is_repeated() && !self.improve("repeating the plan", self.trials.unchanged.clone())? {
+            return Ok(());
+        }
+        let steps = |search: &Self| search.plan().steps.clone().unwrap_or_default();
+        // Most steps have nothing to do with the violation, and it is quicker to find that out for a whole function.
+        let function = |step: &Step| step.call().map(|op| op.f);
+        let functions = BTreeSet::from_iter(steps(self).iter().map(function));
+        self.leave_out(
+            "trying fewer functions",
+            Vec::from_iter(functions),
+            usize::MAX,
+            |plan, left| {
+                plan.steps
+                    .iter_mut()
+                    .for_each(|steps| steps.retain(|step| left.contains(&function(step))));
+            },
+        )?;
+        self.leave_out("trying fewer steps", steps(self), usize::MAX, |plan, left| {
+            plan.steps = Some(left)
+        })?;
+        let before = steps(self);
+        for (at, step) in before.iter().enumerate() {
+            self.leave_out(
+                "trying smaller batches",
+                writes(step),
+                usize::MAX,
+                |plan, left| {
+                    if let Some((steps, smaller)) = plan.steps.as_mut().zip(with_writes(step, left)) {
+                        steps[at] = smaller;
+                    }
+                },
+            )?;
+        }
+        if steps(self) != before {
+            self.leave_out("trying fewer steps", steps(self), 1, |plan, left| {
+                plan.steps = Some(left)
+            })?;
+        }
+        self.improve(
+            "trying small values",
+            self.with_each([None], |plan, size| plan.value_size = size),
+        )?;
+        self.usual_variables()
+    }
+
+    /// Gives each variable its first value, or else one value for all starts.
+    fn usual_variables(&mut self) -> anyhow::Result<()> {
+        let given = self.plan().variables.clone();
+        for (name, values) in variables::by_name(&given) {
+            let constant = values.iter().copied().filter(|_| values.len() > 1).map(Some);
+            let plans = self.with_each([None].into_iter().chain(constant), |plan, value| {
+                plan.variables.retain(|it| variables::split(it).0 != name);
+                plan.variables
+                    .extend(value.map(|value| format!("{name}={value}")));
+            });
+            if self
+                .trials
+                .improve("trying the first values of variables", &plans)?
+                != Some(0)
+                && plans
+                    .first()
+                    .is_some_and(|plan| self.trials.has_only_passed(plan))
+            {
+                self.needed.push(name.to_owned());
+            }
+        }
+        Ok(())
     }
 
     fn plan(&self) -> &Plan {

@@ -12,6 +12,10 @@ use crate::text::console::json_result;
 /// The smallest plan found.
 pub(crate) struct Shrunk {
     pub(crate) plan: Plan,
+    /// The variables without whose values it passed.
+    pub(crate) needed: Vec<String>,
+    /// What went wrong in its run.
+    pub(crate) story: String,
     /// How often it failed the same way again. It is 0 only if `runs` is.
     pub(crate) hits: u64,
     /// The number of its runs after that in which it was found.
@@ -37,11 +41,18 @@ impl Shrunk {
             if let Some(requests) = &plan.requests {
                 size["requests"] = requests.len().into();
             }
+            if let Some(steps) = &plan.steps {
+                size["steps"] = steps.iter().map(ToString::to_string).collect();
+            }
+            if !plan.variables.is_empty() {
+                size["variables"] = plan.variables.clone().into();
+            }
             size
         };
         let members = serde_json::json!({
             "before": size(before),
             "after": size(&self.plan),
+            "variables_that_matter": self.needed,
             "hits": self.hits,
             "runs": self.runs,
             "interval": self.interval(),

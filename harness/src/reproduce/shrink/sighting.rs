@@ -24,6 +24,8 @@ pub(super) struct Sighting {
     pub(super) faults: BTreeMap<u64, Span>,
     /// In virtual time, the requests of the load.
     pub(super) requests: Vec<Request>,
+    /// The violation in words.
+    pub(super) story: String,
 }
 
 /// When a fault was due, when it struck, and when it had been healed.
@@ -84,7 +86,7 @@ impl Violations {
         let alike = self
             .all()
             .filter(|&(check, anomaly)| Symptom::of(check, anomaly) == *symptom);
-        let sightings = alike.map(|(_, anomaly)| {
+        let sightings = alike.map(|(check, anomaly)| {
             let involved = anomaly.map_or(&[][..], |it| &it.involved);
             let is_culprit = |operation| anomaly.is_some_and(|it| it.culprit == operation);
             let certain = involved
@@ -97,6 +99,7 @@ impl Violations {
             let certain_ms = certain.map_or(self.0.duration_ms, milliseconds);
             let sighting = Sighting {
                 certain_ms,
+                story: anomaly.map_or(&check.reason, |it| &it.story).clone(),
                 contradicted_ms: others
                     .map(|it| milliseconds(it.invoked_ns))
                     .filter(|&at_ms| at_ms < load_ms && at_ms <= certain_ms)

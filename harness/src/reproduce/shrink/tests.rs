@@ -50,6 +50,7 @@ impl<'a> Fake<'a> {
         Search {
             trials: &mut trials,
             symptom,
+            needed: Vec::new(),
         }
         .run()
         .unwrap();
@@ -120,6 +121,7 @@ fn loss(plan: &Plan, needed: &[u64]) -> Option<Sighting> {
         ended_ms: it.at_ms + it.for_ms,
     };
     Some(Sighting {
+        story: String::new(),
         certain_ms: last_ms + 400,
         contradicted_ms: Some(last_ms - 100),
         faults: plan.faults.iter().map(|it| (it.id, span(it))).collect(),

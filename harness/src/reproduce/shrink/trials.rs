@@ -160,6 +160,13 @@ impl<'a> Trials<'a> {
         !self.earlier.is_empty() || self.best.again.hits > 0
     }
 
+    /// Whether this plan has had all its tries, and has passed each.
+    pub(super) fn has_only_passed(&self, plan: &Plan) -> bool {
+        let request = plan.to_request();
+        let mut records = self.records.iter().filter(|record| record.request == request);
+        records.any(|record| record.tally.runs >= self.tries && record.tally.hits == 0)
+    }
+
     /// Whether no more plans will be tried.
     pub(super) fn is_over(&self) -> bool {
         self.is_out_of_time || self.is_broken()

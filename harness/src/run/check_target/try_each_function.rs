@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use partita_generator::{Client, Op, random};
-use partita_history::{Outcome, Value, object};
+use partita_history::{Outcome, Value, object, ordered_map};
 use partita_nemesis::Cluster;
 use partita_targets::{ClientOptions, Completion, Reads, Request};
 
@@ -61,34 +61,46 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
         if !target.facts().serves_all_objects && object != run.workload.object() {
             continue;
         }
+        // The example of an ordered map clears it.
+        if object == object::ORDERED_MAP.name && run.plan.placement.is_attached() {
+            continue;
+        }
         let offered = target.functions(object);
         let steps = steps.iter().filter(|(f, ..)| offered.contains(f));
         for (number, &(f, argument, expected)) in steps.enumerate() {
             // Rotate through the nodes, so that each is tried.
             let node = number % nodes.len();
             let client = (node, tried.len());
-            let op = Op::new(
-                f,
-                object.into(),
-                serde_json::from_str(argument).context("an argument")?,
-            );
+            let mut argument: serde_json::Value = serde_json::from_str(argument).context("an argument")?;
+            if let Some(members) = argument
+                .as_object_mut()
+                .filter(|_| !offered.contains(&"create-space"))
+            {
+                members.remove(ordered_map::SPACE);
+            }
+            let op = Op::new(f, object.into(), serde_json::from_value(argument)?);
             tried.push(attempt_one(run, &prefix, &launcher, client, object, op, expected).await?);
         }
     }
     for op in of_own_type(run)? {
-        let client = (tried.len() % nodes.len(), tried.len());
-        tried.push(
-            attempt_one(
-                run,
-                &prefix,
-                &launcher,
-                client,
-                run.workload.object(),
-                op,
-                Some(""),
-            )
-            .await?,
+        let (client, object) = ((tried.len() % nodes.len(), tried.len()), run.workload.object());
+        tried.push(attempt_one(run, &prefix, &launcher, client, object, op, Some("")).await?);
+    }
+    for &f in target.facts().maintenance {
+        let (client, op) = (
+            (0, tried.len()),
+            Op {
+                f,
+                key: None,
+                value: Value::Null,
+            },
         );
+        let attempt = attempt_one(run, &prefix, &launcher, client, object::MAINTENANCE, op, Some("")).await?;
+        // It may have nothing to do, and say so with an error.
+        tried.push(Attempt {
+            expected: None,
+            ..attempt
+        });
     }
     let answers = status.poll_all().await;
     let states = nodes.iter().zip(answers).map(|(node, answer)| match answer {

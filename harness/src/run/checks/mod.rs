@@ -61,7 +61,12 @@ pub(super) fn judge(
     observed: &Observations,
     history_checks: Vec<Analysis>,
 ) {
-    let (requested, load) = (observed.lowered_rate.unwrap_or(plan.rate), observed.load);
+    let load = observed.load;
+    let requested = match plan.has_lives() {
+        // Lives go at the store's own pace.
+        true => verdict::rate(0.0, load.invoked, load.ok, observed.load_seconds).invoked,
+        false => observed.lowered_rate.unwrap_or(plan.rate),
+    };
     let mut results = CheckResults {
         checks: history_checks,
         not_exercised: Vec::new(),

@@ -33,7 +33,9 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
     Some(if !observed.not_recovered.is_empty() {
         let why = describe(&observed.not_recovered);
         let mut faults = run.history.faults.iter();
-        let what = match faults.any(|event| event.value.phase == FaultPhase::Healed) {
+        let what = match faults
+            .any(|event| event.value.phase == FaultPhase::Healed && event.time >= observed.data_since)
+        {
             true => "did not recover after all faults were healed",
             false => "stopped serving without any fault, and did not recover",
         };

@@ -23,7 +23,9 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
 fn last_fault(run: &Evidence<'_>) -> Option<String> {
     let (node, ended) = run.observed.first_exit.as_ref()?;
     let faults = run.history.faults.iter().rev();
-    let mut earlier = faults.filter(|it| it.value.phase == FaultPhase::Injected && it.time <= *ended);
+    let mut earlier = faults.filter(|it| {
+        it.value.phase == FaultPhase::Injected && (run.observed.data_since..=*ended).contains(&it.time)
+    });
     let (fault, were) = earlier.find_map(|fault| {
         let were = &fault.value.effect.as_ref()?.nodes_were;
         (fault.value.nodes.contains(node) && !were.is_empty()).then_some((fault, were))

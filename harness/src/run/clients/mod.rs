@@ -1,8 +1,11 @@
 //! The clients: each worker plays one logical process after another.
 //!
 //! They take their operations from [`operation_dispatch`]. After the faults, [`resumed_load`] decides how long they go on.
+//! One more makes the calls of [`maintenance`]. For an ordered map, the history also has the node's [`restarts`].
 
+pub(crate) mod maintenance;
 pub(crate) mod operation_dispatch;
+pub(crate) mod restarts;
 pub(crate) mod resumed_load;
 
 use std::borrow::Cow;
@@ -25,7 +28,7 @@ use self::operation_dispatch::Operations;
 use super::lock;
 
 /// Creates clients of one cluster.
-pub(super) struct ClientFactory {
+pub(crate) struct ClientFactory {
     pub(super) target: ClusterTarget,
     pub(super) nodes: Arc<Vec<Node>>,
     /// The prefix of the names of clients and keys in the cluster. The history has them without it.
@@ -38,7 +41,7 @@ pub(super) struct ClientFactory {
 type ByProcess = BTreeMap<u64, Box<dyn Client>>;
 
 impl ClientFactory {
-    fn create(&self, home: usize, process: u64) -> anyhow::Result<Box<dyn Client>> {
+    pub(super) fn create(&self, home: usize, process: u64) -> anyhow::Result<Box<dyn Client>> {
         let client = self.unpadded(home, &format!("client-{process}"), self.options)?;
         Ok(match self.padding {
             Some(padding) => padding.around(client),
@@ -216,4 +219,4 @@ pub(super) fn prefixed<'a>(prefix: &str, key: &'a Value) -> Cow<'a, Value> {
     }
 }
 
-const CANNOT_RECORD: &str = "can't write the history";
+pub(super) const CANNOT_RECORD: &str = "can't write the history";

@@ -7,10 +7,12 @@ use std::time::Duration;
 use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_generator::{Client, Generator, Op, Poll, Random, Turn, UntilOk, random};
+use partita_history::ordered_map::RESTART;
 use partita_history::{EventType, OpEvent, Outcome};
 use partita_targets::Completion;
 use tokio::time::Instant;
 
+use super::restarts::{self, Restarts};
 use super::resumed_load::ResumedLoad;
 use crate::plan::Plan;
 use crate::run::checks::online_checker::Tap;
@@ -43,13 +45,20 @@ struct Inner {
     failed_reads: Option<FailedReads>,
     /// When the generator took over, on the run's clock.
     began: u64,
+    /// If the history has them.
+    restarts: Option<Restarts>,
 }
 
 impl Operations {
     /// The operations of the workload, at the plan's rate.
-    pub(crate) fn new(plan: &Plan, recorder: Arc<Recorder>, tap: Tap) -> Operations {
+    pub(crate) fn new(
+        plan: &Plan,
+        recorder: Arc<Recorder>,
+        tap: Tap,
+        restarts: Option<Restarts>,
+    ) -> Operations {
         let inner = Inner {
-            generator: plan.workload.generator_for(&plan.settings()),
+            generator: plan.workload.generator_for(&plan.parameters()),
             pace: Pace::new(plan.seed, plan.rate),
             request_times: plan
                 .virtual_time
@@ -59,6 +68,7 @@ impl Operations {
             tap: Some(tap),
             failed_reads: None,
             began: 0,
+            restarts,
         };
         let service = ServiceRecord::new(
             &plan.nodes,
@@ -147,7 +157,17 @@ impl Operations {
             error: completion.error,
             ..OpEvent::new(process, kind, op.f, completion.value)
         };
-        lock(&self.inner).record(&self.recorder, completion)
+        let mut inner = lock(&self.inner);
+        if inner
+            .restarts
+            .as_mut()
+            .is_some_and(|it| it.is_due(kind == EventType::Ok))
+        {
+            for event in restarts::events(RESTART, None) {
+                inner.record(&self.recorder, event)?;
+            }
+        }
+        inner.record(&self.recorder, completion)
     }
 
     /// From now on, gives out the [resumed load](ResumedLoad), at the pace given.

@@ -29,11 +29,15 @@ const ATTEMPTS: usize = 10;
 /// Builds the commands that start the nodes of a run.
 pub(crate) struct Launcher {
     pub(crate) target: ClusterTarget,
+    /// The same for a node's later starts in turn, if variables change.
+    pub(crate) later_targets: Vec<ClusterTarget>,
     pub(crate) programs: Programs,
     pub(crate) nodes: Arc<Vec<Node>>,
     /// The run directory.
     pub(crate) directory: PathBuf,
     pub(crate) collects_assertions: bool,
+    /// Whether a node's data is copied before its first start, for later lives.
+    pub(crate) keeps_first_data: bool,
 }
 
 impl Launcher {
@@ -42,24 +46,46 @@ impl Launcher {
     /// # Errors
     /// When the target has none.
     pub(crate) fn command(&self, node: usize, start: Start) -> anyhow::Result<CommandSpec> {
+        self.command_for(&self.target, node, start)
+    }
+
+    /// Starts a node as a member, and returns its pid. Its restarts take the values of variables in turn.
+    ///
+    /// # Errors
+    /// When the target has no command, or that can't be run.
+    pub(crate) fn start(&self, cluster: &Cluster, node: usize) -> anyhow::Result<Option<i32>> {
+        let pid = cluster.start(node, self.command(node, Start::Member)?)?;
+        if !self.later_targets.is_empty() {
+            let in_turn = self.later_targets.iter().chain([&self.target]);
+            let commands = in_turn.map(|target| self.command_for(target, node, Start::Member));
+            cluster.set_commands_in_turn(node, commands.collect::<anyhow::Result<_>>()?);
+        }
+        Ok(pid)
+    }
+
+    fn command_for(&self, target: &ClusterTarget, node: usize, start: Start) -> anyhow::Result<CommandSpec> {
         let other = self.programs.other.as_ref();
-        let other = other.map(|program| self.command_of(program, node, start));
+        let other = other.map(|program| self.command_of(target, program, node, start));
         Ok(CommandSpec {
             other: other.transpose()?.map(Box::new),
-            ..self.command_of(&self.programs.first, node, start)?
+            ..self.command_of(target, &self.programs.first, node, start)?
         })
     }
 
-    fn command_of(&self, program: &Program, node: usize, start: Start) -> anyhow::Result<CommandSpec> {
+    fn command_of(
+        &self,
+        target: &ClusterTarget,
+        program: &Program,
+        node: usize,
+        start: Start,
+    ) -> anyhow::Result<CommandSpec> {
         let (options, nodes) = (&self.programs.options, &self.nodes);
         let data = self.data(node);
-        let command = self
-            .target
-            .command(program, options, nodes, &nodes[node], &data, start);
+        let command = target.command(program, options, nodes, &nodes[node], &data, start);
         let [program, arguments @ ..] = command.as_slice() else {
             bail!("the target has no command")
         };
-        let mut surroundings = self.target.surroundings(nodes, &nodes[node], &data);
+        let mut surroundings = target.surroundings(nodes, &nodes[node], &data);
         if self.collects_assertions {
             assertions::add_variable(&mut surroundings.environment, &self.directory, &nodes[node].name);
         }
@@ -105,7 +131,7 @@ pub(crate) struct Operator {
     /// None if the target has no calls for changes.
     administrator: Option<Box<dyn targets::Administrator>>,
     cluster: Arc<Cluster>,
-    launcher: Launcher,
+    launcher: Arc<Launcher>,
     /// The nodes that may have been removed since their last start with an empty disk.
     perhaps_removed: Mutex<BTreeSet<usize>>,
 }
@@ -113,7 +139,7 @@ pub(crate) struct Operator {
 impl Operator {
     /// # Errors
     /// When the target's administration client can't be created.
-    pub(crate) fn new(cluster: &Arc<Cluster>, launcher: Launcher) -> anyhow::Result<Operator> {
+    pub(crate) fn new(cluster: &Arc<Cluster>, launcher: Arc<Launcher>) -> anyhow::Result<Operator> {
         let administrator = launcher
             .target
             .administrator(&launcher.nodes, CHANGE_TIMEOUT)
@@ -235,7 +261,7 @@ impl Administrator for Operator {
     }
 
     fn commands(&self, fault: &str, node: usize) -> Option<FaultCommands> {
-        let Launcher { target, nodes, .. } = &self.launcher;
+        let Launcher { target, nodes, .. } = &*self.launcher;
         target.fault_commands(fault, nodes, &nodes[node])
     }
 

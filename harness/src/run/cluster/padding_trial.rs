@@ -36,7 +36,8 @@ pub(crate) async fn run(plan: &Plan, factory: &ClientFactory) -> anyhow::Result<
     };
     let object = factory.options.object;
     // Watches would see the trial. Only a target that is known to hold such values gets them.
-    if object == object::MVCC.name {
+    // Scans of an ordered map would too, and a definition that offers one promises to hold them.
+    if [object::MVCC.name, object::ORDERED_MAP.name].contains(&object) {
         return Ok(());
     }
     // Values of the largest size reach the object's size in the fewest operations. Four more allow for chance.

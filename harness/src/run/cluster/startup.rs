@@ -15,10 +15,11 @@ use tokio::time::Instant;
 
 use super::cluster_operator::{Launcher, Operator};
 use super::node_status::StatusPoller;
-use super::padding_trial;
 use super::setup::RunContext;
+use super::{fresh_start, padding_trial};
 use crate::run::checks::online_checker::Tap;
 use crate::run::clients::operation_dispatch::Operations;
+use crate::run::clients::restarts::Restarts;
 use crate::run::clients::{ClientFactory, Clients};
 use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::recorder::Recorder;
@@ -62,9 +63,7 @@ pub(crate) async fn prepare_hosts(
     if !plan.disk_faults().is_empty() {
         let options = disk::Options::default();
         let disks = match cluster.mount_disks(options)? {
-            disk::DiskSupport::Everything
-                if plan.planned().any(|(fault, _)| fault.facts().needs_strict_disks) =>
-            {
+            disk::DiskSupport::Everything if plan.has_strict_disks() => {
                 cluster.make_disks_strict();
                 format!(
                     "strict: the controller can undo data for {} s unless its file was synced, and names unless their directory was",
@@ -113,8 +112,11 @@ pub(crate) async fn start_nodes(
     cluster: &Arc<Cluster>,
     steps: Option<PathBuf>,
 ) -> anyhow::Result<Option<(Launcher, StatusPoller)>> {
+    let for_cluster = |target| ClusterTarget::with(target, &run.plan.cluster_options(&run.directory));
     let mut launcher = Launcher {
-        target: ClusterTarget::with(run.target, &run.plan.cluster_options(&run.directory)),
+        target: for_cluster(run.target),
+        later_targets: run.plan.later_targets.iter().copied().map(for_cluster).collect(),
+        keeps_first_data: run.plan.has_lives() && !run.target.facts().has_setup_steps,
         programs: run.programs.clone(),
         nodes: Arc::new(nodes(run, cluster)),
         directory: run.directory.clone(),
@@ -207,6 +209,7 @@ async fn follow_starts(
 pub(crate) struct LiveCluster {
     /// What faults act on.
     pub(crate) faults: fault::Context,
+    pub(crate) launcher: Arc<Launcher>,
     pub(crate) status: Arc<StatusPoller>,
     pub(crate) clients: Arc<Clients>,
     pub(crate) recorder: Arc<Recorder>,
@@ -260,15 +263,18 @@ impl LiveCluster {
             }
         }
         cluster.settle_disks();
-        let status = Arc::new(status);
+        let (status, launcher) = (Arc::new(status), Arc::new(launcher));
         let faults = fault::Context {
             cluster: Arc::clone(cluster),
             observer: Arc::<StatusPoller>::clone(&status),
-            administrator: Some(Arc::new(Operator::new(cluster, launcher)?)),
+            administrator: Some(Arc::new(Operator::new(cluster, Arc::clone(&launcher))?)),
         };
+        if plan.has_lives() && !launcher.keeps_first_data {
+            fresh_start::keep_after_setup(run, &launcher, &faults).await?;
+        }
         let ready = tokio::select! {
             biased;
-            ready = factory.first_clients(plan.concurrency) => ready?,
+            ready = factory.first_clients(if plan.has_lives() { 0 } else { plan.concurrency }) => ready?,
             () = run.progress.interrupted() => return Ok(None),
         };
 
@@ -290,10 +296,16 @@ impl LiveCluster {
             factory,
             concurrency: plan.concurrency,
             ready: ready.into(),
-            operations: Operations::new(plan, Arc::clone(&recorder), tap),
+            operations: Operations::new(
+                plan,
+                Arc::clone(&recorder),
+                tap,
+                plan.records_restarts().then(|| Restarts::new(cluster)),
+            ),
         });
         Ok(Some(LiveCluster {
             faults,
+            launcher,
             status,
             clients,
             recorder,

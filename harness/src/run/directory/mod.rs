@@ -126,6 +126,9 @@ pub(super) fn replace_plan(run: &Path, plan: &Plan, carried_out: RunRequest) -> 
     replace().with_context(|| format!("`{}` can't be written", path.display()))
 }
 
+/// In a node's directory: the data with which each life begins.
+pub(crate) const DATA_AT_START: &str = "data-at-start";
+
 /// A node's own directory.
 pub(crate) fn node_directory(run: &Path, node: &str) -> PathBuf {
     run.join("nodes").join(node)
@@ -143,6 +146,7 @@ pub(crate) fn remove_data(run: &Path) -> io::Result<()> {
         partita_targets::MESSAGES,
         partita_target::LOST_MESSAGES,
         "data",
+        DATA_AT_START,
         DATA_AT_CRASH,
         EARLIER_CRASHES,
     ];

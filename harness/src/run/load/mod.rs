@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use self::pacing::FaultDriver;
 use super::checks::online_checker::{Alarm, OnlineChecker};
 use super::checks::protocol_invariants::InvariantChecker;
+use super::clients::maintenance;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::LiveCluster;
 use super::lock;
@@ -42,6 +43,16 @@ pub(super) async fn apply(
     let mut work = {
         let clients = Arc::clone(&live.clients);
         tokio::spawn(async move { clients.work(0, &stopped).await })
+    };
+    let maintenance = {
+        let (plan, directory, stopped) = (run.plan.clone(), run.directory.clone(), stop.subscribe());
+        let (clients, recorder) = (Arc::clone(&live.clients), Arc::clone(recorder));
+        let has_calls = !plan.target.facts().maintenance.is_empty();
+        has_calls.then(|| {
+            tokio::spawn(async move {
+                maintenance::work(&plan, &clients.factory, &recorder, &directory, stopped).await
+            })
+        })
     };
     let mut driver = FaultDriver::start(run, live, nemesis(run, live));
     let stops = run.plan.on_violation == OnViolation::Stop;
@@ -80,6 +91,12 @@ pub(super) async fn apply(
         None => work.await,
     };
     let next = next.context("the clients panicked")??;
+    if let Some(maintenance) = maintenance {
+        observed.list(
+            "calls that must change nothing",
+            &maintenance.await.context("a client panicked")??,
+        );
+    }
     driver?;
     saved?;
     if let Some(error) = recorder.broken() {

@@ -34,6 +34,8 @@ pub(crate) struct Observations {
     pub(crate) unexpected_exits: Option<Vec<String>>,
     /// The node that had the first of them, and when on the run's clock.
     pub(crate) first_exit: Option<(String, u64)>,
+    /// When the last life began. Faults before that have hit other data.
+    pub(crate) data_since: u64,
     /// Why the cluster did not recover after all faults were healed.
     pub(crate) not_recovered: Vec<RecoveryFailure>,
     /// What had not recovered when the waiting ended, but might have later.

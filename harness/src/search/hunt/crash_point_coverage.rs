@@ -75,6 +75,42 @@ impl CrashPointCoverage {
     }
 }
 
+/// At how many of the crash points a call has failed.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct ErrorPointCoverage {
+    known: usize,
+    visited: usize,
+    not_visited: Vec<String>,
+}
+
+impl ErrorPointCoverage {
+    pub(crate) fn new(points: &CrashPoints, fault: &String) -> ErrorPointCoverage {
+        let all = points.sides_visited(std::slice::from_ref(fault));
+        let not_visited = Vec::from_iter(all.filter(|(_, sides)| *sides == 0).map(|(point, _)| point));
+        ErrorPointCoverage {
+            known: points.len(),
+            visited: points.len() - not_visited.len(),
+            not_visited,
+        }
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        self.not_visited.is_empty()
+    }
+
+    /// A line for the result of a hunt; none if no point was seen.
+    pub(crate) fn text(&self) -> String {
+        match (self.known, self.is_complete()) {
+            (0, _) => String::new(),
+            (known, true) => format!("  {known} of {known} error points visited\n"),
+            (known, false) => format!(
+                "  {} of {known} error points visited; --json lists the others\n",
+                self.visited
+            ),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -2,7 +2,8 @@
 //!
 //! - [`Hunt`]: what all episodes have in common. [`search_space`](mod@search_space): how they may differ.
 //!   [`partita_generator::hunt`] draws each episode from that.
-//! - [`crash_point_coverage`]: which crash points the episodes have visited.
+//! - [`crash_point_coverage`]: which crash points the episodes have visited. [`offered`]: which functions and values they have used.
+//!   [`capacity`]: how much load the system bears.
 //! - [`run_episodes`]: runs them until one finds a violation that no [`busy_machine`] explains. [`reproduce`] repeats and shrinks that.
 //! - [`coverage`], [`estimate_unseen_coverage`]: what the system did, and how much more a longer hunt would see. This is only
 //!   reported: steering by it found bugs no sooner.
@@ -10,10 +11,12 @@
 //! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
 
 mod busy_machine;
+mod capacity;
 pub(crate) mod coverage;
 pub(crate) mod crash_point_coverage;
 pub(crate) mod directory;
 pub(crate) mod estimate_unseen_coverage;
+pub(crate) mod offered;
 pub(crate) mod options;
 #[cfg(test)]
 mod pinned_seeds;
@@ -29,6 +32,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use anyhow::{bail, ensure};
+use partita_generator::hunt::random_schedule::EarlierEpisodes;
 use partita_generator::hunt::search_space::SearchSpace;
 use partita_generator::hunt::{crash_schedule, random_schedule};
 use rand::RngExt;
@@ -38,7 +42,7 @@ use self::saved_state::{Corpus, Schedule};
 pub(crate) use self::search_space::VARIED;
 use self::search_space::search_space;
 use crate::os::own_executable::command;
-use crate::plan::{OnViolation, Plan, RunRequest, node_names};
+use crate::plan::{OnViolation, Plan, RunRequest, node_names, variables};
 use crate::text::units::stamp;
 use crate::verdict::failure::Failure;
 
@@ -186,6 +190,7 @@ impl Hunt {
             .take(1)
             .flat_map(|(_, kinds)| crash_schedule::crash_faults(&space, kinds));
         dir.corpus.crash_faults = crashes.map(|it| it.name).collect();
+        dir.corpus.error_fault = space.failed_call.as_ref().map(|it| it.name.clone());
         Ok(Hunt {
             dir,
             plan,
@@ -214,6 +219,19 @@ impl Hunt {
         if schedule.workload.is_some() {
             options.workload.clone_from(&schedule.workload);
         }
+        // A hunt that varies the workload has a model only from the definition, which gives it to its own workload.
+        if options.workload != self.plan.to_request().workload {
+            options.model = None;
+        }
+        let known = self.plan.target.facts().variables;
+        for (name, values) in variables::by_name(&schedule.variables) {
+            let is_usual = |value: &&str| known.iter().any(|it| it.name == name && it.values[0] == *value);
+            if !values.iter().all(is_usual) {
+                options
+                    .variables
+                    .extend(values.iter().map(|value| format!("{name}={value}")));
+            }
+        }
         if self.space.rates.iter().all(|&rate| schedule.rate < rate) {
             // Its clients are meant to do little, and don't starve.
             options.min_ok.get_or_insert(1);
@@ -222,7 +240,30 @@ impl Hunt {
             options.nodes = Some(node_names(schedule.nodes));
         }
         options.name_faults();
+        if self.space.lives.is_some() && options.workload == self.space.lives {
+            options.faults.clear();
+        }
         options
+    }
+
+    /// The schedule of the episode with this number.
+    fn schedule(&self, number: u64) -> Schedule {
+        let corpus = &self.dir.corpus;
+        let bearable = corpus.capacity.heaviest_load(self.plan.operation_timeout_ms);
+        // What the user has set stays.
+        let is_varied = |name| corpus.varied.contains(name);
+        let earlier = EarlierEpisodes {
+            heaviest_load: bearable.map(|(clients, rate)| {
+                let clients = if is_varied("concurrency") {
+                    clients
+                } else {
+                    u32::MAX
+                };
+                (clients, if is_varied("rate") { rate } else { f64::INFINITY })
+            }),
+            ..corpus.into()
+        };
+        random_schedule::next(earlier, &self.space, self.plan.seed, number)
     }
 
     /// The possible faults that never took effect.
@@ -230,6 +271,7 @@ impl Hunt {
         let kinds = self.space.clusters.iter().flat_map(|(_, kinds)| kinds);
         let names: BTreeSet<&str> = kinds
             .chain(&self.space.strict_crash)
+            .chain(&self.space.failed_call)
             .map(|fault| fault.name.as_str())
             .collect();
         let took = |name: &str| {

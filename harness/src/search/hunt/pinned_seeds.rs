@@ -16,8 +16,8 @@ use partita_target::Sent;
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
+use super::Hunt;
 use super::saved_state::{EpisodeResult, Schedule};
-use super::{Hunt, random_schedule};
 use crate::plan::Plan;
 use crate::plan::tests::{DEFINITION, asked, request};
 use crate::run::virtual_time::guided_faults::GuidedFaults;
@@ -125,7 +125,7 @@ impl Pins {
             let mut hunt = Hunt::begin(&folder.path().join("hunt"), plan, varied.clone()).unwrap();
             drawn.push(serde_json::json!(hunt.dir.corpus.crash_faults));
             for number in 0..EPISODES {
-                let schedule = random_schedule::next(&hunt.dir.corpus, &hunt.space, seed, number);
+                let schedule = hunt.schedule(number);
                 let run = hunt.request(&schedule, number);
                 drawn.push(serde_json::json!([
                     schedule,

@@ -12,9 +12,10 @@ use partita_history::{FaultOutcome, FaultPhase};
 use partita_reports::Run;
 use partita_targets::RecordedMessage;
 
+use super::capacity::Capacity;
 use super::coverage::observe;
 use super::saved_state::{Corpus, EpisodeResult, Schedule, StoredViolation};
-use super::{Hunt, busy_machine, random_schedule};
+use super::{Hunt, busy_machine, offered};
 use crate::nights::night::merge::target_version;
 use crate::os::{files, jobs};
 use crate::plan::{Plan, RunRequest, failpoints};
@@ -220,7 +221,7 @@ impl Shared<'_> {
             true => FIRST,
             false => self.number,
         };
-        let schedule = random_schedule::next(&hunt.dir.corpus, &hunt.space, hunt.plan.seed, number);
+        let schedule = hunt.schedule(number);
         let plan = Plan::of(hunt.request(&schedule, number)).context("the hunt drew an invalid schedule")?;
         self.number += 1;
         self.running += 1;
@@ -295,9 +296,9 @@ impl Shared<'_> {
     }
 }
 
-/// The plan with the calls at which its run has crashed nodes.
+/// The plan with the calls at which its run has crashed nodes, or with the steps of the life that went wrong.
 fn as_carried_out(plan: Plan, run: &Path) -> anyhow::Result<Plan> {
-    if !plan.faults.iter().any(failpoints::searches) {
+    if !plan.has_lives() && !plan.faults.iter().any(failpoints::searches) {
         return Ok(plan);
     }
     Plan::of(RunRequest {
@@ -320,7 +321,10 @@ fn episode(plan: &Plan, runs: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow:
     }
     let run = partita_reports::load(&outcome.run_dir)?;
     let messages = message_diagram::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
-    let result = result(plan, &run, &messages);
+    let result = EpisodeResult {
+        called: offered::called(plan, &run.history, &outcome.run_dir),
+        ..result(plan, &run, &messages)
+    };
     // The nodes' data is large, and only needed to investigate a violation.
     if outcome.verdict != Verdict::Invalid {
         let _ = directory::remove_data(&outcome.run_dir);
@@ -333,6 +337,9 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
     let injected = run.history.faults.iter().map(|event| &event.value);
     let took = injected
         .filter(|value| value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took));
+    let in_lives = run.history.faults.iter();
+    let in_lives =
+        in_lives.filter(|event| plan.has_lives() && event.value.outcome == Some(FaultOutcome::Took));
     let seen = run.metrics.iter().filter_map(|metric| metric.role.clone());
     let mut roles: BTreeMap<String, u64> = seen.map(|role| (role, 0)).collect();
     for role in took.clone().flat_map(|value| value.roles.values()) {
@@ -346,7 +353,15 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
         operations: run.summary.operations.values().map(|outcomes| outcomes.ok).sum(),
         is_starved: !plan.shortfalls(&run.history).is_empty(),
         answered: answered.clamp(0.0, 1.0),
-        took: took.map(|value| value.id).collect(),
+        took: took.filter(|_| !plan.has_lives()).map(|value| value.id).collect(),
         roles,
+        capacity: Capacity::of(plan, &run.history),
+        lives: if plan.has_lives() {
+            run.history.key_groups().len() as u64
+        } else {
+            0
+        },
+        took_in_lives: in_lives.map(|event| event.f.clone()).collect(),
+        called: BTreeMap::new(),
     }
 }

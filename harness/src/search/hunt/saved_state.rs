@@ -8,8 +8,9 @@ pub(crate) use partita_generator::hunt::search_space::Schedule;
 use partita_nemesis::crash_points::CrashPoints;
 use serde::{Deserialize, Serialize};
 
+use super::capacity::Capacity;
 use super::coverage::{Observation, ObservationKind};
-use super::crash_point_coverage::CrashPointCoverage;
+use super::crash_point_coverage::{CrashPointCoverage, ErrorPointCoverage};
 
 /// The version of `corpus.json`.
 pub(crate) const FORMAT: u32 = 1;
@@ -50,6 +51,20 @@ pub(crate) struct Corpus {
     /// The faults under which each crash point is to be visited.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) crash_faults: Vec<String>,
+    /// The fault under which each is to be visited as an error point.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) error_fault: Option<String>,
+    /// How often each function that was called has ended ok.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) called: BTreeMap<String, u64>,
+    /// The values that variables have had.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) drawn: BTreeSet<String>,
+    /// The lives in episodes without a violation.
+    #[serde(default)]
+    pub(crate) lives: u64,
+    #[serde(default, skip_serializing_if = "Capacity::is_unknown")]
+    pub(crate) capacity: Capacity,
     /// The latest episodes that showed something new.
     pub(crate) kept: Vec<KeptEpisode>,
     /// The violations that were found, and the clusters that did not recover in time.
@@ -114,6 +129,12 @@ pub(crate) struct EpisodeResult {
     pub(crate) is_starved: bool,
     /// The ids of the faults that took effect.
     pub(crate) took: BTreeSet<u64>,
+    /// In lives, their names instead.
+    pub(crate) took_in_lives: BTreeSet<String>,
+    pub(crate) lives: u64,
+    /// How often each function ended ok.
+    pub(crate) called: BTreeMap<String, u64>,
+    pub(crate) capacity: Capacity,
     /// The share of the time in which clients got answers, from 0 to 1.
     pub(crate) answered: f64,
     /// The roles that nodes had, and how many nodes were hit while they had them.
@@ -132,6 +153,7 @@ impl From<&Corpus> for EarlierEpisodes {
             finished: corpus.episodes,
             starved: corpus.starved,
             tried: tried.map(|(fault, shape)| (fault.into(), shape.into())).collect(),
+            heaviest_load: None,
         }
     }
 }
@@ -177,6 +199,12 @@ impl Corpus {
         self.episodes += 1;
         self.starved += u64::from(result.is_starved);
         self.operations += result.operations;
+        self.lives += result.lives;
+        self.capacity.add(result.capacity);
+        self.drawn.extend(schedule.variables.iter().cloned());
+        for (function, ok) in result.called {
+            *self.called.entry(function).or_default() += ok;
+        }
         let mut unseen = result.observations;
         for known in &mut self.observations {
             let it = Observation {
@@ -204,7 +232,8 @@ impl Corpus {
         // Each counts once, however often it is in the schedule.
         let mut planned: BTreeMap<String, bool> = BTreeMap::new();
         for fault in &schedule.faults {
-            *planned.entry(named(&fault.fault, &fault.shape)).or_default() |= result.took.contains(&fault.id);
+            *planned.entry(named(&fault.fault, &fault.shape)).or_default() |=
+                result.took.contains(&fault.id) || result.took_in_lives.contains(&fault.fault);
         }
         for (name, took) in planned {
             let tally = self.faults.entry(name).or_default();
@@ -229,6 +258,14 @@ impl Corpus {
 
     pub(crate) fn crash_point_coverage(&self) -> CrashPointCoverage {
         CrashPointCoverage::new(&self.crash_points, self.crash_faults.clone())
+    }
+
+    /// Without a fault that fails calls, none is known.
+    pub(crate) fn error_point_coverage(&self) -> ErrorPointCoverage {
+        let fault = self.error_fault.as_ref();
+        fault.map_or_else(Default::default, |fault| {
+            ErrorPointCoverage::new(&self.crash_points, fault)
+        })
     }
 
     /// The number of episodes that finished or broke.
@@ -272,6 +309,7 @@ pub(crate) mod tests {
             workload: None,
             time_limit_ms: None,
             value_size: None,
+            variables: Vec::new(),
             faults: faults.collect(),
         }
     }
@@ -289,6 +327,7 @@ pub(crate) mod tests {
             operations: 100,
             is_starved: false,
             roles: BTreeMap::from([("leader".into(), 1), ("follower".into(), 0)]),
+            ..EpisodeResult::default()
         }
     }
 

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, bail};
-use partita_generator::hunt::search_space::{Focus, SearchSpace};
+use partita_generator::hunt::search_space::{Focus, SearchSpace, Variable};
 use partita_generator::possible_fault::{FaultRole, PossibleFault};
 use partita_nemesis::fault;
+use partita_workloads::ordered_map::{has_lives, is_on_map};
+use partita_workloads::{Workload, covered_by};
 
-use crate::plan::{Plan, UNPROMISED, failpoints, node_names};
-use crate::registry::name_lookup;
+use crate::plan::{Plan, UNPROMISED, failpoints, fitting_workloads, node_names, variables};
 
 /// Factors for the number of clients and for the rate. The default load finds the most bugs.
 const CLIENTS: [f64; 4] = [1.0, 1.0, 0.3, 3.0];
@@ -20,6 +21,12 @@ const SNAPSHOT_ENTRIES: u64 = 20;
 
 /// With these values, most stores flush within an episode. Records also outgrow small buffers, as the planted bug `short-lines` needs.
 const VALUE_SIZE: &str = "100B..4KiB";
+
+/// The sets with which the user leaves the choice of faults to the hunt.
+const WIDE_SETS: &[&str] = &[super::FAULTS, "all"];
+/// A built-in target has some twenty workloads, and most of its known bugs show in the default one or in those that never overwrite.
+/// So that many episodes have one of these for each episode that has another.
+const DRAWN_PER_TURN: usize = 5;
 
 /// The options that a hunt varies unless they are given.
 pub(crate) const VARIED: [&str; 5] = ["nodes", "concurrency", "rate", "snapshot_entries", "workload"];
@@ -94,52 +101,76 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     };
     // Planning fails if a fault that was named needs more nodes.
     let single_node = (may_resize && plan.target.facts().works_alone).then(|| cluster(1).ok());
-    let focus = match &plan.nemesis[..] {
-        [only] if only == failpoints::SET => Focus::OnlyFailpoints,
-        // Most of their defects need overlapping faults, so themes would only take time from those.
-        asked if plan.target.facts().is_ours && !asked.iter().any(|it| it == failpoints::SET) => Focus::Never,
-        _ => Focus::Sometimes,
-    };
+    let clusters: Vec<_> = sizes.into_iter().map(cluster).collect::<anyhow::Result<_>>()?;
     let unpromised = plan.target.facts().run_defaults.without_faults;
     let has_disks_anyway = plan
         .left_out
         .iter()
         .any(|(name, why)| crashes_disk(name) && why == UNPROMISED);
-    // No set has it, but a hunt for failpoints does.
-    let strict_crash = fault::all().find(|fault| {
-        fault::roles(*fault).contains(&FaultRole::StrictCrash)
-            && !has_disks_anyway
-            && unpromised.iter().all(|name| name != fault.name())
-            && plan.nemesis.iter().any(|it| it == failpoints::SET)
-            && plan.asked_by_name().all(|named| named.name() != fault.name())
-            && plan
-                .varied(|request| request.nemesis = vec![fault.name().into()])
-                .is_ok()
-    });
+    let has_disks = has_disks_anyway || plan.asked().iter().any(|(name, _)| crashes_disk(name));
+    let is_asked = |sets: &[&str]| plan.nemesis.iter().any(|it| sets.contains(&it.as_str()));
+    let focus = match &plan.nemesis[..] {
+        [only] if only == failpoints::SET => Focus::OnlyFailpoints,
+        // Most of their defects need overlapping faults, so themes would only take time from those.
+        asked if plan.target.facts().is_ours && !asked.iter().any(|it| it == failpoints::SET) => Focus::Never,
+        _ if usual == 1 && has_disks && is_asked(WIDE_SETS) => Focus::OnDisk,
+        _ => Focus::Sometimes,
+    };
+    // No set has the faults of these roles, but a search of crash points does.
+    let beyond_sets = |role| {
+        let found = fault::all().find(|fault| {
+            fault::roles(*fault).contains(&role)
+                && unpromised.iter().all(|name| name != fault.name())
+                && plan
+                    .varied(|request| request.nemesis = vec![fault.name().into()])
+                    .is_ok()
+        });
+        found.map(|fault| fault::possible(fault, [""; 0]))
+    };
+    let is_named = |fault: &PossibleFault| plan.asked_by_name().any(|named| named.name() == fault.name);
+    let is_strict = !has_disks_anyway && (is_asked(&[failpoints::SET]) || focus == Focus::OnDisk);
+    let strict_crash = is_strict.then(|| beyond_sets(FaultRole::StrictCrash)).flatten();
+    let has_errors =
+        has_disks && focus != Focus::Never && (is_asked(&[failpoints::SET]) || is_asked(WIDE_SETS));
+    let failed_call = has_errors.then(|| beyond_sets(FaultRole::FailedCall)).flatten();
     let scaled = |name: &str, by: [f64; 4]| if is_varied(name) { by.to_vec() } else { vec![1.0] };
     let clients = scaled("concurrency", CLIENTS).into_iter();
     let mut snapshot_entries = vec![plan.snapshot_entries];
     if is_varied("snapshot_entries") && plan.target.facts().is_ours {
         snapshot_entries.push(Some(SNAPSHOT_ENTRIES));
     }
-    let may_vary = is_varied("workload") && plan.target.facts().serves_all_objects;
-    let others = name_lookup::workloads().filter(|workload| may_vary && workload.remembers());
-    let others = others.filter(|workload| workload.name() != plan.workload.name());
-    // Planning fails for a workload that does not fit the target or the options.
-    let others = others.filter(|workload| {
-        let workload = Some(workload.name().to_owned());
-        plan.varied(|request| request.workload = workload).is_ok()
-    });
+    let others = match is_varied("workload") && plan.target.facts().serves_all_objects {
+        true => other_workloads(plan),
+        false => Vec::new(),
+    };
+    let lives = others
+        .iter()
+        .copied()
+        .chain([plan.workload])
+        .find(|it| has_lives(*it));
+    let (workloads, in_turn) = turns(plan, &others);
+    let fixed = variables::by_name(&plan.variables);
+    let variables = plan.target.facts().variables.iter();
+    let variables = variables.filter(|it| it.values.len() > 1 && !fixed.contains_key(it.name.as_str()));
     // It is part of the load, so a given rate fixes it, too.
     let may_pad = is_varied("rate") && plan.value_size.is_none() && plan.placement.is_local();
     Ok(SearchSpace {
         value_size: may_pad.then(|| VALUE_SIZE.to_owned()),
-        workloads: others.map(|workload| workload.name().to_owned()).collect(),
-        clusters: sizes.into_iter().map(cluster).collect::<anyhow::Result<_>>()?,
+        workloads,
+        in_turn,
+        lives: lives.map(|it| it.name().to_owned()),
+        has_only_lives: plan.has_lives(),
+        variables: Vec::from_iter(variables.map(|it| Variable {
+            name: it.name.clone(),
+            values: it.values.clone(),
+            changes: it.changes,
+        })),
+        clusters,
         single_node: single_node.flatten(),
         focus,
         has_disks_anyway,
-        strict_crash: strict_crash.map(|fault| fault::possible(fault, [""; 0])),
+        strict_crash: strict_crash.filter(|it| !is_named(it)),
+        failed_call: failed_call.or_else(|| beyond_sets(FaultRole::FailedCall).filter(is_named)),
         concurrency: clients
             .map(|by| (f64::from(plan.concurrency) * by).ceil() as u32)
             .collect(),
@@ -150,6 +181,45 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         snapshot_entries,
         load_ms: plan.time_limit_ms,
     })
+}
+
+/// The workloads that fit besides the plan's own, without those that ask nothing that another doesn't.
+fn other_workloads(plan: &Plan) -> Vec<&'static dyn Workload> {
+    // Planning fails for a workload that does not fit the options.
+    let can_run = |workload: &&dyn Workload| {
+        let plan = plan.varied(|request| {
+            (request.workload, request.model) = (Some(workload.name().to_owned()), None);
+            // Those of an episode are chosen for its workload.
+            (request.nemesis, request.faults) = Default::default();
+        });
+        plan.is_ok()
+    };
+    let mut fitting = fitting_workloads(plan.target, plan.placement.is_attached()).unwrap_or_default();
+    fitting.retain(can_run);
+    let names = Vec::from_iter(fitting.iter().map(|it| it.name()));
+    let is_covered = |it: &dyn Workload| covered_by(it).is_some_and(|other| names.contains(&other));
+    fitting.retain(|it| it.name() != plan.workload.name() && !is_covered(*it));
+    fitting
+}
+
+/// The workloads that episodes draw from, and those that take turns.
+fn turns(plan: &Plan, others: &[&'static dyn Workload]) -> (Vec<String>, Vec<Option<String>>) {
+    let others = others.iter().copied().filter(|it| !has_lives(*it));
+    let name = |it: &dyn Workload| it.name().to_owned();
+    if plan.target.facts().definition.is_none() {
+        let (drawn, rest): (Vec<_>, Vec<_>) = others.partition(|it| it.remembers());
+        let turns = rest
+            .into_iter()
+            .flat_map(|it| [Some(name(it))].into_iter().chain(vec![None; DRAWN_PER_TURN]));
+        return (drawn.into_iter().map(name).collect(), turns.collect());
+    }
+    // Its author has described each call, and wants it tested. Those that show most get two turns.
+    let own = plan.to_request().workload;
+    let twice = others.clone().filter(|it| it.remembers() || is_on_map(*it));
+    let turns = others.chain(twice).map(|it| Some(name(it)));
+    let turns = Vec::from_iter(turns);
+    let own = vec![own; if turns.is_empty() { 0 } else { 2 }];
+    (Vec::new(), [turns, own].concat())
 }
 
 #[cfg(test)]

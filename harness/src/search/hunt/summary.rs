@@ -6,6 +6,7 @@ use partita_checker::Verdict;
 
 use super::Hunt;
 use super::estimate_unseen_coverage::Estimate;
+use super::offered::Unused;
 use super::reproduce::Reproduction;
 use super::run_episodes::Finding;
 use super::saved_state::Corpus;
@@ -18,6 +19,7 @@ pub(crate) struct HuntSummary<'a> {
     pub(crate) directory: &'a Path,
     /// Faults that were possible, and never took effect.
     pub(crate) never_took: Vec<&'a str>,
+    pub(crate) unused: Unused,
     /// How many episodes can't be judged.
     pub(crate) undecided: u64,
     /// Whether a leader was to be expected.
@@ -40,6 +42,7 @@ impl<'a> HuntSummary<'a> {
             corpus: &hunt.dir.corpus,
             directory: &hunt.dir.path,
             never_took: hunt.never_took(),
+            unused: hunt.unused(),
             undecided: hunt.undecided,
             has_leader: hunt.plan.target.facts().has_leader,
             found,
@@ -53,7 +56,8 @@ impl<'a> HuntSummary<'a> {
             Verdict::Invalid
         } else if self.undecided > 0 {
             Verdict::Unknown
-        } else if self.is_interrupted || corpus.episodes == corpus.starved || !self.took_any() {
+        } else if self.is_interrupted || corpus.episodes == 0 || self.has_mostly_starved() || !self.took_any()
+        {
             Verdict::NotExercised
         } else {
             Verdict::Valid
@@ -62,8 +66,14 @@ impl<'a> HuntSummary<'a> {
 
     /// It knows only what was tried, so it may not say that nothing is left while a fault or a crash point is untried.
     pub(crate) fn estimate(&self) -> Option<Estimate> {
-        let has_tried_all = self.never_took.is_empty() && self.corpus.crash_point_coverage().is_complete();
+        let has_tried_all = self.never_took.is_empty()
+            && self.corpus.crash_point_coverage().is_complete()
+            && self.corpus.error_point_coverage().is_complete();
         Estimate::of(self.corpus).filter(|it| has_tried_all || it.next >= 0.01 && it.hour >= 0.5)
+    }
+
+    fn has_mostly_starved(&self) -> bool {
+        2 * self.corpus.starved > self.corpus.episodes
     }
 
     fn took_any(&self) -> bool {
@@ -98,8 +108,14 @@ impl<'a> HuntSummary<'a> {
             Verdict::NotExercised if self.is_interrupted => {
                 format!("{nothing}, and then the hunt was interrupted")
             }
-            Verdict::NotExercised if corpus.starved > 0 && self.took_any() => {
-                format!("{nothing}, but too few operations succeeded in each")
+            Verdict::NotExercised if self.has_mostly_starved() && self.took_any() => {
+                match corpus.starved == corpus.episodes {
+                    true => format!("{nothing}, but too few operations succeeded in each"),
+                    false => format!(
+                        "{nothing}, but too few operations succeeded in {} of them",
+                        corpus.starved
+                    ),
+                }
             }
             Verdict::NotExercised if corpus.episodes > 0 => format!("{nothing}, but no fault took effect"),
             _ => nothing,

@@ -165,6 +165,11 @@ impl LocalNode {
         self.crashes.lock().keep(number, &self.folder.join(DATA_AT_CRASH));
     }
 
+    pub(in crate::node) fn forget_crashes(&self) {
+        self.keep_crash(None);
+        self.crashes.lock().all.clear();
+    }
+
     pub(in crate::node) fn kept_data(&self) -> KeptData {
         self.crashes.lock().copy.state.clone()
     }

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use super::{ExpectedExit, Held, LocalNode, Worker, kill, poll};
 use crate::disk::{
-    self, Awaited, Damage, DamageKind, Disk, DiskSupport, Extent, FilePattern, FuseDisk, Hits, IoFault, Loss,
-    Progress, Seen,
+    self, Awaited, Damage, DamageKind, Disk, DiskSupport, Extent, Failure, FileCall, FilePattern, FuseDisk,
+    Hits, IoFault, Loss, Progress, Seen,
 };
 use crate::fault_evidence::Evidence;
 use crate::node::OsError;
@@ -118,6 +118,10 @@ impl LocalNode {
     pub(in crate::node) fn failpoint_progress(&self, fault: u64) -> Progress {
         let progress = self.disk.get().and_then(|disk| disk.failpoint_progress(fault));
         progress.unwrap_or_default()
+    }
+
+    pub(in crate::node) fn fail_held_call(&self, fault: u64, failure: Failure) -> Option<FileCall> {
+        self.disk.get()?.fail_held_call(fault, failure)
     }
 
     pub(in crate::node) fn disarm_failpoint(&self, fault: u64) -> Seen {

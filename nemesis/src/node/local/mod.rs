@@ -17,7 +17,7 @@ mod rlimit;
 mod short_command;
 mod stall_requests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -67,6 +67,8 @@ pub(crate) struct LocalNode {
     crashes: Mutex<crash_copy::Crashes>,
     root: OnceLock<Root>,
     spec: Mutex<Option<CommandSpec>>,
+    /// The commands of its next restarts, if they differ. Each goes to the end when it has been used.
+    specs_in_turn: Mutex<VecDeque<CommandSpec>>,
     /// Whether it is started with its other program.
     on_other: AtomicBool,
     /// Whether it keeps its other program, whatever is healed.
@@ -110,6 +112,7 @@ impl LocalNode {
             crashes: Mutex::new(crash_copy::Crashes::new(folder)),
             root: OnceLock::new(),
             spec: Mutex::default(),
+            specs_in_turn: Mutex::default(),
             on_other: AtomicBool::new(false),
             keeps_other: AtomicBool::new(false),
             uptime_shifts: Mutex::default(),
@@ -118,6 +121,11 @@ impl LocalNode {
     }
 
     pub(super) fn start(&self, spec: CommandSpec) -> Result<Option<i32>, OsError> {
+        self.specs_in_turn.lock().clear();
+        self.launch(spec)
+    }
+
+    fn launch(&self, spec: CommandSpec) -> Result<Option<i32>, OsError> {
         let other = self.other(&spec);
         let is_other = other.is_some();
         let mut command = child::command(
@@ -127,7 +135,7 @@ impl LocalNode {
             &self.mark,
             self.root.get(),
         )?;
-        self.set_command(spec);
+        *self.spec.lock() = Some(spec);
         self.damage_turns
             .lock()
             .first_start
@@ -162,11 +170,20 @@ impl LocalNode {
     }
 
     pub(super) fn restart(&self) -> Result<Option<i32>, OsError> {
-        let spec = self.spec.lock().clone();
-        spec.map_or(Ok(None), |spec| self.start(spec))
+        let mut in_turn = self.specs_in_turn.lock();
+        let next = in_turn.pop_front_if(|_| self.state().pid().is_none());
+        in_turn.extend(next.clone());
+        drop(in_turn);
+        let spec = next.or_else(|| self.spec.lock().clone());
+        spec.map_or(Ok(None), |spec| self.launch(spec))
+    }
+
+    pub(super) fn set_commands_in_turn(&self, specs: Vec<CommandSpec>) {
+        *self.specs_in_turn.lock() = specs.into();
     }
 
     pub(super) fn set_command(&self, spec: CommandSpec) {
+        self.specs_in_turn.lock().clear();
         *self.spec.lock() = Some(spec);
     }
 

@@ -34,6 +34,13 @@ impl Padding {
             ("cas", Value::List(pair)) => Value::List(pair.iter().map(|value| self.item(value)).collect()),
             ("txn" | "send", Value::List(parts)) => Value::List(parts.iter().map(micro_op).collect()),
             ("txn" | "put", Value::Map(_)) => self.members(argument),
+            ("batch" | "multi-batch" | "load", Value::Map(map)) => {
+                // In each write, only the value is a number.
+                let write =
+                    |write: &Value| Value::List(write.items().iter().map(|it| self.item(it)).collect());
+                let writes = Value::List(argument.member("value").items().iter().map(write).collect());
+                Value::map(map.entries().iter().cloned().chain([("value".into(), writes)]))
+            }
             _ if object::signature(f).takes_item => self.item(argument),
             _ => argument.clone(),
         }
@@ -151,6 +158,7 @@ mod tests {
                 r#"{"if":[{"key":"a","mod":7}],"then":[{"put":{"key":"a","value":#}}]}"#,
             ),
             ("compact", r#"{"revision":7}"#),
+            ("batch", r#"{"space":"s1","value":[["a",#],["b",null]]}"#),
         ] {
             let (plain, padded) = both(json);
             assert_eq!(padding().argument(f, &plain), padded, "{f} {json}");

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use partita_history::Value;
-use partita_history::object::{self, ObjectType, REGISTER};
+use partita_history::object::{self, ORDERED_MAP, ObjectType, REGISTER};
 use toml::Spanned;
 
 use super::{Source, setup_steps};
 use crate::definition::extract_from_response::{Condition, Pointer};
-use crate::definition::http_client::{self, Call, Calls, HttpRequest};
+use crate::definition::http_client::{self, Call, Calls, HttpRequest, MAP_PLACEHOLDERS};
 use crate::definition::template::Template;
 use crate::definition::toml_schema;
 use crate::definition::validated::{Clients, Functions};
@@ -25,13 +25,26 @@ impl Source<'_> {
         let mut functions = Vec::new();
         for (object, table) in &tables.objects {
             let mut of_object = Calls::new();
-            let is_written = Arc::default();
+            let (is_written, is_map) = (Arc::default(), object.name == ORDERED_MAP.name);
+            if is_map {
+                self.check_map_functions(&Vec::from_iter(
+                    table.keys().map(|f| (f.get_ref().as_str(), f.span())),
+                ))?;
+            }
             for (name, call) in table {
                 let f = match name.get_ref().as_str() {
                     http_client::CREATE if object.name == REGISTER.name => http_client::CREATE,
                     _ => self.function(object, name)?,
                 };
-                let mut call = self.call(Some(f), call, &tables.client, saved)?;
+                let mut call = match is_map {
+                    true => {
+                        let parsed =
+                            self.call(None, call, &tables.client, &[saved, MAP_PLACEHOLDERS].concat())?;
+                        self.check_map_call(f, &parsed, table.contains_key("create-space"), call.span())?;
+                        parsed
+                    }
+                    false => self.call(Some(f), call, &tables.client, saved)?,
+                };
                 call.is_written = Arc::clone(&is_written);
                 for step in &mut call.before {
                     step.is_written = Arc::clone(&is_written);
@@ -56,6 +69,13 @@ impl Source<'_> {
             let name = self.own_name(name)?;
             functions.push((name, &*Vec::from_iter(of_object.keys().copied()).leak()));
             calls.insert(name, of_object);
+        }
+        for (name, call) in &tables.maintenance {
+            let call = self.call(None, call, &tables.client, saved)?;
+            calls
+                .entry(object::MAINTENANCE)
+                .or_default()
+                .insert(self.own_name(name)?, call);
         }
         let clients = match &tables.client.command {
             Some(command) if calls.is_empty() => {
@@ -87,6 +107,22 @@ impl Source<'_> {
         Ok((clients, functions))
     }
 
+    /// The names of the calls that must change nothing.
+    pub(super) fn maintenance(
+        &self,
+        tables: &toml_schema::Definition,
+    ) -> Result<&'static [&'static str], String> {
+        if let (Some(name), None) = (tables.client.maintenance.first(), &tables.client.command) {
+            let message = "this list is for a client program: give HTTP calls in a table [maintenance]";
+            return Err(self.wrong(name.span(), message));
+        }
+        let names = tables.maintenance.keys().chain(&tables.client.maintenance);
+        Ok(names
+            .map(|name| self.own_name(name))
+            .collect::<Result<Vec<_>, _>>()?
+            .leak())
+    }
+
     /// The functions that a client program supports; by default, reads and writes of registers.
     fn of_program(
         &self,
@@ -96,6 +132,11 @@ impl Source<'_> {
             return Ok(vec![(REGISTER.name, &["read", "write"])]);
         };
         let read = |(name, functions): (&Spanned<String>, &Vec<Spanned<String>>)| {
+            if name.get_ref() == ORDERED_MAP.name {
+                self.check_map_functions(&Vec::from_iter(
+                    functions.iter().map(|f| (f.get_ref().as_str(), f.span())),
+                ))?;
+            }
             let functions = functions.iter().map(|f| match object::find(name.get_ref()) {
                 Some(object) => self.function(object, f),
                 None => self.own_name(f),
@@ -133,7 +174,7 @@ impl Source<'_> {
         })
     }
 
-    /// A call, with the steps before it. `f` is its function, if that is of a built-in type.
+    /// A call, with the steps before it. `f` is its function, if that is of a built-in type with a key for each object.
     fn call(
         &self,
         f: Option<&str>,
@@ -169,20 +210,16 @@ impl Source<'_> {
             ..self.request(table, all, &words)?
         };
         let Some(f) = f else { return Ok(call) };
-        let says = |word: &str| {
-            let mut requests = call.before.iter().chain([&call]).map(|step| &step.ask);
-            requests.any(|ask| ask.path.has(word) || ask.body.as_ref().is_some_and(|body| body.has(word)))
-        };
         let argument = match f {
             "cas" | http_client::CREATE => Some("to"),
             _ => object::signature(f).takes_item.then_some("value"),
         };
-        if !says("key") {
+        if !call.says("key") {
             let message =
                 format!("`{f}` does not say which {{key}} it is about: put it into the path or the body");
             return Err(self.wrong(table.span(), &message));
         }
-        if let Some(argument) = argument.filter(|argument| !says(argument)) {
+        if let Some(argument) = argument.filter(|argument| !call.says(argument)) {
             let message = format!(
                 "`{f}` does not send its value: put {{{argument}}} into the path or the body, as in body = \"{{{argument}}}\""
             );

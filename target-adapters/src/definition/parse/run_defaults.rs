@@ -45,6 +45,7 @@ impl Source<'_> {
         };
         defaults.workload = table.workload.as_ref().map(name_or_path);
         defaults.model = table.model.as_ref().map(name_or_path);
+        defaults.keeps_only_a_prefix = table.durability == Some(toml_schema::Durability::Prefix);
         Ok(defaults)
     }
 

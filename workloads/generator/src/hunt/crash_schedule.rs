@@ -49,7 +49,7 @@ const NEARLY_IDLE_WEIGHT: usize = 2;
 const NEARLY_IDLE: f64 = 0.2;
 
 /// Some work begins only with more data. So of every three rounds, the second has larger values, which `short-lines` needs. In a
-/// hunt that only visits crash points, the third has longer episodes: `three-digits` shows only after a thousand writes.
+/// hunt that mostly visits crash points, the third has longer episodes: `three-digits` shows only after a thousand writes.
 const ROUNDS: u64 = 3;
 const LARGE_VALUES_ROUND: u64 = 1;
 const LONG_ROUND: u64 = 2;
@@ -96,7 +96,7 @@ pub(super) fn crashes(
         true => with_role(kinds, FaultRole::Rejoin).choose(rng).copied(),
         false => None,
     };
-    let is_long = space.focus == Focus::OnlyFailpoints && round == LONG_ROUND;
+    let is_long = matches!(space.focus, Focus::OnDisk | Focus::OnlyFailpoints) && round == LONG_ROUND;
     let load_ms = space.load_ms * if is_long { LONG_TIMES } else { 1 };
     let may_be_slow = *nodes > 1 || !rewrites.is_empty();
     let is_slow = pause.is_some() || may_be_slow && rng.random_ratio(1, SLOW_ONE_IN);
@@ -140,7 +140,7 @@ pub(super) fn crashes(
 }
 
 /// Draws the number of clients and the rate.
-fn draw_load(rng: &mut Random, space: &SearchSpace, has_rewrites: bool) -> Option<(u32, f64)> {
+pub(super) fn draw_load(rng: &mut Random, space: &SearchSpace, has_rewrites: bool) -> Option<(u32, f64)> {
     let (clients, rate) = (*space.concurrency.first()?, *space.rates.first()?);
     let lowest = space.rates.iter().copied().reduce(f64::min)?;
     let mut loads = vec![space.heaviest_load()?; HEAVIEST_WEIGHT];

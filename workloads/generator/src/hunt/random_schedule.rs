@@ -1,8 +1,8 @@
 //! Draws the schedule of an episode: a cluster, a load, and random faults that overlap. For example, five nodes work at the highest
 //! rate, the leader is cut off after 1.2 s, and another node is killed after 1.5 s.
 //!
-//! Earlier episodes matter in only two ways: faults that were never tried come first, and faults become rarer if clients
-//! starve. Preferring faults that showed something new, or mutating earlier schedules, found bugs no sooner.
+//! Earlier episodes matter in only three ways: faults that were never tried come first, faults become rarer if clients starve, and
+//! a slow system gets less load. Preferring faults that showed something new, or mutating earlier schedules, found bugs no sooner.
 
 use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
@@ -13,7 +13,8 @@ use rand::seq::IndexedRandom;
 use super::fault_timing::{self, Track};
 use super::fixed_first_schedule::first_faults;
 use super::search_space::{Focus, Schedule, SearchSpace};
-use super::targeted_schedules::focus;
+use super::targeted_schedules::{focus, has_network_faults};
+use super::turns;
 use crate::faults::{PlannedFault, numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault, PossibleShape, Unit};
 use crate::settings::Value;
@@ -41,18 +42,37 @@ pub struct EarlierEpisodes {
     pub starved: u64,
     /// The faults that they had, each with its shape.
     pub tried: BTreeSet<(String, String)>,
+    /// The most clients and the highest rate that the system can bear, if it has proved slow.
+    pub heaviest_load: Option<(u32, f64)>,
 }
 
 /// The schedule of the episode with this number.
 pub fn next(earlier: impl Into<EarlierEpisodes>, space: &SearchSpace, seed: u64, number: u64) -> Schedule {
-    let rng = &mut random(seed, &format!("episode {number}"));
-    let first = (number == 0 && space.focus != Focus::OnlyFailpoints)
-        .then(|| first(rng, space))
+    let (rng, earlier) = (&mut random(seed, &format!("episode {number}")), earlier.into());
+    // Lives and the other episodes each count their own turns.
+    let (is_of_lives, turn) = match space.lives {
+        Some(_) if !space.has_only_lives => (number.is_multiple_of(2), number / 2),
+        _ => (space.has_only_lives, number),
+    };
+    let lives = is_of_lives
+        .then(|| turns::lives(rng, space, seed, turn))
         .flatten();
-    first.unwrap_or_else(|| {
-        let random = draw(rng, &earlier.into(), space);
-        focus(rng, space, number, &random).unwrap_or(random)
-    })
+    let is_first = turn == 0 && space.focus != Focus::OnlyFailpoints;
+    let mut schedule = lives
+        .or_else(|| is_first.then(|| first(rng, space))?)
+        .unwrap_or_else(|| {
+            let mut random = draw(rng, &earlier, space, has_network_faults(space, turn));
+            if let Some(Some(workload)) = turns::in_turn(&space.in_turn, seed, "workloads", turn) {
+                random.workload = Some(workload.clone());
+            }
+            focus(rng, space, turn, &random).unwrap_or(random)
+        });
+    schedule.variables = turns::variables(space, seed ^ u64::from(is_of_lives), turn);
+    if let Some((concurrency, rate)) = earlier.heaviest_load.filter(|_| !is_of_lives) {
+        (schedule.concurrency, schedule.rate) =
+            (schedule.concurrency.min(concurrency), schedule.rate.min(rate));
+    }
+    schedule
 }
 
 /// The first schedule, if any of its faults is possible. It has the default load, and the smallest cluster, which starts soonest.
@@ -67,13 +87,20 @@ fn first(rng: &mut Random, space: &SearchSpace) -> Option<Schedule> {
         workload: None,
         time_limit_ms: None,
         value_size: None,
+        variables: Vec::new(),
         faults: numbered(faults.collect()),
     };
     (!schedule.faults.is_empty()).then_some(schedule)
 }
 
-fn draw(rng: &mut Random, earlier: &EarlierEpisodes, space: &SearchSpace) -> Schedule {
-    let (nodes, all) = space.clusters.choose(rng).cloned().unwrap_or_default();
+fn draw(
+    rng: &mut Random,
+    earlier: &EarlierEpisodes,
+    space: &SearchSpace,
+    has_network_faults: bool,
+) -> Schedule {
+    let (nodes, mut all) = space.clusters.choose(rng).cloned().unwrap_or_default();
+    all.retain(|kind| has_network_faults || !kind.is_of_network);
     let starved = earlier.starved as f64 / (1 + earlier.finished) as f64;
     let mut faults = Vec::new();
     for (track, ms) in fault_timing::times(rng, space.load_ms, starved) {
@@ -93,6 +120,7 @@ fn draw(rng: &mut Random, earlier: &EarlierEpisodes, space: &SearchSpace) -> Sch
         workload: others.choose(rng).cloned(),
         time_limit_ms: None,
         value_size: None,
+        variables: Vec::new(),
         faults: numbered(faults),
     }
 }
@@ -169,16 +197,12 @@ mod tests {
         kinds.push(possible("kill", &["one", "leader", "majority"]));
         SearchSpace {
             clusters: vec![(3, few), (5, kinds)],
-            single_node: None,
-            focus: Focus::Never,
-            has_disks_anyway: false,
-            strict_crash: None,
-            value_size: None,
             concurrency: vec![3, 10],
             rates: vec![100.0, 500.0],
             snapshot_entries: vec![None],
             workloads: vec!["list-append".into()],
             load_ms: 10_000,
+            ..SearchSpace::default()
         }
     }
 

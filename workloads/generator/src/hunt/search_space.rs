@@ -9,18 +9,21 @@ use crate::faults::PlannedFault;
 use crate::possible_fault::PossibleFault;
 
 /// How often the episodes of a hunt have a theme.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Focus {
     /// All have random faults.
+    #[default]
     Never,
     /// Themes and random faults take turns.
     Sometimes,
+    /// There is one node, so nearly all attack its disk.
+    OnDisk,
     /// All visit crash points.
     OnlyFailpoints,
 }
 
 /// The choices for an episode.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct SearchSpace {
     /// The possible numbers of nodes, the smallest first, each with the faults that such a cluster can have.
     pub clusters: Vec<(usize, Vec<PossibleFault>)>,
@@ -32,6 +35,8 @@ pub struct SearchSpace {
     pub has_disks_anyway: bool,
     /// A crash on strict disks, for crash points only. It takes the shapes of another crash.
     pub strict_crash: Option<PossibleFault>,
+    /// The fault that makes error points of crash points.
+    pub failed_call: Option<PossibleFault>,
     /// Numbers of clients, the default first.
     pub concurrency: Vec<u32>,
     /// Operations a second, the default first.
@@ -40,10 +45,29 @@ pub struct SearchSpace {
     pub snapshot_entries: Vec<Option<u64>>,
     /// Larger values for some episodes, as `--value-size` takes them, until the system has refused them.
     pub value_size: Option<String>,
-    /// Workloads besides the default one.
+    /// Workloads of which half of the episodes draw one, in place of the default one.
     pub workloads: Vec<String>,
+    /// Workloads that take turns. `None` leaves an episode to that draw.
+    pub in_turn: Vec<Option<String>>,
+    /// The workload that consists of lives, if it fits.
+    pub lives: Option<String>,
+    /// Whether every episode has that workload, and not only every second one.
+    pub has_only_lives: bool,
+    /// The variables whose values are drawn.
+    pub variables: Vec<Variable>,
     /// The length of an episode's load.
     pub load_ms: u64,
+}
+
+/// An option of the system that has several values.
+#[derive(Clone, Debug)]
+pub struct Variable {
+    /// Its name.
+    pub name: String,
+    /// Its values.
+    pub values: Vec<String>,
+    /// Whether it may have another value after a restart.
+    pub changes: bool,
 }
 
 impl SearchSpace {
@@ -75,6 +99,9 @@ pub struct Schedule {
     /// The size of values, if it is not the one that all have in common.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_size: Option<String>,
+    /// The values of variables, each as `NAME=VALUE`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub variables: Vec<String>,
     /// Its faults, in the order of their times.
     pub faults: Vec<PlannedFault>,
 }

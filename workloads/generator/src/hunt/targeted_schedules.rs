@@ -1,7 +1,7 @@
 //! Which episodes have a theme. A theme aims at a state that overlapping random faults hardly ever reach, such as a follower that
 //! lags by thousands of entries.
 //!
-//! Episodes come in rounds of twelve, and each place in a round lists its themes. For example, the fourth episode stalls threads.
+//! Episodes come in rounds, and each place in a round lists its themes. For example, the fourth episode stalls threads.
 //! If the system can't have that fault, it visits crash points. If that is impossible too, it keeps its random faults.
 //!
 //! Each theme names a bug that needs it. These are planted in `harness/planted`.
@@ -10,6 +10,7 @@ use std::ops::Range;
 
 use super::churn_schedules::{damage, races, storm};
 use super::crash_schedule::crashes;
+use super::disk_schedules::{errors, late_cuts, situations};
 use super::search_space::{Focus, Schedule, SearchSpace};
 use crate::Random;
 use crate::faults::planned;
@@ -32,12 +33,18 @@ enum Theme {
     Storm,
     /// Files are damaged, one after another. `drops-damaged-snapshot` needs damage to a file that a graceful stop has written.
     Damage,
+    /// One call to the disk fails. Under `io-errors` the second fsync of `believes-retry` fails too, and so the store is safe.
+    Errors,
+    /// A power cut follows a kill before anything is synced. `shows-unsynced` loses only what was written before that kill.
+    LateCuts,
+    /// Crash points in a state that plain load does not have. Only a node that catches up makes the calls of `installs-in-place`.
+    Situations,
 }
 
 /// The episodes of a round. Each has the first of its themes that is possible, and otherwise random faults.
-const ROUND: [&[Theme]; 12] = {
-    use Theme::{Crashes, Damage, LongLag, Races, Storm};
-    [
+const ROUND: &[&[Theme]] = {
+    use Theme::{Crashes, Damage, Errors, LateCuts, LongLag, Races, Situations, Storm};
+    &[
         &[],
         &[Crashes],
         &[],
@@ -50,8 +57,51 @@ const ROUND: [&[Theme]; 12] = {
         &[Races, Crashes],
         &[LongLag, Races],
         &[Damage, Storm, Crashes],
+        &[Situations, LateCuts],
+        &[Errors],
     ]
 };
+
+/// The same for a single node, whose bugs are nearly all in what it does to its disk.
+const ROUND_ON_DISK: &[&[Theme]] = {
+    use Theme::{Crashes, Damage, Errors, LateCuts, Storm};
+    &[
+        &[],
+        &[Crashes],
+        &[Errors, Crashes],
+        &[Crashes],
+        &[Crashes],
+        &[LateCuts, Crashes],
+        &[],
+        &[Crashes],
+        &[Errors, Crashes],
+        &[Damage, Crashes],
+        &[Crashes],
+        &[Damage, Storm, Crashes],
+    ]
+};
+
+/// The same for a hunt that only visits crash points.
+const ROUND_OF_FAILPOINTS: &[&[Theme]] = {
+    use Theme::{Crashes, Errors, LateCuts, Situations};
+    const CRASHES: &[Theme] = &[Crashes];
+    &[
+        CRASHES,
+        CRASHES,
+        CRASHES,
+        CRASHES,
+        CRASHES,
+        CRASHES,
+        &[Errors, Crashes],
+        &[Situations, LateCuts, Crashes],
+    ]
+};
+
+/// Whether the random faults of an episode may hit the network. On a single node that can only show what a client does with a lost
+/// answer, so one episode of a round is enough.
+pub(super) fn has_network_faults(space: &SearchSpace, number: u64) -> bool {
+    space.focus != Focus::OnDisk || number.is_multiple_of(ROUND_ON_DISK.len() as u64)
+}
 
 impl Theme {
     /// The schedule of an episode after `turn` others with this theme; `None` if the theme's faults are not possible.
@@ -62,6 +112,9 @@ impl Theme {
             Theme::LongLag => long_lag(rng, space, random),
             Theme::Storm => storm(rng, space, turn, random),
             Theme::Damage => damage(rng, space, turn, random),
+            Theme::Errors => errors(rng, space, random),
+            Theme::LateCuts => late_cuts(rng, space, random),
+            Theme::Situations => situations(rng, space, random),
         }
     }
 }
@@ -73,22 +126,24 @@ pub(super) fn focus(
     number: u64,
     random: &Schedule,
 ) -> Option<Schedule> {
-    match space.focus {
-        Focus::Never => None,
-        Focus::OnlyFailpoints => crashes(rng, space, number, random),
-        Focus::Sometimes => {
-            // A theme is possible if it gives a schedule. That trial has a stream of its own, so it changes no episode.
-            let is_possible =
-                |theme: &Theme| theme.draw(&mut crate::random(0, ""), space, 0, random).is_some();
-            let round = ROUND.map(|themes| themes.iter().copied().find(is_possible));
-            let (rounds, at) = (number / ROUND.len() as u64, number as usize % ROUND.len());
-            let theme = round[at]?;
-            let count =
-                |themes: &[Option<Theme>]| themes.iter().filter(|it| **it == Some(theme)).count() as u64;
-            let turn = rounds * count(&round) + count(&round[..at]);
-            theme.draw(rng, space, turn, random)
-        }
-    }
+    let places = match space.focus {
+        Focus::Never => return None,
+        Focus::Sometimes => ROUND,
+        Focus::OnDisk => ROUND_ON_DISK,
+        Focus::OnlyFailpoints => ROUND_OF_FAILPOINTS,
+    };
+    // A theme is possible if it gives a schedule. That trial has a stream of its own, so it changes no episode.
+    let is_possible = |theme: &Theme| theme.draw(&mut crate::random(0, ""), space, 0, random).is_some();
+    let round = Vec::from_iter(
+        places
+            .iter()
+            .map(|themes| themes.iter().copied().find(is_possible)),
+    );
+    let (rounds, at) = (number / round.len() as u64, number as usize % round.len());
+    let theme = round[at]?;
+    let count = |themes: &[Option<Theme>]| themes.iter().filter(|it| **it == Some(theme)).count() as u64;
+    let turn = rounds * count(&round) + count(&round[..at]);
+    theme.draw(rng, space, turn, random)
 }
 
 /// A follower is cut off until it needs a snapshot. A system may keep thousands of entries for a node that lags, so this takes the
@@ -137,17 +192,14 @@ mod tests {
         kinds.push(possible("membership", &["remove-one"]));
         kinds.extend(more.iter().map(|name| possible(name, &["one", "all"])));
         let space = SearchSpace {
-            has_disks_anyway: false,
             clusters: vec![(3, kinds)],
             single_node,
             focus,
-            strict_crash: None,
-            value_size: None,
             concurrency: vec![10, 30],
             rates: vec![500.0, 100.0, 2000.0],
             snapshot_entries: vec![None],
-            workloads: Vec::new(),
             load_ms,
+            ..SearchSpace::default()
         };
         (0..300)
             .map(|number| next(EarlierEpisodes::default(), &space, 1, number))

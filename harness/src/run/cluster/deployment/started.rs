@@ -6,10 +6,11 @@ use std::sync::Arc;
 use anyhow::anyhow;
 use partita_nemesis::Cluster;
 use partita_nemesis::sandbox::Sandbox;
-use partita_targets::{BoxFuture, Options, Program, Start, Target};
+use partita_targets::{BoxFuture, Options, Program, Target};
 
 use super::{Deployment, Launcher, Programs};
 use crate::plan::{Placement, Plan};
+use crate::run::cluster::fresh_start;
 use crate::run::observe::node_diagnostics;
 
 /// How many lines of each node's log are shown when the cluster does not start.
@@ -60,7 +61,10 @@ impl Deployment for Started {
 
     fn start_node(&self, cluster: &Cluster, launcher: &Launcher, node: usize) -> anyhow::Result<()> {
         launcher.prepare(cluster, node)?;
-        let started = cluster.start(node, launcher.command(node, Start::Member)?);
+        if launcher.keeps_first_data {
+            fresh_start::keep(cluster)?;
+        }
+        let started = launcher.start(cluster, node);
         let image = launcher
             .target
             .facts()

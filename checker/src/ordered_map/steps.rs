@@ -1,0 +1,384 @@
+//! Reduces the calls of one life to steps of four kinds, so that the search need not know twenty functions.
+//!
+//! The names of the spaces are kept like entries, in a space of their own. A snapshot and all reads in it are one step, which
+//! observes everything that those reads returned.
+
+use std::ops::Bound;
+
+use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART, SPACE, parameters};
+use partita_history::{History, OpId, Operation, Outcome, Value};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use crate::input_error::InputError;
+use crate::interruption::Interruption;
+
+/// The space whose keys are the names of the spaces. It is also the value of each.
+pub(super) const SPACES: &Value = &Value::Bool(true);
+
+/// A space, which is null in a store without spaces, and a key.
+pub(super) type Place<'h> = (&'h Value, &'h Value);
+
+/// Consecutive keys of a space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Span<'h> {
+    pub(super) space: &'h Value,
+    /// The first key. Null is less than any key.
+    pub(super) from: &'h Value,
+    pub(super) to: Bound<&'h Value>,
+}
+
+impl<'h> Span<'h> {
+    fn key(space: &'h Value, key: &'h Value) -> Span<'h> {
+        Span {
+            space,
+            from: key,
+            to: Bound::Included(key),
+        }
+    }
+
+    fn all(space: &'h Value) -> Span<'h> {
+        Span {
+            space,
+            from: &Value::Null,
+            to: Bound::Unbounded,
+        }
+    }
+
+    pub(super) fn has(&self, (space, key): Place<'_>) -> bool {
+        let is_below = match self.to {
+            Bound::Included(last) => key <= last,
+            Bound::Excluded(end) => key < end,
+            Bound::Unbounded => true,
+        };
+        is_below && key >= self.from && space == self.space
+    }
+
+    pub(super) fn overlaps(&self, other: &Span<'_>) -> bool {
+        let first = (self.space, self.from.max(other.from));
+        self.has(first) && other.has(first)
+    }
+}
+
+/// Stores a value under the one key of a span, or removes all its entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Change<'h> {
+    pub(super) span: Span<'h>,
+    pub(super) value: Option<&'h Value>,
+}
+
+/// All entries of a span, as a call returned them.
+#[derive(Debug, PartialEq)]
+pub(super) struct Observation<'h> {
+    pub(super) call: OpId,
+    pub(super) span: Span<'h>,
+    /// In ascending order.
+    pub(super) entries: Vec<(&'h Value, &'h Value)>,
+}
+
+impl<'h> Observation<'h> {
+    /// What it saw at a place, if it looked there.
+    pub(super) fn at(&self, place: Place<'_>) -> Option<Option<&'h Value>> {
+        let found = || self.entries.binary_search_by_key(&place.1, |entry| entry.0).ok();
+        self.span.has(place).then(|| found().map(|at| self.entries[at].1))
+    }
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Action<'h> {
+    Write(Vec<Change<'h>>),
+    Read(Vec<Observation<'h>>),
+    Sync,
+    /// After a crash, unless it `is_clean`.
+    Restart {
+        is_clean: bool,
+    },
+}
+
+/// What takes effect at one moment between two positions of the history.
+#[derive(Debug)]
+pub(super) struct Step<'h> {
+    pub(super) call: OpId,
+    pub(super) action: Action<'h>,
+    pub(super) invoked: u32,
+    /// [`NEVER`] if there is none.
+    pub(super) deadline: u32,
+    /// If not, its outcome is unknown, and it may never take effect.
+    pub(super) is_certain: bool,
+}
+
+pub(super) const NEVER: u32 = u32::MAX;
+
+impl<'h> Step<'h> {
+    pub(super) fn changes(&self) -> &[Change<'h>] {
+        match &self.action {
+            Action::Write(changes) => changes,
+            _ => &[],
+        }
+    }
+
+    pub(super) fn observations(&self) -> &[Observation<'h>] {
+        match &self.action {
+            Action::Read(observations) => observations,
+            _ => &[],
+        }
+    }
+
+    /// What it leaves at a place, if it writes there.
+    pub(super) fn leaves(&self, place: Place<'_>) -> Option<Option<&'h Value>> {
+        let last = self.changes().iter().rfind(|change| change.span.has(place));
+        last.map(|change| change.value)
+    }
+
+    pub(super) fn is_crash(&self) -> bool {
+        self.action == Action::Restart { is_clean: false }
+    }
+}
+
+/// A result that is wrong whatever the store holds.
+#[derive(Debug)]
+pub(super) enum Flaw<'h> {
+    Twice(OpId, &'h Value),
+    OutOfBounds(OpId, &'h Value),
+    /// The first key came before the second.
+    OutOfOrder(OpId, &'h Value, &'h Value),
+}
+
+#[derive(Default)]
+pub(super) struct Life<'h> {
+    /// In the order of their invocations.
+    pub(super) steps: Vec<Step<'h>>,
+    pub(super) flaw: Option<Flaw<'h>>,
+    /// The step that last took each snapshot.
+    snapshots: FxHashMap<&'h Value, usize>,
+    /// A store may have spaces that no call made, such as `default`.
+    created: FxHashSet<&'h Value>,
+    /// The positions at which restarts began.
+    restarts: Vec<u32>,
+}
+
+/// The steps of these operations, which are in the order of their invocations.
+pub(super) fn of<'h>(
+    history: &'h History,
+    operations: &[OpId],
+    interruption: &Interruption<'_>,
+) -> Result<Life<'h>, InputError> {
+    let mut life = Life::default();
+    let rows = operations.iter().map(|&id| history.row(id));
+    for row in rows {
+        match row.f() {
+            "create-space" => drop(life.created.insert(row.input().member(SPACE))),
+            RESTART | REOPEN => life.restarts.push(row.invoked().position),
+            _ => {}
+        }
+    }
+    for &id in operations {
+        let call = history.operation(id);
+        interruption.before_operation(&call)?;
+        life.add(id, &call)
+            .map_err(|message| InputError::new(id, &call, message))?;
+    }
+    life.steps.retain(|step| step.action != Action::Read(Vec::new()));
+    if life.steps.iter().any(|step| !step.is_certain) {
+        life.drop_unseen_writes();
+        life.end_unknown_calls_at_restarts(history);
+    }
+    Ok(life)
+}
+
+impl<'h> Life<'h> {
+    fn add(&mut self, id: OpId, call: &Operation<'h>) -> Result<(), String> {
+        let (f, input, is_ok) = (call.f, call.input, call.outcome == Outcome::Ok);
+        check_argument(f, input)?;
+        let space = input.member(SPACE);
+        let key = || Span::key(space, input.member("key"));
+        let range = || Span {
+            space,
+            from: input.member("from"),
+            to: Bound::Excluded(input.member("to")),
+        };
+        let change = |span, value| Change { span, value };
+        let action = match f {
+            _ if call.outcome == Outcome::Fail => return Ok(()),
+            "put" => Action::Write(vec![change(key(), Some(input.member("value")))]),
+            "delete" => Action::Write(vec![change(key(), None)]),
+            "batch" | "load" | "multi-batch" => Action::Write(batch(f, input)?),
+            "delete-range" => Action::Write(vec![change(range(), None)]),
+            "clear" => Action::Write(vec![change(Span::all(space), None)]),
+            "create-space" => Action::Write(vec![change(Span::key(SPACES, space), Some(SPACES))]),
+            "drop-space" => Action::Write(
+                [Span::all(space), Span::key(SPACES, space)]
+                    .map(|it| change(it, None))
+                    .into(),
+            ),
+            RESTART => Action::Restart { is_clean: false },
+            "snapshot" => {
+                self.snapshots.insert(input.member("snapshot"), self.steps.len());
+                Action::Read(Vec::new())
+            }
+            _ if !is_ok => return Ok(()),
+            "release" | MAINTAIN => return Ok(()),
+            REOPEN => Action::Restart { is_clean: true },
+            "sync" => Action::Sync,
+            _ => {
+                let span = match f {
+                    "get" | "snapshot-get" => key(),
+                    "range" | "reverse-range" => range(),
+                    "spaces" => Span::all(SPACES),
+                    _ => Span::all(space),
+                };
+                let observation = self.observation(id, call, span)?;
+                if let Some(snapshot) = input.get("snapshot") {
+                    return self.add_to_snapshot(snapshot, observation, call);
+                }
+                Action::Read(vec![observation])
+            }
+        };
+        self.steps.push(Step {
+            call: id,
+            action,
+            invoked: call.invoked.position,
+            deadline: call.deadline().unwrap_or(NEVER),
+            is_certain: is_ok,
+        });
+        Ok(())
+    }
+
+    /// A read in a snapshot proves that it was taken by then, even if that outcome is unknown.
+    fn add_to_snapshot(
+        &mut self,
+        snapshot: &Value,
+        observation: Observation<'h>,
+        read: &Operation<'_>,
+    ) -> Result<(), String> {
+        let taken = self.snapshots.get(snapshot);
+        let step =
+            &mut self.steps[*taken.ok_or_else(|| format!("no snapshot {snapshot} was taken before"))?];
+        let (next, end) = (
+            self.restarts.partition_point(|&it| it < step.invoked),
+            read.deadline().unwrap_or(NEVER),
+        );
+        // A restart ends all snapshots, and a store may answer "not found" for one that it does not have.
+        if self.restarts.get(next).is_some_and(|&restart| restart < end) {
+            return Ok(());
+        }
+        step.deadline = step.deadline.min(end);
+        step.is_certain = true;
+        if let Action::Read(observations) = &mut step.action {
+            observations.push(observation);
+        }
+        Ok(())
+    }
+
+    fn observation(
+        &mut self,
+        id: OpId,
+        call: &Operation<'h>,
+        span: Span<'h>,
+    ) -> Result<Observation<'h>, String> {
+        let mut entries = match (call.f, call.output) {
+            ("get" | "snapshot-get", Value::Null) => Vec::new(),
+            ("get" | "snapshot-get", value) => vec![(span.from, value)],
+            ("spaces", Value::List(names)) => {
+                let ours = names.iter().filter(|name| self.created.contains(name));
+                ours.map(|name| (name, SPACES)).collect()
+            }
+            (_, Value::List(entries)) => {
+                let entries: Option<Vec<_>> = entries.iter().map(Value::as_pair).collect();
+                entries.ok_or("expected entries such as [\"a\", 1] in its result")?
+            }
+            (_, other) => return Err(format!("expected a list as its result, and not {}", other.kind())),
+        };
+        let is_reversed = call.f == "reverse-range";
+        let disorder = entries
+            .windows(2)
+            .filter(|_| is_reversed || call.f == "range")
+            .find(|pair| pair[0].0 != pair[1].0 && (pair[0].0 < pair[1].0) == is_reversed)
+            .map(|pair| Flaw::OutOfOrder(id, pair[0].0, pair[1].0));
+        entries.sort_by_key(|entry| entry.0);
+        let twice = entries.windows(2).find(|pair| pair[0].0 == pair[1].0);
+        let outside = entries.iter().find(|entry| !span.has((span.space, entry.0)));
+        let flaw = (twice.map(|pair| Flaw::Twice(id, pair[0].0)))
+            .or(outside.map(|entry| Flaw::OutOfBounds(id, entry.0)))
+            .or(disorder);
+        self.flaw = self.flaw.take().or(flaw);
+        Ok(Observation {
+            call: id,
+            span,
+            entries,
+        })
+    }
+
+    /// A write with an unknown outcome that removes nothing, and of which no value was ever read, may as well not have happened.
+    fn drop_unseen_writes(&mut self) {
+        let unknown = self.steps.iter().filter(|step| !step.is_certain);
+        let values = unknown.flat_map(Step::changes).filter_map(|change| change.value);
+        let mut unseen: FxHashSet<&Value> = values.collect();
+        for observation in self.steps.iter().flat_map(Step::observations) {
+            for (_, value) in &observation.entries {
+                unseen.remove(value);
+            }
+        }
+        let is_unseen = |change: &Change<'_>| change.value.is_some_and(|value| unseen.contains(value));
+        self.steps
+            .retain(|step| step.is_certain || step.is_crash() || !step.changes().iter().all(is_unseen));
+    }
+
+    /// Once its client has given up, and the process that may have had the request is gone, only the recovery can finish a call.
+    fn end_unknown_calls_at_restarts(&mut self, history: &History) {
+        let is_restart = |step: &&Step<'_>| step.is_certain && matches!(step.action, Action::Restart { .. });
+        let restarts = self.steps.iter().filter(is_restart);
+        let mut restarts = Vec::from_iter(restarts.map(|step| (step.invoked, step.deadline)));
+        // Each gets the earliest end of those that began with it or later.
+        for at in (1..restarts.len()).rev() {
+            restarts[at - 1].1 = restarts[at - 1].1.min(restarts[at].1);
+        }
+        for step in self.steps.iter_mut().filter(|step| !step.is_certain) {
+            if let Some(given_up) = history.row(step.call).completed() {
+                let next = restarts.partition_point(|&(invoked, _)| invoked < given_up.position);
+                step.deadline = restarts.get(next).map_or(NEVER, |&(_, deadline)| deadline);
+            }
+        }
+    }
+}
+
+/// A member that is passed over could be a bound or a limit, and the verdict would be wrong.
+fn check_argument(f: &str, argument: &Value) -> Result<(), String> {
+    let names = parameters(f).ok_or_else(|| format!("an ordered map has no function `{f}`"))?;
+    let given = names
+        .iter()
+        .filter(|name| !argument.member(name).is_null())
+        .count();
+    let lacks_only_space =
+        names.first() == Some(&SPACE) && argument.member(SPACE).is_null() && !f.ends_with(SPACE);
+    let members = match argument {
+        Value::Map(map) => map.entries().iter().filter(|(_, value)| !value.is_null()).count(),
+        other => usize::from(!other.is_null()),
+    };
+    match members == given && given + usize::from(lacks_only_space) == names.len() {
+        true => Ok(()),
+        false if names.is_empty() => Err(format!("`{f}` takes no argument")),
+        false => Err(format!(
+            "the argument of `{f}` is a map with the members {}",
+            names.join(", ")
+        )),
+    }
+}
+
+fn batch<'h>(f: &str, argument: &'h Value) -> Result<Vec<Change<'h>>, String> {
+    let Value::List(writes) = argument.member("value") else {
+        return Err(format!("the `value` of `{f}` is a list of writes"));
+    };
+    let change = |write: &'h Value| {
+        let (space, key, value) = match (f, write.items()) {
+            ("multi-batch", [space, key, value]) => (space, key, value),
+            ("multi-batch", _) => return Err("expected writes such as [\"s1\", \"a\", 1]".to_owned()),
+            (_, [key, value]) => (argument.member(SPACE), key, value),
+            _ => return Err("expected writes such as [\"a\", 1]".to_owned()),
+        };
+        Ok(Change {
+            span: Span::key(space, key),
+            value: Some(value).filter(|value| !value.is_null()),
+        })
+    };
+    writes.iter().map(change).collect()
+}

@@ -1,0 +1,172 @@
+//! What a plan with a workload on an ordered map needs, and the steps of a life as `plan.toml` has them.
+
+use std::fmt;
+
+use anyhow::{Context, bail, ensure};
+use partita_generator::Op;
+use partita_generator::possible_fault::FaultRole;
+use partita_generator::settings::Settings;
+use partita_history::ordered_map::{self, MAINTAIN, REOPEN, SPACE};
+use partita_history::{Value, object};
+use partita_nemesis::fault::{self, Failpoint, Fault};
+use partita_workloads::ordered_map::{has_lives, is_on_map};
+use serde::{Deserialize, Serialize};
+
+use super::Plan;
+use crate::registry::target_and_fault_lookup::check_settings;
+
+/// The model of a store with `durability = "prefix"`.
+pub(super) const PREFIX_MODEL: &str = "prefix-ordered-map";
+
+/// A step of a life.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(
+    untagged,
+    expecting = "a step is a call, as in 'put(\"a\", 1)', or a fault, as in { fault = \"kill\" }"
+)]
+pub(crate) enum Step {
+    /// As in `put("a", 1)`.
+    Call(String),
+    Fault(FaultStep),
+}
+
+/// With a failpoint, it waits for that while the later steps go on.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct FaultStep {
+    pub(crate) fault: String,
+    #[serde(default)]
+    pub(crate) seed: u64,
+    #[serde(default, skip_serializing_if = "Settings::is_empty")]
+    pub(crate) settings: Settings,
+}
+
+impl Step {
+    pub(crate) fn of(op: &Op) -> Step {
+        Step::Call(ordered_map::written(op.f, &op.value))
+    }
+
+    /// Its call, if it is a valid one.
+    pub(crate) fn call(&self) -> Option<Op> {
+        let Step::Call(text) = self else { return None };
+        let (f, value) = ordered_map::parse(text).ok()?;
+        Some(Op { f, key: None, value })
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Step::Call(text) => f.write_str(text),
+            Step::Fault(FaultStep { fault, settings, .. }) if settings.is_empty() => f.write_str(fault),
+            Step::Fault(FaultStep { fault, settings, .. }) => write!(f, "{fault}, from here on: {settings}"),
+        }
+    }
+}
+
+/// Whether a fault can be a step of a life.
+fn is_step(fault: &dyn Fault) -> bool {
+    let roles = fault::roles(fault);
+    roles.contains(&FaultRole::FailedCall)
+        || roles.contains(&FaultRole::AtCrashPoints) && fault.facts().crash_rank > 0
+}
+
+impl Plan {
+    /// Whether its load consists of lives. Its faults are then steps, and it has no schedule.
+    pub(crate) fn has_lives(&self) -> bool {
+        has_lives(self.workload)
+    }
+
+    /// Whether the history notes each restart of the store, which takes a single node on this machine.
+    pub(crate) fn records_restarts(&self) -> bool {
+        is_on_map(self.workload) && self.nodes.len() == 1 && self.placement.is_local()
+    }
+
+    /// The faults that its lives draw from, or that its steps have.
+    pub(crate) fn life_faults(&self) -> Vec<&'static dyn Fault> {
+        let asked = self.asked();
+        let is_used = |fault: &&dyn Fault| match &self.steps {
+            Some(steps) => steps
+                .iter()
+                .any(|step| matches!(step, Step::Fault(it) if it.fault == fault.name())),
+            None => self.has_lives() && asked.iter().any(|(name, _)| *name == fault.name()),
+        };
+        fault::all().filter(|it| is_step(*it)).filter(is_used).collect()
+    }
+
+    /// Whether the faults of its lives can wait for a call to the disk.
+    pub(crate) fn has_failpoints_in_lives(&self) -> bool {
+        let is_aimed = |step: &Step| matches!(step, Step::Fault(it) if Failpoint::of(&it.settings).is_some());
+        let has_disks =
+            || fault::all().any(|it| is_step(it) && it.facts().needs_disks && (self.obstacle)(it).is_none());
+        let is_wanted = self.steps.as_ref().is_none_or(|steps| steps.iter().any(is_aimed));
+        is_wanted && !self.life_faults().is_empty() && has_disks()
+    }
+
+    pub(super) fn check_map_workload(&self) -> anyhow::Result<()> {
+        let name = self.workload.name();
+        ensure!(
+            self.steps.is_none() || self.has_lives(),
+            "`steps` are for the workload `short-lives`, and not for `{name}`"
+        );
+        if !is_on_map(self.workload) {
+            return Ok(());
+        }
+        ensure!(
+            !self.placement.is_attached(),
+            "workload `{name}` needs an empty store, and may remove any entry: leave out --attach"
+        );
+        let needs_one = match self.has_lives() {
+            true => Some(format!("workload `{name}`")),
+            false => (self.model.as_deref() == Some(PREFIX_MODEL))
+                .then(|| "a store that keeps only a prefix".into()),
+        };
+        if let Some(what) = needs_one.filter(|_| !self.records_restarts()) {
+            bail!("{what} needs a single node on this machine: give --nodes 1, and no --hosts");
+        }
+        if !self.has_lives() {
+            return Ok(());
+        }
+        ensure!(
+            self.schedule_file.is_none() && self.schedule.is_empty() && self.faults.is_empty(),
+            "in workload `{name}` faults are steps, so it takes no schedule: name them with --nemesis"
+        );
+        if let Some(other) = self.asked_by_name().find(|it| !is_step(*it)) {
+            let steps = Vec::from_iter(fault::all().filter(|it| is_step(*it)).map(|it| it.name()));
+            bail!(
+                "workload `{name}` has no fault `{}`; it has: {}",
+                other.name(),
+                steps.join(", ")
+            );
+        }
+        for (number, step) in (1..).zip(self.steps.iter().flatten()) {
+            let checked = self.check_step(step).map_err(anyhow::Error::msg);
+            checked.with_context(|| format!("step {number}, `{step}`"))?;
+        }
+        Ok(())
+    }
+
+    fn check_step(&self, step: &Step) -> Result<(), String> {
+        let (f, argument) = match step {
+            Step::Call(text) => ordered_map::parse(text)?,
+            Step::Fault(step) => {
+                let fault = fault::find(&step.fault).filter(|it| is_step(*it));
+                let fault = fault.ok_or("a life has no such fault")?;
+                let obstacle = (self.obstacle)(fault).or_else(|| fault.impossible_with(&step.settings));
+                return obstacle.map_or_else(|| check_settings(fault, &step.settings), Err);
+            }
+        };
+        let offered = self.target.functions(object::ORDERED_MAP.name);
+        let is_offered = match (f, argument.member("call")) {
+            (MAINTAIN, Value::Str(call)) => self.target.facts().maintenance.contains(&call.as_str()),
+            _ => f == REOPEN || offered.contains(&f),
+        };
+        let takes_space = ordered_map::parameters(f).is_some_and(|names| names.contains(&SPACE));
+        match (is_offered, takes_space && offered.contains(&"create-space")) {
+            (false, _) => Err(format!("`{}` does not offer it", self.target.name())),
+            (_, has_space) if has_space == argument.get(SPACE).is_some() => Ok(()),
+            (_, true) => Err("its first argument must be a space".into()),
+            (_, false) => Err("the store has no spaces".into()),
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Makes the target's calls that must change nothing, beside the clients of any workload.
+//!
+//! Models know nothing of them, so they are not in the history, but in a file of their own.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Write as _;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use partita_generator::random;
+use partita_history::{Outcome, Value, object};
+use partita_targets::{Client, ClientOptions, Completion, Request};
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+use super::ClientFactory;
+use crate::plan::Plan;
+use crate::run::observe::recorder::Recorder;
+
+pub(crate) const FILE: &str = "maintenance.jsonl";
+
+/// A run takes one of these for the longest pause between two calls. If all had many flushes, no log would grow long.
+const PAUSES_MS: [u64; 3] = [400, 400, 4_000];
+
+/// A line of the file.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Made {
+    pub(crate) call: String,
+    node: String,
+    /// On the run's clock.
+    began: u64,
+    ended: u64,
+    pub(crate) outcome: Outcome,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+}
+
+/// A client of this node for those calls.
+pub(crate) fn client(factory: &ClientFactory, node: usize, number: u64) -> anyhow::Result<Box<dyn Client>> {
+    let options = ClientOptions {
+        object: object::MAINTENANCE,
+        ..factory.options
+    };
+    let mut client = factory.unpadded(node, &format!("maintenance-{number}"), options)?;
+    client.disable_failover();
+    Ok(client)
+}
+
+pub(crate) async fn perform(client: &mut dyn Client, call: &str) -> Completion {
+    client.ready().await;
+    let request = Request {
+        f: call,
+        key: None,
+        value: &Value::Null,
+    };
+    client.perform(request).await
+}
+
+/// Makes calls until `stop` becomes true. Returns how they ended, for people.
+pub(crate) async fn work(
+    plan: &Plan,
+    factory: &ClientFactory,
+    recorder: &Recorder,
+    directory: &Path,
+    mut stop: watch::Receiver<bool>,
+) -> anyhow::Result<Vec<String>> {
+    let (calls, rng) = (
+        plan.target.facts().maintenance,
+        &mut random(plan.seed, "maintenance"),
+    );
+    let cannot = || format!("can't write {FILE}");
+    let mut file = File::create_new(directory.join(FILE)).with_context(cannot)?;
+    let longest_ms = PAUSES_MS[rng.random_range(0..PAUSES_MS.len())];
+    let (mut idle, mut counts) = (BTreeMap::new(), BTreeMap::<&str, (u64, u64)>::new());
+    for number in 0.. {
+        // Each is made once early on, so that even a short run has all.
+        let first = calls.get(number as usize);
+        let pause = rng.random_range(0..if first.is_some() { PAUSES_MS[0] } else { longest_ms });
+        tokio::select! {
+            biased;
+            _ = stop.wait_for(|&stop| stop) => break,
+            () = tokio::time::sleep(Duration::from_millis(pause)) => {}
+        }
+        let call = *first
+            .or(calls.choose(rng))
+            .ok_or_else(|| anyhow!("there is no call"))?;
+        let node = rng.random_range(0..factory.nodes.len());
+        let mut client = idle
+            .remove(&node)
+            .map_or_else(|| client(factory, node, number), Ok)?;
+        let began = recorder.now();
+        let Completion {
+            outcome,
+            error,
+            node: answered,
+            ..
+        } = perform(&mut *client, call).await;
+        let made = Made {
+            call: call.to_owned(),
+            node: answered.unwrap_or_else(|| factory.nodes[node].name.clone()),
+            began,
+            ended: recorder.now(),
+            outcome,
+            error,
+        };
+        writeln!(file, "{}", serde_json::to_string(&made)?).with_context(cannot)?;
+        let (all, ok) = counts.entry(call).or_default();
+        (*all, *ok) = (*all + 1, *ok + u64::from(outcome == Outcome::Ok));
+        idle.extend((outcome != Outcome::Info).then_some((node, client)));
+    }
+    Ok(counts
+        .iter()
+        .map(|(call, (all, ok))| format!("{call}: {ok} of {all} ok"))
+        .collect())
+}
+
+/// The calls that a run has made.
+pub(crate) fn read(run: &Path) -> Vec<Made> {
+    let text = std::fs::read_to_string(run.join(FILE)).unwrap_or_default();
+    text.lines()
+        .filter_map(|line| serde_json::from_str(line).ok())
+        .collect()
+}

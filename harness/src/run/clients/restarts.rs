@@ -1,0 +1,50 @@
+//! Notices that the process of a single node has been replaced, so that the history can say so.
+//!
+//! The check of an ordered map needs that, whichever fault has caused it. It is enough to look before each completion is recorded:
+//! the old process has then served all that completed before, and the new one serves all that begins later.
+
+use std::sync::Arc;
+
+use partita_history::{EventType, OpEvent, Value};
+use partita_nemesis::Cluster;
+
+/// The process number under which restarts are recorded. No client gets that far.
+const RESTARTER: u64 = 1_000_000_000;
+
+pub(crate) struct Restarts {
+    cluster: Arc<Cluster>,
+    /// The process that the history knows of.
+    pid: Option<i32>,
+}
+
+impl Restarts {
+    pub(crate) fn new(cluster: &Arc<Cluster>) -> Restarts {
+        Restarts {
+            pid: cluster.status(0).pid(),
+            cluster: Arc::clone(cluster),
+        }
+    }
+
+    /// Whether the history lacks a restart before a completion. It then knows of it.
+    pub(crate) fn is_due(&mut self, has_succeeded: bool) -> bool {
+        let pid = self.cluster.status(0).pid();
+        // Without a process, a success may come from a new one whose start is not yet noted.
+        let is_due = if pid.is_some() {
+            pid != self.pid
+        } else {
+            has_succeeded
+        };
+        if is_due {
+            self.pid = pid;
+        }
+        is_due
+    }
+}
+
+/// The events that record a restart or a reopen.
+pub(crate) fn events(f: &str, key: Option<&Value>) -> [OpEvent; 2] {
+    [EventType::Invoke, EventType::Ok].map(|kind| OpEvent {
+        key: key.cloned(),
+        ..OpEvent::new(RESTARTER, kind, f, Value::Null)
+    })
+}

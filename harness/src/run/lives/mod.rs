@@ -1,0 +1,160 @@
+//! The load of the workload `short-lives`: one life of a single node after another, each from an empty data directory.
+//!
+//! A life is a list of steps: calls, clean reopens, and faults. One client makes them as fast as the store allows, and reads the
+//! whole store after each restart. The run ends with the first life that goes wrong. Its steps go into `plan.toml`, where `replay` and
+//! `shrink` find them. So there is no schedule and no recovery after the load.
+//!
+//! - [`life`]: carries out the steps of one life. [`caller`]: makes and records its calls. [`faults`]: draws and injects its faults.
+//! - [`fresh_start`] gives the node an empty store again.
+
+mod caller;
+mod faults;
+mod life;
+
+use partita_checker::Verdict;
+use partita_generator::random;
+use partita_history::{Event, History, Value, counted, object};
+use partita_workloads::ordered_map::life::{self as drawn, draw};
+
+use self::life::{Life, Trouble};
+use super::cluster::fresh_start;
+use super::cluster::setup::RunContext;
+use super::cluster::startup::LiveCluster;
+use super::directory;
+use super::observe::controller_observations::Observations;
+use super::observe::recovery_failure::RecoveryFailure;
+use crate::os::files;
+use crate::plan::{Plan, RunRequest, Step};
+use crate::verdict::EndReason;
+
+/// The fact that says how many lives there were.
+pub(crate) const LIVES: &str = "lives";
+
+/// Runs lives until the time limit, an interruption, or one that goes wrong. A plan with steps has that one life.
+pub(super) async fn apply(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    observed: &mut Observations,
+) -> anyhow::Result<()> {
+    let _lap = run.times.lap("load");
+    let (plan, cluster, recorder) = (run.plan, &live.faults.cluster, &live.recorder);
+    cluster.begin_lives();
+    cluster.crash_points().all = plan.crash_points.clone();
+    let (mut life, mut lives) = (Life::new(run, live), 0);
+    let lived = async {
+        loop {
+            lives += 1;
+            observed.data_since = recorder.now();
+            life.begin(lives);
+            let steps = plan.steps.clone().unwrap_or_else(|| drawn_steps(plan, lives));
+            let trouble =
+                match lives > 1 && !fresh_start::start_anew(run, &live.launcher, &live.faults).await? {
+                    true => Some(Trouble::Down),
+                    false => life.live(steps).await?,
+                };
+            let culprit = first_wrong_call(plan, life.caller.events())?;
+            let is_over = plan.steps.is_some() || life.is_late() || run.progress.is_interrupted();
+            if trouble.is_some() || culprit.is_some() || is_over {
+                return anyhow::Ok((trouble, culprit));
+            }
+        }
+    };
+    let (trouble, culprit) = tokio::select! {
+        biased;
+        () = run.progress.show(|| (recorder.now(), recorder.counts())) => unreachable!("progress is shown until the load ends"),
+        lived = lived => lived?,
+    };
+    (observed.load_seconds, observed.load) = (recorder.now() as f64 / 1e9, recorder.counts());
+    let pace = lives as f64 / observed.load_seconds;
+    observed.fact(LIVES, format!("{lives}, {pace:.1} a second"));
+    if plan.steps.is_none() && plan.has_failpoints_in_lives() {
+        let text = serde_json::to_string(&cluster.crash_points().own)?;
+        files::write(&run.directory, files::CRASH_POINTS, &text)?;
+    }
+    let has_exited = !cluster.unexpected_exits().is_empty();
+    let failure = |what: &str, error| RecoveryFailure {
+        error,
+        ..RecoveryFailure::new(format!("in {}, {what}", name(lives)))
+    };
+    observed.ended = match trouble {
+        _ if culprit.is_some() || has_exited => EndReason::Violation,
+        _ if run.progress.is_interrupted() => EndReason::Interrupted,
+        _ => EndReason::TimeLimit,
+    };
+    let seconds = plan.target.facts().recovery_limit.as_secs_f64();
+    match trouble {
+        _ if observed.ended == EndReason::Violation => {}
+        Some(Trouble::Down) => {
+            observed.recovery_unproven = vec![failure("the empty store did not start in time", None)]
+        }
+        Some(Trouble::Interrupted) => {
+            observed.recovery_unproven = vec![failure("the run was interrupted", None)]
+        }
+        Some(Trouble::NeverWorked(f, error)) => {
+            let what = format!(
+                "`{f}` failed, and it has never succeeded: `partita check-target` shows what is sent and answered"
+            );
+            observed.recovery_unproven = vec![failure(&what, error)];
+        }
+        Some(Trouble::Stuck(f, error)) => {
+            observed.not_recovered = vec![failure(
+                &format!("`{f}` failed again and again for {seconds} s"),
+                error,
+            )];
+        }
+        None => (observed.served_nodes, observed.has_read_all) = (plan.nodes.clone(), true),
+    }
+    if plan.steps.is_some() || observed.ended != EndReason::Violation && observed.not_recovered.is_empty() {
+        return Ok(());
+    }
+    let steps = life.steps_until(culprit);
+    let count = counted(steps.len() as u64, "step");
+    run.progress.line(&format!(
+        "{} went wrong within {count}, which plan.toml now has",
+        name(lives)
+    ));
+    let carried_out = RunRequest {
+        steps: Some(steps),
+        time_limit_ms: Some((recorder.now() - observed.data_since).div_ceil(1_000_000).max(1)),
+        min_ok: Some(0),
+        ..plan.to_request()
+    };
+    directory::replace_plan(&run.directory, plan, carried_out)
+}
+
+/// The key of its operations.
+fn name(life: u64) -> Value {
+    Value::Str(format!("life-{life}"))
+}
+
+fn drawn_steps(plan: &Plan, life: u64) -> Vec<Step> {
+    let (offered, maintenance) = (
+        plan.target.functions(object::ORDERED_MAP.name),
+        plan.target.facts().maintenance,
+    );
+    let steps = draw(
+        offered,
+        maintenance,
+        |rng| faults::draw(plan, rng),
+        &mut random(plan.seed, &format!("life {life}")),
+    );
+    let step = |step| match step {
+        drawn::Step::Call(op) => Step::of(&op),
+        drawn::Step::Fault(fault) => Step::Fault(fault),
+    };
+    steps.into_iter().map(step).collect()
+}
+
+/// The number of events after which a life is certainly wrong, if it is. The check of the whole history has the last word.
+fn first_wrong_call(plan: &Plan, events: Vec<Event>) -> anyhow::Result<Option<usize>> {
+    let history = History::from_events(events)?;
+    let in_time =
+        super::finish::offline_checker::until(std::time::Duration::from_millis(plan.checker_time_ms));
+    let checked = partita_checker::check(&history, plan.models[0], &plan.checker_options(), &|| !in_time());
+    let invalid = checked.ok().filter(|it| it.verdict == Verdict::Invalid);
+    Ok(invalid.map(|it| {
+        it.anomalies
+            .first()
+            .map_or(usize::MAX, |it| it.prefix_events as usize)
+    }))
+}

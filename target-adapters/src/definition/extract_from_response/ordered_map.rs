@@ -1,0 +1,69 @@
+//! Turns what a store answers to a call on an ordered map into the result that the history has.
+
+use partita_history::{Value, object};
+use serde_json::Value as Json;
+
+use super::{is_item, no_result, shown, value};
+use crate::{Completion, Request};
+
+/// The completion of a call that happened. `raw` is the whole response.
+pub(super) fn done(request: Request<'_>, result: Option<&Json>, raw: &[u8]) -> Completion {
+    if !object::signature_in(object::ORDERED_MAP.name, request.f).has_result {
+        return Completion::ok(request.value.clone());
+    }
+    let Some(result) = result else {
+        return no_result(request, &shown(raw));
+    };
+    let understood = match (request.f, result) {
+        ("get" | "snapshot-get", _) => Some(value(result)).filter(|it| it.is_null() || is_item(it)),
+        // Go writes an empty list so.
+        (_, Json::Null) => Some(Value::List(Vec::new())),
+        ("spaces", Json::Array(names)) => names.iter().map(text).collect::<Option<_>>().map(Value::List),
+        (_, Json::Array(entries)) => entries.iter().map(entry).collect::<Option<_>>().map(Value::List),
+        _ => None,
+    };
+    understood.map_or_else(|| Completion::unreadable(raw), Completion::ok)
+}
+
+fn text(json: &Json) -> Option<Value> {
+    json.as_str().map(Value::from)
+}
+
+fn entry(json: &Json) -> Option<Value> {
+    let (key, stored) = match json {
+        Json::Array(pair) if pair.len() == 2 => (&pair[0], &pair[1]),
+        _ => (json.get("key")?, json.get("value")?),
+    };
+    Some(Value::pair(text(key)?, Some(value(stored)).filter(is_item)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entries_are_pairs_or_objects_and_anything_that_nobody_wrote_is_unreadable() {
+        let result = |f, raw: &str| {
+            let request = Request {
+                f,
+                key: None,
+                value: &Value::Null,
+            };
+            let completion = done(request, Some(&serde_json::from_str(raw).unwrap()), raw.as_bytes());
+            serde_json::to_string(&completion.value).unwrap()
+        };
+        assert_eq!(
+            result("scan", r#"[["a","1"],{"key":"b","value":2}]"#),
+            r#"[["a",1],["b",2]]"#
+        );
+        assert_eq!([result("range", "null"), result("get", "null")], ["[]", "null"]);
+        for (f, raw) in [
+            ("scan", r#"[["a",null]]"#),
+            ("scan", r#"[["a","x"]]"#),
+            ("get", "[1]"),
+            ("spaces", "7"),
+        ] {
+            assert!(result(f, raw).contains("unreadable"), "{raw}");
+        }
+    }
+}

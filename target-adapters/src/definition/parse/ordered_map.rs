@@ -1,0 +1,60 @@
+//! Checks that the calls of an ordered map go together, and that each sends all of its arguments.
+
+use std::ops::Range;
+
+use partita_history::ordered_map::{SPACE, parameters};
+
+use super::Source;
+use crate::definition::http_client::Call;
+
+/// Each function, and those of which it needs one.
+const NEEDS: [(&str, &[&str]); 9] = [
+    ("put", &["get", "scan", "range"]),
+    ("snapshot", &["release"]),
+    ("release", &["snapshot"]),
+    ("snapshot-get", &["snapshot"]),
+    ("snapshot-scan", &["snapshot"]),
+    ("create-space", &["spaces"]),
+    ("spaces", &["create-space"]),
+    ("drop-space", &["create-space"]),
+    ("multi-batch", &["create-space"]),
+];
+
+impl Source<'_> {
+    /// `offered` has each function with its place in the file.
+    pub(super) fn check_map_functions(&self, offered: &[(&str, Range<usize>)]) -> Result<(), String> {
+        let has = |name: &&str| offered.iter().any(|(f, _)| f == name);
+        for (f, at) in offered {
+            let own = NEEDS
+                .iter()
+                .filter(|(name, _)| name == f)
+                .map(|(_, needs)| *needs);
+            if let Some(needs) = own.chain([&["put"][..]]).find(|needs| !needs.iter().any(has)) {
+                let message = format!("an ordered map with `{f}` also needs `{}`", needs.join("` or `"));
+                return Err(self.wrong(at.clone(), &message));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_map_call(
+        &self,
+        f: &str,
+        call: &Call,
+        has_spaces: bool,
+        at: Range<usize>,
+    ) -> Result<(), String> {
+        let is_given =
+            |name: &str| parameters(f).unwrap_or_default().contains(&name) && (has_spaces || name != SPACE);
+        let names = [SPACE, "snapshot", "key", "value", "from", "to"];
+        let message = match names.into_iter().find(|name| is_given(name) != call.says(name)) {
+            None => return Ok(()),
+            Some(name) if is_given(name) => {
+                format!("`{f}` does not send its {{{name}}}: put it into the path or the body")
+            }
+            Some(SPACE) if !has_spaces => "there is no {space} without `create-space`".to_owned(),
+            Some(name) => format!("`{f}` has no {{{name}}}: take it out"),
+        };
+        Err(self.wrong(at, &message))
+    }
+}

@@ -1,0 +1,147 @@
+//! What a store is known to have during a life. It decides which steps are possible, and how the whole store is read.
+//!
+//! A step may have become impossible because a crash has undone an earlier one, or because `shrink` has taken that out.
+
+use std::collections::BTreeSet;
+
+use partita_generator::Op;
+use partita_history::Value;
+use partita_history::ordered_map::SPACE;
+
+use super::mix::{self, call};
+
+/// So many keys are also read one by one at the end of a life: a look-up takes other ways through a store than a scan.
+const GETS_MAX: usize = 12;
+
+/// The spaces and snapshots that exist, and the keys that were written.
+pub struct Inventory {
+    offered: &'static [&'static str],
+    /// Null is the one space of a store without spaces.
+    spaces: BTreeSet<Value>,
+    /// All that a call has tried to create.
+    created: BTreeSet<Value>,
+    snapshots: BTreeSet<Value>,
+    written: BTreeSet<(Value, Value)>,
+}
+
+impl Inventory {
+    /// That of an empty store with these functions.
+    pub fn new(offered: &'static [&'static str]) -> Inventory {
+        Inventory {
+            offered,
+            spaces: mix::spaces(offered, 0).into_iter().collect(),
+            created: BTreeSet::new(),
+            snapshots: BTreeSet::new(),
+            written: BTreeSet::new(),
+        }
+    }
+
+    /// The calls that carry out a step; none if it is not possible.
+    pub fn calls(&self, step: &Op) -> Vec<Op> {
+        let stored = mix::stored(step.f, &step.value);
+        let mut spaces = stored.iter().map(|(space, _)| space).chain(step.value.get(SPACE));
+        let has_spaces = step.f == "create-space" || spaces.all(|it| self.spaces.contains(it));
+        let snapshot = step.value.get("snapshot");
+        if !has_spaces || snapshot.is_some_and(|it| self.snapshots.contains(it) == (step.f == "snapshot")) {
+            return Vec::new();
+        }
+        // Stores differ in what a snapshot shows after these.
+        let ends_snapshots = matches!(step.f, "clear" | "create-space" | "drop-space");
+        let held = self.snapshots.iter().filter(|_| ends_snapshots);
+        let releases = held.map(|snapshot| call("release", [snapshot.clone()]));
+        releases.chain([step.clone()]).collect()
+    }
+
+    /// A call has ended, with this result if it succeeded.
+    pub fn note(&mut self, op: &Op, result: Option<&Value>) {
+        let (space, snapshot) = (op.value.member(SPACE), op.value.member("snapshot"));
+        self.written.extend(mix::stored(op.f, &op.value));
+        match (op.f, result) {
+            ("create-space", _) => {
+                self.created.insert(space.clone());
+                self.spaces.extend(result.map(|_| space.clone()));
+            }
+            ("drop-space", _) => drop(self.spaces.remove(space)),
+            ("spaces", Some(listed)) => {
+                let ours = listed.items().iter().filter(|it| self.created.contains(it));
+                self.spaces = ours.cloned().collect();
+            }
+            ("snapshot", Some(_)) => drop(self.snapshots.insert(snapshot.clone())),
+            ("release", _) => drop(self.snapshots.remove(snapshot)),
+            _ => {}
+        }
+    }
+
+    /// The store was restarted.
+    pub fn restarted(&mut self) {
+        self.snapshots.clear();
+    }
+
+    /// The call that lists the spaces, if the store has any. It comes before [`Inventory::reads`].
+    pub fn listing(&self) -> Option<Op> {
+        self.offered.contains(&"spaces").then(|| call("spaces", []))
+    }
+
+    /// The calls that read all entries. The last time, some keys are also looked up.
+    pub fn reads(&self, is_last: bool) -> Vec<Op> {
+        let scans = self
+            .spaces
+            .iter()
+            .filter_map(|it| mix::read_space(self.offered, it));
+        let scans = Vec::from_iter(scans);
+        let keys = self
+            .written
+            .iter()
+            .filter(|(space, _)| self.spaces.contains(space));
+        let gets = keys.map(|(space, key)| call("get", [space.clone(), key.clone()]));
+        match (scans.is_empty(), is_last && self.offered.contains(&"get")) {
+            (true, _) => gets.collect(),
+            (false, true) => {
+                let gets = gets.step_by(self.written.len().div_ceil(GETS_MAX).max(1));
+                scans.into_iter().chain(gets).collect()
+            }
+            (false, false) => scans,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::object::ORDERED_MAP;
+    use partita_history::ordered_map::{parse, written};
+
+    use super::*;
+
+    /// The calls that these steps lead to if all succeed, and then the reads of the whole store.
+    fn made(offered: &'static [&'static str], steps: &str) -> String {
+        let (mut inventory, mut made) = (Inventory::new(offered), Vec::new());
+        for step in steps.split("; ") {
+            let (f, value) = parse(step).unwrap();
+            for op in inventory.calls(&Op { f, key: None, value }) {
+                inventory.note(&op, Some(&Value::Null));
+                made.push(op);
+            }
+        }
+        made.extend(inventory.reads(false));
+        Vec::from_iter(made.iter().map(|op| written(op.f, &op.value))).join("; ")
+    }
+
+    #[test]
+    fn only_spaces_and_snapshots_that_exist_are_used() {
+        let steps = r#"put("s1", "a", 1); create-space("s1"); multi-batch([["s1","a",2],["s2","a",3]]); release(1); snapshot(1); clear("s1"); snapshot-scan("s1", 1)"#;
+        assert_eq!(
+            made(ORDERED_MAP.functions, steps),
+            r#"create-space("s1"); snapshot(1); release(1); clear("s1"); scan("s1")"#
+        );
+    }
+
+    #[test]
+    fn the_whole_store_is_read_by_the_calls_that_it_has() {
+        let put = r#"put("b", 1)"#;
+        assert_eq!(made(&["put", "get"], put), format!(r#"{put}; get("b")"#));
+        assert_eq!(
+            made(&["put", "get", "range"], put),
+            format!(r#"{put}; range("a", "z")"#)
+        );
+    }
+}

@@ -1,0 +1,200 @@
+//! Draws the steps of one life of a store: tens of calls, with a few reopens and faults between them.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use partita_generator::{Op, Random};
+use partita_history::Value;
+use partita_history::ordered_map::{MAINTAIN, REOPEN};
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+
+use super::mix::{self, Mix, call};
+
+/// One step of a life.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Step<Fault> {
+    /// A call, or a clean reopen.
+    Call(Op),
+    /// A fault, which the caller has drawn.
+    Fault(Fault),
+}
+
+/// The sizes of a life.
+struct Size {
+    /// How many of a thousand lives have this size.
+    weight: u32,
+    calls: Range<usize>,
+    keys: &'static [usize],
+}
+
+/// Most bugs of single calls need few steps on few keys, and a short life is quickly shrunk. A compaction into a lower level needs
+/// more data. Each size gets about a quarter of the calls.
+const SIZES: [Size; 4] = [
+    Size {
+        weight: 760,
+        calls: 8..40,
+        keys: &[2, 4, 4, 8],
+    },
+    Size {
+        weight: 190,
+        calls: 40..150,
+        keys: &[4, 8, 20, 84],
+    },
+    Size {
+        weight: 43,
+        calls: 150..600,
+        keys: &[20, 84, 340],
+    },
+    Size {
+        weight: 7,
+        calls: 600..3_000,
+        keys: &[84, 340],
+    },
+];
+/// After so many calls the mix changes, so that a long life fills the store, thins it out, and leaves old keys alone.
+const CALLS_PER_MIX: usize = 150;
+/// A long life makes so many calls between two that empty a space, on average. Otherwise it would stay small.
+const CALLS_PER_CLEAR: u32 = 60;
+const SPACES_MAX: usize = 4;
+const SNAPSHOTS_MAX: usize = 2;
+/// The most reopens and faults before the end. They take longer than all else, and one or two suffice for most bugs.
+const RESTARTS_MAX: usize = 3;
+/// One of these is how many of a hundred steps are a call of one kind that must change nothing.
+const MAINTENANCE_PERCENT: [u32; 4] = [0, 0, 4, 15];
+
+/// The steps of a life. `fault` draws a fault, or none for a clean reopen.
+pub fn draw<Fault>(
+    offered: &[&str],
+    maintenance: &[&str],
+    mut fault: impl FnMut(&mut Random) -> Option<Fault>,
+    rng: &mut Random,
+) -> Vec<Step<Fault>> {
+    let size = SIZES.choose_weighted(rng, |it| it.weight).unwrap_or(&SIZES[0]);
+    let (calls, keys) = (
+        rng.random_range(size.calls.clone()),
+        size.keys[rng.random_range(0..size.keys.len())],
+    );
+    let mut life = Drawn {
+        mix: Mix::new(offered, keys, rng),
+        spaces: mix::spaces(offered, rng.random_range(1..=SPACES_MAX)),
+        existing: BTreeSet::from([Value::Null]),
+        snapshots: Vec::new(),
+        last_snapshot: 0,
+        steps: Vec::new(),
+    };
+    let percents = |rng: &mut Random| {
+        Vec::from_iter(
+            maintenance
+                .iter()
+                .map(|_| MAINTENANCE_PERCENT[rng.random_range(0..4)]),
+        )
+    };
+    let mut maintenance_percents = percents(rng);
+    let restarts =
+        Vec::from_iter((0..rng.random_range(0..=RESTARTS_MAX)).map(|_| rng.random_range(1..calls)));
+    for number in 1..=calls {
+        if number.is_multiple_of(CALLS_PER_MIX) {
+            life.mix.change(offered, rng);
+            maintenance_percents = percents(rng);
+        }
+        let f = life.mix.function(rng);
+        let empties = matches!(f, "clear" | "drop-space");
+        if !empties || calls < CALLS_PER_MIX || rng.random_ratio(10, CALLS_PER_CLEAR) {
+            life.add(f, rng);
+        }
+        for (&name, &percent) in maintenance.iter().zip(&maintenance_percents) {
+            if rng.random_ratio(percent, 100) {
+                life.steps.push(Step::Call(call(MAINTAIN, [name.into()])));
+            }
+        }
+        for _ in restarts.iter().filter(|&&at| at == number) {
+            life.steps
+                .push(fault(rng).map_or(Step::Call(call(REOPEN, [])), Step::Fault));
+        }
+    }
+    life.steps
+        .push(fault(rng).map_or(Step::Call(call(REOPEN, [])), Step::Fault));
+    life.steps
+}
+
+/// A life so far, and what the store has if all its calls succeed. Steps that turn out to be impossible are skipped in the run.
+struct Drawn<Fault> {
+    mix: Mix,
+    spaces: Vec<Value>,
+    existing: BTreeSet<Value>,
+    snapshots: Vec<i64>,
+    last_snapshot: i64,
+    steps: Vec<Step<Fault>>,
+}
+
+impl<Fault> Drawn<Fault> {
+    /// Adds a call of this function, after the calls that it needs.
+    fn add(&mut self, f: &'static str, rng: &mut Random) {
+        let space = self.spaces[rng.random_range(0..self.spaces.len())].clone();
+        if !self.existing.contains(&space) || f == "create-space" {
+            self.existing.insert(space.clone());
+            self.snapshots.clear();
+            self.steps.push(Step::Call(call("create-space", [space.clone()])));
+        }
+        let (f, snapshot) = match (f, self.snapshots.choose(rng)) {
+            ("create-space", _) | ("release", None) => return,
+            ("snapshot", _) if self.snapshots.len() == SNAPSHOTS_MAX => ("release", self.snapshots[0]),
+            ("snapshot", _) | ("snapshot-get" | "snapshot-scan", None) => {
+                self.last_snapshot += 1;
+                self.snapshots.push(self.last_snapshot);
+                ("snapshot", self.last_snapshot)
+            }
+            (f, snapshot) => (f, snapshot.copied().unwrap_or_default()),
+        };
+        let existing = Vec::from_iter(self.existing.iter().filter(|it| !it.is_null()).cloned());
+        let op = self.mix.call(f, &space, &existing, snapshot, rng);
+        self.steps.push(Step::Call(op));
+        match f {
+            "release" => self.snapshots.retain(|&it| it != snapshot),
+            "clear" => self.snapshots.clear(),
+            "drop-space" => {
+                self.snapshots.clear();
+                self.existing.remove(&space);
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_generator::random;
+    use partita_history::object::ORDERED_MAP;
+    use partita_history::ordered_map::{parse, written};
+
+    use super::*;
+
+    fn calls(offered: &[&str], seed: u64) -> Vec<Op> {
+        let steps = draw(offered, &["flush"], |_| None::<()>, &mut random(seed, "life"));
+        let calls = steps.into_iter().map(|step| match step {
+            Step::Call(op) => op,
+            Step::Fault(()) => unreachable!("none is drawn"),
+        });
+        calls.collect()
+    }
+
+    #[test]
+    fn lives_make_all_calls_that_are_offered_and_no_others_and_each_only_some() {
+        for offered in [
+            ORDERED_MAP.functions,
+            &["put", "get"],
+            &["put", "range", "delete-range", "clear"],
+        ] {
+            let lives = Vec::from_iter((0..200).map(|seed| calls(offered, seed)));
+            let called = |life: &[Op]| BTreeSet::from_iter(life.iter().map(|op| op.f));
+            let all = BTreeSet::from_iter(offered.iter().copied().chain([REOPEN, MAINTAIN]));
+            assert_eq!(called(&lives.concat()), all);
+            assert!(lives.iter().filter(|life| called(life) != all).count() > 100);
+            assert!(lives.iter().any(|life| life.len() > 150));
+            for op in lives.concat() {
+                assert_eq!(parse(&written(op.f, &op.value)), Ok((op.f, op.value)));
+            }
+        }
+    }
+}

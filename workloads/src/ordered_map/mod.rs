@@ -1,0 +1,44 @@
+//! The workloads that make every call of a store: `ordered-map` with several clients, and `short-lives` with one.
+//!
+//! - `mix`: draws calls from a random part of those that the store offers.
+//! - `concurrent`: the generator of `ordered-map`.
+//! - [`life`]: draws the steps of one life. [`inventory`]: which of them are possible by then, and how the whole store is read.
+
+mod concurrent;
+pub mod inventory;
+pub mod life;
+mod mix;
+
+use partita_history::object;
+
+use crate::Workload;
+use crate::builtin_definition::Builtin;
+
+pub(crate) const ORDERED_MAP: Builtin = Builtin {
+    name: "ordered-map",
+    summary: "all calls that a store offers on sorted keys, such as batches, scans and snapshots, from several clients",
+    object: object::ORDERED_MAP,
+    // It makes the other calls if they are offered.
+    functions: Some(&["put"]),
+    model: "ordered-map",
+    remembers: false,
+    settings: &[],
+    generator: |parameters| Box::new(concurrent::Concurrent::new(parameters)),
+};
+
+/// A run draws its steps by [`life::draw`], and does not ask its generator.
+pub(crate) const SHORT_LIVES: Builtin = Builtin {
+    name: "short-lives",
+    summary: "the same from one client, with reopens and crashes as steps, again and again on an empty store",
+    ..ORDERED_MAP
+};
+
+/// Whether a workload is on an ordered map.
+pub fn is_on_map(workload: &dyn Workload) -> bool {
+    [ORDERED_MAP.name, SHORT_LIVES.name].contains(&workload.name())
+}
+
+/// Whether it consists of lives.
+pub fn has_lives(workload: &dyn Workload) -> bool {
+    workload.name() == SHORT_LIVES.name
+}
