@@ -16,7 +16,14 @@ pub(super) struct State<'h> {
 }
 
 impl<'h> State<'h> {
-    pub(super) fn apply(&mut self, &Change { span, value }: &Change<'h>) {
+    pub(super) fn apply(
+        &mut self,
+        &Change {
+            span,
+            value,
+            is_unseen,
+        }: &Change<'h>,
+    ) {
         let old = Vec::from_iter(self.within(span).map(|(place, &(_, hash))| (*place, hash)));
         for (place, hash) in old {
             self.fingerprint = self.fingerprint.wrapping_sub(hash);
@@ -26,7 +33,7 @@ impl<'h> State<'h> {
         }
         if let Some(value) = value {
             let place = (span.space, span.from);
-            let hash = hash(&(place, value));
+            let hash = hash(&(place, (!is_unseen).then_some(value)));
             self.fingerprint = self.fingerprint.wrapping_add(hash);
             self.entries.insert_mut(place, (value, hash));
         }

@@ -64,6 +64,18 @@ impl<'h> Span<'h> {
 pub(super) struct Change<'h> {
     pub(super) span: Span<'h>,
     pub(super) value: Option<&'h Value>,
+    /// Whether it is known that no call returned the value. States that differ only in such values explain the same reads.
+    pub(super) is_unseen: bool,
+}
+
+impl<'h> Change<'h> {
+    fn new(span: Span<'h>, value: Option<&'h Value>) -> Change<'h> {
+        Change {
+            span,
+            value,
+            is_unseen: false,
+        }
+    }
 }
 
 /// All entries of a span, as a call returned them.
@@ -178,8 +190,9 @@ pub(super) fn of<'h>(
             .map_err(|message| InputError::new(id, &call, message))?;
     }
     life.steps.retain(|step| step.action != Action::Read(Vec::new()));
-    if life.steps.iter().any(|step| !step.is_certain) {
-        life.drop_unseen_writes();
+    let overlap = |pair: &[Step<'_>]| pair[1].invoked < pair[0].deadline;
+    if life.steps.iter().any(|step| !step.is_certain) || life.steps.windows(2).any(overlap) {
+        life.note_unseen_values();
         life.end_unknown_calls_at_restarts(history);
     }
     Ok(life)
@@ -196,7 +209,7 @@ impl<'h> Life<'h> {
             from: input.member("from"),
             to: Bound::Excluded(input.member("to")),
         };
-        let change = |span, value| Change { span, value };
+        let change = Change::new;
         let action = match f {
             _ if call.outcome == Outcome::Fail => return Ok(()),
             "put" => Action::Write(vec![change(key(), Some(input.member("value")))]),
@@ -308,19 +321,26 @@ impl<'h> Life<'h> {
         })
     }
 
-    /// A write with an unknown outcome that removes nothing, and of which no value was ever read, may as well not have happened.
-    fn drop_unseen_writes(&mut self) {
-        let unknown = self.steps.iter().filter(|step| !step.is_certain);
-        let values = unknown.flat_map(Step::changes).filter_map(|change| change.value);
-        let mut unseen: FxHashSet<&Value> = values.collect();
-        for observation in self.steps.iter().flat_map(Step::observations) {
-            for (_, value) in &observation.entries {
-                unseen.remove(value);
+    /// Marks the values that no call returned. A write with an unknown outcome that stores only such values may as well not have
+    /// happened.
+    fn note_unseen_values(&mut self) {
+        let entries = self
+            .steps
+            .iter()
+            .flat_map(Step::observations)
+            .flat_map(|it| &it.entries);
+        let seen: FxHashSet<&Value> = entries.map(|&(_, value)| value).collect();
+        for step in &mut self.steps {
+            let Action::Write(changes) = &mut step.action else {
+                continue;
+            };
+            for change in changes {
+                change.is_unseen = change.value.is_some_and(|value| !seen.contains(value));
             }
         }
-        let is_unseen = |change: &Change<'_>| change.value.is_some_and(|value| unseen.contains(value));
-        self.steps
-            .retain(|step| step.is_certain || step.is_crash() || !step.changes().iter().all(is_unseen));
+        self.steps.retain(|step| {
+            step.is_certain || step.is_crash() || !step.changes().iter().all(|it| it.is_unseen)
+        });
     }
 
     /// Once its client has given up, and the process that may have had the request is gone, only the recovery can finish a call.
@@ -375,10 +395,10 @@ fn batch<'h>(f: &str, argument: &'h Value) -> Result<Vec<Change<'h>>, String> {
             (_, [key, value]) => (argument.member(SPACE), key, value),
             _ => return Err("expected writes such as [\"a\", 1]".to_owned()),
         };
-        Ok(Change {
-            span: Span::key(space, key),
-            value: Some(value).filter(|value| !value.is_null()),
-        })
+        Ok(Change::new(
+            Span::key(space, key),
+            Some(value).filter(|value| !value.is_null()),
+        ))
     };
     writes.iter().map(change).collect()
 }

@@ -230,13 +230,10 @@ impl<'a, 'h> Teller<'a, 'h> {
             |step: &&&Step<'h>| matches!(step.action, Action::Restart { .. }) && step.invoked > last.deadline;
         let restarts = Vec::from_iter(between.iter().filter(is_restart));
         if !restarts.is_empty() {
-            let times = match restarts.len() {
-                1 => "once".to_owned(),
-                count => format!("{count} times"),
-            };
-            why += &match restarts.iter().any(|step| step.is_crash()) {
-                true => format!("In between, the store was restarted {times}."),
-                false => format!("In between, the store was closed cleanly and opened again {times}."),
+            // The history has one restart for several that no call was answered between, so there is no count.
+            why += match restarts.iter().any(|step| step.is_crash()) {
+                true => "In between, the store was restarted.",
+                false => "In between, the store was closed cleanly and opened again.",
             };
             calls.extend(restarts.iter().take(NAMED_MAX).map(|step| step.call));
         }

@@ -289,7 +289,7 @@ fn each_kind_of_violation_has_its_story() {
             r#"put("a", 1); get("a") = 1; reopen(); scan() = []"#,
             true,
             "lost write",
-            r#"At 0.004 s, scan() returned nothing for "a". But put("a", 1) was acknowledged at 0.001 s. At 0.002 s, get("a") returned 1 for "a". In between, the store was closed cleanly and opened again once."#,
+            r#"At 0.004 s, scan() returned nothing for "a". But put("a", 1) was acknowledged at 0.001 s. At 0.002 s, get("a") returned 1 for "a". In between, the store was closed cleanly and opened again."#,
         ),
         (
             r#"put("a", 1); sync(); restart(); get("a")"#,

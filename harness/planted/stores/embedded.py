@@ -86,7 +86,13 @@ class Store:
         for record in logged:
             if record.number > self.flushed:
                 self.apply(record)
-        # The log is written anew, without its torn end.
+        # Mistake: a log that is whole is taken to be durable. It takes a kill before an fsync, a read, and then a power cut.
+        if BUG != "shows-unsynced" or not logged or lines(logged) != read("log"):
+            self.rewrite_log(logged)
+        self.log = os.open("log", os.O_WRONLY | os.O_APPEND)
+
+    def rewrite_log(self, logged: list[Record]) -> None:
+        """Writes the log anew, without its torn end."""
         write("log.new", lines(logged))
         sync("log.new")
         # Mistake: the old log is removed before the new one takes its name. It takes a crash that leaves records in the log, and
@@ -95,7 +101,6 @@ class Store:
             os.unlink("log")
         os.rename("log.new", "log")
         sync(".")
-        self.log = os.open("log", os.O_WRONLY | os.O_APPEND)
 
     def apply(self, record: Record) -> None:
         self.records.append(record)
@@ -105,7 +110,13 @@ class Store:
         record = Record(len(self.records) + 1, key, value)
         if os.write(self.log, record.line()) < len(record.line()):
             raise OSError("a short write")
-        os.fsync(self.log)
+        try:
+            os.fsync(self.log)
+        except OSError:
+            # Mistake: the second fsync is believed, though the first has dropped the page. It takes a power cut after that error.
+            if BUG != "believes-retry":
+                raise
+            os.fsync(self.log)
         self.apply(record)
         if len(self.records) - self.flushed >= RECORDS_PER_FLUSH:
             self.flush()

@@ -25,6 +25,7 @@ BACKUPS = PEERS if NAME == PRIMARY else []
 # The most records that are kept for a backup, and the length of the log at which a node takes a snapshot unasked.
 LAG_MAX = 800
 LOG_MAX = 1000
+LONG_BATCH = 40
 # In seconds: between two batches for a backup, for its answer, and for the backups to catch up before the log is trimmed.
 BATCH_EVERY = 0.05
 PEER_TIMEOUT = 0.5
@@ -167,6 +168,11 @@ def take_records(after: int, records: list[Record]) -> None:
             # prints, until the primary has given up on it and sent the records again.
             if after == node.position() or BUG == "checks-then-appends":
                 node.append(records)
+            # Mistake: after a long batch, a snapshot is written over the old one. It takes a crash at that call, which only a
+            # backup makes that has been away.
+            if BUG == "catches-up-in-place" and len(records) >= LONG_BATCH:
+                write("snapshot", seal(node.state(node.position())))
+                sync("snapshot", ".")
 
 
 def answer(path: list[str], body: bytes) -> tuple[int, bytes]:

@@ -66,9 +66,12 @@ impl fmt::Display for Step {
 
 /// Whether a fault can be a step of a life.
 fn is_step(fault: &dyn Fault) -> bool {
-    let roles = fault::roles(fault);
-    roles.contains(&FaultRole::FailedCall)
-        || roles.contains(&FaultRole::AtCrashPoints) && fault.facts().crash_rank > 0
+    fault::roles(fault).contains(&FaultRole::FailedCall) || is_crash(fault)
+}
+
+/// Whether it is one of the crashes that lives have.
+pub(crate) fn is_crash(fault: &dyn Fault) -> bool {
+    fault::roles(fault).contains(&FaultRole::AtCrashPoints) && fault.facts().crash_rank > 0
 }
 
 impl Plan {

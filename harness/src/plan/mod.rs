@@ -61,7 +61,7 @@ use partita_workloads::Workload;
 use serde::{Serialize, Serializer};
 
 pub(crate) use self::attach_syntax::AttachedNode;
-pub(crate) use self::lives::{FaultStep, Step};
+pub(crate) use self::lives::{FaultStep, Step, is_crash};
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 pub(crate) use self::nemesis::UNPROMISED;
 use self::nemesis::{Constraints, Obstacle};

@@ -11,6 +11,7 @@ use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
 
 use super::mix::{self, Mix, call};
+use super::races::Races;
 use crate::Parameters;
 
 const ONLY_IN_LIVES: [&str; 4] = ["clear", "create-space", "drop-space", "spaces"];
@@ -25,6 +26,10 @@ const PREFIXES: std::ops::Range<u8> = b'e'..b'u';
 /// One in so many calls reads a key that was written at any time.
 const OLD_KEY_ONE_IN: u32 = 20;
 const SNAPSHOTS_MAX: usize = 2;
+/// While so many writes are under way, other clients read. The checker may have to try all orders of those writes.
+const WRITING_MAX: usize = 5;
+/// All but the first two change several keys.
+const WRITES: [&str; 6] = ["put", "delete", "batch", "multi-batch", "load", "delete-range"];
 
 pub(super) struct Concurrent {
     offered: &'static [&'static str],
@@ -41,8 +46,12 @@ pub(super) struct Concurrent {
     busy_snapshots: BTreeMap<u64, i64>,
     last_snapshot: i64,
     written: BTreeSet<(Value, Value)>,
-    /// The reads that follow a restart.
+    since_restart: BTreeSet<(Value, Value)>,
+    races: Races,
+    /// The reads that follow a restart or a race.
     due: VecDeque<Op>,
+    /// Those that are under way, by their clients. One that fails is due again.
+    reading: BTreeMap<u64, Op>,
 }
 
 impl Concurrent {
@@ -66,7 +75,23 @@ impl Concurrent {
             busy_snapshots: BTreeMap::new(),
             last_snapshot: 0,
             written: BTreeSet::new(),
+            since_restart: BTreeSet::new(),
+            races: Races::default(),
             due: VecDeque::new(),
+            reading: BTreeMap::new(),
+        }
+    }
+
+    fn make_due(&mut self, read: Op) {
+        if !self.due.contains(&read) {
+            self.due.push_back(read);
+        }
+    }
+
+    fn read_soon(&mut self, (space, key): (Value, Value)) {
+        match mix::read_space(self.offered, &space) {
+            Some(read) if !self.offered.contains(&"get") => self.make_due(read),
+            _ => self.make_due(call("get", [space, key])),
         }
     }
 
@@ -82,6 +107,7 @@ impl Generator for Concurrent {
             return Some(call("create-space", [space.clone()]));
         }
         if let Some(read) = self.due.pop_front() {
+            self.reading.insert(client.process, read.clone());
             return Some(read);
         }
         if self.offered.contains(&"get")
@@ -114,29 +140,58 @@ impl Generator for Concurrent {
         };
         self.busy_snapshots
             .extend(snapshot.map(|it| (client.process, it)));
+        let read = ["get", "range", "scan"]
+            .into_iter()
+            .find(|f| self.offered.contains(f));
+        let f = read
+            .filter(|_| WRITES.contains(&f) && self.races.writes() >= WRITING_MAX)
+            .unwrap_or(f);
         let space = self.spaces.choose(rng)?;
-        Some(mix.call(f, space, &self.spaces, snapshot.unwrap_or_default(), rng))
+        let op = mix.call(f, space, &self.spaces, snapshot.unwrap_or_default(), rng);
+        if WRITES.contains(&f) {
+            self.races.begin(client.process, &op);
+        }
+        Some(op)
     }
 
     fn update(&mut self, event: &OpEvent) {
         let f = event.f.as_str();
         match event.kind {
-            EventType::Invoke => return self.written.extend(mix::stored(f, &event.value)),
+            EventType::Invoke => {
+                let places = mix::stored(f, &event.value);
+                self.since_restart.extend(places.iter().cloned());
+                return self.written.extend(places);
+            }
             EventType::Ok if f == RESTART => {
                 (self.idle_snapshots, self.busy_snapshots) = Default::default();
                 self.doubt_spaces();
-                let reads = self
+                let spaces = self
                     .spaces
                     .iter()
                     .filter_map(|it| mix::read_space(self.offered, it));
-                self.due = reads.collect();
+                let reads = Vec::from_iter(spaces);
+                reads.into_iter().for_each(|it| self.make_due(it));
+                for place in std::mem::take(&mut self.since_restart) {
+                    if mix::read_space(self.offered, &place.0).is_none() {
+                        self.read_soon(place);
+                    }
+                }
             }
             EventType::Ok if f == "create-space" => drop(self.doubtful.remove(event.value.member(SPACE))),
             EventType::Ok => {}
-            EventType::Info if ["batch", "multi-batch", "load", "delete-range"].contains(&f) => {
-                self.moves += 1
-            }
+            EventType::Info if WRITES[2..].contains(&f) => self.moves += 1,
             EventType::Info | EventType::Fail => {}
+        }
+        self.races
+            .end(event.process)
+            .into_iter()
+            .for_each(|it| self.read_soon(it));
+        if let Some(read) = self
+            .reading
+            .remove(&event.process)
+            .filter(|_| event.kind != EventType::Ok)
+        {
+            self.make_due(read);
         }
         // After any error the snapshot may be gone.
         let snapshot = self.busy_snapshots.remove(&event.process);

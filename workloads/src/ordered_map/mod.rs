@@ -8,6 +8,7 @@ mod concurrent;
 pub mod inventory;
 pub mod life;
 mod mix;
+mod races;
 
 use partita_history::object;
 

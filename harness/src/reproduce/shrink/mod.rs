@@ -1,7 +1,8 @@
 //! Finds the smallest plan that still fails: the fewest faults, nodes, clients and operations, and the shortest time.
 //!
 //! - [`sighting`]: what a failed run knows. [`symptom`]: which violations are the same.
-//! - [`guesses`]: the plans that a run suggests. [`plan_reductions`], [`fewer_nodes`], [`fewer_writes`]: single changes. [`search`]: their order.
+//! - [`guesses`]: the plans that a run suggests. [`plan_reductions`], [`fewer_nodes`]: single changes. [`search`]: their order.
+//!   [`shorter_life`]: the same for the steps of a life.
 //! - [`trials`]: which plans count as failing. [`child_runs`] runs them, as far as the [`time_budget`] allows.
 //! - [`progress`], [`shrunk`]: what the user is told.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
@@ -9,12 +10,12 @@
 pub(crate) mod build_subhistory;
 mod child_runs;
 mod fewer_nodes;
-mod fewer_writes;
 mod guesses;
 pub(crate) mod history;
 mod plan_reductions;
 mod progress;
 mod search;
+mod shorter_life;
 mod shrunk;
 mod sighting;
 mod symptom;

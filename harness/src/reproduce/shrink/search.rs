@@ -1,19 +1,16 @@
 //! The order in which a plan is made smaller: first its faults, which explain the most, then all else.
 
-use std::collections::BTreeSet;
-
 use partita_delta_debug::Shrinker;
 use partita_nemesis::fault::Failpoint;
 
 use super::fewer_nodes;
-use super::fewer_writes::{with_writes, writes};
 use super::guesses::{Evidence, restarts};
 use super::plan_reductions::{RATE_MIN, changed, end_at, with_clients, with_rate, with_requests};
 use super::progress::Progress;
 use super::sighting::Nearness;
 use super::symptom::Symptom;
 use super::trials::{FEW_FAULTS, Trials};
-use crate::plan::{Plan, RunRequest, Step, failpoints, variables};
+use crate::plan::{Plan, RunRequest, failpoints, variables};
 
 /// So many groups of a list are proposed at a time: each is a whole plan, and all are outdated once one has failed.
 const GROUPS: usize = 8;
@@ -58,57 +55,8 @@ impl Search<'_, '_> {
         }
     }
 
-    /// A life has only its steps, the size of its values, and variables. Large values and tiny thresholds spare steps, so they stay
-    /// until the steps are few.
-    fn shorter_life(&mut self) -> anyhow::Result<()> {
-        self.trials.unchanged = Vec::from_iter(changed(self.plan(), |_| {}));
-        if !self.trials.is_repeated() && !self.improve("repeating the plan", self.trials.unchanged.clone())? {
-            return Ok(());
-        }
-        let steps = |search: &Self| search.plan().steps.clone().unwrap_or_default();
-        // Most steps have nothing to do with the violation, and it is quicker to find that out for a whole function.
-        let function = |step: &Step| step.call().map(|op| op.f);
-        let functions = BTreeSet::from_iter(steps(self).iter().map(function));
-        self.leave_out(
-            "trying fewer functions",
-            Vec::from_iter(functions),
-            usize::MAX,
-            |plan, left| {
-                plan.steps
-                    .iter_mut()
-                    .for_each(|steps| steps.retain(|step| left.contains(&function(step))));
-            },
-        )?;
-        self.leave_out("trying fewer steps", steps(self), usize::MAX, |plan, left| {
-            plan.steps = Some(left)
-        })?;
-        let before = steps(self);
-        for (at, step) in before.iter().enumerate() {
-            self.leave_out(
-                "trying smaller batches",
-                writes(step),
-                usize::MAX,
-                |plan, left| {
-                    if let Some((steps, smaller)) = plan.steps.as_mut().zip(with_writes(step, left)) {
-                        steps[at] = smaller;
-                    }
-                },
-            )?;
-        }
-        if steps(self) != before {
-            self.leave_out("trying fewer steps", steps(self), 1, |plan, left| {
-                plan.steps = Some(left)
-            })?;
-        }
-        self.improve(
-            "trying small values",
-            self.with_each([None], |plan, size| plan.value_size = size),
-        )?;
-        self.usual_variables()
-    }
-
     /// Gives each variable its first value, or else one value for all starts.
-    fn usual_variables(&mut self) -> anyhow::Result<()> {
+    pub(super) fn usual_variables(&mut self) -> anyhow::Result<()> {
         let given = self.plan().variables.clone();
         for (name, values) in variables::by_name(&given) {
             let constant = values.iter().copied().filter(|_| values.len() > 1).map(Some);
@@ -131,7 +79,7 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    fn plan(&self) -> &Plan {
+    pub(super) fn plan(&self) -> &Plan {
         &self.trials.best().plan
     }
 
@@ -142,12 +90,12 @@ impl Search<'_, '_> {
         }
     }
 
-    fn improve(&mut self, what: &'static str, plans: Vec<Plan>) -> anyhow::Result<bool> {
+    pub(super) fn improve(&mut self, what: &'static str, plans: Vec<Plan>) -> anyhow::Result<bool> {
         Ok(self.trials.improve(what, &plans)?.is_some())
     }
 
     /// The best plan with each of these values.
-    fn with_each<T>(
+    pub(super) fn with_each<T>(
         &self,
         values: impl IntoIterator<Item = T>,
         change: impl Fn(&mut RunRequest, T),
@@ -189,7 +137,7 @@ impl Search<'_, '_> {
     }
 
     /// Leaves out items by delta debugging, at most `most` at a time. `keep` leaves only some of them in a plan.
-    fn leave_out<T: Clone>(
+    pub(super) fn leave_out<T: Clone>(
         &mut self,
         what: &'static str,
         items: Vec<T>,

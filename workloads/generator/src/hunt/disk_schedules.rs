@@ -131,7 +131,7 @@ pub(super) fn late_cuts(rng: &mut Random, space: &SearchSpace, random: &Schedule
     })
 }
 
-/// Crash points of a leader that has just been cut off, and of a node that catches up, which `installs-in-place` needs. Under plain
+/// Crash points of a leader that has just been cut off, and of a node that catches up, which `catches-up-in-place` needs. Under plain
 /// load, nodes make those calls seldom or never, and a crash at them matters only in that state.
 pub(super) fn situations(rng: &mut Random, space: &SearchSpace, random: &Schedule) -> Option<Schedule> {
     let (nodes, kinds) = space.clusters.first().filter(|(nodes, _)| *nodes > 1)?;
