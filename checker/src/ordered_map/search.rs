@@ -11,6 +11,7 @@
 //!
 //! If a crash may undo the latest writes, a configuration also has the earlier states to which it may fall back.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::state::State;
@@ -143,7 +144,7 @@ impl<'h> Search<'_, 'h> {
             if let Ok(at) = configuration.applied.binary_search(&due) {
                 configuration.applied.remove(at);
                 self.insert(&mut next, configuration);
-            } else if expanded.admits(self, &configuration) {
+            } else if expanded.admits(self.steps, &configuration) {
                 for id in self.worth_trying(&configuration, due) {
                     for successor in self.successors(&configuration, id) {
                         self.insert(&mut open, successor);
@@ -156,7 +157,12 @@ impl<'h> Search<'_, 'h> {
 
     fn advance(&mut self, due: StepId, next: Configurations<'h>) {
         let mut kept = Dominance::default();
-        self.frontier = next.into_values().filter(|it| kept.admits(self, it)).collect();
+        self.frontier = next.into_values().collect();
+        self.frontier.sort_by_cached_key(|it| {
+            let progress = Progress::of(self.steps, it);
+            (progress.used.len(), Reverse(progress.reads.len()))
+        });
+        self.frontier.retain(|it| kept.admits(self.steps, it));
         let mut in_all = self.frontier[0].applied.clone();
         in_all.retain(|id| self.frontier.iter().all(|it| it.applied.contains(id)));
         self.pending.retain(|id| *id != due && !in_all.contains(id));
@@ -188,14 +194,15 @@ impl<'h> Search<'_, 'h> {
                 }
             }));
         }
-        // Of equal writes with unknown outcomes, the one whose time is up first is used first.
+        // Of equal writes, the one whose time is up first is used first.
         let has_twin = |id: StepId| {
             let step = &self.steps[id];
-            let mut others = left.iter().map(|&other| (other, &self.steps[other]));
-            !step.is_certain
-                && others.any(|(other, it)| {
-                    !it.is_certain && (it.deadline, other) < (step.deadline, id) && it.action == step.action
-                })
+            left.iter().any(|&other| {
+                let it = &self.steps[other];
+                it.is_certain == step.is_certain
+                    && (it.deadline, other) < (step.deadline, id)
+                    && it.action == step.action
+            })
         };
         possible.retain(|&id| !has_twin(id));
         possible
@@ -273,20 +280,46 @@ fn obstacle<'h>(state: &State<'h>, step: &Step<'h>) -> Option<Place<'h>> {
     observations.find_map(|seen| state.differences(seen).next())
 }
 
-/// Of two configurations that differ only in that one has used up more writes with unknown outcomes, the other can do all that it
-/// can. This has the used writes of each configuration so far, by all else about it.
+/// Of two configurations with the same state, one can do all that the other can if it has used up no other writes with unknown
+/// outcomes, and has no other reads left to explain. This has those steps of each configuration so far, by all else about it.
 #[derive(Default)]
-struct Dominance(BTreeMap<(u128, Vec<StepId>, Option<usize>), Vec<Vec<StepId>>>);
+struct Dominance(BTreeMap<(u128, Vec<StepId>, Option<usize>), Vec<Progress>>);
+
+#[derive(Default)]
+struct Progress {
+    used: Vec<StepId>,
+    reads: Vec<StepId>,
+    others: Vec<StepId>,
+}
+
+impl Progress {
+    fn of(steps: &[Step<'_>], configuration: &Configuration<'_>) -> Progress {
+        let mut progress = Progress::default();
+        for &id in &configuration.applied {
+            match steps[id].action {
+                Action::Read(_) => progress.reads.push(id),
+                _ if steps[id].is_certain => progress.others.push(id),
+                _ => progress.used.push(id),
+            }
+        }
+        progress
+    }
+}
 
 impl Dominance {
     /// Adds a configuration, unless an earlier one is as good.
-    fn admits(&mut self, search: &Search<'_, '_>, new: &Configuration<'_>) -> bool {
-        let applied = new.applied.iter();
-        let (certain, used): (Vec<_>, Vec<_>) = applied.partition(|&&id| search.steps[id].is_certain);
-        let alike = self.0.entry((new.state.fingerprint, certain, new.fallback));
+    fn admits(&mut self, steps: &[Step<'_>], configuration: &Configuration<'_>) -> bool {
+        let mut new = Progress::of(steps, configuration);
+        let others = std::mem::take(&mut new.others);
+        let alike = self
+            .0
+            .entry((configuration.state.fingerprint, others, configuration.fallback));
         let alike = alike.or_default();
-        let is_new = !alike.iter().any(|it| it.iter().all(|id| used.contains(id)));
-        alike.extend(is_new.then_some(used));
+        let is_within = |some: &[StepId], all: &[StepId]| some.iter().all(|id| all.binary_search(id).is_ok());
+        let is_new = !alike
+            .iter()
+            .any(|it| is_within(&it.used, &new.used) && is_within(&new.reads, &it.reads));
+        alike.extend(is_new.then_some(new));
         is_new
     }
 }

@@ -52,6 +52,8 @@ pub(super) struct Concurrent {
     due: VecDeque<Op>,
     /// Those that are under way, by their clients. One that fails is due again.
     reading: BTreeMap<u64, Op>,
+    /// The reads of whole spaces that have yet to show what a restart has left. Writes wait, or they would cover up a loss.
+    unread: Vec<Op>,
 }
 
 impl Concurrent {
@@ -79,6 +81,7 @@ impl Concurrent {
             races: Races::default(),
             due: VecDeque::new(),
             reading: BTreeMap::new(),
+            unread: Vec::new(),
         }
     }
 
@@ -143,9 +146,8 @@ impl Generator for Concurrent {
         let read = ["get", "range", "scan"]
             .into_iter()
             .find(|f| self.offered.contains(f));
-        let f = read
-            .filter(|_| WRITES.contains(&f) && self.races.writes() >= WRITING_MAX)
-            .unwrap_or(f);
+        let must_wait = self.races.writes() >= WRITING_MAX || !self.unread.is_empty();
+        let f = read.filter(|_| WRITES.contains(&f) && must_wait).unwrap_or(f);
         let space = self.spaces.choose(rng)?;
         let op = mix.call(f, space, &self.spaces, snapshot.unwrap_or_default(), rng);
         if WRITES.contains(&f) {
@@ -169,8 +171,8 @@ impl Generator for Concurrent {
                     .spaces
                     .iter()
                     .filter_map(|it| mix::read_space(self.offered, it));
-                let reads = Vec::from_iter(spaces);
-                reads.into_iter().for_each(|it| self.make_due(it));
+                self.unread = spaces.collect();
+                self.unread.clone().into_iter().for_each(|it| self.make_due(it));
                 for place in std::mem::take(&mut self.since_restart) {
                     if mix::read_space(self.offered, &place.0).is_none() {
                         self.read_soon(place);
@@ -186,12 +188,10 @@ impl Generator for Concurrent {
             .end(event.process)
             .into_iter()
             .for_each(|it| self.read_soon(it));
-        if let Some(read) = self
-            .reading
-            .remove(&event.process)
-            .filter(|_| event.kind != EventType::Ok)
-        {
-            self.make_due(read);
+        match self.reading.remove(&event.process) {
+            Some(read) if event.kind == EventType::Ok => self.unread.retain(|it| *it != read),
+            Some(read) => self.make_due(read),
+            None => {}
         }
         // After any error the snapshot may be gone.
         let snapshot = self.busy_snapshots.remove(&event.process);

@@ -79,6 +79,7 @@ pub fn draw<Fault>(
         mix: Mix::new(offered, keys, rng),
         spaces: mix::spaces(offered, rng.random_range(1..=SPACES_MAX)),
         existing: BTreeSet::from([Value::Null]),
+        dropped: BTreeSet::new(),
         snapshots: Vec::new(),
         last_snapshot: 0,
         steps: Vec::new(),
@@ -109,6 +110,7 @@ pub fn draw<Fault>(
             }
         }
         for _ in restarts.iter().filter(|&&at| at == number) {
+            life.dropped.clear();
             life.steps
                 .push(fault(rng).map_or(Step::Call(call(REOPEN, [])), Step::Fault));
         }
@@ -123,6 +125,8 @@ struct Drawn<Fault> {
     mix: Mix,
     spaces: Vec<Value>,
     existing: BTreeSet<Value>,
+    /// The spaces that were dropped since the last restart. Other calls avoid them, or a store would hardly ever restart without one.
+    dropped: BTreeSet<Value>,
     snapshots: Vec<i64>,
     last_snapshot: i64,
     steps: Vec<Step<Fault>>,
@@ -131,7 +135,12 @@ struct Drawn<Fault> {
 impl<Fault> Drawn<Fault> {
     /// Adds a call of this function, after the calls that it needs.
     fn add(&mut self, f: &'static str, rng: &mut Random) {
-        let space = self.spaces[rng.random_range(0..self.spaces.len())].clone();
+        let mut spaces = self.spaces.clone();
+        if f != "create-space" && self.dropped.len() < spaces.len() {
+            spaces.retain(|it| !self.dropped.contains(it));
+        }
+        let space = spaces.swap_remove(rng.random_range(0..spaces.len()));
+        self.dropped.remove(&space);
         if !self.existing.contains(&space) || f == "create-space" {
             self.existing.insert(space.clone());
             self.snapshots.clear();
@@ -156,6 +165,7 @@ impl<Fault> Drawn<Fault> {
             "drop-space" => {
                 self.snapshots.clear();
                 self.existing.remove(&space);
+                self.dropped.insert(space);
             }
             _ => {}
         }

@@ -1,7 +1,7 @@
 //! The workloads that make every call of a store: `ordered-map` with several clients, and `short-lives` with one.
 //!
 //! - `mix`: draws calls from a random part of those that the store offers.
-//! - `concurrent`: the generator of `ordered-map`.
+//! - `concurrent`: the generator of `ordered-map`. `races`: which of its writes overlap.
 //! - [`life`]: draws the steps of one life. [`inventory`]: which of them are possible by then, and how the whole store is read.
 
 mod concurrent;

@@ -5,11 +5,13 @@
 //! `shrink` find them. So there is no schedule and no recovery after the load.
 //!
 //! - [`life`]: carries out the steps of one life. [`caller`]: makes and records its calls. [`faults`]: draws and injects its faults.
+//! - [`pace`]: passes over long lives on a slow store.
 //! - [`fresh_start`] gives the node an empty store again.
 
 mod caller;
 mod faults;
 mod life;
+mod pace;
 
 use partita_checker::Verdict;
 use partita_generator::random;
@@ -17,6 +19,7 @@ use partita_history::{Event, History, Value, counted, object};
 use partita_workloads::ordered_map::life::{self as drawn, draw};
 
 use self::life::{Life, Trouble};
+use self::pace::Pace;
 use super::cluster::fresh_start;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::LiveCluster;
@@ -41,17 +44,23 @@ pub(super) async fn apply(
     cluster.begin_lives();
     cluster.crash_points().all = plan.crash_points.clone();
     let (mut life, mut lives) = (Life::new(run, live), 0);
+    let mut pace = Pace::new(plan.time_limit_ms);
     let lived = async {
         loop {
             lives += 1;
             observed.data_since = recorder.now();
             life.begin(lives);
-            let steps = plan.steps.clone().unwrap_or_else(|| drawn_steps(plan, lives));
+            let steps = plan
+                .steps
+                .clone()
+                .unwrap_or_else(|| pace.next(|number| drawn_steps(plan, number)));
+            let count = steps.len();
             let trouble =
                 match lives > 1 && !fresh_start::start_anew(run, &live.launcher, &live.faults).await? {
                     true => Some(Trouble::Down),
                     false => life.live(steps).await?,
                 };
+            pace.note(count, recorder.now() - observed.data_since);
             let culprit = first_wrong_call(plan, life.caller.events())?;
             let is_over = plan.steps.is_some() || life.is_late() || run.progress.is_interrupted();
             if trouble.is_some() || culprit.is_some() || is_over {
@@ -65,8 +74,8 @@ pub(super) async fn apply(
         lived = lived => lived?,
     };
     (observed.load_seconds, observed.load) = (recorder.now() as f64 / 1e9, recorder.counts());
-    let pace = lives as f64 / observed.load_seconds;
-    observed.fact(LIVES, format!("{lives}, {pace:.1} a second"));
+    let rate = lives as f64 / observed.load_seconds;
+    observed.fact(LIVES, format!("{lives}, {rate:.1} a second"));
     if plan.steps.is_none() && plan.has_failpoints_in_lives() {
         let text = serde_json::to_string(&cluster.crash_points().own)?;
         files::write(&run.directory, files::CRASH_POINTS, &text)?;

@@ -51,7 +51,7 @@ pub fn next(earlier: impl Into<EarlierEpisodes>, space: &SearchSpace, seed: u64,
     let (rng, earlier) = (&mut random(seed, &format!("episode {number}")), earlier.into());
     // Lives and the other episodes each count their own turns.
     let (is_of_lives, turn) = match space.lives {
-        Some(_) if !space.has_only_lives => (number.is_multiple_of(2), number / 2),
+        Some(_) if !space.has_only_lives => turns::lives_or_other(number),
         _ => (space.has_only_lives, number),
     };
     let lives = is_of_lives

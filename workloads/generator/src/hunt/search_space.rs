@@ -51,7 +51,7 @@ pub struct SearchSpace {
     pub in_turn: Vec<Option<String>>,
     /// The workload that consists of lives, if it fits.
     pub lives: Option<String>,
-    /// Whether every episode has that workload, and not only every second one.
+    /// Whether every episode has that workload, and not only most.
     pub has_only_lives: bool,
     /// The variables whose values are drawn.
     pub variables: Vec<Variable>,

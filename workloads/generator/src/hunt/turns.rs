@@ -19,6 +19,15 @@ const LIFE_VALUE_SIZES: [Option<&str>; 4] = [None, Some("32B..1KiB"), Some("100B
 /// A variable that changes has at most so many values in an episode.
 const CHANGES_MAX: usize = 4;
 
+/// Whether an episode consists of lives, and how many of its kind came before. Two in three do, which is a little less than half of
+/// the time.
+pub(super) fn lives_or_other(number: u64) -> (bool, u64) {
+    match (number / 3, number % 3) {
+        (round, 1) => (false, round),
+        (round, at) => (true, 2 * round + at / 2),
+    }
+}
+
 /// The item whose turn it is.
 pub(super) fn in_turn<'a, T>(items: &'a [T], seed: u64, topic: &str, turn: u64) -> Option<&'a T> {
     let mut order = Vec::from_iter(items);

@@ -1,0 +1,70 @@
+//! Keeps half of a run's time for short lives. With large values, one long life of a slow store would take all of it.
+
+/// A life with more steps is long.
+const SHORT_MAX: usize = 60;
+/// With hundreds of calls that must change nothing, all lives are long.
+const DRAWS_MAX: u64 = 20;
+
+pub(super) struct Pace {
+    /// How many lives were drawn.
+    drawn: u64,
+    /// The steps of all lives so far, and their time.
+    steps: usize,
+    ns: u64,
+    /// The time that is left for long lives.
+    long_ns: u64,
+}
+
+impl Pace {
+    pub(super) fn new(time_limit_ms: u64) -> Pace {
+        Pace {
+            drawn: 0,
+            steps: 0,
+            ns: 0,
+            long_ns: time_limit_ms.saturating_mul(500_000),
+        }
+    }
+
+    /// The next life for which there is time. `draw` gives the life with a number.
+    pub(super) fn next<T>(&mut self, draw: impl Fn(u64) -> Vec<T>) -> Vec<T> {
+        let last = self.drawn + DRAWS_MAX;
+        loop {
+            self.drawn += 1;
+            let life = draw(self.drawn);
+            let expected = self
+                .ns
+                .checked_div(self.steps as u64)
+                .map(|each| each * life.len() as u64);
+            if life.len() <= SHORT_MAX || self.drawn == last || expected.is_some_and(|ns| ns <= self.long_ns)
+            {
+                return life;
+            }
+        }
+    }
+
+    /// A life of so many steps has taken this long.
+    pub(super) fn note(&mut self, steps: usize, ns: u64) {
+        (self.steps, self.ns) = (self.steps + steps, self.ns + ns);
+        if steps > SHORT_MAX {
+            self.long_ns = self.long_ns.saturating_sub(ns);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_lives_get_half_of_the_time() {
+        let mut pace = Pace::new(1_000);
+        let lives = [(); 6].map(|()| {
+            let steps = pace
+                .next(|number| vec![(); if number % 2 == 1 { 200 } else { 10 }])
+                .len();
+            pace.note(steps, steps as u64 * 1_000_000);
+            steps
+        });
+        assert_eq!(lives, [10, 200, 10, 200, 10, 10]);
+    }
+}
