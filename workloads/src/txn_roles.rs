@@ -106,3 +106,36 @@ impl Generator for Rounds {
         read_all((0..self.rounds * (SHARED + OWN)).map(key), 10)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use partita_generator::random;
+
+    use super::*;
+
+    #[test]
+    fn within_a_round_each_client_repeats_its_transaction_and_the_others_have_other_ones() {
+        let (mut rounds, rng) = (Rounds::default(), &mut random(1, ""));
+        let mut seen = BTreeSet::new();
+        for number in 0..3_000 {
+            let process = number % 3;
+            let op = rounds
+                .next(
+                    Client {
+                        process,
+                        seat: 0,
+                    },
+                    rng,
+                )
+                .unwrap();
+            let parts = Vec::from_iter(op.value.items().iter().map(|part| part.items()[..2].to_vec()));
+            seen.insert((rounds.rounds, process, parts));
+        }
+        let clients = BTreeSet::from_iter(seen.iter().map(|(round, process, _)| (round, process)));
+        let shapes = BTreeSet::from_iter(seen.iter().map(|(round, _, parts)| (round, parts)));
+        assert!(rounds.rounds > 5);
+        assert_eq!([clients.len(), shapes.len()], [seen.len(); 2]);
+    }
+}

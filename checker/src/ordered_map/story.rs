@@ -226,9 +226,14 @@ impl<'a, 'h> Teller<'a, 'h> {
             why += &format!("A sync was acknowledged {}. ", self.ended(sync.call));
             calls.push(sync.call);
         }
-        let is_restart =
-            |step: &&&Step<'h>| matches!(step.action, Action::Restart { .. }) && step.invoked > last.deadline;
-        let restarts = Vec::from_iter(between.iter().filter(is_restart));
+        // A restart is recorded with the first answer after it, which may be that of this read.
+        let is_restart = |step: &&Step<'h>| {
+            matches!(step.action, Action::Restart { .. })
+                && step.is_certain
+                && step.invoked > last.deadline
+                && step.deadline < it.read.deadline
+        };
+        let restarts = Vec::from_iter(self.steps.iter().filter(is_restart));
         if !restarts.is_empty() {
             // The history has one restart for several that no call was answered between, so there is no count.
             why += match restarts.iter().any(|step| step.is_crash()) {

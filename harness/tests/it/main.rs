@@ -64,6 +64,7 @@ mod shipped_definitions;
 mod shrinking;
 mod simulate;
 mod sql_logins;
+mod storage_engines;
 mod support;
 mod transactions;
 mod twins;

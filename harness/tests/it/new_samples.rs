@@ -109,7 +109,7 @@ fn the_embedded_sample_survives_strict_power_cuts_unless_it_is_unsynced() {
     let mut new = partita(&["new", "mine", "--from", "embedded"]);
     let written = printed(&new.current_dir(&home).output().unwrap());
     assert!(
-        written.contains("partita hunt mine/mine.toml --nemesis failpoints"),
+        written.contains("partita hunt mine/mine.toml --time-budget 1m"),
         "{written}"
     );
     for (variant, workload, expected) in [("", "list", 0), ("", "register", 0), (":unsynced", "list", 1)] {

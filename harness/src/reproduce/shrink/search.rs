@@ -58,6 +58,17 @@ impl Search<'_, '_> {
     /// Gives each variable its first value, or else one value for all starts.
     pub(super) fn usual_variables(&mut self) -> anyhow::Result<()> {
         let given = self.plan().variables.clone();
+        // Of many variables, few matter. The loop below tries the single ones.
+        let names = Vec::from_iter(variables::by_name(&given).into_keys());
+        for group in [names.len(), names.len().div_ceil(4)].into_iter().filter(|&size| size > 1) {
+            for dropped in names.chunks(group) {
+                let plans = self.with_each([()], |plan, ()| plan.variables.retain(|it| !dropped.contains(&variables::split(it).0)));
+                if plans.iter().any(|plan| plan.variables != self.plan().variables) {
+                    self.improve("trying the first values of variables", plans)?;
+                }
+            }
+        }
+        let given = self.plan().variables.clone();
         for (name, values) in variables::by_name(&given) {
             let constant = values.iter().copied().filter(|_| values.len() > 1).map(Some);
             let plans = self.with_each([None].into_iter().chain(constant), |plan, value| {

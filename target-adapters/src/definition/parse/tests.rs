@@ -316,3 +316,47 @@ fn mistakes_in_variants_roles_and_steps_are_reported_with_their_line() {
         );
     }
 }
+
+#[test]
+fn a_mistake_in_an_ordered_map_or_a_list_of_values_is_explained() {
+    let map = r#"
+node.command = "./kv {port} {cache}"
+[ordered-map]
+put = { put = "/{key}", body = "{value}" }
+get = { get = "/{key}" }
+"#;
+    let variables = "[variables]\ncache = { values = [1_000, 'all'], changes = true }";
+    let whole = definition(&format!("{map}\n{variables}")).unwrap();
+    assert_eq!(whole.functions, [("ordered-map", &["put", "get"][..])]);
+    for (line, variables, expected) in [
+        (
+            r#"range = { get = "/{from}" }"#,
+            variables,
+            "`range` does not send its {to}",
+        ),
+        (
+            r#"clear = { delete = "/{space}" }"#,
+            variables,
+            "no {space} without `create-space`",
+        ),
+        (
+            r#"snapshot = { put = "/{snapshot}" }"#,
+            variables,
+            "also needs `release`",
+        ),
+        (
+            r#"scan = { get = "/{cache}" }"#,
+            variables,
+            "`cache` changes between restarts",
+        ),
+        ("", "[variables]\ncache = []", "`cache` needs at least one value"),
+        (
+            "",
+            "[variables]\ncache = { values = [1], change = true }",
+            "a variable is a text, a list",
+        ),
+    ] {
+        let wrong = definition(&format!("{map}{line}\n{variables}")).err().unwrap();
+        assert!(wrong.contains(expected), "{wrong}");
+    }
+}

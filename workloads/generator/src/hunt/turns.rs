@@ -48,8 +48,11 @@ pub(super) fn variables(space: &SearchSpace, seed: u64, turn: u64) -> Vec<String
         };
         let first = in_turn(&variable.values, seed, &variable.name, turn);
         let later = (1..starts).filter_map(|_| variable.values.choose(rng));
-        let values = first.into_iter().chain(later);
-        all.extend(values.map(|value| format!("{}={value}", variable.name)));
+        let mut values = Vec::from_iter(first.into_iter().chain(later));
+        if values.iter().all(|value| *value == values[0]) {
+            values.truncate(1);
+        }
+        all.extend(values.iter().map(|value| format!("{}={value}", variable.name)));
     }
     all
 }

@@ -1,0 +1,230 @@
+//! A store as an ordered map: short lives, variables, calls that must change nothing, and calls that fail.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json as object};
+use tempfile::TempDir;
+
+use crate::disks::disks_can_fail;
+use crate::formats::assert_documented;
+use crate::longer_runs::{LongerRuns as _, exited_with, run_for, until_enough};
+use crate::support::{json, partita, printed, root, skip_optional, skip_without, turn};
+
+/// A folder with `map.toml`, the definition of `logged_map.py`. `None` if the test must skip.
+fn store(mistakes: &str) -> Option<(TempDir, String)> {
+    let python = std::process::Command::new("python3").arg("--version").output();
+    if skip_without("python3", python.is_ok()) {
+        return None;
+    }
+    let home = tempfile::tempdir().unwrap();
+    let definition = r#"
+        variables.mistake = MISTAKES
+        variables.cache = { values = [1, 2, 3], changes = true }
+        node.command = "python3 -BS 'PROGRAM' {address} {data} {mistake} {cache}"
+        run.nodes = 1
+        [ordered-map]
+        put = { post = "/put/{key}", body = "{value}" }
+        delete = { post = "/delete/{key}" }
+        batch = { post = "/batch", body = "{value}" }
+        scan = { get = "/scan" }
+        [maintenance]
+        compact = { post = "/compact" }
+        missing = { post = "/missing" }
+    "#;
+    let program = root().join("harness/tests/nodes/logged_map.py");
+    let definition = definition
+        .replace("MISTAKES", mistakes)
+        .replace("PROGRAM", program.to_str().unwrap());
+    let file = home.path().join("map.toml");
+    fs::write(&file, definition).unwrap();
+    Some((home, file.to_str().unwrap().to_owned()))
+}
+
+/// Runs the one life that has these steps.
+fn live(home: &Path, target: &str, variables: &str, steps: &str) -> Value {
+    let plan = format!(
+        "format = 1\nseed = 1\ntarget = '{target}'\nworkload = 'short-lives'\nmin_ok = 0\nvariables = {variables}\nsteps = {steps}"
+    );
+    fs::write(home.join("plan.toml"), plan).unwrap();
+    json(
+        &partita(&["run", "--json", "--plan", "plan.toml"])
+            .current_dir(home)
+            .output()
+            .unwrap(),
+    )
+}
+
+fn directory(told: &Value) -> PathBuf {
+    told["run_dir"].as_str().unwrap().into()
+}
+
+#[test]
+fn a_life_that_goes_wrong_shrinks_to_its_calls_and_the_variable_that_matters() {
+    let _turn = turn();
+    let Some((home, target)) = store("['none', 'skips-deletes']") else {
+        return;
+    };
+    let steps = r#"['put("b", 1)', 'maintain("compact")', 'batch([["a",2],["c",3]])', 'delete("a")', 'put("d", 4)', { fault = "kill" }]"#;
+    let right = live(home.path(), &target, "['cache=2', 'cache=3']", steps);
+    assert_eq!(right["verdict"], "valid", "{right:#}");
+    let log = fs::read_to_string(home.path().join(directory(&right)).join("nodes/n1/node.log")).unwrap();
+    assert_eq!(
+        Vec::from_iter(log.lines().filter(|it| it.starts_with("cache"))),
+        ["cache 2", "cache 3"]
+    );
+
+    let wrong = live(
+        home.path(),
+        &target,
+        "['cache=2', 'mistake=skips-deletes']",
+        steps,
+    );
+    assert_eq!(
+        wrong["anomalies"][0]["name"], "deleted value returned",
+        "{wrong:#}"
+    );
+    let run = home.path().join(directory(&wrong));
+    let plan: toml::Value = fs::read_to_string(run.join("plan.toml"))
+        .unwrap()
+        .parse::<toml::Table>()
+        .unwrap()
+        .into();
+    assert_documented("plan.toml", &serde_json::to_value(plan).unwrap());
+    let checked = partita(&["check"]).arg(&run).output().unwrap();
+    assert_eq!(checked.status.code(), Some(1), "{}", printed(&checked));
+
+    let mut shrink = partita(&["shrink", "--json", "--tries", "1", "--final-runs", "1"]);
+    let shrunk = json(&shrink.arg(&run).current_dir(&home).output().unwrap());
+    assert_documented("partita shrink --json of a run", &shrunk);
+    assert_eq!(
+        shrunk["after"]["steps"],
+        object!([r#"batch([["a",2]])"#, r#"delete("a")"#, "reopen()"])
+    );
+    assert_eq!(shrunk["after"]["variables"], object!(["mistake=skips-deletes"]));
+    assert_eq!(shrunk["variables_that_matter"], object!(["mistake"]));
+}
+
+#[test]
+fn a_store_may_exit_at_a_failed_call_but_not_acknowledge_what_it_loses() {
+    let _turn = turn();
+    let Some((home, target)) = store("['none', 'believes-retry']") else {
+        return;
+    };
+    if skip_optional("root and /dev/fuse", disks_can_fail()) {
+        return;
+    }
+    for (mistake, call, how, verdict) in [
+        ("none", "fsync", "error", "valid"),
+        ("believes-retry", "fsync", "error", "invalid"),
+        ("none", "write", "short", "valid"),
+        ("none", "write", "short-then-error", "valid"),
+    ] {
+        let settings = format!("{{ failpoint = 'before {call} of log', how = '{how}', then = 'power-cut' }}");
+        let steps =
+            format!(r#"['put("a", 1)', {{ fault = "failed-call", settings = {settings} }}, 'put("b", 2)']"#);
+        let told = live(home.path(), &target, &format!("['mistake={mistake}']"), &steps);
+        assert_eq!(told["verdict"], verdict, "{mistake}, {how}: {told:#}");
+        assert_eq!(told["faults"]["failed-call"]["took"], 1, "{told:#}");
+        let is_acknowledged = mistake != "none" || how == "short";
+        assert_eq!(
+            told["ops"]["put"]["info"] == 0,
+            is_acknowledged,
+            "{mistake}, {how}: {told:#}"
+        );
+    }
+}
+
+#[test]
+fn several_clients_see_one_map_across_kills_while_it_is_compacted() {
+    let _turn = turn();
+    let Some((home, target)) = store("'none'") else {
+        return;
+    };
+    let options = "--workload ordered-map --nemesis kill --nemesis-interval 1s --rate 100 --min-ok 1 --seed 1 --time-limit 5s";
+    let arguments = Vec::from_iter([&*target].into_iter().chain(options.split(' ')));
+    let told = json(&run_for(0, home.path(), &arguments));
+    assert!(
+        told["verdict"] == "valid" && told["ops"]["restart"]["ok"].as_u64() > Some(0),
+        "{told:#}"
+    );
+    let made = fs::read_to_string(directory(&told).join("maintenance.jsonl")).unwrap();
+    assert_ne!(made, "");
+    for line in made.lines() {
+        assert_documented("maintenance.jsonl", &serde_json::from_str(line).unwrap());
+    }
+}
+
+#[test]
+fn a_default_hunt_draws_the_value_with_the_bug_and_a_short_one_says_what_it_left_out() {
+    let _turn = turn();
+    let Some((home, target)) = store("['none', 'skips-deletes']") else {
+        return;
+    };
+    let hunt = |options: &str| {
+        let mut hunt = partita(&["hunt", &target, "--json", "--jobs", "1", "--shrink-time", "0s"]);
+        hunt.args(options.split(' ')).current_dir(&home).output().unwrap()
+    };
+    let found =
+        until_enough(|factor| exited_with(1, hunt(&format!("--time-limit 4s --time-budget {factor}m"))));
+    assert_eq!(
+        json(&found)["found"]["findings"],
+        object!(["deleted value returned"])
+    );
+
+    // The first episode has no faults, and there is time for no other.
+    let told = until_enough(|factor| {
+        let told = json(&hunt(&format!(
+            "--variable mistake=none --time-limit {}s --time-budget 1s",
+            8 * factor
+        )));
+        let is_enough = told["never_ok"] != object!([]);
+        if is_enough {
+            Ok(told)
+        } else {
+            Err(told.to_string())
+        }
+    });
+    assert_documented("partita hunt --json", &told);
+    assert_eq!(told["never_ok"], object!(["maintenance.missing"]), "{told:#}");
+    assert!(told["lives"].as_u64() > Some(0), "{told:#}");
+}
+
+#[test]
+fn each_embedded_sample_keeps_its_promise_in_lives_unless_it_is_unsynced() {
+    let _turn = turn();
+    if skip_optional("root and /dev/fuse", disks_can_fail()) {
+        return;
+    }
+    for (language, tool, version) in [
+        ("python", "python3", "--version"),
+        ("go", "go", "version"),
+        ("rust", "rustc", "--version"),
+    ] {
+        if skip_without(
+            tool,
+            std::process::Command::new(tool).arg(version).output().is_ok(),
+        ) {
+            continue;
+        }
+        let home = tempfile::tempdir().unwrap();
+        let mut new = partita(&["new", "mine", "--from", "embedded", "--language", language]);
+        assert!(new.current_dir(&home).output().unwrap().status.success());
+        for (variant, expected) in [("", 0), (":buffered", 0), (":unsynced", 1)] {
+            let mut run = partita(&[
+                "run",
+                &format!("mine/mine.toml{variant}"),
+                "--workload",
+                "short-lives",
+            ]);
+            run.args("--nemesis power-cut --min-ok 0 --seed 1 --time-limit 3s".split(' '));
+            let output = run.current_dir(&home).output_for(expected);
+            assert_eq!(
+                output.status.code(),
+                Some(expected),
+                "{language}{variant}: {}",
+                printed(&output)
+            );
+        }
+    }
+}

@@ -1,0 +1,73 @@
+"""An ordered map in one log: logged_map.py ADDRESS DIRECTORY MISTAKE CACHE
+
+MISTAKE is `none`, `skips-deletes` (a restart does) or `believes-retry` (of a failed fsync). CACHE is only printed.
+"""
+
+import json
+import os
+import signal
+import sys
+from threading import Lock
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../planted/stores"))
+from common import read, seal, serve, sync, unseal, write
+
+ADDRESS, DIRECTORY, MISTAKE, CACHE = sys.argv[1:]
+
+
+def compact():
+    write("log.new", seal(json.dumps(list(entries.items())).encode()))
+    sync("log.new")
+    os.rename("log.new", "log")
+    sync(".")
+
+
+def apply(writes):
+    for key, value in writes:
+        if value is None:
+            entries.pop(key, None)
+        else:
+            entries[key] = value
+
+
+def commit(writes):
+    with open("log", "ab") as log:
+        log.write(seal(json.dumps(writes).encode()))
+        log.flush()
+        try:
+            os.fsync(log.fileno())
+        except OSError:
+            if MISTAKE != "believes-retry":
+                raise
+            os.fsync(log.fileno())
+    apply(writes)
+
+
+def answer(path, body):
+    with lock:
+        match path:
+            case ["put", key]:
+                commit([[key, json.loads(body)]])
+            case ["delete", key]:
+                commit([[key, None]])
+            case ["batch"]:
+                commit(json.loads(body))
+            case ["compact"]:
+                compact()
+            case ["scan"]:
+                return 200, json.dumps(list(entries.items())).encode()
+            case _:
+                return 404, b"no such call"
+    return 200, b""
+
+
+os.chdir(DIRECTORY)
+os.write(2, f"cache {CACHE}\n".encode())
+lock, entries = Lock(), {}
+signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+for line in read("log").splitlines(keepends=True):
+    if (text := unseal(line)) is None:
+        break
+    apply(it for it in json.loads(text) if it[1] is not None or MISTAKE != "skips-deletes")
+compact()
+serve(ADDRESS, answer)
