@@ -121,15 +121,7 @@ mod tests {
         let mut seen = BTreeSet::new();
         for number in 0..3_000 {
             let process = number % 3;
-            let op = rounds
-                .next(
-                    Client {
-                        process,
-                        seat: 0,
-                    },
-                    rng,
-                )
-                .unwrap();
+            let op = rounds.next(Client { process, seat: 0 }, rng).unwrap();
             let parts = Vec::from_iter(op.value.items().iter().map(|part| part.items()[..2].to_vec()));
             seen.insert((rounds.rounds, process, parts));
         }

@@ -64,9 +64,9 @@ impl<'a, 'h> Teller<'a, 'h> {
             let of = |seen: &'a Observation<'h>| state.differences(seen).map(move |place| (seen, place));
             Vec::from_iter(read.observations().iter().flat_map(of))
         };
-        let nearest = states.iter().map(differences).filter(|it| !it.is_empty());
-        let nearest = nearest.min_by_key(Vec::len).unwrap_or_default();
-        let sightings = nearest.into_iter().take(PLACES_MAX);
+        let mut nearest = Vec::from_iter(states.iter().map(differences).filter(|it| !it.is_empty()));
+        nearest.sort_by_key(Vec::len);
+        let sightings = nearest.into_iter().flatten().take(PLACES_MAX);
         let mut sightings = Vec::from_iter(sightings.map(|(seen, place)| self.sighting(read, seen, place)));
         // If the read has a write that the state lacks, what is wrong may be the other keys of that write.
         let others = sightings.iter().flat_map(|it| {

@@ -1,6 +1,7 @@
 //! The failpoints in a plan. [`partita_generator::failpoints`] draws those of random schedules.
 
 use partita_generator::faults::PlannedFault;
+use partita_generator::possible_fault::FaultRole;
 use partita_generator::settings::{Settings, Value};
 use partita_nemesis::fault::{self, Failpoint, Fault};
 
@@ -19,9 +20,15 @@ pub(crate) fn with(settings: &Settings, failpoint: String) -> Settings {
         .collect()
 }
 
+/// The failpoint that this fault waits for with these settings. One that fails a call always has one.
+pub(crate) fn of(name: &str, settings: &Settings) -> Option<Failpoint> {
+    let fails_a_call = fault::find(name).is_some_and(|it| fault::roles(it).contains(&FaultRole::FailedCall));
+    Failpoint::of(settings).or(fails_a_call.then(Failpoint::any_crash_point))
+}
+
 /// Whether the run chooses the call at which this fault strikes.
 pub(crate) fn searches(fault: &PlannedFault) -> bool {
-    Failpoint::of(&fault.settings).is_some_and(|it| it.searches())
+    of(&fault.fault, &fault.settings).is_some_and(|it| it.searches())
 }
 
 /// Gives the outages of a schedule failpoints. `faults` has the entry of each planned fault.
@@ -33,8 +40,6 @@ pub(super) fn aim(seed: u64, schedule: &mut [PlannedFault], faults: &[&'static d
 
 #[cfg(test)]
 mod tests {
-    use partita_generator::possible_fault::FaultRole;
-
     use super::*;
     use crate::plan::tests::{asked, scheduled};
     use crate::plan::{Plan, RunRequest};

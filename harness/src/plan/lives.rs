@@ -8,11 +8,11 @@ use partita_generator::possible_fault::FaultRole;
 use partita_generator::settings::Settings;
 use partita_history::ordered_map::{self, MAINTAIN, REOPEN, SPACE};
 use partita_history::{Value, object};
-use partita_nemesis::fault::{self, Failpoint, Fault};
+use partita_nemesis::fault::{self, Fault};
 use partita_workloads::ordered_map::{has_lives, is_on_map};
 use serde::{Deserialize, Serialize};
 
-use super::Plan;
+use super::{Plan, failpoints};
 use crate::registry::target_and_fault_lookup::check_settings;
 
 /// The model of a store with `durability = "prefix"`.
@@ -44,6 +44,15 @@ pub(crate) struct FaultStep {
 impl Step {
     pub(crate) fn of(op: &Op) -> Step {
         Step::Call(ordered_map::written(op.f, &op.value))
+    }
+
+    pub(crate) fn reopen() -> Step {
+        Step::Call(ordered_map::written(REOPEN, &Value::Null))
+    }
+
+    /// Whether it is a fault that waits for a call to the disk.
+    pub(crate) fn is_aimed(&self) -> bool {
+        matches!(self, Step::Fault(it) if failpoints::of(&it.fault, &it.settings).is_some())
     }
 
     /// Its call, if it is a valid one.
@@ -99,10 +108,12 @@ impl Plan {
 
     /// Whether the faults of its lives can wait for a call to the disk.
     pub(crate) fn has_failpoints_in_lives(&self) -> bool {
-        let is_aimed = |step: &Step| matches!(step, Step::Fault(it) if Failpoint::of(&it.settings).is_some());
         let has_disks =
             || fault::all().any(|it| is_step(it) && it.facts().needs_disks && (self.obstacle)(it).is_none());
-        let is_wanted = self.steps.as_ref().is_none_or(|steps| steps.iter().any(is_aimed));
+        let is_wanted = self
+            .steps
+            .as_ref()
+            .is_none_or(|steps| steps.iter().any(Step::is_aimed));
         is_wanted && !self.life_faults().is_empty() && has_disks()
     }
 
@@ -159,6 +170,7 @@ impl Plan {
                 return obstacle.map_or_else(|| check_settings(fault, &step.settings), Err);
             }
         };
+        check_argument(f, &argument)?;
         let offered = self.target.functions(object::ORDERED_MAP.name);
         let is_offered = match (f, argument.member("call")) {
             (MAINTAIN, Value::Str(call)) => self.target.facts().maintenance.contains(&call.as_str()),
@@ -170,6 +182,73 @@ impl Plan {
             (_, has_space) if has_space == argument.get(SPACE).is_some() => Ok(()),
             (_, true) => Err("its first argument must be a space".into()),
             (_, false) => Err("the store has no spaces".into()),
+        }
+    }
+}
+
+/// Refuses what no life draws, as a correct store need not take it.
+fn check_argument(f: &str, argument: &Value) -> Result<(), String> {
+    let is_word = |it: &Value| matches!(it, Value::Str(text) if !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric()));
+    let is_number = |it: &Value| matches!(it, Value::Int(0..));
+    let all = |names: &[&str], holds: &dyn Fn(&Value) -> bool| {
+        names.iter().filter_map(|name| argument.get(name)).all(holds)
+    };
+    let is_write = |write: &Value| match write.items().split_last() {
+        Some((value, names)) => {
+            names.len() == 1 + usize::from(f == "multi-batch")
+                && names.iter().all(is_word)
+                && (is_number(value) || value.is_null() && f != "load")
+        }
+        None => false,
+    };
+    let (value, has_writes) = (
+        argument.member("value"),
+        ["batch", "multi-batch", "load"].contains(&f),
+    );
+    let writes = value.items();
+    let wrong = if !all(&[SPACE, "key", "from", "to"], &is_word) {
+        "a key or a space is a text of letters and digits"
+    } else if !all(&["snapshot"], &is_number) || f == "put" && !is_number(value) {
+        "a value or a snapshot is an integer from 0; `value_size` makes values larger"
+    } else if argument
+        .get("from")
+        .is_some_and(|from| from >= argument.member("to"))
+    {
+        "`from` must be less than `to`"
+    } else if has_writes && (writes.is_empty() || !writes.iter().all(is_write)) {
+        "expected one or more writes, as in [[\"a\", 1]]; in a `multi-batch` each begins with its space"
+    } else if f == "load" && !writes.is_sorted_by(|a, b| a.items()[0] < b.items()[0]) {
+        "the keys of a `load` must be sorted and distinct"
+    } else {
+        return Ok(());
+    };
+    Err(wrong.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_that_a_correct_store_may_refuse_is_refused() {
+        let check = |text| ordered_map::parse(text).and_then(|(f, argument)| check_argument(f, &argument));
+        for right in [
+            r#"put("a", 1)"#,
+            r#"multi-batch([["s1","a",null]])"#,
+            r#"range("a", "b")"#,
+            "reopen()",
+        ] {
+            assert_eq!(check(right), Ok(()));
+        }
+        for (wrong, expected) in [
+            (r#"put("a", "1")"#, "an integer"),
+            (r#"get("a/b")"#, "letters and digits"),
+            (r#"range("b", "b")"#, "less than"),
+            ("batch(5)", "one or more writes"),
+            (r#"load([["a",null]])"#, "one or more writes"),
+            (r#"load([["b",1],["a",2]])"#, "sorted"),
+        ] {
+            assert!(check(wrong).unwrap_err().contains(expected), "{wrong}");
         }
     }
 }

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use partita_generator::faults::PlannedFault;
+use partita_generator::possible_fault::FaultRole;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
@@ -229,7 +230,13 @@ impl ScheduledFault {
             return self.skip(began, "the run ended before it began".into());
         }
         let (mut began, clock_read) = (self.now(), Instant::now());
-        let failpoint = self.planned.settings.text(Failpoint::SETTING);
+        let fails_a_call = crate::fault::roles(fault).contains(&FaultRole::FailedCall);
+        let usual = fails_a_call.then(|| Failpoint::any_crash_point().to_string());
+        let failpoint = self
+            .planned
+            .settings
+            .text(Failpoint::SETTING)
+            .or(usual.as_deref());
         let mut injecting = fault.inject(context, &self.planned);
         let injected = tokio::select! {
             biased;

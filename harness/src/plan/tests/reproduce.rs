@@ -53,6 +53,7 @@ const OPTIONS: &[(&str, &[&str])] = &[
     ("rate", &["0.1", "50", "500"]),
     ("operation-timeout", &["1s", "3s", "1ms"]),
     ("network", &["auto", "switch", "proxy"]),
+    ("variable", &["cache=2", "cache=a b"]),
     ("tcp", &["default"]),
     ("defect", &["stale-reads", "unanswered-leases"]),
     ("snapshot-entries", &["500", "1000"]),
@@ -72,7 +73,7 @@ const OPTIONS: &[(&str, &[&str])] = &[
 ];
 
 const DEFINITION: &str = "[run]\nnodes = 3\nrate = 50\nconcurrency = 6\ntime_limit = '1m'\noperation_timeout = '3s'\n\
-    nemesis_interval = '8s'\nconsistency = 'sequential'\n[node]\ncommand = 'true'\n\
+    nemesis_interval = '8s'\nconsistency = 'sequential'\n[variables]\ncache = { values = [1], changes = true }\n[node]\ncommand = 'true'\n\
     [register]\nread = { get = '/{key}' }\nwrite = { put = '/{key}', body = '{value}' }\n";
 
 #[test]

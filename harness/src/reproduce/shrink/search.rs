@@ -60,9 +60,15 @@ impl Search<'_, '_> {
         let given = self.plan().variables.clone();
         // Of many variables, few matter. The loop below tries the single ones.
         let names = Vec::from_iter(variables::by_name(&given).into_keys());
-        for group in [names.len(), names.len().div_ceil(4)].into_iter().filter(|&size| size > 1) {
+        for group in [names.len(), names.len().div_ceil(4)]
+            .into_iter()
+            .filter(|&size| size > 1)
+        {
             for dropped in names.chunks(group) {
-                let plans = self.with_each([()], |plan, ()| plan.variables.retain(|it| !dropped.contains(&variables::split(it).0)));
+                let plans = self.with_each([()], |plan, ()| {
+                    plan.variables
+                        .retain(|it| !dropped.contains(&variables::split(it).0))
+                });
                 if plans.iter().any(|plan| plan.variables != self.plan().variables) {
                     self.improve("trying the first values of variables", plans)?;
                 }

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use partita_generator::Op;
 use partita_generator::settings::Settings;
 use partita_history::Value;
-use partita_history::ordered_map::REOPEN;
 use partita_nemesis::fault::{self, Failpoint, Fault};
 
 use super::plan_reductions::changed;
@@ -97,18 +96,13 @@ fn plainer(steps: &[Step], at: usize) -> Vec<Vec<Step>> {
     let milder = Vec::from_iter(milder.map(|it| it.name()));
     let failpoint = Failpoint::of(&step.settings);
     let aimed = own.filter(|_| failpoint.is_some()).map(|it| it.name());
-    let reopen = Step::of(&Op {
-        f: REOPEN,
-        key: None,
-        value: Value::Null,
-    });
     let unaimed = milder
         .iter()
         .chain(&aimed)
         .map(|fault| with(fault, Settings::default()));
     // A fault with a failpoint strikes in a later step, which is often the last.
     let places = BTreeSet::from([at, if failpoint.is_some() { steps.len() - 1 } else { at }]);
-    let unaimed = [reopen].into_iter().chain(unaimed);
+    let unaimed = [Step::reopen()].into_iter().chain(unaimed);
     let unaimed = unaimed.flat_map(|step| places.iter().map(move |&place| (place, step.clone())));
     let milder = milder
         .iter()

@@ -68,8 +68,12 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
         let offered = target.functions(object);
         let steps = steps.iter().filter(|(f, ..)| offered.contains(f));
         for (number, &(f, argument, expected)) in steps.enumerate() {
-            // Rotate through the nodes, so that each is tried.
-            let node = number % nodes.len();
+            // Rotate through the nodes, so that each is tried. Only one of them holds a snapshot.
+            let node = if argument.contains("snapshot") {
+                0
+            } else {
+                number % nodes.len()
+            };
             let client = (node, tried.len());
             let mut argument: serde_json::Value = serde_json::from_str(argument).context("an argument")?;
             if let Some(members) = argument

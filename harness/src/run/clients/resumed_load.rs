@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use partita_generator::{Client, Generator, Op, Poll, Random, Turn};
+use partita_history::ordered_map::RESTART;
 use partita_history::{EventType, OpEvent, Value};
 
 use crate::run::lock;
@@ -88,6 +89,9 @@ impl Generator for ResumedLoad {
             read.insert(event.key.clone());
         }
         let Some(worker) = self.workers.values_mut().find(|it| it.process == event.process) else {
+            if event.f == RESTART {
+                self.workload.update(event);
+            }
             return;
         };
         worker.must_pause = event.kind == EventType::Info;

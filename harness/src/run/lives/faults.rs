@@ -17,7 +17,7 @@ use rand::seq::IndexedRandom;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::plan::{self, FaultStep, Plan};
+use crate::plan::{self, FaultStep, Plan, Step};
 use crate::run::cluster::startup::LiveCluster;
 use crate::run::lock;
 
@@ -84,6 +84,19 @@ pub(super) fn draw(plan: &Plan, rng: &mut Random) -> Option<FaultStep> {
     })
 }
 
+/// A restart during which this fault may strike: the same crash between two calls, or a clean reopen.
+pub(super) fn restart_after(aimed: &FaultStep) -> Step {
+    match fault::find(&aimed.fault).is_some_and(plan::is_crash)
+        && !aimed.seed.is_multiple_of(REOPEN_ONE_IN.into())
+    {
+        true => Step::Fault(FaultStep {
+            settings: Settings::default(),
+            ..aimed.clone()
+        }),
+        false => Step::reopen(),
+    }
+}
+
 /// The power cut that may follow a kill at a crash point, once the store has been read. What the kill left unsynced is then lost,
 /// unless the recovery has synced it.
 pub(super) fn late_cut(plan: &Plan, struck: &FaultStep) -> Option<FaultStep> {
@@ -146,7 +159,7 @@ impl Running {
             step,
             if lasts { FOR_EVER.as_millis() as u64 } else { 0 },
         );
-        if let Some(failpoint) = Failpoint::of(&step.settings).or(lasts.then(Failpoint::any_crash_point)) {
+        if let Some(failpoint) = plan::failpoints::of(&step.fault, &step.settings) {
             planned.settings = plan::failpoints::with(&step.settings, failpoint.within(FOR_EVER).to_string());
         }
         let (nemesis, (stop, stopped)) = (nemesis(live, step), watch::channel(false));

@@ -9,6 +9,7 @@ use std::time::Duration;
 use partita_generator::Op;
 use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART};
 use partita_history::{Outcome, Value, object};
+use partita_targets::Completion;
 use partita_workloads::ordered_map::inventory::Inventory;
 use tokio::time::Instant;
 
@@ -36,7 +37,7 @@ pub(super) enum Trouble {
     Down,
     /// This function failed until the recovery limit, last with this error.
     Stuck(&'static str, Option<String>),
-    /// The same for one that has never succeeded, so the definition is as likely to be wrong.
+    /// The same for one that has never succeeded, or whose result was not found in the answer. Then the definition is as likely to be wrong.
     NeverWorked(&'static str, Option<String>),
     Interrupted,
 }
@@ -161,7 +162,7 @@ impl<'a> Life<'a> {
             self.read_all(false).await?;
         }
         // A fault that still waits may strike in the close or the recovery, but a new fault takes its place.
-        let is_aimed = matches!(&step, Step::Fault(it) if !it.settings.is_empty());
+        let is_aimed = step.is_aimed();
         if is_aimed || self.has_struck() {
             self.end_fault().await?;
         }
@@ -280,7 +281,11 @@ impl<'a> Life<'a> {
             if result.is_some() || self.is_unread || self.has_struck() || !must_work {
                 return Ok(result.is_some() && !self.is_unread);
             }
-            let has_worked = self.caller.worked.contains(op.f);
+            let lacks_result = completion
+                .error
+                .as_ref()
+                .is_some_and(|it| it.starts_with(Completion::NO_RESULT));
+            let has_worked = self.caller.worked.contains(op.f) && !lacks_result;
             // The first life must also wait for a store that opens its port before it serves.
             if first_failure.get_or_insert_with(Instant::now).elapsed()
                 >= self.run.target.facts().recovery_limit

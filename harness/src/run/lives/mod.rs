@@ -57,6 +57,7 @@ pub(super) async fn apply(
             let count = steps.len();
             let trouble =
                 match lives > 1 && !fresh_start::start_anew(run, &live.launcher, &live.faults).await? {
+                    true if run.progress.is_interrupted() => Some(Trouble::Interrupted),
                     true => Some(Trouble::Down),
                     false => life.live(steps).await?,
                 };
@@ -101,7 +102,7 @@ pub(super) async fn apply(
         }
         Some(Trouble::NeverWorked(f, error)) => {
             let what = format!(
-                "`{f}` failed, and it has never succeeded: `partita check-target` shows what is sent and answered"
+                "`{f}` failed, and the definition may be at fault: `partita check-target` shows what is sent and answered"
             );
             observed.recovery_unproven = vec![failure(&what, error)];
         }
@@ -112,6 +113,15 @@ pub(super) async fn apply(
             )];
         }
         None => (observed.served_nodes, observed.has_read_all) = (plan.nodes.clone(), true),
+    }
+    let (listed, taken) = (
+        plan.steps.as_ref().map_or(0, Vec::len),
+        life.steps_until(None).len(),
+    );
+    if taken < listed && observed.ended == EndReason::TimeLimit {
+        run.progress.line(&format!(
+            "only {taken} of {listed} steps were taken: a space or a snapshot was missing, a failpoint never came, or many calls failed"
+        ));
     }
     if plan.steps.is_some() || observed.ended != EndReason::Violation && observed.not_recovered.is_empty() {
         return Ok(());
@@ -151,7 +161,12 @@ fn drawn_steps(plan: &Plan, life: u64) -> Vec<Step> {
         drawn::Step::Call(op) => Step::of(&op),
         drawn::Step::Fault(fault) => Step::Fault(fault),
     };
-    steps.into_iter().map(step).collect()
+    let mut steps = Vec::from_iter(steps.into_iter().map(step));
+    // No call follows the last fault, so its failpoint can only come in a close or a recovery.
+    if let Some(Step::Fault(last)) = steps.last().filter(|it| it.is_aimed()) {
+        steps.push(faults::restart_after(last));
+    }
+    steps
 }
 
 /// The number of events after which a life is certainly wrong, if it is. The check of the whole history has the last word.

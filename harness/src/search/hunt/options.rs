@@ -55,6 +55,8 @@ pub(crate) fn like_run(file: &Path, typed: RunRequest, names_faults: bool) -> an
         left_out: BTreeMap::new(),
         nemesis_interval_ms: None,
         nemesis_flip_flop: false,
+        steps: None,
+        min_ok: run.min_ok.filter(|_| run.steps.is_none()),
         availability: None,
         max_msgs_per_op: None,
         max_median_latency_ms: None,

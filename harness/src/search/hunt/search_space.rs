@@ -130,8 +130,12 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     let is_named = |fault: &PossibleFault| plan.asked_by_name().any(|named| named.name() == fault.name);
     let is_strict = !has_disks_anyway && (is_asked(&[failpoints::SET]) || focus == Focus::OnDisk);
     let strict_crash = is_strict.then(|| beyond_sets(FaultRole::StrictCrash)).flatten();
-    let has_errors =
-        has_disks && focus != Focus::Never && (is_asked(&[failpoints::SET]) || is_asked(WIDE_SETS));
+    // A definition may be older than that fault, and exclude only those that fail all calls.
+    let is_error = |name: &String| ["io-errors", "disk-full"].contains(&name.as_str());
+    let has_errors = !unpromised.iter().any(is_error)
+        && has_disks
+        && focus != Focus::Never
+        && (is_asked(&[failpoints::SET]) || is_asked(WIDE_SETS));
     let failed_call = has_errors.then(|| beyond_sets(FaultRole::FailedCall)).flatten();
     let scaled = |name: &str, by: [f64; 4]| if is_varied(name) { by.to_vec() } else { vec![1.0] };
     let clients = scaled("concurrency", CLIENTS).into_iter();
@@ -196,6 +200,9 @@ fn other_workloads(plan: &Plan) -> Vec<&'static dyn Workload> {
     };
     let mut fitting = fitting_workloads(plan.target, plan.placement.is_attached()).unwrap_or_default();
     fitting.retain(can_run);
+    // A model or a workload of the user's may promise less of that object than ours check.
+    let is_own = plan.model.is_some() || partita_workloads::find(plan.workload.name()).is_none();
+    fitting.retain(|it| !is_own || it.object() != plan.workload.object() || it.remembers() || is_on_map(*it));
     let names = Vec::from_iter(fitting.iter().map(|it| it.name()));
     let is_covered = |it: &dyn Workload| covered_by(it).is_some_and(|other| names.contains(&other));
     fitting.retain(|it| it.name() != plan.workload.name() && !is_covered(*it));

@@ -162,7 +162,7 @@ fn mistakes_are_reported_with_their_line_and_what_was_expected() {
         .err()
         .unwrap();
     assert!(
-        unknown.contains("`change`, `object`, `register`, `write-once-register`"),
+        unknown.contains("`maintenance`, `object`, `register`, `write-once-register`"),
         "{unknown}"
     );
     let of_ours = read(Path::new("raft.toml"), SMALLEST, None).err().unwrap();
@@ -327,7 +327,7 @@ get = { get = "/{key}" }
 "#;
     let variables = "[variables]\ncache = { values = [1_000, 'all'], changes = true }";
     let whole = definition(&format!("{map}\n{variables}")).unwrap();
-    assert_eq!(whole.functions, [("ordered-map", &["put", "get"][..])]);
+    assert_eq!(whole.functions, [("ordered-map", &["get", "put"][..])]);
     for (line, variables, expected) in [
         (
             r#"range = { get = "/{from}" }"#,

@@ -223,7 +223,8 @@ mod tests {
             [(1, 20), (1, 500), (1, 2000), (3, 20), (3, 500), (3, 2000)].into()
         );
         assert!(aimed.clone().any(|it| it.faults[0].fault == "membership"));
-        assert_eq!(aimed.count(), 125);
+        // Five places in each of 21 rounds, and three in what is left.
+        assert_eq!(aimed.count(), 108);
         assert_eq!(schedules[4].faults[0].shape, "until-snapshot");
         assert!(
             self::schedules(Focus::OnlyFailpoints, "power-cut", 10_000)

@@ -7,7 +7,7 @@ use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::crash_schedule::crash_faults;
-use super::search_space::{Schedule, SearchSpace};
+use super::search_space::{Focus, Schedule, SearchSpace};
 use crate::faults::{numbered, planned};
 use crate::possible_fault::FaultRole;
 use crate::{Random, random};
@@ -78,7 +78,9 @@ pub(super) fn lives(rng: &mut Random, space: &SearchSpace, seed: u64, turn: u64)
     );
     let mut menus = vec![crashes, errors, strict];
     menus.retain(|menu| !menu.is_empty());
-    menus.insert(0, Vec::new());
+    if menus.is_empty() || space.focus != Focus::OnlyFailpoints {
+        menus.insert(0, Vec::new());
+    }
     let menu = &menus[turn as usize % menus.len()];
     let faults = menu.iter().map(|fault| planned(rng, &fault.name, "one", 0..0));
     let size = in_turn(&LIFE_VALUE_SIZES, seed, "sizes", turn).copied().flatten();
