@@ -68,7 +68,7 @@
 //! | tell late from lost | the models `eventual-set`, `eventual-counter`, ...; [`eventual`] has their figures |
 //! | check logs in Kafka's style | the model `kafka-log`; [`kafka_log`] has the figures |
 //! | check revisions and watches, as in etcd | the models `revisions` and `watch`; [`revisions`] describes each watch |
-//! | check all calls of a storage engine | the models `ordered-map` and `prefix-ordered-map` |
+//! | check all calls of a storage engine | the model `ordered-map`, or for weaker promises `acknowledged-ordered-map` and `prefix-ordered-map` |
 //! | re-check the proof of a pass | [`verify`], which shares no code with the search |
 //! | find mistakes in the test itself | [`lint()`] |
 //! | measure how far a history is from linearizable | [`severity`] |

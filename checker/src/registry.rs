@@ -24,7 +24,7 @@ use crate::lints::FindingKind::{
     self, FailedButSeen, NothingSeen, OtherValueCompleted, RefusedWithoutObserved, RepeatedValues,
 };
 use crate::monitor::sweep_adapter::MakeSweep;
-use crate::ordered_map::{DURABLE_MAP, PREFIX_MAP};
+use crate::ordered_map::{ACKNOWLEDGED_MAP, DURABLE_MAP, PREFIX_MAP};
 use crate::revisions::{REVISIONS, WATCH};
 use crate::search::{self, SpecialSearch};
 use crate::specification::{Engine, Items, Model, Options};
@@ -280,6 +280,10 @@ const BUILT_IN: &[Registration] = &[
     Registration {
         online: OnlineEngine::Never,
         ..whole_history(DURABLE_MAP.model, &DURABLE_MAP)
+    },
+    Registration {
+        online: OnlineEngine::Never,
+        ..whole_history(ACKNOWLEDGED_MAP.model, &ACKNOWLEDGED_MAP)
     },
     Registration {
         online: OnlineEngine::Never,

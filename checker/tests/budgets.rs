@@ -221,6 +221,12 @@ fn round(model: &Model, n: i64) -> Vec<(&'static str, serde_json::Value, serde_j
             ("send", json!([["send", "k", n]]), json!([["send", "k", [n, n]]])),
             ("poll", json!([["poll"]]), json!([["poll", {"k": [[n, n]]}]])),
         ],
+        "ordered-map" | "acknowledged-ordered-map" | "prefix-ordered-map" => {
+            vec![
+                done("put", put()),
+                ("get", json!({"key": format!("k{n}")}), json!(n)),
+            ]
+        }
         "revisions" | "watch" => vec![
             done(
                 "watch",

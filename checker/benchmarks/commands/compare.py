@@ -15,6 +15,7 @@ from histories import (
     Deletes,
     History,
     Lagging,
+    Maps,
     Registers,
     Strings,
     Transactions,
@@ -36,6 +37,7 @@ class Row:
     is_valid: bool = True
     # `porcupine`, or AWDIT's name of the level.
     peer: str | None = None
+    model: str | None = None
 
 
 MILLION = 1_000_000
@@ -66,6 +68,7 @@ ROWS = [
     Row("register, 5 values, 10,000", Registers(10_000, values=5), peer="porcupine"),
     Row("10,000 keys of 100 operations, 5 values", Registers(MILLION, keys=10_000, values=5), peer="porcupine"),
     Row("1,000,000 keys of 2 operations", Registers(2 * MILLION, keys=MILLION), peer="porcupine"),
+    Row("ordered map, one client, 1,000,000, 10,000 keys", Maps(MILLION, 10_000), model="ordered-map"),
     *(
         Row(f"hard: rw-register, skewed, 100,000, stale reads: {count}", replace(SKEWED, stale_reads=count), level)
         for level in ["serializable", "snapshot-isolation"]
@@ -122,8 +125,9 @@ def measure(row: Row, options: argparse.Namespace) -> str:
         return file(row.history, suffix, options.histories)
 
     level = ["--consistency", row.level] if row.level else []
+    model = ["--model", row.model] if row.model else []
     commands: dict[str, tuple[list[str | Path], str]] = {
-        "Partita": ([options.partita, "check", path(row.suffix), *level], ": valid" if row.is_valid else ": invalid"),
+        "Partita": ([options.partita, "check", path(row.suffix), *level, *model], ": valid" if row.is_valid else ": invalid"),
         "Python": ([sys.executable, "-c", LOADS, path("jsonl")], ""),
     }
     if row.peer == "porcupine" and options.porcupine:

@@ -171,6 +171,35 @@ class Watches:
 
 
 @dataclass(frozen=True)
+class Maps:
+    """Calls of one client on an ordered map: puts, gets, deletes, batches of three, and ranges over ten keys."""
+
+    calls: int
+    keys: int
+
+    def events(self) -> Iterator[Event]:
+        dice = random.Random(1)
+        names = [f"k{number:07}" for number in range(self.keys + 10)]
+        held: dict[str, int | None] = {}
+        for number in range(self.calls):
+            f, at = dice.choice(["put", "put", "get", "get", "delete", "batch", "range"]), dice.randrange(self.keys)
+            argument: dict[str, Any] = {"key": names[at]}
+            if f == "put":
+                argument["value"] = held[names[at]] = number
+            elif f == "delete":
+                held[names[at]] = None
+            elif f == "batch":
+                argument = {"value": [[key, number] for key in names[at : at + 3]]}
+                held.update(argument["value"])
+            elif f == "range":
+                argument = {"from": names[at], "to": names[at + 10]}
+            entries = [[key, held[key]] for key in names[at : at + 10] if held.get(key) is not None]
+            result = {"get": held.get(names[at]), "range": entries}.get(f, argument)
+            yield {"process": 0, "type": "invoke", "f": f, "value": argument}
+            yield {"process": 0, "type": "ok", "f": f, "value": result}
+
+
+@dataclass(frozen=True)
 class Transactions:
     """Transactions of one to five reads and writes, by 20 clients."""
 
@@ -241,7 +270,7 @@ class Transactions:
                 yield from long_fork(write, [1] if self.lists else 1)
 
 
-History = Registers | Deletes | Strings | Lagging | Watches | Transactions
+History = Registers | Deletes | Strings | Lagging | Watches | Maps | Transactions
 
 
 def renumbered(events: Iterator[Event], clients: int) -> Iterator[Event]:

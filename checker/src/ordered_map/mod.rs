@@ -18,6 +18,7 @@ mod tests;
 use partita_history::{History, counted};
 
 use self::search::Found;
+use self::steps::Durability;
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
@@ -30,8 +31,7 @@ const CONFIGURATION_BYTES: u64 = 2048;
 
 pub(crate) struct OrderedMapChecker {
     pub(crate) model: Model,
-    /// Whether a restart may undo the latest writes, back to the last `sync`.
-    keeps_only_a_prefix: bool,
+    durability: Durability,
 }
 
 pub(crate) const DURABLE_MAP: OrderedMapChecker = OrderedMapChecker {
@@ -39,7 +39,15 @@ pub(crate) const DURABLE_MAP: OrderedMapChecker = OrderedMapChecker {
         "ordered-map",
         "a whole store with sorted keys, batches, scans, spaces and snapshots; no restart loses anything",
     ),
-    keeps_only_a_prefix: false,
+    durability: Durability::Full,
+};
+
+pub(crate) const ACKNOWLEDGED_MAP: OrderedMapChecker = OrderedMapChecker {
+    model: unspecified(
+        "acknowledged-ordered-map",
+        "the same, but a crash may undo writes that were read and not acknowledged",
+    ),
+    durability: Durability::Acknowledged,
 };
 
 pub(crate) const PREFIX_MAP: OrderedMapChecker = OrderedMapChecker {
@@ -47,11 +55,13 @@ pub(crate) const PREFIX_MAP: OrderedMapChecker = OrderedMapChecker {
         "prefix-ordered-map",
         "the same, but a crash may undo the latest writes, back to the last sync",
     ),
-    keeps_only_a_prefix: true,
+    durability: Durability::Prefix,
 };
 
 pub(crate) fn is_model(model: &Model) -> bool {
-    [DURABLE_MAP.model.name, PREFIX_MAP.model.name].contains(&model.name)
+    [DURABLE_MAP, ACKNOWLEDGED_MAP, PREFIX_MAP]
+        .iter()
+        .any(|it| it.model.name == model.name)
 }
 
 impl HistoryChecker for OrderedMapChecker {
@@ -80,12 +90,12 @@ impl HistoryChecker for OrderedMapChecker {
                     history,
                     clock,
                     steps: &life.steps,
-                    keeps_only_a_prefix: self.keeps_only_a_prefix,
+                    durability: self.durability,
                 };
                 if let Some(flaw) = &life.flaw {
                     return Ok((Verdict::Invalid, Some(teller.of_flaw(flaw))));
                 }
-                let found = search::search(&life.steps, self.keeps_only_a_prefix, room, &interruption)?;
+                let found = search::search(&life.steps, self.durability, room, &interruption)?;
                 Ok(match found {
                     Found::Order => (Verdict::Valid, None),
                     Found::TooMany => (Verdict::Unknown, None),

@@ -15,7 +15,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::state::State;
-use super::steps::{Action, NEVER, Place, Step};
+use super::steps::{Action, Durability, NEVER, Place, Step};
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
 
@@ -54,6 +54,7 @@ type Configurations<'h> = BTreeMap<(usize, Vec<StepId>, u128), Configuration<'h>
 
 struct Search<'a, 'h> {
     steps: &'a [Step<'h>],
+    durability: Durability,
     /// Whether a crash may undo writes. Then the order of any two matters.
     falls_back: bool,
     fallbacks: Vec<Fallback<'h>>,
@@ -65,13 +66,14 @@ struct Search<'a, 'h> {
 /// Searches with at most `room` configurations.
 pub(super) fn search<'h>(
     steps: &[Step<'h>],
-    keeps_only_a_prefix: bool,
+    durability: Durability,
     room: usize,
     interruption: &Interruption<'_>,
 ) -> Result<Found<'h>, InputError> {
     let mut search = Search {
         steps,
-        falls_back: keeps_only_a_prefix && steps.iter().any(Step::is_crash),
+        durability,
+        falls_back: durability != Durability::Full && steps.iter().any(Step::is_crash),
         fallbacks: Vec::new(),
         pending: Vec::new(),
         frontier: vec![Configuration::default()],
@@ -246,6 +248,13 @@ impl<'h> Search<'_, 'h> {
     fn take(&mut self, mut configuration: Configuration<'h>, step: &Step<'h>) -> Configuration<'h> {
         match step.action {
             Action::Sync => configuration.fallback = None,
+            Action::Write(_) if self.durability == Durability::Acknowledged && step.is_certain => {
+                let has_written = step
+                    .changes()
+                    .iter()
+                    .any(|it| configuration.state.is_changed_by(it));
+                configuration.fallback.take_if(|_| has_written);
+            }
             Action::Write(_) if self.falls_back => {
                 let before = Fallback::To(configuration.state.clone(), configuration.fallback);
                 configuration.fallback = Some(self.fallbacks.len());

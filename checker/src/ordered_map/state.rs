@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use partita_history::Value;
 use rpds::RedBlackTreeMap;
 
-use super::steps::{Change, Observation, Place, Span};
+use super::steps::{Change, Observation, Place, SPACES, Span};
 
 #[derive(Clone, Default)]
 pub(super) struct State<'h> {
@@ -36,6 +36,15 @@ impl<'h> State<'h> {
             let hash = hash(&(place, (!is_unseen).then_some(value)));
             self.fingerprint = self.fingerprint.wrapping_add(hash);
             self.entries.insert_mut(place, (value, hash));
+        }
+    }
+
+    /// Whether the store must write something for this change. Only a removal, or the creation of a space, can have nothing to do.
+    pub(super) fn is_changed_by(&self, change: &Change<'h>) -> bool {
+        let is_empty = self.within(change.span).next().is_none();
+        match change.value {
+            Some(_) => is_empty || change.span.space != SPACES,
+            None => !is_empty,
         }
     }
 

@@ -15,6 +15,17 @@ use crate::interruption::Interruption;
 /// The space whose keys are the names of the spaces. It is also the value of each.
 pub(super) const SPACES: &Value = &Value::Bool(true);
 
+/// What a crash may undo.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Durability {
+    /// Nothing that has taken effect.
+    Full,
+    /// The writes since the last one that was acknowledged. One that had nothing to change need not have synced the others.
+    Acknowledged,
+    /// The writes since the last `sync`.
+    Prefix,
+}
+
 /// A space, which is null in a store without spaces, and a key.
 pub(super) type Place<'h> = (&'h Value, &'h Value);
 

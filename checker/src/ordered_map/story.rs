@@ -7,7 +7,7 @@ use partita_history::ordered_map::written;
 use partita_history::{History, OpId, Value};
 
 use super::state::State;
-use super::steps::{Action, Flaw, Observation, Place, SPACES, Step};
+use super::steps::{Action, Durability, Flaw, Observation, Place, SPACES, Step};
 use crate::prose::{Clock, list_first, sentence};
 use crate::verdict::{Anomaly, loss};
 
@@ -22,7 +22,7 @@ pub(super) struct Teller<'a, 'h> {
     pub(super) history: &'h History,
     pub(super) clock: Clock,
     pub(super) steps: &'a [Step<'h>],
-    pub(super) keeps_only_a_prefix: bool,
+    pub(super) durability: Durability,
 }
 
 /// What a read returned for one place.
@@ -255,7 +255,12 @@ impl<'a, 'h> Teller<'a, 'h> {
 
     /// `None` if a crash may have undone `step` before `read`. Otherwise the sync that rules that out, if one is needed.
     fn protection(&self, step: &Step<'h>, read: &Step<'h>) -> Option<Option<&'a Step<'h>>> {
-        let Some(crash) = self.crashes(step.invoked, read.deadline).next() else {
+        let is_durable = self.durability == Durability::Acknowledged && !step.changes().is_empty();
+        let Some(crash) = self
+            .crashes(step.invoked, read.deadline)
+            .next()
+            .filter(|_| !is_durable)
+        else {
             return Some(None);
         };
         let is_sync = |it: &&Step<'h>| {
@@ -266,7 +271,7 @@ impl<'a, 'h> Teller<'a, 'h> {
 
     /// The crashes between two positions that may undo writes, the earliest first.
     fn crashes(&self, from: u32, to: u32) -> impl Iterator<Item = &'a Step<'h>> {
-        let may_undo = self.keeps_only_a_prefix;
+        let may_undo = self.durability != Durability::Full;
         let steps = self.steps.iter().take_while(move |it| it.invoked < to);
         steps.filter(move |it| may_undo && it.is_crash() && it.deadline > from)
     }

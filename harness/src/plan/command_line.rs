@@ -47,9 +47,9 @@ impl Plan {
                 .model
                 .take_if(|name| target.facts().run_defaults.model == Some(name));
         }
-        if target.facts().run_defaults.keeps_only_a_prefix {
-            request.model.take_if(|name| name == super::lives::PREFIX_MODEL);
-        }
+        request
+            .model
+            .take_if(|name| target.facts().run_defaults.map_model == Some(name));
         let level = super::target_defaults::consistency(target, self.workload.object());
         omit(&mut request.consistency, level.and_then(|name| name.parse().ok()));
         request

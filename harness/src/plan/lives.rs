@@ -15,9 +15,6 @@ use serde::{Deserialize, Serialize};
 use super::{Plan, failpoints};
 use crate::registry::target_and_fault_lookup::check_settings;
 
-/// The model of a store with `durability = "prefix"`.
-pub(super) const PREFIX_MODEL: &str = "prefix-ordered-map";
-
 /// A step of a life.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(
@@ -132,8 +129,11 @@ impl Plan {
         );
         let needs_one = match self.has_lives() {
             true => Some(format!("workload `{name}`")),
-            false => (self.model.as_deref() == Some(PREFIX_MODEL))
-                .then(|| "a store that keeps only a prefix".into()),
+            false => self
+                .model
+                .as_ref()
+                .is_some_and(|it| it.ends_with("-ordered-map"))
+                .then(|| "a store that may lose writes in a crash".into()),
         };
         if let Some(what) = needs_one.filter(|_| !self.records_restarts()) {
             bail!("{what} needs a single node on this machine: give --nodes 1, and no --hosts");

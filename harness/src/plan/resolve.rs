@@ -147,7 +147,7 @@ pub(crate) fn fitting_workloads(
     let fitting = name_lookup::workloads().filter(|workload| missing_function(*workload, target).is_none());
     // The other models demand that no write is lost.
     let fitting =
-        fitting.filter(|workload| is_on_map(*workload) || !target.facts().run_defaults.keeps_only_a_prefix);
+        fitting.filter(|workload| is_on_map(*workload) || target.facts().run_defaults.map_model.is_none());
     let (compacting, others): (Vec<_>, Vec<_>) =
         fitting.partition(|workload| is_attached && workload.functions().contains(&"compact"));
     match (others.is_empty(), compacting.first()) {
@@ -197,10 +197,13 @@ fn workload(
         None => usual?.to_owned(),
     };
     let workload = name_lookup::workload_or_script(options.workload.insert(name))?;
-    if is_on_map(workload) && target.facts().run_defaults.keeps_only_a_prefix {
-        options
-            .model
-            .get_or_insert_with(|| super::lives::PREFIX_MODEL.to_owned());
+    if let Some(model) = target
+        .facts()
+        .run_defaults
+        .map_model
+        .filter(|_| is_on_map(workload))
+    {
+        options.model.get_or_insert_with(|| model.to_owned());
     }
     Ok(workload)
 }

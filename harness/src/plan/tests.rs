@@ -329,7 +329,14 @@ fn the_commands_in_the_reports_of_findings_give_plans() {
     for folder in list(&findings) {
         for report in list(&folder).filter(|it| it.extension().is_some_and(|it| it == "md")) {
             let text = std::fs::read_to_string(&report).unwrap().replace("\\\n", " ");
-            let (_, command) = text.split_once("partita run ").unwrap();
+            let Some((_, command)) = text.split_once("partita run ") else {
+                assert!(
+                    text.contains(" main()"),
+                    "{} has neither a command nor a program",
+                    report.display()
+                );
+                continue;
+            };
             let command = command.split(['\n', '`', '#']).next().unwrap();
             let command = command.replace(r#"--binary "$(go env GOPATH)/bin/nats-server""#, "");
             let words = command.split_whitespace().map(|word| {

@@ -102,9 +102,10 @@ impl Table {
 impl Tables {
     /// Adds to `wrong` each way in which `value` differs from the type.
     fn check(&self, at: &str, kind: &str, value: &Value, wrong: &mut Vec<String>) {
-        // In `object of A or B`, each member may be either.
+        // In `object of A or B` and `list of A or B`, each member may be either.
         if let Some((first, rest)) = kind.split_once(" or ")
             && !first.starts_with("object of ")
+            && (!first.starts_with("list of ") || rest == "null")
         {
             let mut of_first = Vec::new();
             self.check(at, first, value, &mut of_first);

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::crash_point::{CrashPoint, DiskCall, FileCall, LastCalls, Previous};
 use super::file_kind::file_kind;
 use super::file_pattern::FilePattern;
-use super::io_faults::IoError;
+use super::io_error::IoError;
 use super::power_switch::PowerSwitch;
 
 /// A system with more crash points has files whose names only look distinct.

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::failpoints::Failpoints;
 use super::file_pattern::FilePattern;
+use super::io_error::IoError;
 use super::power_switch::PowerSwitch;
 
 /// A kind of call.
@@ -52,19 +53,6 @@ pub(crate) enum IoFault {
     Slow(Option<Duration>),
     /// These calls fail.
     Refuse(Calls, IoError),
-}
-
-/// The error of a refused call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum IoError {
-    Io = nix::libc::EIO as isize,
-    NoSpace = nix::libc::ENOSPC as isize,
-}
-
-impl From<IoError> for std::io::Error {
-    fn from(error: IoError) -> std::io::Error {
-        std::io::Error::from_raw_os_error(error as i32)
-    }
 }
 
 impl IoFault {

@@ -44,6 +44,7 @@ mod fuse_or_seccomp;
 mod fuse_request_handler;
 mod inode;
 mod inode_table;
+mod io_error;
 mod io_faults;
 mod power_switch;
 mod scattered_loss;
@@ -78,7 +79,8 @@ pub(crate) use fuse::UNSUPPORTED_CALLS;
 pub(crate) use fuse_disk::FuseDisk;
 pub use fuse_or_seccomp::DiskSupport;
 pub(crate) use fuse_or_seccomp::{Disk, detect, impossible, mechanism, why_not_strict};
-pub(crate) use io_faults::{Calls, Hits, IoError, IoFault};
+pub(crate) use io_error::IoError;
+pub(crate) use io_faults::{Calls, Hits, IoFault};
 pub(crate) use seccomp_disk::SyncInterceptor;
 pub(crate) use undo_unsynced_writes::{Extent, Loss};
 

@@ -8,7 +8,8 @@ use rand::RngExt as _;
 
 use super::file_operations::Descriptor;
 use super::inode::Inode;
-use super::io_faults::{Calls, IoError, IoFault};
+use super::io_error::IoError;
+use super::io_faults::{Calls, IoFault};
 use super::tests::{DSYNC, FOR_EVER, PLAIN, Setup, make};
 use super::undo_record::ALL;
 use super::undo_unsynced_writes::Extent;

@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use partita_generator::faults::PlannedFault;
+use partita_generator::possible_fault::FaultRole;
 use partita_generator::random;
 use partita_generator::settings::{Settings, Value};
 use partita_history::{FaultOutcome, counted, printable};
@@ -55,9 +56,7 @@ pub(super) fn check(fault: &dyn Fault, value: &Value) -> Result<(), String> {
             fault.name()
         ));
     }
-    if super::failed_call::is_it(&fault.facts())
-        && matches!(failpoint.place, Place::Call(ChosenCall { is_after: true, .. }))
-    {
+    if fails_a_call(fault) && matches!(failpoint.place, Place::Call(ChosenCall { is_after: true, .. })) {
         return Err("a call can fail only before it has taken effect: write `before`".into());
     }
     let causes = || super::all().filter(|fault| fault.facts().rewrites_files && !fault.facts().lasts);
@@ -71,9 +70,16 @@ pub(super) fn check(fault: &dyn Fault, value: &Value) -> Result<(), String> {
     }
 }
 
+fn fails_a_call(fault: &dyn Fault) -> bool {
+    fault
+        .facts()
+        .roles
+        .is_some_and(|roles| roles.contains(&FaultRole::FailedCall))
+}
+
 fn unsynced(fault: &dyn Fault) -> Unsynced {
     match fault.facts() {
-        facts if super::failed_call::is_it(&facts) => Unsynced::Failed,
+        _ if fails_a_call(fault) => Unsynced::Failed,
         facts if facts.needs_strict_disks => Unsynced::PartlyLost,
         facts if facts.needs_disks => Unsynced::Lost,
         _ => Unsynced::Kept,

@@ -12,7 +12,7 @@ use super::disk_call_trigger::now;
 use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::kill::{self, Killed};
 use super::power_cut::{POWER_CUT, cut_power};
-use super::{Allowed, Category, Context, FaultFacts, Setting, graceful_stop};
+use super::{Allowed, Category, Context, Setting, graceful_stop};
 use crate::disk::{DiskSupport, Extent, Failure, FileCall, IoError};
 use crate::fault_evidence::Evidence;
 
@@ -45,12 +45,6 @@ const THEN: Setting = Setting {
     summary: "how the node is ended before its restart; by default it is killed",
     allowed: Allowed::Word(&[kill::KILL.name, POWER_CUT.name, graceful_stop::STOP.name]),
 };
-
-pub(super) fn is_it(facts: &FaultFacts) -> bool {
-    facts
-        .roles
-        .is_some_and(|roles| roles.contains(&FaultRole::FailedCall))
-}
 
 async fn inject(hit: Hit<'_>) -> Injection {
     let (cluster, id, rng) = (hit.cluster, hit.id, &mut random(hit.seed, "failure"));

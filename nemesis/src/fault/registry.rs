@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
+use partita_generator::possible_fault::FaultRole;
 use partita_target::CommandFault;
 
 use super::{ALL, Fault, Set};
@@ -68,5 +69,7 @@ fn may_be_in_sets(fault: &dyn Fault) -> bool {
     !facts.runs_twins
         && !facts.needs_strict_disks
         && !facts.breaks_promises
-        && !super::failed_call::is_it(&facts)
+        && !facts
+            .roles
+            .is_some_and(|roles| roles.contains(&FaultRole::FailedCall))
 }

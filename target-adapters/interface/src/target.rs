@@ -387,9 +387,9 @@ pub struct RunDefaults {
     pub workload: Option<&'static str>,
     #[doc(hidden)]
     pub model: Option<&'static str>,
-    /// Whether a crash may undo the latest writes to its ordered map.
+    /// The model for its ordered map, if it promises less than the usual one checks.
     #[doc(hidden)]
-    pub keeps_only_a_prefix: bool,
+    pub map_model: Option<&'static str>,
 }
 
 /// How a process is run: its directory, environment and stop signal.

@@ -197,6 +197,7 @@ pub(super) struct Run {
 #[serde(rename_all = "lowercase")]
 pub(super) enum Durability {
     Full,
+    Acknowledged,
     Prefix,
 }
 

@@ -4,11 +4,12 @@
 //! - [`startup`] starts the nodes or attaches to them, as their [`deployment`] says. It asks for the [`host_versions`], and makes
 //!   the [`padding_trial`].
 //! - [`cluster_operator`] starts and reconfigures nodes when a fault needs it.
-//! - [`fresh_start`] gives a single node an empty store again, between two short lives.
+//! - [`fresh_start`] gives a single node its [`first_data`] again, between two short lives.
 //! - [`node_status`] polls the nodes, and [`replica_progress`] finds those that stay behind.
 
 pub(crate) mod cluster_operator;
 pub(crate) mod deployment;
+mod first_data;
 pub(crate) mod fresh_start;
 mod host_versions;
 pub(crate) mod node_status;

@@ -45,7 +45,11 @@ impl Source<'_> {
         };
         defaults.workload = table.workload.as_ref().map(name_or_path);
         defaults.model = table.model.as_ref().map(name_or_path);
-        defaults.keeps_only_a_prefix = table.durability == Some(toml_schema::Durability::Prefix);
+        defaults.map_model = table.durability.and_then(|it| match it {
+            toml_schema::Durability::Full => None,
+            toml_schema::Durability::Acknowledged => Some("acknowledged-ordered-map"),
+            toml_schema::Durability::Prefix => Some("prefix-ordered-map"),
+        });
         Ok(defaults)
     }
 

@@ -52,7 +52,7 @@ fn round(model: &str) -> (&'static str, Option<&'static str>) {
             r#"!watch {"watch":1,"key":"a","revision":11} null; put {"key":"a","value":N} {"revision":1N}; "#,
             r#"poll null [{"watch":1,"events":[{"type":"put","key":"a","value":N,"mod":1N}]}]"#,
         ), None),
-        "ordered-map" | "prefix-ordered-map" => (r#"put {"key":"a","value":N} null; get {"key":"a"} N"#, None),
+        "ordered-map" | "acknowledged-ordered-map" | "prefix-ordered-map" => (r#"put {"key":"a","value":N} null; get {"key":"a"} N"#, None),
         other => panic!("add a round of `{other}` here, so that its outputs are tested"),
     }
 }

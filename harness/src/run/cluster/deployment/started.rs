@@ -10,7 +10,7 @@ use partita_targets::{BoxFuture, Options, Program, Target};
 
 use super::{Deployment, Launcher, Programs};
 use crate::plan::{Placement, Plan};
-use crate::run::cluster::fresh_start;
+use crate::run::cluster::first_data;
 use crate::run::observe::node_diagnostics;
 
 /// How many lines of each node's log are shown when the cluster does not start.
@@ -62,7 +62,7 @@ impl Deployment for Started {
     fn start_node(&self, cluster: &Cluster, launcher: &Launcher, node: usize) -> anyhow::Result<()> {
         launcher.prepare(cluster, node)?;
         if launcher.keeps_first_data {
-            fresh_start::keep(cluster)?;
+            first_data::keep(cluster)?;
         }
         let started = launcher.start(cluster, node);
         let image = launcher
