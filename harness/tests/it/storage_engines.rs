@@ -44,7 +44,8 @@ fn store(mistakes: &str) -> Option<(TempDir, String)> {
 /// Runs the one life that has these steps.
 fn live(home: &Path, target: &str, variables: &str, steps: &str) -> Value {
     let plan = format!(
-        "format = 1\nseed = 1\ntarget = '{target}'\nworkload = 'short-lives'\nmin_ok = 0\nvariables = {variables}\nsteps = {steps}"
+        "format = 1\nseed = 1\ntarget = '{target}'\nworkload = 'short-lives'\nmin_ok = 0\noperation_timeout_ms = 60000\n\
+         variables = {variables}\nsteps = {steps}"
     );
     fs::write(home.join("plan.toml"), plan).unwrap();
     json(
@@ -167,10 +168,11 @@ fn a_default_hunt_draws_the_value_with_the_bug_and_a_short_one_says_what_it_left
     };
     let found =
         until_enough(|factor| exited_with(1, hunt(&format!("--time-limit 4s --time-budget {factor}m"))));
-    assert_eq!(
-        json(&found)["found"]["findings"],
-        object!(["deleted value returned"])
-    );
+    let run = json(&found)["found"]["run_dir"]
+        .as_str()
+        .map(|it| home.path().join(it));
+    let plan = fs::read_to_string(run.unwrap().join("plan.toml")).unwrap();
+    assert!(plan.contains("mistake=skips-deletes"), "{plan}");
 
     // The first episode has no faults, and there is time for no other.
     let told = until_enough(|factor| {

@@ -12,7 +12,7 @@
 //!    the side that tells more, and then rare points before common ones.
 //! 2. A point is *expected* if it is likely to come during what the node is about to do: serve its load, restart, or take a snapshot.
 //! 3. A random third of the expected points with the best rank is *awaited*. These have no delay, except that a common one waits for
-//!    a short quiet time under load. If visits may be repeated, then one time in four under load the best common
+//!    a short quiet time under load. If visits may be repeated, then one time in four under load (for a failed call, in two) the best common
 //!    points are awaited instead.
 //! 4. A call that comes unexpectedly may be our only chance to visit its point. So unknown points count one time in three, and
 //!    always if nothing is awaited. They have no delay, except for a [first look](FIRST_LOOK). A rare point that is known but not
@@ -74,6 +74,8 @@ const USUAL_ONE_IN: u64 = 4;
 /// One in so many crashes under load is at a common point, although rare ones are left. Such a crash leaves records in the log,
 /// and the recovery of `unlinks-log` can lose only those.
 const ORDINARY_ONE_IN: u32 = 4;
+/// The same for failed calls. A mishandled error in a commit loses most, as in `believes-retry`.
+const ORDINARY_ERROR_ONE_IN: u32 = 2;
 /// The quiet times in milliseconds, each with its weight. A node that crashes all the time never shows work that begins only after
 /// some seconds, as `unlinks-first` would if merges were seven times as rare.
 const QUIET_MS: [(u64, u32); 3] = [(100, 12), (1_500, 6), (5_000, 1)];
@@ -210,7 +212,12 @@ pub(crate) fn choose(
         // A restart after a crash in rare work has little to lose. So it awaits no unvisited point, and leaves the first visits to
         // restarts after ordinary crashes.
         .filter(|(_, rank, ..)| !wait.follows_rare_crash || rank.repeats > 0);
-    let is_ordinary = is_load && wait.may_repeat && rng.random_ratio(1, ORDINARY_ONE_IN);
+    let one_in = if wait.unsynced == Unsynced::Failed {
+        ORDINARY_ERROR_ONE_IN
+    } else {
+        ORDINARY_ONE_IN
+    };
+    let is_ordinary = is_load && wait.may_repeat && rng.random_ratio(1, one_in);
     let best = expected
         .clone()
         .map(|it| it.1)

@@ -48,7 +48,8 @@ pub(crate) fn any_crash_point(activity: Activity<'_>) -> Settings {
         Activity::During(rewrite) => format!("at any crash point during {rewrite} within {REWRITE_SECONDS}s"),
         // The node makes its ordinary calls before it is set up anew. Without `new`, those would get every crash.
         Activity::Rejoining => "at any new crash point".to_owned(),
-        Activity::InSituation => "at any crash point within 1s".to_owned(),
+        // For the same reason, and as the situation is soon over.
+        Activity::InSituation => "at any new crash point within 1s".to_owned(),
     };
     Settings::from_iter([(SETTING, Value::Text(text))])
 }

@@ -20,8 +20,9 @@ use crate::settings::{Settings, Value};
 const FIRST_MS: u64 = 800;
 /// How often a failed call is planned. Each waits for the one before.
 const ERROR_EVERY_MS: usize = 400;
-/// How long the node goes on after it. It must have acknowledged something by then.
-const GOES_ON_MS: Range<u64> = 50..600;
+/// How long the node goes on after it. Some damage takes later writes, but the next write to a page also saves one that an fsync
+/// has dropped, and a flush saves all.
+const GOES_ON_MS: [u64; 5] = [5, 15, 50, 200, 600];
 /// How often a kill and its power cut come. Both restarts must be over before the next.
 const LATE_CUT_EVERY_MS: usize = 1_200;
 /// The kill comes before this fsync, and the power cut before one of these. A recovery may make a few of its own.
@@ -66,7 +67,7 @@ pub(super) fn errors(rng: &mut Random, space: &SearchSpace, random: &Schedule) -
     let (error, crashes) = (space.failed_call.as_ref()?, crashes(space, kinds));
     let (hardest, rewrites) = (crashes.last()?, with_role(kinds, FaultRole::Rewrite));
     let faults = times(space, ERROR_EVERY_MS).filter_map(|at_ms| {
-        let ms = at_ms..at_ms + rng.random_range(GOES_ON_MS);
+        let ms = at_ms..at_ms + GOES_ON_MS.choose(rng)?;
         let fault = within(space, rng, &error.name, hardest.plainest_shape()?, ms)?;
         // Only a power cut shows what a failed fsync has lost, so it comes more often.
         let then = if rng.random() {
@@ -89,14 +90,15 @@ pub(super) fn errors(rng: &mut Random, space: &SearchSpace, random: &Schedule) -
         nodes: *nodes,
         concurrency,
         rate,
-        value_size: space.value_size.clone().filter(|_| rng.random_ratio(1, 3)),
+        // With large values, the next write has other pages.
+        value_size: space.value_size.clone().filter(|_| rng.random_ratio(2, 3)),
         faults,
         ..random.clone()
     })
 }
 
 /// A kill before an fsync leaves a write that can be read and is not durable. A power cut before one of the next takes it away, as
-/// `shows-unsynced` needs. Both count the same calls, so the power cut comes however long the restart takes.
+/// `shows-unsynced` needs. Both count the same calls, so the power cut can come at the first one after the restart.
 pub(super) fn late_cuts(rng: &mut Random, space: &SearchSpace, random: &Schedule) -> Option<Schedule> {
     let (nodes, kinds) = space.single_node.as_ref().or(space.clusters.first())?;
     let [kill, .., cut] = &crashes(space, kinds)[..] else {
@@ -106,7 +108,12 @@ pub(super) fn late_cuts(rng: &mut Random, space: &SearchSpace, random: &Schedule
     for at_ms in times(space, LATE_CUT_EVERY_MS) {
         // The same seed picks the same node.
         let seed = rng.random::<u32>().into();
-        for (crash, number) in [(kill, KILL_AT_FSYNC), (cut, rng.random_range(CUT_AT_FSYNC))] {
+        // Mostly, both count on the first file that is written, which is as a rule the log. But a restart may begin another log.
+        let calls = match rng.random_ratio(3, 4) {
+            true => [1, 2].map(|number| format!("{number} of file 1 within 1s")),
+            false => [KILL_AT_FSYNC, rng.random_range(CUT_AT_FSYNC)].map(|number| number.to_string()),
+        };
+        for (crash, call) in [kill, cut].into_iter().zip(calls) {
             let fault = within(
                 space,
                 rng,
@@ -114,7 +121,7 @@ pub(super) fn late_cuts(rng: &mut Random, space: &SearchSpace, random: &Schedule
                 crash.plainest_shape()?,
                 at_ms..at_ms + CRASH_MS,
             )?;
-            let failpoint = Value::Text(format!("before fsync {number}"));
+            let failpoint = Value::Text(format!("before fsync {call}"));
             faults.push(PlannedFault {
                 seed,
                 settings: Settings::from_iter([(failpoints::SETTING, failpoint)]),
@@ -131,7 +138,7 @@ pub(super) fn late_cuts(rng: &mut Random, space: &SearchSpace, random: &Schedule
     })
 }
 
-/// Crash points of a leader that has just been cut off, and of a node that catches up, which `catches-up-in-place` needs. Under plain
+/// Crash points of a leader that has just been cut off, and of a node that catches up, as in `catches-up-in-place`. Under plain
 /// load, nodes make those calls seldom or never, and a crash at them matters only in that state.
 pub(super) fn situations(rng: &mut Random, space: &SearchSpace, random: &Schedule) -> Option<Schedule> {
     let (nodes, kinds) = space.clusters.first().filter(|(nodes, _)| *nodes > 1)?;

@@ -37,7 +37,8 @@ enum Theme {
     Errors,
     /// A power cut follows a kill before anything is synced. `shows-unsynced` loses only what was written before that kill.
     LateCuts,
-    /// Crash points in a state that plain load does not have. Only a node that catches up makes the calls of `catches-up-in-place`.
+    /// Crash points in a state that plain load does not have. Only a node that catches up makes the calls of
+    /// `catches-up-in-place`, though repeated crashes can bring that about too.
     Situations,
 }
 
