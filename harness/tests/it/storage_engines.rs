@@ -104,6 +104,15 @@ fn a_life_that_goes_wrong_shrinks_to_its_calls_and_the_variable_that_matters() {
     );
     assert_eq!(shrunk["after"]["variables"], object!(["mistake=skips-deletes"]));
     assert_eq!(shrunk["variables_that_matter"], object!(["mistake"]));
+
+    let mut report = partita(&["report", "--bug-report", "bug"]);
+    let written = report.arg(&run).current_dir(&home).output().unwrap();
+    let files = fs::read_dir(home.path().join("bug"))
+        .unwrap()
+        .map(|it| it.unwrap().path());
+    let pages = files.filter(|it| it.extension().is_some_and(|it| it == "md"));
+    let page = String::from_iter(pages.map(|it| fs::read_to_string(it).unwrap()));
+    assert!(page.contains("\n3. reopen"), "{page}\n{}", printed(&written));
 }
 
 #[test]

@@ -69,12 +69,16 @@ def serve(key: str, body: bytes) -> bytes:
         if not body:
             return json.dumps(lists.get(key, [])).encode()
         value = int(body)
-        log.write(json.dumps([count(), key, value]) + "\n")
-        log.flush()
-        os.fsync(log.fileno())
-        lists.setdefault(key, []).append(value)
-        if count() % SNAPSHOT_EVERY == 0:
-            snapshot()
+        try:
+            log.write(json.dumps([count(), key, value]) + "\n")
+            log.flush()
+            os.fsync(log.fileno())
+            lists.setdefault(key, []).append(value)
+            if count() % SNAPSHOT_EVERY == 0:
+                snapshot()
+        except OSError:
+            # The log may have the record or not, so the next one must not get its number.
+            os._exit(1)
         return b""
 
 

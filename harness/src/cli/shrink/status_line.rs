@@ -71,6 +71,9 @@ fn text(progress: &Progress<'_>) -> String {
 }
 
 fn size(plan: &Plan) -> String {
+    if let Some(steps) = &plan.steps {
+        return counted(steps.len() as u64, "step");
+    }
     let load = match &plan.requests {
         Some(requests) => counted(requests.len() as u64, "request"),
         None => format!("{:.1} s", plan.time_limit_ms as f64 / 1000.0),

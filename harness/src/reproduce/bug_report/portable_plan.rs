@@ -7,6 +7,7 @@ use partita_generator::faults::{PlannedFault, When};
 use partita_history::counted;
 use partita_nemesis::fault::{self, Failpoint};
 use partita_reports::bug_report::Schedule;
+use partita_workloads::ordered_map::has_lives;
 
 use super::programs::Programs;
 use crate::os::files;
@@ -83,6 +84,22 @@ impl StoredPlan {
 
     pub(super) fn in_words(&self, is_shrunk: bool) -> Schedule {
         let request = &self.0;
+        let variables =
+            (!request.variables.is_empty()).then(|| format!("with {}", request.variables.join(" ")));
+        if let Some(steps) = &request.steps {
+            let parts = [
+                Some("one client takes these steps on an empty store".to_owned()),
+                request
+                    .value_size
+                    .map(|size| format!("with values padded to {size}")),
+                variables,
+            ];
+            return Schedule {
+                is_shrunk,
+                load: Vec::from_iter(parts.into_iter().flatten()).join(", "),
+                faults: steps.iter().map(ToString::to_string).collect(),
+            };
+        }
         let nodes = request
             .nodes
             .as_ref()
@@ -98,13 +115,18 @@ impl StoredPlan {
                 .map(|name| format!("the workload {}", name.rsplit('/').next().unwrap_or(name))),
             request.rate.map(|rate| format!("{rate} operations a second")),
             request.time_limit_ms.map(|ms| format!("for {}", seconds(ms))),
+            variables,
         ];
+        let workload = request.workload.as_deref().and_then(partita_workloads::find);
+        let in_lives = workload
+            .is_some_and(has_lives)
+            .then(|| format!("Each life draws its faults from: {}.", request.nemesis.join(", ")));
         let mut faults = Vec::from_iter(&request.faults);
         faults.sort_by_key(|fault| fault.at_ms);
         Schedule {
             is_shrunk,
             load: Vec::from_iter(parts.into_iter().flatten()).join(", "),
-            faults: faults.into_iter().map(fault_in_words).collect(),
+            faults: faults.into_iter().map(fault_in_words).chain(in_lives).collect(),
         }
     }
 }
