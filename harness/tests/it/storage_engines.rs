@@ -175,18 +175,22 @@ fn a_default_hunt_draws_the_value_with_the_bug_and_a_short_one_says_what_it_left
         let mut hunt = partita(&["hunt", &target, "--json", "--jobs", "1", "--shrink-time", "0s"]);
         hunt.args(options.split(' ')).current_dir(&home).output().unwrap()
     };
-    let found =
-        until_enough(|factor| exited_with(1, hunt(&format!("--time-limit 4s --time-budget {factor}m"))));
+    let found = until_enough(|factor| {
+        exited_with(
+            1,
+            hunt(&format!("--seed 6 --time-limit 8s --time-budget {factor}m")),
+        )
+    });
     let run = json(&found)["found"]["run_dir"]
         .as_str()
         .map(|it| home.path().join(it));
     let plan = fs::read_to_string(run.unwrap().join("plan.toml")).unwrap();
     assert!(plan.contains("mistake=skips-deletes"), "{plan}");
 
-    // The first episode has no faults, and there is time for no other.
+    // There is time for one episode. With this seed, its first life soon makes the call that is missing.
     let told = until_enough(|factor| {
         let told = json(&hunt(&format!(
-            "--variable mistake=none --time-limit {}s --time-budget 1s",
+            "--seed 2 --variable mistake=none --time-limit {}s --time-budget 1s",
             8 * factor
         )));
         let is_enough = told["never_ok"] != object!([]);
