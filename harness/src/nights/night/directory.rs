@@ -57,7 +57,7 @@ pub(crate) struct Night {
     /// In a merged night: the targets of which the shards had different versions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) mixed_versions: Vec<ShardVersion>,
-    /// Nothing new starts after this time, in milliseconds.
+    /// Only canaries start after this time, in milliseconds.
     pub(crate) time_budget_ms: Option<u64>,
     /// How often to repeat a failed cell.
     pub(crate) retries: u32,
