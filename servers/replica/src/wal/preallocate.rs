@@ -73,3 +73,26 @@ impl Preallocator {
         Ok(())
     }
 }
+
+impl Drop for Preallocator {
+    /// Zeros that came after the log was closed could erase what its next owner has written.
+    fn drop(&mut self) {
+        // They were written only for speed, so it does not matter whether that failed.
+        let _ = self.make_room(u64::MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_zeros_are_written_after_the_preallocator_is_gone() {
+        let segment = tempfile::NamedTempFile::new().expect("a file");
+        let reserved = *STRIDE_BYTES.start();
+        let mut ahead = Preallocator::new(segment.path(), 0, reserved).expect("a preallocator");
+        ahead.go_on(0).expect("a thread");
+        drop(ahead);
+        assert_eq!(segment.as_file().metadata().expect("its size").len(), reserved);
+    }
+}
