@@ -5,6 +5,7 @@ use partita_history::{EventType, History, Operation, Outcome, PairingError, Row,
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::Note;
+use crate::ObjectLevel;
 use crate::models::{cas_register, register};
 use crate::registry::DEFAULT;
 use crate::specification::function_names::DELETE;
@@ -182,5 +183,11 @@ pub fn zero_value(history: &History, model: &Model, options: &Options) -> Option
 }
 
 fn is_register(model: &Model) -> bool {
-    [register::MODEL.name, cas_register::MODEL.name].contains(&model.name)
+    [register::MODEL.name, cas_register::MODEL.name].contains(&name_without_level(model))
+}
+
+/// `cas-register` for `sequential-cas-register`. A level must not change what the operations of a history mean.
+pub(super) fn name_without_level(model: &Model) -> &'static str {
+    let linearizable = Model::by_name(model.name).and_then(|model| model.at(ObjectLevel::Linearizable));
+    linearizable.map_or(model.name, |model| model.name)
 }

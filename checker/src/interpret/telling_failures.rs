@@ -3,7 +3,7 @@
 use partita_history::format::{is_empty_collection, is_no_such_key};
 use partita_history::{History, Outcome, PairingError, Row, Value, counted};
 
-use super::not_found_results::{errors_of_the_service, is_blank, zero_value};
+use super::not_found_results::{errors_of_the_service, is_blank, name_without_level, zero_value};
 use crate::models::cas_register;
 use crate::specification::{Function, InitialState, Model, NilReads, Options};
 
@@ -47,7 +47,8 @@ pub(super) fn cas_of_missing_keys(
     // Otherwise it is not known what value stands for a missing key.
     let starts_blank = is_blank(&options.initial)
         && !matches!(&options.before, InitialState::Each(each) if !each.is_empty());
-    if model.name != cas_register::MODEL.name || options.nil_reads == NilReads::Any || !starts_blank {
+    let has_cas = name_without_level(model) == cas_register::MODEL.name;
+    if !has_cas || options.nil_reads == NilReads::Any || !starts_blank {
         return Ok(());
     }
     let refused = || {

@@ -55,6 +55,25 @@ fn judge_plainly(history: History) -> (Verdict, &'static str, Vec<Note>) {
 }
 
 #[test]
+fn a_level_in_the_name_of_a_model_does_not_change_what_operations_mean() {
+    let (empty, a) = ("\"\"", "\"a\"");
+    let options = Options::default();
+    for name in ["cas-register", "sequential-cas-register", "eventual-register"] {
+        let blank = one_by_one(&[("read", "null", empty), ("write", a, a), ("read", "null", a)]);
+        let zero = zero_value(&blank, Model::by_name(name).unwrap(), &options);
+        assert_eq!(zero, Some("".into()), "{name}");
+        let deleted = one_by_one(&[
+            ("write", a, a),
+            ("delete", "null", "null"),
+            ("read", "null", "null"),
+        ]);
+        let interpreted = interpret(deleted, Model::by_name(name), None, &options).unwrap();
+        assert_eq!(interpreted.model.name, name);
+        assert!(!interpreted.history.functions().contains(&"delete"), "{name}");
+    }
+}
+
+#[test]
 fn keys_inside_values_are_found() {
     let (verdict, model, notes) = judge_plainly(file("jepsen-independent-register.edn"));
     assert_eq!((verdict, model), (Verdict::Valid, "cas-register"));
