@@ -63,6 +63,8 @@ impl Severity {
         match &self.clock_error {
             // A history without times was ordered by no clock.
             _ if self.unit == Unit::Events => None,
+            // So small a bound rules out no real clock.
+            Extent::Exactly(0..1_000) | Extent::AtLeast(0..1_000) => None,
             // Larger ones need not explain it either: no error reorders the operations of one client.
             Extent::Exactly(length) | Extent::AtLeast(length) => Some(format!(
                 "Client clocks less than {} apart could not explain all answers on this object.",
