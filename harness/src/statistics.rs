@@ -27,13 +27,13 @@ pub(crate) fn wilson(hits: u64, trials: u64) -> (f64, f64) {
 /// six values.
 pub(crate) fn median_interval(sorted: &[f64]) -> Option<(f64, f64)> {
     let count = sorted.len();
-    // The chance that exactly `below` of them are less than the median.
-    let mut chance = 0.5_f64.powi(i32::try_from(count).ok()?);
-    let (mut sum, mut below) = (chance, 0);
+    // The logarithm of the chance that exactly `below` of them are less than the median. The chance itself underflows.
+    let mut log_chance = count as f64 * 0.5_f64.ln();
+    let (mut sum, mut below) = (log_chance.exp(), 0);
     while sum <= 0.025 {
         below += 1;
-        chance *= (count + 1 - below) as f64 / below as f64;
-        sum += chance;
+        log_chance += ((count + 1 - below) as f64 / below as f64).ln();
+        sum += log_chance.exp();
     }
     let low = *sorted.get(below.checked_sub(1)?)?;
     let high = *sorted.get(count - below)?;
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn the_interval_of_a_median_has_the_ranks_of_the_tables() {
-        let numbers: Vec<f64> = (1..=40).map(f64::from).collect();
+        let numbers: Vec<f64> = (1..=2000).map(f64::from).collect();
         // Conover, Practical Nonparametric Statistics: from the binomial distribution with p = 1/2.
         for (count, ranks) in [
             (5, None),
@@ -86,6 +86,8 @@ mod tests {
             (10, Some((2.0, 9.0))),
             (20, Some((6.0, 15.0))),
             (40, Some((14.0, 27.0))),
+            // From the same distribution, in exact arithmetic.
+            (2000, Some((956.0, 1045.0))),
         ] {
             assert_eq!(median_interval(&numbers[..count]), ranks, "{count}");
         }
