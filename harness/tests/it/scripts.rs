@@ -323,6 +323,22 @@ fn a_run_keeps_its_script_and_only_a_command_that_names_it_or_repeats_the_run_st
 }
 
 #[test]
+fn a_hunt_is_no_pass_if_its_check_could_never_be_made() {
+    let _turn = turn();
+    if lacks("python3") {
+        return;
+    }
+    let home = tempfile::tempdir().unwrap();
+    let script = "import partita\nclass C(partita.Check):\n def check(self, history, report): \
+                  report.not_exercised('Nothing to see.')\npartita.serve(C())";
+    fs::write(home.path().join("c.py"), script).unwrap();
+    // With so few successes wanted, no episode is starved.
+    let hunt = "hunt raft --nodes 1 --workload plain-register --model c.py --min-ok 1 --nemesis pause --time-limit 3s \
+                --time-budget 2s --jobs 1";
+    expect(home.path(), hunt, 3, "a check could not be made in 1 of them");
+}
+
+#[test]
 fn a_generator_drives_a_built_in_target_and_its_error_is_no_verdict() {
     let _turn = turn();
     let Some(home) = with_sample() else { return };

@@ -58,7 +58,7 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>) -> String {
             )
         }
         Episode::Late(outcome) => format!(
-            "{seconds:>5.0} s  episode {number}: the cluster did not recover in time, but the machine was busy, and no repeat showed that again: {}",
+            "{seconds:>5.0} s  episode {number}: the cluster did not recover in time, but its machine may have been busy, and no repeat confirmed the failure: {}",
             outcome.run_dir.display()
         ),
         Episode::Unjudged(outcome) => format!(
@@ -264,6 +264,7 @@ mod tests {
             never_took: vec!["pause"],
             unused: Default::default(),
             undecided: 0,
+            failed_before: 0,
             has_leader: true,
             found: None,
             is_interrupted: false,
@@ -285,6 +286,19 @@ mod tests {
             ended(&corpus)
                 .reason()
                 .ends_with("too few operations succeeded in each")
+        );
+    }
+
+    #[test]
+    fn a_resumed_hunt_does_not_deny_its_earlier_violations() {
+        let corpus = three_episodes();
+        let resumed = HuntSummary {
+            failed_before: 1,
+            ..ended(&corpus)
+        };
+        assert_eq!(
+            resumed.reason(),
+            "1 episode failed before the hunt was resumed; otherwise nothing was violated in 3 episodes (40 s)"
         );
     }
 

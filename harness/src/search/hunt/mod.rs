@@ -97,6 +97,8 @@ pub(crate) struct Hunt {
     /// Episodes without a verdict since the hunt was started or resumed: the checker gave up, or the cluster was late to
     /// recover once.
     undecided: u64,
+    /// How many episodes had failed before the hunt was resumed.
+    failed_before: u64,
 }
 
 /// The plan that all episodes have in common.
@@ -194,6 +196,7 @@ impl Hunt {
         dir.corpus.crash_faults = crashes.map(|it| it.name).collect();
         dir.corpus.error_fault = space.failed_call.as_ref().map(|it| it.name.clone());
         Ok(Hunt {
+            failed_before: dir.corpus.found.len() as u64,
             dir,
             plan,
             space,

@@ -292,10 +292,14 @@ impl Shared<'_> {
         if outcome.verdict != Verdict::Unknown && crash_points.exists() {
             dir.corpus.crash_points.add(&files::read_json(&crash_points)?);
         }
+        // A fault that misses is common in a hunt, but a check that can't be made leaves the episode without a result.
+        let is_open = |check: &subprocess::Check| check.verdict == Verdict::NotExercised;
+        let is_unchecked = !result.is_starved && outcome.checks.iter().any(is_open);
+        dir.corpus.unchecked += u64::from(is_unchecked);
         let new = dir.corpus.record(schedule.clone(), &run, result);
         dir.save()?;
         on_episode(&dir.corpus, Episode::Ended(&schedule, new));
-        if outcome.verdict == Verdict::Unknown {
+        if outcome.verdict == Verdict::Unknown || is_unchecked {
             on_episode(&dir.corpus, Episode::Unjudged(&outcome));
         }
         Ok(None)

@@ -35,6 +35,9 @@ pub(crate) struct Corpus {
     /// The number of episodes in which too few operations succeeded to test anything.
     #[serde(default)]
     pub(crate) starved: u64,
+    /// The number of other episodes in which a check could not be made.
+    #[serde(default)]
+    pub(crate) unchecked: u64,
     /// How many operations succeeded in episodes without a violation.
     #[serde(default)]
     pub(crate) operations: u64,

@@ -22,6 +22,8 @@ pub(crate) struct HuntSummary<'a> {
     pub(crate) unused: Unused,
     /// How many episodes can't be judged.
     pub(crate) undecided: u64,
+    /// How many episodes had failed before the hunt was resumed.
+    pub(crate) failed_before: u64,
     /// Whether a leader was to be expected.
     pub(crate) has_leader: bool,
     pub(crate) found: Option<(Finding, Reproduction)>,
@@ -44,6 +46,7 @@ impl<'a> HuntSummary<'a> {
             never_took: hunt.never_took(),
             unused: hunt.unused(),
             undecided: hunt.undecided,
+            failed_before: hunt.failed_before,
             has_leader: hunt.plan.target.facts().has_leader,
             found,
             is_interrupted,
@@ -56,7 +59,7 @@ impl<'a> HuntSummary<'a> {
             Verdict::Invalid
         } else if self.undecided > 0 {
             Verdict::Unknown
-        } else if self.is_interrupted || corpus.episodes == 0 || self.has_mostly_starved() || !self.took_any()
+        } else if self.is_interrupted || corpus.episodes == 0 || self.has_tested_little() || !self.took_any()
         {
             Verdict::NotExercised
         } else {
@@ -72,8 +75,8 @@ impl<'a> HuntSummary<'a> {
         Estimate::of(self.corpus).filter(|it| has_tried_all || it.next >= 0.01 && it.hour >= 0.5)
     }
 
-    fn has_mostly_starved(&self) -> bool {
-        2 * self.corpus.starved > self.corpus.episodes
+    fn has_tested_little(&self) -> bool {
+        2 * (self.corpus.starved + self.corpus.unchecked) > self.corpus.episodes
     }
 
     fn took_any(&self) -> bool {
@@ -98,8 +101,15 @@ impl<'a> HuntSummary<'a> {
                 finding.outcome.reason
             );
         }
+        let earlier = match self.failed_before {
+            0 => String::new(),
+            failed => format!(
+                "{} failed before the hunt was resumed; otherwise ",
+                counted(failed, "episode")
+            ),
+        };
         let nothing = format!(
-            "nothing was violated in {} ({})",
+            "{earlier}nothing was violated in {} ({})",
             counted(corpus.episodes, "episode"),
             minutes(corpus.seconds)
         );
@@ -108,7 +118,17 @@ impl<'a> HuntSummary<'a> {
             Verdict::NotExercised if self.is_interrupted => {
                 format!("{nothing}, and then the hunt was interrupted")
             }
-            Verdict::NotExercised if self.has_mostly_starved() && self.took_any() => {
+            Verdict::NotExercised if self.has_tested_little() && corpus.unchecked > 0 => {
+                let starved = match corpus.starved {
+                    0 => String::new(),
+                    starved => format!(", and too few operations succeeded in {starved} more"),
+                };
+                format!(
+                    "{nothing}, but a check could not be made in {} of them{starved}",
+                    corpus.unchecked
+                )
+            }
+            Verdict::NotExercised if self.has_tested_little() && self.took_any() => {
                 match corpus.starved == corpus.episodes {
                     true => format!("{nothing}, but too few operations succeeded in each"),
                     false => format!(
