@@ -32,7 +32,7 @@ lock = threading.Lock()
 
 @cache
 def client(address: str) -> Any:
-    is_secure = address.endswith(":443") or bool(ATTACHED and os.environ.get("PARTITA_S3_TLS"))
+    is_secure = address.endswith(":443") or bool(ATTACHED and os.environ.get("PARTITA_S3_TLS", "") not in ("", "0"))
     config = Config(
         # A write that is sent again could be refused because of itself.
         retries={"total_max_attempts": 1},
