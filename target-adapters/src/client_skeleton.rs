@@ -117,8 +117,14 @@ pub(crate) async fn reconnect<C>(
     }
     let opened = timeout_at(deadline, open).await;
     opened
-        .map_err(|_| OpError::Definite(timed_out.into()))?
-        .map_err(OpError::Unavailable)
+        .map_err(|_| OpError::Definite(not_sent(timed_out)))?
+        .map_err(|why| OpError::Unavailable(not_sent(why)))
+}
+
+/// The text of an error that came before the request left. Without these words, `partita check` takes a `fail` that
+/// mentions a timeout or a reset for a mistake of the client.
+pub(crate) fn not_sent(why: impl Display) -> String {
+    format!("not sent: {why}")
 }
 
 /// Awaits a request until the deadline. A timeout is an error like any other.
@@ -197,8 +203,8 @@ mod tests {
         assert_eq!(reconnect(Some(1), now, pending(), "late").await, Ok(1));
         assert_eq!(reconnect(None, now, ready(Ok(2)), "late").await, Ok(2));
         let refused = reconnect::<u8>(None, now, ready(Err("no".into())), "late").await;
-        assert_eq!(refused, Err(OpError::Unavailable("no".into())));
+        assert_eq!(refused, Err(OpError::Unavailable("not sent: no".into())));
         let late = reconnect::<u8>(None, now, pending(), "late").await;
-        assert_eq!(late, Err(OpError::Definite("late".into())));
+        assert_eq!(late, Err(OpError::Definite("not sent: late".into())));
     }
 }

@@ -9,7 +9,7 @@ use super::connection::{Connection, Hosts, LOGIN_LIMIT, Login, PostgresError};
 use super::errors;
 use super::operations;
 use super::schema;
-use crate::client_skeleton::{Driver, OpError, within};
+use crate::client_skeleton::{Driver, OpError, not_sent, within};
 use crate::{ClientOptions, Completion, Node, Reads, Request, micro_ops};
 
 /// The SQLSTATE of a privilege that is missing.
@@ -74,7 +74,7 @@ impl Driver for PostgresClient {
         let (at, connection) = timeout_at(deadline, self.reach(is_local))
             .await
             .unwrap_or_else(|_| Err("none answered".into()))
-            .map_err(|why| OpError::Unavailable(format!("no server was reached: {why}")))?;
+            .map_err(|why| OpError::Unavailable(not_sent(format!("no server was reached: {why}"))))?;
         let level = match self.options.isolation {
             Some("serializable") | None if is_local => LEVEL_OF_REPLICAS,
             Some(level) => level,

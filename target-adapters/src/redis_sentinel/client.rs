@@ -11,7 +11,7 @@ use super::MASTER;
 use super::connection::Connection;
 use super::errors;
 use super::resp::Reply;
-use crate::client_skeleton::{Driver, OpError, from_json, reconnect, to_json, until};
+use crate::client_skeleton::{Driver, OpError, from_json, not_sent, reconnect, to_json, until};
 use crate::{Completion, Node, Request};
 
 /// An atomic compare-and-set. It returns nil if it was applied, and otherwise the value seen. It writes at most once, so an
@@ -103,7 +103,9 @@ impl RedisClient {
             self.asks = (self.asks + 1) % self.cluster.len();
             self.sentinel = None;
         }
-        Err(OpError::Unavailable(format!("no sentinel answered: {why}")))
+        Err(OpError::Unavailable(not_sent(format!(
+            "no sentinel answered: {why}"
+        ))))
     }
 
     async fn ask_sentinel(&mut self) -> std::io::Result<SocketAddr> {
