@@ -37,7 +37,9 @@ impl Family {
         match name {
             "read from nowhere" | "read-from-nowhere" | "value from nowhere" | "phantom decision"
             | "phantom element" | "phantom item" | "phantom offset" | "phantom version"
-            | "unexpected item" | "changed payload" | "unreadable answer" => Family::Invented,
+            | "unexpected item" | "unexpected-message" | "changed payload" | "unreadable answer" => {
+                Family::Invented
+            }
             "write applied twice"
             | "element read twice"
             | "duplicate"
