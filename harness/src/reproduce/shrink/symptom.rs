@@ -46,6 +46,8 @@ impl Family {
             | "duplicate append"
             | "duplicate event"
             | "duplicate item"
+            | "double take"
+            | "id given twice"
             | "duplicate-elements" => Family::Repeated,
             "read of a failed write"
             | "failed write visible"
@@ -79,5 +81,22 @@ impl Symptom {
         use CheckKind::{Availability, MedianLatency, Messages, Recovery, StableLatency};
         [Recovery, Availability, Messages, MedianLatency, StableLatency]
             .contains(&self.checker.clone().into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn duplicates_and_invented_values_of_queues_ids_and_logs_are_no_anomalies_of_order() {
+        for (name, family) in [
+            ("double take", Family::Repeated),
+            ("id given twice", Family::Repeated),
+            ("unexpected-message", Family::Invented),
+            ("lost item", Family::Order),
+        ] {
+            assert_eq!(Family::of(name), family, "{name}");
+        }
     }
 }
