@@ -123,6 +123,10 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
         0 => "\n".to_owned(),
         starved => format!("; too few in {}\n", counted(starved, "episode")),
     };
+    if corpus.unchecked > 0 {
+        let episodes = counted(corpus.unchecked, "episode");
+        text += &format!("  unchecked: a check could not be made in {episodes}\n");
+    }
     let kinds = ObservationKind::ALL.map(|(kind, name)| (corpus.count(kind), name));
     let kinds = kinds.iter().filter(|(count, _)| *count > 0);
     let kinds: Vec<_> = kinds
@@ -211,6 +215,7 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "command": summary.command(),
         "episodes": corpus.episodes,
         "starved": corpus.starved,
+        "unchecked": corpus.unchecked,
         "operations": corpus.operations,
         "seconds": corpus.seconds,
         "observations": kinds.into_iter().collect::<BTreeMap<_, _>>(),
@@ -287,6 +292,15 @@ mod tests {
                 .reason()
                 .ends_with("too few operations succeeded in each")
         );
+    }
+
+    #[test]
+    fn a_pass_says_how_many_episodes_were_not_checked() {
+        let mut corpus = three_episodes();
+        corpus.unchecked = 1;
+        assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
+        assert!(text(&ended(&corpus)).contains("unchecked: a check could not be made in 1 episode"));
+        assert_eq!(json(&ended(&corpus))["unchecked"], 1);
     }
 
     #[test]
