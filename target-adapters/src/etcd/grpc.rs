@@ -11,7 +11,7 @@ use prost::bytes::{Buf, Bytes, BytesMut};
 use tokio::task::JoinSet;
 
 use super::errors;
-use crate::client_skeleton::OpError;
+use crate::client_skeleton::{self, OpError};
 use crate::tcp;
 
 /// The window of a connection. `h2` also derives from it how many small frames may wait to be read.
@@ -176,7 +176,7 @@ fn status(headers: &HeaderMap) -> Result<(), OpError> {
 }
 
 fn not_sent(error: impl std::fmt::Display) -> OpError {
-    OpError::Definite(format!("not sent: {error}"))
+    OpError::Definite(client_skeleton::not_sent(error))
 }
 
 fn broken(error: h2::Error) -> OpError {
