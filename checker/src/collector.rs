@@ -4,21 +4,21 @@ use partita_history::{History, OpId};
 
 use crate::findings::AnomalyCount;
 use crate::prose::sentence;
-use crate::verdict::Anomaly;
+use crate::verdict::{Anomaly, AnomalyKind};
 
 /// How many anomalies of a kind are explained, where a check has many kinds.
 pub(crate) const EXAMPLES_MAX: usize = 3;
 
 /// A kind of anomaly that some check knows.
-pub(crate) trait AnomalyKind: Copy + PartialEq {
-    /// Its name, and what that means if the name does not say it.
-    fn name_and_gloss(self) -> (&'static str, &'static str);
+pub(crate) trait CheckedKind: Copy + PartialEq {
+    /// Its kind among those of all checks, and what that means if the name does not say it.
+    fn kind_and_gloss(self) -> (AnomalyKind, &'static str);
 
     /// Whether acknowledged data is gone.
     fn is_loss(self) -> bool;
 
     fn name(self) -> &'static str {
-        self.name_and_gloss().0
+        self.kind_and_gloss().0.name()
     }
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct Collector<'h, K> {
     examples: Vec<(K, Anomaly)>,
 }
 
-impl<'h, K: AnomalyKind> Collector<'h, K> {
+impl<'h, K: CheckedKind> Collector<'h, K> {
     pub(crate) fn new(history: &'h History, examples_max: usize) -> Self {
         Collector {
             history,
@@ -70,10 +70,10 @@ impl<'h, K: AnomalyKind> Collector<'h, K> {
         if group.examples.len() >= self.examples_max {
             return None;
         }
-        let ((name, gloss), (mut operations, story)) = (kind.name_and_gloss(), explain());
+        let ((_, gloss), (mut operations, story)) = (kind.kind_and_gloss(), explain());
         operations.sort_unstable();
         operations.dedup();
-        let mut anomaly = Anomaly::new(self.history, name, operations, sentence(&story));
+        let mut anomaly = Anomaly::new(self.history, kind.name(), operations, sentence(&story));
         anomaly.gloss = gloss.to_owned();
         group.examples.push(self.examples.len());
         self.examples.push((kind, anomaly));

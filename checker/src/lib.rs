@@ -161,6 +161,8 @@ pub use specification::{Engine, FailMeaning, InitialState, Model, NilReads, Opti
 pub use verdict::anomaly_operations::Involved;
 pub use verdict::isolation::{Isolation, LevelResult};
 pub use verdict::{Analysis, Anomaly, Edge, EdgeKind, KeyResult, Partial, Step, Stuck, Verdict};
+#[doc(hidden)]
+pub use verdict::{AnomalyFamily, AnomalyKind};
 pub use witness::{DescribedStep, Witness, WitnessError};
 
 pub mod model {

@@ -11,7 +11,7 @@ use partita_history::{History, OpId, Operation, Outcome, Value, counted};
 use crate::input_error::InputError;
 use crate::prose::{Clock, client_via, sentence};
 use crate::specification::{OpClass, Specification};
-use crate::verdict::{Analysis, Anomaly, UNREADABLE, Verdict};
+use crate::verdict::{Analysis, Anomaly, AnomalyKind, Verdict};
 
 /// How many characters of a result are shown.
 const SHOWN_MAX: usize = 300;
@@ -220,7 +220,7 @@ pub(crate) fn unreadable<'a>(
 
 /// Adds unreadable results to what was found without them. At most so many are explained: the first of each key.
 pub(crate) fn add(analysis: &mut Analysis, history: &History, found: &[Unreadable], explained_max: usize) {
-    let clock = Clock::new(history);
+    let (clock, name) = (Clock::new(history), AnomalyKind::UnreadableAnswer.name());
     let mut keys = BTreeSet::new();
     let firsts = found
         .iter()
@@ -253,7 +253,7 @@ pub(crate) fn add(analysis: &mut Analysis, history: &History, found: &[Unreadabl
         );
         anomalies.push(Anomaly {
             key: operation.key.cloned(),
-            ..Anomaly::new(history, UNREADABLE, vec![unreadable.operation], story)
+            ..Anomaly::new(history, name, vec![unreadable.operation], story)
         });
     }
     let Some(first) = found.first() else { return };
@@ -263,7 +263,7 @@ pub(crate) fn add(analysis: &mut Analysis, history: &History, found: &[Unreadabl
     };
     let operation = history.operation(first.operation);
     analysis.reason = format!(
-        "{} succeeded with what no client can have written ({UNREADABLE}), the first `{}` with {}.{besides}",
+        "{} succeeded with what no client can have written ({name}), the first `{}` with {}.{besides}",
         counted(found.len() as u64, "operation"),
         operation.f,
         first.describe(&operation)
@@ -274,7 +274,7 @@ pub(crate) fn add(analysis: &mut Analysis, history: &History, found: &[Unreadabl
         // No level allows to read what nobody wrote.
         for rung in &mut isolation.levels {
             rung.verdict = Verdict::Invalid;
-            rung.broken_by.get_or_insert_with(|| UNREADABLE.to_owned());
+            rung.broken_by.get_or_insert_with(|| name.to_owned());
         }
         isolation.strongest.clear();
         isolation.weakest_broken = vec![partita_transactions::Level::ReadUncommitted];

@@ -1,6 +1,6 @@
 //! Which earlier operation the culprit of an anomaly contradicts. Headlines and the choice of a crash both depend on it.
 
-use partita_checker::{Anomaly, EdgeKind};
+use partita_checker::{Anomaly, AnomalyKind, EdgeKind};
 use partita_history::{History, OpId, Operation};
 
 /// The operations of an anomaly whose results were known before the culprit's, the latest first.
@@ -28,9 +28,12 @@ pub(crate) fn missed(history: &History, anomaly: &Anomaly) -> Option<OpId> {
     });
     // A loss that final reads show has the write, the read, and at most the value that came back.
     // A wrong count comes with the last change, whichever was lost.
-    let is_of_count = ["lost increment", "lost or repeated change"].contains(&anomaly.name.as_str());
-    let is_plain =
-        anomaly.operations.len() == 2 || anomaly.operations.len() == 3 && anomaly.name == "lost write";
+    let is_of_count = matches!(
+        anomaly.kind(),
+        AnomalyKind::LostIncrement | AnomalyKind::LostOrRepeatedChange
+    );
+    let is_plain = anomaly.operations.len() == 2
+        || anomaly.operations.len() == 3 && anomaly.kind() == AnomalyKind::LostWrite;
     by_cycle.map(|edge| edge.after).or(earlier
         .first()
         .filter(|_| is_plain && !is_of_count)

@@ -6,7 +6,7 @@ use crate::engine::one_key::{Judgement, KeyOutcome};
 use crate::history_checker::UNSPECIFIED;
 use crate::prose::list;
 use crate::specification::Specification;
-use crate::verdict::{Anomaly, KeyResult, Verdict};
+use crate::verdict::{Anomaly, AnomalyKind, KeyResult, Verdict};
 
 /// How many keys are named before "and N more".
 const NAMED_MAX: usize = 5;
@@ -95,7 +95,7 @@ fn invalid(keys: &[KeyResult], anomalies: &[Anomaly]) -> String {
     let violated: Vec<_> = with(keys, Verdict::Invalid).collect();
     let what = match anomalies.first() {
         // The sentence says that anyway.
-        Some(Anomaly { name, .. }) if name == "not linearizable" => String::new(),
+        Some(anomaly) if anomaly.kind() == AnomalyKind::NotLinearizable => String::new(),
         Some(Anomaly {
             name, key: Some(key), ..
         }) if violated.len() > 1 => {

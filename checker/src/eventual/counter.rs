@@ -21,25 +21,33 @@ use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
 use crate::prose::list_first;
 use crate::specification::Options;
-use crate::verdict::loss;
+use crate::verdict::AnomalyKind;
 
 /// How many intervals may be handled for each amount, on average, and for one counter in any case. Subset sums are NP-hard.
 const STEPS_AN_AMOUNT: usize = 256;
 const STEPS_MIN: usize = 1 << 20;
 
-const fn kind(name: &'static str, noun: &'static str, said: &'static str) -> Kind {
-    Kind { name, noun, said }
+const fn kind(of: AnomalyKind, noun: &'static str, said: &'static str) -> Kind {
+    Kind { of, noun, said }
 }
 
-const TOO_LOW: Kind = kind(loss::INCREMENT, "final read", "below the acknowledged sum");
+const TOO_LOW: Kind = kind(
+    AnomalyKind::LostIncrement,
+    "final read",
+    "below the acknowledged sum",
+);
 const NO_SUM: Kind = kind(
-    loss::CHANGE_OR_REPEAT,
+    AnomalyKind::LostOrRepeatedChange,
     "final read",
     "that the changes don't add up to",
 );
-const TOO_HIGH: Kind = kind("read more than was added", "read", "of more than was added");
+const TOO_HIGH: Kind = kind(
+    AnomalyKind::ReadMoreThanWasAdded,
+    "read",
+    "of more than was added",
+);
 const BELOW: Kind = kind(
-    "read less than was possible",
+    AnomalyKind::ReadLessThanWasPossible,
     "read",
     "of less than all subtractions leave",
 );

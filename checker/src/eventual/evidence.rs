@@ -6,14 +6,14 @@ use partita_history::{History, Outcome, Value, counted};
 
 use super::final_reads::FinalReads;
 use super::operation::Op;
-use crate::collector::{AnomalyKind, Collector};
+use crate::collector::{CheckedKind, Collector};
 use crate::findings::Findings;
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
 use crate::prose::{Clock, client, client_via, list, list_first, node_or_client};
 use crate::specification::Options;
 use crate::unreadable_results;
-use crate::verdict::{Anomaly, Verdict, loss};
+use crate::verdict::{Anomaly, AnomalyKind, Verdict};
 
 /// How many nodes or items a sentence names.
 pub(super) const NAMED_MAX: usize = 5;
@@ -21,24 +21,24 @@ pub(super) const NAMED_MAX: usize = 5;
 /// A kind of violation.
 #[derive(PartialEq, Eq)]
 pub(super) struct Kind {
-    pub(super) name: &'static str,
+    pub(super) of: AnomalyKind,
     /// What is counted, and what is said of it: `element`, `missing in the end`.
     pub(super) noun: &'static str,
     pub(super) said: &'static str,
 }
 
-impl AnomalyKind for &Kind {
-    fn name_and_gloss(self) -> (&'static str, &'static str) {
-        (self.name, "")
+impl CheckedKind for &Kind {
+    fn kind_and_gloss(self) -> (AnomalyKind, &'static str) {
+        (self.of, "")
     }
 
     fn is_loss(self) -> bool {
-        loss::ALL.contains(&self.name)
+        self.of.is_loss()
     }
 }
 
 pub(super) const DISAGREE: Kind = Kind {
-    name: "final reads disagree",
+    of: AnomalyKind::FinalReadsDisagree,
     noun: "disagreement",
     said: "between final reads",
 };
@@ -164,7 +164,12 @@ impl<'h> Evidence<'h> {
         // Dequeues of unknown outcome are given the benefit of the doubt, and of a node's final reads only the last counts.
         // So are writes just before the end of a test that did not wait.
         let is_lower_bound = |kind: &Kind| {
-            [loss::ITEM, loss::INCREMENT, loss::CHANGE_OR_REPEAT].contains(&kind.name)
+            [
+                AnomalyKind::LostItem,
+                AnomalyKind::LostIncrement,
+                AnomalyKind::LostOrRepeatedChange,
+            ]
+            .contains(&kind.of)
                 || losses && !self.is_settled
         };
         let counts: Vec<String> = counts

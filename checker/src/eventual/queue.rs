@@ -18,15 +18,15 @@ use crate::input_error::InputError;
 use crate::models::queue_and_stack_common::{Effect, effect};
 use crate::prose::list_first;
 use crate::specification::{Options, items_of};
-use crate::verdict::loss;
+use crate::verdict::AnomalyKind;
 
 const LOST: Kind = Kind {
-    name: loss::ITEM,
+    of: AnomalyKind::LostItem,
     noun: "item",
     said: "that never came out",
 };
 const UNEXPECTED: Kind = Kind {
-    name: "unexpected item",
+    of: AnomalyKind::UnexpectedItem,
     noun: "item",
     said: "that came out and had not gone in",
 };

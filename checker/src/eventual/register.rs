@@ -13,15 +13,15 @@ use super::operation::Op;
 use super::split_by_key::{Object, each_object};
 use crate::history_checker::CheckContext;
 use crate::input_error::InputError;
-use crate::verdict::loss;
+use crate::verdict::AnomalyKind;
 
 const LOST: Kind = Kind {
-    name: loss::WRITE,
+    of: AnomalyKind::LostWrite,
     noun: "register",
     said: "with an overwritten value in the end",
 };
 const NOWHERE: Kind = Kind {
-    name: "read from nowhere",
+    of: AnomalyKind::ReadFromNowhere,
     noun: "read",
     said: "of what nobody had written",
 };

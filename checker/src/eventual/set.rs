@@ -23,21 +23,21 @@ use crate::input_error::InputError;
 use crate::interruption::INTERVAL;
 use crate::models::set::{ABSENT, FOUND, REMOVED};
 use crate::specification::items_of;
-use crate::verdict::loss;
+use crate::verdict::AnomalyKind;
 
-const fn kind(name: &'static str, said: &'static str) -> Kind {
+const fn kind(of: AnomalyKind, said: &'static str) -> Kind {
     Kind {
-        name,
+        of,
         noun: "element",
         said,
     }
 }
 
-const LOST: Kind = kind(loss::ELEMENT, "missing in the end");
-const PHANTOM: Kind = kind("phantom element", "that nobody had added");
-const FAILED: Kind = kind("failed addition seen", "whose addition had failed");
-const TWICE: Kind = kind("element read twice", "read twice");
-const RETURNED: Kind = kind("removed element seen", "there in the end though removed");
+const LOST: Kind = kind(AnomalyKind::LostElement, "missing in the end");
+const PHANTOM: Kind = kind(AnomalyKind::PhantomElement, "that nobody had added");
+const FAILED: Kind = kind(AnomalyKind::FailedAdditionSeen, "whose addition had failed");
+const TWICE: Kind = kind(AnomalyKind::ElementReadTwice, "read twice");
+const RETURNED: Kind = kind(AnomalyKind::RemovedElementSeen, "there in the end though removed");
 
 pub(super) fn find<'h>(
     history: &'h History,

@@ -84,7 +84,7 @@ pub(crate) fn anomaly(
         .collect();
     let story = super::story(object, violation, core, &partials, template);
     let anomaly = Anomaly {
-        name: story.name.to_owned(),
+        name: story.kind.name().to_owned(),
         key: object.key.cloned(),
         initial: object.specification.initial(),
         story: words::paragraph(object, &story) + &caveats(blind.len(), *is_minimal),

@@ -7,6 +7,7 @@ use super::explainer::{Explainer, precedes};
 use super::source;
 use crate::specification::{OpClass, items_of};
 use crate::subhistory::Entry;
+use crate::verdict::AnomalyKind;
 
 /// What a completed operation says is at an offset: an item, or nothing yet.
 struct Slot<'t> {
@@ -31,11 +32,11 @@ impl Slot<'_> {
         Claim::answer(self.entry.id, self.said())
     }
 
-    /// The name of an answer that makes the log shorter than it was; none for a read that found something.
-    fn too_short(&self) -> Option<&'static str> {
+    /// The kind of an answer that makes the log shorter than it was; none for a read that found something.
+    fn too_short(&self) -> Option<AnomalyKind> {
         match (self.is_append, self.item) {
-            (true, _) => Some("offset inversion"),
-            (false, None) => Some("stale read"),
+            (true, _) => Some(AnomalyKind::OffsetInversion),
+            (false, None) => Some(AnomalyKind::StaleRead),
             (false, Some(_)) => None,
         }
     }
@@ -81,16 +82,16 @@ fn two_items(a: &Slot<'_>, b: &Slot<'_>) -> Option<Story> {
     let differ = a.item? != b.item? || (a.is_append && b.is_append);
     let law = Claim::Law("there can be only one item at an offset");
     (a.offset == b.offset && a.entry.deadline < b.entry.deadline && differ)
-        .then(|| Story::new("two items at one offset", [a.answer(), b.answer(), law]))
+        .then(|| Story::new(AnomalyKind::TwoItemsAtOneOffset, [a.answer(), b.answer(), law]))
 }
 
 /// The log ended at or before an offset that had been in use already.
 fn shrank(a: &Slot<'_>, b: &Slot<'_>) -> Option<Story> {
-    let name = a.item.and(b.too_short())?;
+    let kind = a.item.and(b.too_short())?;
     (precedes(a.entry, b.entry) && a.offset >= b.offset).then(|| {
         let second = Claim::answer_after(a.entry.id, b.entry.id, b.said());
         Story::new(
-            name,
+            kind,
             [a.answer(), second, Claim::Law("a log only grows, at its end")],
         )
     })
@@ -102,7 +103,7 @@ fn phantom(explainer: &Explainer<'_>, slot: &Slot<'_>) -> Option<Story> {
         .filter(|item| !items_of(&explainer.object.specification.initial()).contains(item))?;
     let appends = |class: &OpClass| class.action == "append" && class.argument == *item;
     let no_source = source::no_source(explainer, Datum::Item(item.clone()), slot.entry, appends)?;
-    Some(Story::new("phantom item", [slot.answer(), no_source]))
+    Some(Story::new(AnomalyKind::PhantomItem, [slot.answer(), no_source]))
 }
 
 /// An offset that the log can't have reached, whichever appends succeeded.
@@ -122,12 +123,12 @@ fn beyond(explainer: &Explainer<'_>, slot: &Slot<'_>) -> Option<Story> {
         _ => return None,
     }
     claims.push(Claim::Law("offsets begin at 0"));
-    Some(Story::new("phantom offset", claims))
+    Some(Story::new(AnomalyKind::PhantomOffset, claims))
 }
 
 /// An offset, or an end, before what was appended before.
 fn too_early(explainer: &Explainer<'_>, slot: &Slot<'_>) -> Option<Story> {
-    let name = slot.too_short()?;
+    let kind = slot.too_short()?;
     let is_before = |other: &&Entry| explainer.class(other).action == "append" && precedes(other, slot.entry);
     let before = || explainer.prefix.iter().filter(is_before);
     let (last, changes) = (before().max_by_key(|entry| entry.deadline)?.id, before().count());
@@ -139,5 +140,5 @@ fn too_early(explainer: &Explainer<'_>, slot: &Slot<'_>) -> Option<Story> {
         changes,
         last,
     };
-    (i128::from(slot.offset) < bound).then(|| Story::new(name, [slot.answer(), at_least]))
+    (i128::from(slot.offset) < bound).then(|| Story::new(kind, [slot.answer(), at_least]))
 }

@@ -5,7 +5,7 @@
 
 use partita_history::{OpId, Value};
 
-use crate::verdict::Partial;
+use crate::verdict::{AnomalyKind, Partial};
 
 /// What a change leaves in an object, and what a later operation sees or misses.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -237,19 +237,19 @@ impl Claim {
     }
 }
 
-/// The name of a violation, and the claims that show it.
+/// The kind of a violation, and the claims that show it.
 #[derive(Clone, Debug)]
 pub(crate) struct Story {
-    pub(crate) name: &'static str,
+    pub(crate) kind: AnomalyKind,
     /// What the object is called: `queue`, `lock`.
     pub(crate) noun: &'static str,
     pub(crate) claims: Vec<Claim>,
 }
 
 impl Story {
-    pub(super) fn new(name: &'static str, claims: impl IntoIterator<Item = Claim>) -> Story {
+    pub(super) fn new(kind: AnomalyKind, claims: impl IntoIterator<Item = Claim>) -> Story {
         Story {
-            name,
+            kind,
             noun: "object",
             claims: claims.into_iter().collect(),
         }

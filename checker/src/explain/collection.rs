@@ -13,7 +13,7 @@ use super::source;
 use crate::models::queue_and_stack_common::{Effect, Next, effect};
 use crate::specification::OpClass;
 use crate::subhistory::Entry;
-use crate::verdict::loss;
+use crate::verdict::AnomalyKind;
 
 /// The most items that a story names, and the most times that one came out.
 const CHAIN_MAX: usize = 6;
@@ -145,7 +145,10 @@ impl<'t, 'a> Collection<'t, 'a> {
         let no_source = source::no_source(self.explainer, Datum::Item(item.clone()), out, |it| {
             puts(it, item)
         })?;
-        Some(Story::new("phantom item", [self.answer(out), no_source]))
+        Some(Story::new(
+            AnomalyKind::PhantomItem,
+            [self.answer(out), no_source],
+        ))
     }
 
     fn twice(&self, out: &Entry) -> Option<Story> {
@@ -182,9 +185,9 @@ impl<'t, 'a> Collection<'t, 'a> {
         });
         Some(Story::new(
             if is_peek {
-                "item seen after it was taken"
+                AnomalyKind::ItemSeenAfterItWasTaken
             } else {
-                "double take"
+                AnomalyKind::DoubleTake
             },
             claims,
         ))
@@ -241,16 +244,16 @@ impl<'t, 'a> Collection<'t, 'a> {
                     items,
                 },
             ];
-            return Some(Story::new("found empty while it was not", claims));
+            return Some(Story::new(AnomalyKind::FoundEmptyWhileItWasNot, claims));
         };
         let fate = self.still_in(item, put, empty)?;
-        let name = if fate.is_lost {
-            loss::ITEM
+        let kind = if fate.is_lost {
+            AnomalyKind::LostItem
         } else {
-            "found empty while it was not"
+            AnomalyKind::FoundEmptyWhileItWasNot
         };
         Some(Story::new(
-            name,
+            kind,
             [self.answer(empty), went_in(item, put, empty)]
                 .into_iter()
                 .chain(fate.claims),
@@ -295,7 +298,7 @@ impl<'t, 'a> Collection<'t, 'a> {
     /// The story of an item that came out instead of `item`. `order` says why that one was due.
     fn inversion(
         &self,
-        (name, law): (&'static str, &'static str),
+        (kind, law): (AnomalyKind, &'static str),
         out: &Entry,
         (item, put): (&Value, Option<&Entry>),
         order: impl IntoIterator<Item = Claim>,
@@ -304,7 +307,7 @@ impl<'t, 'a> Collection<'t, 'a> {
         // Those that found it empty have a story of their own.
         still_in.retain(|claim| !matches!(claim, Claim::AlsoMissed { .. }));
         Some(Story::new(
-            name,
+            kind,
             [self.answer(out)]
                 .into_iter()
                 .chain(order)
@@ -335,7 +338,10 @@ impl<'t, 'a> Collection<'t, 'a> {
         self.others(suspects, second).find_map(|first| {
             let (from, until, put) = self.presence(first)?;
             (second_put.invoked >= from && until > deadline).then_some(())?;
-            let law = ("FIFO inversion", "what goes in first must come out first");
+            let law = (
+                AnomalyKind::FifoInversion,
+                "what goes in first must come out first",
+            );
             self.inversion(law, out, (first, put), [went_in(first, put, second_put)])
         })
     }
@@ -349,7 +355,10 @@ impl<'t, 'a> Collection<'t, 'a> {
             let put_above = put?;
             let ordered = put_below.is_none_or(|put| precedes(put, put_above));
             (ordered && from <= out.invoked && until > deadline).then_some(())?;
-            let law = ("LIFO inversion", "what goes in last must come out first");
+            let law = (
+                AnomalyKind::LifoInversion,
+                "what goes in last must come out first",
+            );
             self.inversion(
                 law,
                 out,
@@ -368,7 +377,10 @@ impl<'t, 'a> Collection<'t, 'a> {
             (from <= out.invoked && until > deadline).then_some((item, put))
         });
         let (item, put) = there.max_by_key(|(item, _)| *item)?;
-        let law = ("priority inversion", "the largest item must come out first");
+        let law = (
+            AnomalyKind::PriorityInversion,
+            "the largest item must come out first",
+        );
         self.inversion(law, out, (item, put), [went_in(item, put, out)])
     }
 }

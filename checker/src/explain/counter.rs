@@ -5,7 +5,7 @@ use partita_history::Value;
 use super::claim::{Claim, Measure, Said, Story};
 use super::explainer::{Explainer, by_end, may_come_between, precedes};
 use crate::subhistory::Entry;
-use crate::verdict::loss;
+use crate::verdict::AnomalyKind;
 
 struct Counter<'t, 'a> {
     explainer: &'t Explainer<'a>,
@@ -84,7 +84,7 @@ impl Counter<'_, '_> {
                 bound,
             },
         ];
-        (count > bound).then(|| Story::new("read more than was added", claims))
+        (count > bound).then(|| Story::new(AnomalyKind::ReadMoreThanWasAdded, claims))
     }
 
     fn too_small(&self, read: &Entry) -> Option<Story> {
@@ -108,15 +108,15 @@ impl Counter<'_, '_> {
             },
         ];
         let Some(short) = self.short_in_the_end(read) else {
-            return Some(Story::new("stale read", claims));
+            return Some(Story::new(AnomalyKind::StaleRead, claims));
         };
         claims.push(short);
         let has_decrements = self.changes.iter().any(|(_, amount)| *amount < 0);
         Some(Story::new(
             if has_decrements {
-                loss::CHANGE
+                AnomalyKind::LostChange
             } else {
-                loss::INCREMENT
+                AnomalyKind::LostIncrement
             },
             claims,
         ))
@@ -157,7 +157,7 @@ impl Counter<'_, '_> {
                     until: second.id,
                 },
             ];
-            Story::new("counter went backwards", claims)
+            Story::new(AnomalyKind::CounterWentBackwards, claims)
         })
     }
 
@@ -185,7 +185,7 @@ impl Counter<'_, '_> {
                     until: second.id,
                 },
             ];
-            Story::new("two increments to one count", claims)
+            Story::new(AnomalyKind::TwoIncrementsToOneCount, claims)
         })
     }
 }

@@ -9,7 +9,7 @@ use crate::contradiction::kv::{self, WrongRead};
 use crate::models::kv::{APPEND, READ, WRITE, text};
 use crate::specification::OpClass;
 use crate::subhistory::Entry;
-use crate::verdict::loss;
+use crate::verdict::AnomalyKind;
 
 pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     let (found, fault) = kv::fault(explainer.subhistory())?;
@@ -17,7 +17,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     let answer = Claim::answer(read.id, Said::State(explainer.class(read).result.clone()));
     match fault {
         WrongRead::Nowhere => Some(Story::new(
-            "read from nowhere",
+            AnomalyKind::ReadFromNowhere,
             [answer, Claim::NeverPossible { of: read.id }],
         )),
         WrongRead::TooOften(piece) => {
@@ -31,10 +31,10 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
             };
             Some(match times {
                 0 => Story::new(
-                    "read from nowhere",
+                    AnomalyKind::ReadFromNowhere,
                     [answer, Claim::NeverPossible { of: read.id }],
                 ),
-                _ => Story::new("duplicate append", [answer, at_most]),
+                _ => Story::new(AnomalyKind::DuplicateAppend, [answer, at_most]),
             })
         }
         WrongRead::Missing(missing) => {
@@ -55,7 +55,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
                 until: read.id,
             };
             Some(Story::new(
-                fate.name(loss::WRITE),
+                fate.kind(AnomalyKind::LostWrite),
                 [answer, acknowledged, kept].into_iter().chain(fate.claims),
             ))
         }

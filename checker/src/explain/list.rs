@@ -9,7 +9,7 @@ use super::lost_or_stale::{self, Trace};
 use super::source;
 use crate::specification::{OpClass, items_of};
 use crate::subhistory::Entry;
-use crate::verdict::loss;
+use crate::verdict::AnomalyKind;
 
 /// The appends of each item, in the order of their invocations, and how often it was there at first.
 type Appends<'t> = FxHashMap<&'t Value, (Vec<&'t Entry>, usize)>;
@@ -64,7 +64,7 @@ fn phantom(explainer: &Explainer<'_>, origins: &Appends<'_>, entry: &Entry) -> O
         appends(it, item)
     })?;
     Some(Story::new(
-        "phantom item",
+        AnomalyKind::PhantomItem,
         [Claim::answer(entry.id, Said::Has(item.clone())), no_source],
     ))
 }
@@ -91,7 +91,7 @@ fn duplicate(explainer: &Explainer<'_>, origins: &Appends<'_>, entry: &Entry) ->
             by: entry.id,
         },
     ];
-    Some(Story::new("duplicate item", claims))
+    Some(Story::new(AnomalyKind::DuplicateItem, claims))
 }
 
 /// Two reads, neither a prefix of the other.
@@ -119,7 +119,7 @@ fn incompatible(explainer: &Explainer<'_>, a: &Entry, b: &Entry) -> Option<Story
         ),
         Claim::Law("an item never changes its place, so neither list can have grown into the other"),
     ];
-    Some(Story::new("incompatible order", claims))
+    Some(Story::new(AnomalyKind::IncompatibleOrder, claims))
 }
 
 fn shrank(explainer: &Explainer<'_>, first: &Entry, second: &Entry) -> Option<Story> {
@@ -129,7 +129,7 @@ fn shrank(explainer: &Explainer<'_>, first: &Entry, second: &Entry) -> Option<St
         Claim::answer_after(first.id, second.id, Said::Length(shorter)),
         Claim::Law("nothing is ever removed from a list"),
     ];
-    (precedes(first, second) && shorter < longer).then(|| Story::new("list became shorter", claims))
+    (precedes(first, second) && shorter < longer).then(|| Story::new(AnomalyKind::ListBecameShorter, claims))
 }
 
 /// Two items, in another order than that in which they were appended.
@@ -153,7 +153,7 @@ fn out_of_order(explainer: &Explainer<'_>, origins: &Appends<'_>, entry: &Entry)
         Claim::answer(entry.id, Said::InOrder(first.clone(), second.clone())),
         Claim::acknowledged(earlier.id, &Datum::Item(second.clone()), later.id),
     ];
-    Some(Story::new("append order inversion", claims))
+    Some(Story::new(AnomalyKind::AppendOrderInversion, claims))
 }
 
 /// A read without an item whose append had been acknowledged before the read began.
@@ -179,7 +179,7 @@ fn missing(explainer: &Explainer<'_>, origins: &Appends<'_>, entry: &Entry) -> O
         Claim::acknowledged(append.id, &Datum::Item(item.clone()), entry.id),
     ];
     Some(Story::new(
-        fate.name(loss::WRITE),
+        fate.kind(AnomalyKind::LostWrite),
         claims.into_iter().chain(fate.claims),
     ))
 }

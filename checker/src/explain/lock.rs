@@ -6,6 +6,7 @@ use super::claim::{Claim, Said, Story};
 use super::explainer::{Explainer, by_end, may_come_between, precedes};
 use crate::specification::OpClass;
 use crate::subhistory::Entry;
+use crate::verdict::AnomalyKind;
 
 pub(crate) fn mutex(explainer: &Explainer<'_>) -> Option<Story> {
     without_owner(explainer, false)
@@ -133,10 +134,10 @@ fn over_subscribed(explainer: &Explainer<'_>, entry: &Entry, has_permits: bool) 
         .into_iter()
         .chain([entry])
         .map(|it| answer(explainer, it));
-    let name = if has_permits {
-        "semaphore over-subscribed"
+    let kind = if has_permits {
+        AnomalyKind::SemaphoreOverSubscribed
     } else {
-        "lock held twice"
+        AnomalyKind::LockHeldTwice
     };
     let overdrawn = Claim::Overdrawn {
         by: entry.id,
@@ -144,7 +145,7 @@ fn over_subscribed(explainer: &Explainer<'_>, entry: &Entry, has_permits: bool) 
         released,
         capacity,
     };
-    (acquired - released > capacity).then(|| Story::new(name, answers.chain([overdrawn])))
+    (acquired - released > capacity).then(|| Story::new(kind, answers.chain([overdrawn])))
 }
 
 /// Anonymous locks: more was certainly released by the end of `entry` than can have been acquired.
@@ -161,7 +162,7 @@ fn released_too_often(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story>
             is_own: false,
         },
     ];
-    (released > acquired).then(|| Story::new("release without holder", claims))
+    (released > acquired).then(|| Story::new(AnomalyKind::ReleaseWithoutHolder, claims))
 }
 
 /// Whether `release`, if it happened, may have ended what `acquire` began.
@@ -205,7 +206,7 @@ fn held_by_two(
             by: second.id,
         },
     ];
-    Some(Story::new("lock held twice", claims))
+    Some(Story::new(AnomalyKind::LockHeldTwice, claims))
 }
 
 /// More releases of what one acquired than there can have been acquisitions of it.
@@ -232,7 +233,7 @@ fn released_by_another(explainer: &Explainer<'_>, release: &Entry) -> Option<Sto
             is_own: true,
         },
     ];
-    (released > acquired).then(|| Story::new("release without holder", claims))
+    (released > acquired).then(|| Story::new(AnomalyKind::ReleaseWithoutHolder, claims))
 }
 
 /// Whether the lock was held from the beginning by whom this class names.
@@ -253,7 +254,7 @@ fn token_backwards(explainer: &Explainer<'_>, second: &Entry, suspects: &[&Entry
         && smaller <= last
     {
         return Some(Story::new(
-            "fencing token went backwards",
+            AnomalyKind::FencingTokenWentBackwards,
             [answer(explainer, second), Claim::FirstToken(last)],
         ));
     }
@@ -261,18 +262,21 @@ fn token_backwards(explainer: &Explainer<'_>, second: &Entry, suspects: &[&Entry
         .iter()
         .filter(|first| first.id != second.id)
         .find_map(|first| {
-            let (name, answers) = match token(explainer, first)? {
+            let (kind, answers) = match token(explainer, first)? {
                 same if same == smaller => (
-                    "fencing token given twice",
+                    AnomalyKind::FencingTokenGivenTwice,
                     by_end(first, second).map(|it| answer(explainer, it)),
                 ),
                 larger if larger > smaller && precedes(first, second) => {
                     let after = Claim::answer_after(first.id, second.id, said(explainer, second));
-                    ("fencing token went backwards", [answer(explainer, first), after])
+                    (
+                        AnomalyKind::FencingTokenWentBackwards,
+                        [answer(explainer, first), after],
+                    )
                 }
                 _ => return None,
             };
             let law = Claim::Law("each holder must get a larger token than all before");
-            Some(Story::new(name, answers.into_iter().chain([law])))
+            Some(Story::new(kind, answers.into_iter().chain([law])))
         })
 }

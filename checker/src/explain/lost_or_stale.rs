@@ -12,6 +12,7 @@ use super::claim::{Claim, Datum};
 use super::explainer::{Explainer, precedes};
 use crate::specification::OpClass;
 use crate::subhistory::Entry;
+use crate::verdict::AnomalyKind;
 
 /// What became of the data that a read missed.
 #[derive(Default)]
@@ -21,9 +22,13 @@ pub(super) struct Fate {
 }
 
 impl Fate {
-    /// The model's name for a loss, if it is one.
-    pub(super) fn name(&self, loss: &'static str) -> &'static str {
-        if self.is_lost { loss } else { "stale read" }
+    /// The model's kind of loss, if it is one.
+    pub(super) fn kind(&self, loss: AnomalyKind) -> AnomalyKind {
+        if self.is_lost {
+            loss
+        } else {
+            AnomalyKind::StaleRead
+        }
     }
 }
 

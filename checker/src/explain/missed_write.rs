@@ -4,6 +4,7 @@ use super::claim::{Claim, Said, Story};
 use super::explainer::{Explainer, precedes};
 use crate::brute_force::BruteForce;
 use crate::subhistory::Entry;
+use crate::verdict::AnomalyKind;
 
 /// The most operations that the brute-force search is asked about.
 const OPERATIONS_MAX: usize = 14;
@@ -52,7 +53,7 @@ pub(super) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
                     change: change.id,
                 },
             ];
-            return Some(Story::new("stale read", claims));
+            return Some(Story::new(AnomalyKind::StaleRead, claims));
         }
     }
     None

@@ -32,7 +32,7 @@ use self::explainer::Explainer;
 use crate::engine::Object;
 use crate::engine::one_key::{self, Violation};
 use crate::subhistory::Entry;
-use crate::verdict::Partial;
+use crate::verdict::{AnomalyKind, Partial};
 
 /// The most operations that templates look at two by two. A larger counterexample is what a spent budget left.
 const SMALL: usize = 256;
@@ -65,7 +65,7 @@ fn story(
             culprit: violation.culprit,
         };
         Story::new(
-            "not linearizable",
+            AnomalyKind::NotLinearizable,
             [no_order]
                 .into_iter()
                 .chain(furthest.cloned().map(Claim::Furthest)),

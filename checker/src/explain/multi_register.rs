@@ -8,6 +8,7 @@ use super::source;
 use crate::contradiction::multi_register;
 use crate::models::multi_register::parts_of;
 use crate::specification::OpClass;
+use crate::verdict::AnomalyKind;
 
 pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     let (register, orphan) = multi_register::orphan(explainer.subhistory())?;
@@ -31,7 +32,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     };
     let Some(change) = orphan.overwriter.map(|at| &explainer.prefix[at]) else {
         let no_source = source::no_source(explainer, datum(value), reader, writes)?;
-        return Some(Story::new(source::name(&no_source), [answer, no_source]));
+        return Some(Story::new(source::kind(&no_source), [answer, no_source]));
     };
     let newer = parts_of(explainer.class(change))
         .filter(|part| !part.is_read && part.register == register)
@@ -56,5 +57,5 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     ];
     writers()
         .all(|it| precedes(it, change))
-        .then(|| Story::new("stale read", claims))
+        .then(|| Story::new(AnomalyKind::StaleRead, claims))
 }

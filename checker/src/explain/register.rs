@@ -8,7 +8,7 @@ use super::{lost_or_stale, source};
 use crate::contradiction::orphan_read;
 use crate::specification::{Access, OpClass};
 use crate::subhistory::Entry;
-use crate::verdict::loss;
+use crate::verdict::AnomalyKind;
 
 pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     let suspects = explainer.suspects();
@@ -30,7 +30,10 @@ pub(super) fn explain_one_read(explainer: &Explainer<'_>) -> Option<Story> {
         (None, _) => {
             let seen = Said::RefusedAt(explainer.operation(reader).observed?.clone());
             let law = Claim::Law("that is the very value which it expected");
-            Story::new("contradictory refusal", [Claim::answer(reader.id, seen), law])
+            Story::new(
+                AnomalyKind::ContradictoryRefusal,
+                [Claim::answer(reader.id, seen), law],
+            )
         }
         (Some(value), None) => {
             let specification = explainer.object.specification;
@@ -38,7 +41,7 @@ pub(super) fn explain_one_read(explainer: &Explainer<'_>) -> Option<Story> {
                 |class: &OpClass| specification.access(class).and_then(Access::produces) == Some(value);
             let no_source = source::no_source(explainer, Datum::Value(value.clone()), reader, writes)?;
             Story::new(
-                source::name(&no_source),
+                source::kind(&no_source),
                 [answer(explainer, reader, None)?, no_source],
             )
         }
@@ -118,7 +121,7 @@ fn overwritten(explainer: &Explainer<'_>, reader: &Entry, change: &Entry, value:
         |it: &&Entry| left(explainer, it).is_some() && precedes(change, it) && precedes(it, reader);
     let count = explainer.prefix.iter().filter(is_between).count();
     let fate = lost_or_stale::of_value(explainer, change, reader, value);
-    let name = fate.name(loss::WRITE);
+    let kind = fate.kind(AnomalyKind::LostWrite);
     let mut claims = vec![
         answer(explainer, reader, None)?,
         Claim::acknowledged(change.id, &newer, reader.id),
@@ -130,7 +133,7 @@ fn overwritten(explainer: &Explainer<'_>, reader: &Entry, change: &Entry, value:
     }));
     claims.push(older);
     claims.extend(fate.claims);
-    Some(Story::new(name, claims))
+    Some(Story::new(kind, claims))
 }
 
 fn two_swaps(explainer: &Explainer<'_>, a: &Entry, b: &Entry) -> Option<Story> {
@@ -158,7 +161,7 @@ fn two_swaps(explainer: &Explainer<'_>, a: &Entry, b: &Entry) -> Option<Story> {
         once,
         law,
     ];
-    Some(Story::new("two compare-and-sets from one value", claims))
+    Some(Story::new(AnomalyKind::TwoCompareAndSetsFromOneValue, claims))
 }
 
 /// A reader saw the newer of two values, and another one that began afterwards saw the older.
@@ -202,5 +205,5 @@ fn inversion(explainer: &Explainer<'_>, suspects: &[&Entry]) -> Option<Story> {
             });
             (sources(explainer, value, last) == 1).then_some(claims)
         })?;
-    Some(Story::new("new/old inversion", claims))
+    Some(Story::new(AnomalyKind::NewOldInversion, claims))
 }

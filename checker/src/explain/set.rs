@@ -11,7 +11,7 @@ use super::lost_or_stale::{self, Fate, Trace};
 use super::source;
 use crate::specification::{OpClass, items_of};
 use crate::subhistory::Entry;
-use crate::verdict::loss;
+use crate::verdict::AnomalyKind;
 
 /// Why an element was certainly there, or certainly not, all the time that an operation ran.
 enum Because<'e> {
@@ -133,7 +133,7 @@ fn judge(explainer: &Explainer<'_>, changes: &Changes<'_>, entry: &Entry, elemen
     match (is_there, change) {
         (true, None) => {
             claims.push(source::no_source(explainer, datum, entry, adds)?);
-            return Some(Story::new("phantom element", claims));
+            return Some(Story::new(AnomalyKind::PhantomElement, claims));
         }
         (true, Some(removal)) => {
             claims.push(Claim::NotPutBetween {
@@ -141,7 +141,7 @@ fn judge(explainer: &Explainer<'_>, changes: &Changes<'_>, entry: &Entry, elemen
                 first: removal.id,
                 second: entry.id,
             });
-            return Some(Story::new("removed element seen", claims));
+            return Some(Story::new(AnomalyKind::RemovedElementSeen, claims));
         }
         (false, None) => claims.push(Claim::Initial(datum.clone())),
         (false, Some(_)) => {}
@@ -152,7 +152,7 @@ fn judge(explainer: &Explainer<'_>, changes: &Changes<'_>, entry: &Entry, elemen
         until: entry.id,
     });
     if explainer.class(entry).action == "added" {
-        return Some(Story::new("element added twice", claims));
+        return Some(Story::new(AnomalyKind::ElementAddedTwice, claims));
     }
     let fate = fate(explainer, element, change, entry);
     let was_seen = matches!(
@@ -165,8 +165,12 @@ fn judge(explainer: &Explainer<'_>, changes: &Changes<'_>, entry: &Entry, elemen
             ..
         ]
     );
-    let name = fate.name(if was_seen { loss::VANISHED } else { loss::ELEMENT });
-    Some(Story::new(name, claims.into_iter().chain(fate.claims)))
+    let kind = fate.kind(if was_seen {
+        AnomalyKind::ElementVanished
+    } else {
+        AnomalyKind::LostElement
+    });
+    Some(Story::new(kind, claims.into_iter().chain(fate.claims)))
 }
 
 fn fate(explainer: &Explainer<'_>, element: &Value, change: Option<&Entry>, read: &Entry) -> Fate {
@@ -205,7 +209,7 @@ fn vanished(
     ];
     let fate = fate(explainer, element, Some(add), read);
     Some(Story::new(
-        fate.name(loss::VANISHED),
+        fate.kind(AnomalyKind::ElementVanished),
         claims.into_iter().chain(fate.claims),
     ))
 }
@@ -223,7 +227,7 @@ fn seen_twice(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story> {
     };
     let law = Claim::Law("a set has each element only once");
     Some(Story::new(
-        "element read twice",
+        AnomalyKind::ElementReadTwice,
         [Claim::answer(entry.id, said), law],
     ))
 }

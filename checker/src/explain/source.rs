@@ -6,6 +6,7 @@ use super::claim::{Claim, Datum, Instead};
 use super::explainer::{Explainer, precedes};
 use crate::specification::OpClass;
 use crate::subhistory::Entry;
+use crate::verdict::AnomalyKind;
 
 /// The claim that nothing had put the datum there when `reader` ended; none if something may have. `puts` knows the
 /// changes that would. The caller has looked at the initial state.
@@ -52,17 +53,17 @@ pub(super) fn no_source(
     })
 }
 
-/// The name of such a read of a register.
-pub(super) fn name(claim: &Claim) -> &'static str {
+/// The kind of such a read of a register.
+pub(super) fn kind(claim: &Claim) -> AnomalyKind {
     match claim {
         Claim::NoSource {
             instead: Instead::Failed(_),
             ..
-        } => "read of a failed write",
+        } => AnomalyKind::ReadOfAFailedWrite,
         Claim::NoSource {
             instead: Instead::Later(_),
             ..
-        } => "read from the future",
-        _ => "read from nowhere",
+        } => AnomalyKind::ReadFromTheFuture,
+        _ => AnomalyKind::ReadFromNowhere,
     }
 }

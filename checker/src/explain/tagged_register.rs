@@ -4,6 +4,7 @@ use super::claim::{Claim, Said, Story};
 use super::explainer::{Explainer, by_end, precedes};
 use crate::models::tagged_register::{CAS, READ, state_after};
 use crate::subhistory::Entry;
+use crate::verdict::AnomalyKind;
 
 pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     let suspects = explainer.suspects();
@@ -32,12 +33,12 @@ fn not_there(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story> {
         explainer.class(entry).action == READ,
     );
     if enablers.is_empty() {
-        let name = if is_read {
-            "read from nowhere"
+        let kind = if is_read {
+            AnomalyKind::ReadFromNowhere
         } else {
-            "condition never held"
+            AnomalyKind::ConditionNeverHeld
         };
-        return Some(Story::new(name, [answer, Claim::NeverPossible { of }]));
+        return Some(Story::new(kind, [answer, Claim::NeverPossible { of }]));
     }
     // One of the counterexample is best, since the drawing shows it.
     let replaces_all = |change: &&Entry| {
@@ -62,9 +63,9 @@ fn not_there(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story> {
     ];
     Some(Story::new(
         if is_read {
-            "stale read"
+            AnomalyKind::StaleRead
         } else {
-            "condition no longer held"
+            AnomalyKind::ConditionNoLongerHeld
         },
         claims,
     ))
@@ -80,7 +81,7 @@ fn two_winners(explainer: &Explainer<'_>, a: &Entry, b: &Entry) -> Option<Story>
         let answers = by_end(a, b).map(|it| Claim::answer(it.id, Said::Result));
         let law = Claim::Law("only one of two writes with that condition can succeed");
         Story::new(
-            "two compare-and-sets from one value",
+            AnomalyKind::TwoCompareAndSetsFromOneValue,
             answers.into_iter().chain([law]),
         )
     })

@@ -7,6 +7,7 @@ use super::explainer::{Explainer, precedes};
 use super::source;
 use crate::specification::OpClass;
 use crate::subhistory::Entry;
+use crate::verdict::AnomalyKind;
 
 /// What a completed operation says: this version has this value; and whether it made it.
 struct Version<'t> {
@@ -85,14 +86,14 @@ fn two_of_one(a: &Version<'_>, b: &Version<'_>) -> Option<Story> {
     if a.number != b.number || a.entry.deadline >= b.entry.deadline || (a.value == b.value && !both_made) {
         return None;
     }
-    let (name, law) = match both_made {
+    let (kind, law) = match both_made {
         true => (
-            "two writes of one version",
+            AnomalyKind::TwoWritesOfOneVersion,
             "only one operation can make a version",
         ),
-        false => ("two values of one version", "a version has only one value"),
+        false => (AnomalyKind::TwoValuesOfOneVersion, "a version has only one value"),
     };
-    Some(Story::new(name, [a.answer(), b.answer(), Claim::Law(law)]))
+    Some(Story::new(kind, [a.answer(), b.answer(), Claim::Law(law)]))
 }
 
 fn backwards(a: &Version<'_>, b: &Version<'_>) -> Option<Story> {
@@ -101,7 +102,7 @@ fn backwards(a: &Version<'_>, b: &Version<'_>) -> Option<Story> {
     (precedes(a.entry, b.entry) && b.number < least).then(|| {
         let second = Claim::answer_after(a.entry.id, b.entry.id, b.said());
         Story::new(
-            "version went backwards",
+            AnomalyKind::VersionWentBackwards,
             [
                 a.answer(),
                 second,
@@ -133,12 +134,12 @@ fn stale(explainer: &Explainer<'_>, version: &Version<'_>) -> Option<Story> {
         changes,
         last,
     };
-    let name = if version.made {
-        "version went backwards"
+    let kind = if version.made {
+        AnomalyKind::VersionWentBackwards
     } else {
-        "stale read"
+        AnomalyKind::StaleRead
     };
-    (i128::from(version.number) < bound).then(|| Story::new(name, [version.answer(), at_least]))
+    (i128::from(version.number) < bound).then(|| Story::new(kind, [version.answer(), at_least]))
 }
 
 /// A value that was read with or without its version, and that nobody can have written.
@@ -156,7 +157,7 @@ fn value_from_nowhere(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story>
         written(it) == Some(seen)
     })?;
     Some(Story::new(
-        source::name(&no_source),
+        source::kind(&no_source),
         [Claim::answer(entry.id, Said::Value(seen.clone())), no_source],
     ))
 }
@@ -171,5 +172,6 @@ fn phantom(explainer: &Explainer<'_>, version: &Version<'_>) -> Option<Story> {
         measure: Measure::Version,
         bound,
     };
-    (i128::from(version.number) > bound).then(|| Story::new("phantom version", [version.answer(), at_most]))
+    (i128::from(version.number) > bound)
+        .then(|| Story::new(AnomalyKind::PhantomVersion, [version.answer(), at_most]))
 }

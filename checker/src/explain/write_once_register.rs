@@ -8,6 +8,7 @@ use super::source;
 use crate::models::write_once_register::{PROPOSE, READ};
 use crate::specification::OpClass;
 use crate::subhistory::Entry;
+use crate::verdict::AnomalyKind;
 
 pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     let suspects = explainer.suspects();
@@ -34,7 +35,7 @@ fn two_decisions(explainer: &Explainer<'_>, a: &Entry, b: &Entry) -> Option<Stor
     (decided(explainer, a)? != decided(explainer, b)?).then(|| {
         let answers = by_end(a, b).map(|it| Claim::answer(it.id, said(explainer, it)));
         Story::new(
-            "two decisions",
+            AnomalyKind::TwoDecisions,
             answers
                 .into_iter()
                 .chain([Claim::Law("only one value can ever be decided")]),
@@ -55,7 +56,7 @@ fn unproposed(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story> {
     match outvoted {
         Some(proposer) => two_decisions(explainer, entry, proposer),
         None => Some(Story::new(
-            "phantom decision",
+            AnomalyKind::PhantomDecision,
             [Claim::answer(entry.id, said(explainer, entry)), no_source],
         )),
     }
@@ -89,5 +90,5 @@ fn missed(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story> {
             Claim::Law("a decision is never undone"),
         ],
     };
-    Some(Story::new("stale read", claims))
+    Some(Story::new(AnomalyKind::StaleRead, claims))
 }

@@ -8,6 +8,7 @@ use crate::input_error::InputError;
 use crate::models::bank::MODEL;
 use crate::prose::{Clock, client_via, sentence};
 use crate::specification::{OpClass, Options};
+use crate::verdict::AnomalyKind;
 use crate::witness::WitnessError;
 
 /// Compares each read with the first.
@@ -37,7 +38,7 @@ impl HistoryChecker for BankChecker {
                     "{} a balance of {balance} in account {account}: nobody may spend what isn't there.",
                     read()
                 );
-                return Some(("negative balance", vec![id], story));
+                return Some((AnomalyKind::NegativeBalance, vec![id], story));
             }
             let (expected, first) = firsts.entry(operation.key).or_insert_with(|| {
                 match (MODEL.specification)(&context.options.of_key(operation.key)).initial() {
@@ -50,24 +51,24 @@ impl HistoryChecker for BankChecker {
                 Some(other) => format!("{} had read", client_via(other)),
                 None => "at first there were".to_owned(),
             };
-            let (name, story) = if accounts != now {
+            let (kind, story) = if accounts != now {
                 let story = format!(
                     "{} the accounts {now}, but {} {accounts}: none may come or go.",
                     read(),
                     before()
                 );
-                ("accounts changed", story)
+                (AnomalyKind::AccountsChanged, story)
             } else if total != sum {
                 let story = format!(
                     "{} {sum} in all accounts together, but {} {total}: transfers don't change the total.",
                     read(),
                     before()
                 );
-                ("total changed", story)
+                (AnomalyKind::TotalChanged, story)
             } else {
                 return None;
             };
-            Some((name, first.iter().copied().chain([id]).collect(), story))
+            Some((kind, first.iter().copied().chain([id]).collect(), story))
         };
         let reason = |reads: usize, wrong: usize, first: Option<&str>| match first {
             None => format!("All {reads} reads show the same total and no negative balance."),

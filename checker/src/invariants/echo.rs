@@ -13,7 +13,7 @@ use crate::interruption::Interruption;
 use crate::prose::{Clock, client_via, sentence};
 use crate::specification::Model;
 use crate::specification::description_phrases::Quoted;
-use crate::verdict::{Anomaly, Verdict};
+use crate::verdict::{Anomaly, AnomalyKind, Verdict};
 
 pub(crate) const MODEL: Model = unspecified("echo", "echo: every payload comes back unchanged");
 
@@ -74,7 +74,12 @@ impl HistoryChecker for EchoChecker {
                     Quoted(operation.output),
                     Quoted(operation.input)
                 );
-                anomalies.push(Anomaly::new(history, "changed payload", vec![id], story));
+                anomalies.push(Anomaly::new(
+                    history,
+                    AnomalyKind::ChangedPayload.name(),
+                    vec![id],
+                    story,
+                ));
             }
         }
         let payloads = counted(replies, "payload");

@@ -11,14 +11,14 @@ use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
 use crate::specification::{Model, OpClass, Options, Specification};
-use crate::verdict::{Anomaly, Verdict};
+use crate::verdict::{Anomaly, AnomalyKind, Verdict};
 use crate::witness::{WitnessError, verify_key};
 
 /// How many violations are explained: more would show nothing new.
 const ANOMALIES_MAX: usize = 10;
 
-/// What is wrong with an answer: a name, the operations that show it, and the story.
-type Wrong = (&'static str, Vec<OpId>, String);
+/// What is wrong with an answer: its kind, the operations that show it, and the story.
+type Wrong = (AnomalyKind, Vec<OpId>, String);
 
 /// Looks at each answer that says something, in the order in which they came: so the first violation is found where it became
 /// certain. `reason` makes a sentence of the number of answers, that of the wrong ones, and the name of the first violation.
@@ -49,12 +49,12 @@ fn judge(
             break;
         }
         order.push(id);
-        let Some((name, operations, story)) = look(id, class) else {
+        let Some((kind, operations, story)) = look(id, class) else {
             continue;
         };
         wrong += 1;
         if found.anomalies.len() < ANOMALIES_MAX {
-            let mut anomaly = Anomaly::new(history, name, operations, story);
+            let mut anomaly = Anomaly::new(history, kind.name(), operations, story);
             anomaly.key = history.operation(id).key.cloned();
             found.anomalies.push(anomaly);
         }

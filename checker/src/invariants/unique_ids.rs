@@ -13,10 +13,8 @@ use crate::models::unique_ids::MODEL;
 use crate::prose::{Clock, client_via, sentence};
 use crate::specification::description_phrases::{Name, Quoted};
 use crate::specification::{Options, items_of};
+use crate::verdict::AnomalyKind;
 use crate::witness::WitnessError;
-
-/// The name of the only violation.
-const TWICE: &str = "id given twice";
 
 /// Looks each id up among those that were given before.
 pub(crate) struct UniqueIdsChecker;
@@ -64,7 +62,7 @@ impl HistoryChecker for UniqueIdsChecker {
             );
             let Some(first) = first else {
                 let story = format!("{got}, which had been given before the history began.");
-                return Some((TWICE, vec![id], story));
+                return Some((AnomalyKind::IdGivenTwice, vec![id], story));
             };
             let other = history.operation(first);
             let story = format!(
@@ -72,7 +70,7 @@ impl HistoryChecker for UniqueIdsChecker {
                 client_via(other),
                 clock.ended(other)
             );
-            Some((TWICE, vec![first, id], story))
+            Some((AnomalyKind::IdGivenTwice, vec![first, id], story))
         };
         let reason = |ids: usize, again: usize, _: Option<&str>| match again {
             0 => format!("All {ids} ids are different."),

@@ -1,13 +1,14 @@
 //! The kinds of anomalies in logs, the rules for which of them count, and the phrases of their stories.
 
 use partita_history::{OpId, Value};
+use partita_transactions::AnomalyKind as OfTransactions;
 
 use super::index::{Index, Key, MessageId, Offset};
-use crate::collector::{AnomalyKind, Collector, EXAMPLES_MAX};
+use crate::collector::{CheckedKind, Collector, EXAMPLES_MAX};
 use crate::prose::{Clock, client_via};
 use crate::specification::items_of;
 use crate::unreadable_results::shown;
-use crate::verdict::Anomaly;
+use crate::verdict::{Anomaly, AnomalyKind};
 
 /// The anomalies of one kind.
 #[derive(Clone, Debug)]
@@ -43,66 +44,72 @@ pub(super) enum Kind {
     InternalSendSkip,
     Cycle {
         needs_send_order: bool,
-        name: &'static str,
+        kind: OfTransactions,
     },
 }
 
-impl AnomalyKind for Kind {
-    fn name_and_gloss(self) -> (&'static str, &'static str) {
+impl CheckedKind for Kind {
+    fn kind_and_gloss(self) -> (AnomalyKind, &'static str) {
         match self {
             Kind::LostWrite => (
-                "lost-write",
+                AnomalyKind::LostMessage,
                 "A committed message is gone, though polls have passed its offset.",
             ),
             Kind::Unseen => (
-                "unseen",
+                AnomalyKind::UnseenMessage,
                 "An acknowledged message was never polled, not even in the end.",
             ),
-            Kind::InconsistentOffsets => ("inconsistent-offsets", "One offset has several messages."),
-            Kind::Duplicate => ("duplicate", "One message has several offsets."),
+            Kind::InconsistentOffsets => (
+                AnomalyKind::InconsistentOffsets,
+                "One offset has several messages.",
+            ),
+            Kind::Duplicate => (AnomalyKind::DuplicateMessage, "One message has several offsets."),
             Kind::UnexpectedMessage => (
-                "unexpected-message",
+                AnomalyKind::UnexpectedMessage,
                 "A poll returned what nobody sent to that key.",
             ),
             Kind::AbortedRead => (
-                "G1a",
+                AnomalyKind::Isolation(OfTransactions::G1a),
                 "Aborted read: a poll returned a message whose send had failed.",
             ),
             Kind::PrecommittedRead => (
-                "precommitted-read",
+                AnomalyKind::PrecommittedRead,
                 "A transaction polled its own message before it committed.",
             ),
             Kind::CommittedAhead => (
-                "committed-ahead",
+                AnomalyKind::CommittedAhead,
                 "A committed offset is beyond a message that nobody has processed.",
             ),
-            Kind::InternalPollSkip => ("int-poll-skip", "Within one operation, polls left out a message."),
+            Kind::InternalPollSkip => (
+                AnomalyKind::InternalPollSkip,
+                "Within one operation, polls left out a message.",
+            ),
             Kind::InternalNonmonotonicPoll => (
-                "int-nonmonotonic-poll",
+                AnomalyKind::InternalNonmonotonicPoll,
                 "Within one operation, polls repeated a message or went back.",
             ),
             Kind::PollSkip => (
-                "poll-skip",
+                AnomalyKind::PollSkip,
                 "From one poll to its next, a client missed a message.",
             ),
             Kind::NonmonotonicPoll => (
-                "nonmonotonic-poll",
+                AnomalyKind::NonmonotonicPoll,
                 "From one poll to its next, a client got a message again or went back.",
             ),
             Kind::InternalNonmonotonicSend => (
-                "int-nonmonotonic-send",
+                AnomalyKind::InternalNonmonotonicSend,
                 "The messages of one transaction are in the wrong order.",
             ),
             Kind::NonmonotonicSend => (
-                "nonmonotonic-send",
+                AnomalyKind::NonmonotonicSend,
                 "The messages of one client are in the wrong order.",
             ),
             Kind::InternalSendSkip => (
-                "int-send-skip",
+                AnomalyKind::InternalSendSkip,
                 "Another message lies between two of one transaction.",
             ),
-            Kind::Cycle { name, .. } => (
-                name,
+            Kind::Cycle { kind, .. } => (
+                AnomalyKind::Isolation(kind),
                 "Each of these operations must have come before the next, in a circle.",
             ),
         }

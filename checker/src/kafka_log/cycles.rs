@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 
 use partita_history::{OpId, Outcome};
+use partita_transactions::{AnomalyKind, Cycle, ExtraOrder};
 use rustc_hash::FxHashMap;
 
 use super::anomalies::{Anomalies, Kind, Words};
@@ -216,17 +217,15 @@ fn dependencies(index: &Index<'_>, ended: &[(u32, OpId)], mut edge: impl FnMut(u
 
 fn report(index: &Index<'_>, cycle: &[(OpId, EdgeKind)], anomalies: &mut Anomalies<'_>) {
     let has = |kind| cycle.iter().any(|edge| edge.1 == kind);
-    let name = match (has(WriteRead), has(RealTime), has(Process)) {
-        (true, true, _) => "G1c-realtime",
-        (true, _, true) => "G1c-process",
-        (true, ..) => "G1c",
-        (false, true, _) => "G0-realtime",
-        (false, _, true) => "G0-process",
-        (false, ..) => "G0",
+    let class = if has(WriteRead) { Cycle::G1c } else { Cycle::G0 };
+    let through = match (has(RealTime), has(Process)) {
+        (true, _) => ExtraOrder::RealTime,
+        (false, true) => ExtraOrder::Process,
+        (false, false) => ExtraOrder::Data,
     };
     let kind = Kind::Cycle {
         needs_send_order: has(WriteWrite),
-        name,
+        kind: AnomalyKind::Cycle(class, through),
     };
     let mut edges = Vec::new();
     let example = anomalies.add(kind, None, |words| {

@@ -17,7 +17,7 @@ use partita_history::{History, Value, counted};
 
 use self::anomalies::{Anomalies, Kind};
 use self::index::Index;
-use crate::collector::{AnomalyKind, Collector};
+use crate::collector::{CheckedKind, Collector};
 use crate::findings::{AnomalyCount, Findings};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;

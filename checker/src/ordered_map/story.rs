@@ -9,7 +9,7 @@ use partita_history::{History, OpId, Value};
 use super::state::State;
 use super::steps::{Action, Durability, Flaw, Observation, Place, SPACES, Step};
 use crate::prose::{Clock, list_first, sentence};
-use crate::verdict::{Anomaly, loss};
+use crate::verdict::{Anomaly, AnomalyKind};
 
 /// At so many differences from a possible state a reason is looked for. Each costs a pass over the steps.
 const PLACES_MAX: usize = 50;
@@ -248,7 +248,7 @@ impl<'a, 'h> Teller<'a, 'h> {
             (_, Some(None), _) => "deleted value returned",
             _ if restarts.is_empty() => "stale read",
             (_, None, _) => "seen write undone",
-            _ => loss::WRITE,
+            _ => AnomalyKind::LostWrite.name(),
         };
         Some((name, calls, why.trim_end().to_owned()))
     }

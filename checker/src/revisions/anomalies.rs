@@ -3,11 +3,12 @@
 use partita_history::{History, OpId, Value, printable};
 
 use super::index::{Index, Key, Revision};
-use crate::collector::{AnomalyKind, Collector, EXAMPLES_MAX};
+use crate::collector::{CheckedKind, Collector, EXAMPLES_MAX};
 use crate::history_checker::CheckResult;
 use crate::prose::{Clock, client_via, list};
 use crate::specification::items_of;
 use crate::unreadable_results::shown;
+use crate::verdict::AnomalyKind;
 
 /// How many responses, events or entries of a long result are shown.
 const ITEMS_MAX: usize = 3;
@@ -47,40 +48,40 @@ pub(super) enum Kind {
     UnjustifiedCancellation,
 }
 
-impl AnomalyKind for Kind {
+impl CheckedKind for Kind {
     #[rustfmt::skip]
-    fn name_and_gloss(self) -> (&'static str, &'static str) {
+    fn kind_and_gloss(self) -> (AnomalyKind, &'static str) {
         match self {
-            Kind::FailedWriteVisible => ("failed write visible", "A write that was refused took effect."),
-            Kind::RevisionDecreased => ("revision went back", "The store's revision decreased, or a write got an old one."),
-            Kind::LostWrite => ("lost write", "A read lacks an acknowledged write, though it is at a later revision."),
-            Kind::SharedRevision => ("shared revision", "Two writes have one revision: one was lost, or members disagree."),
-            Kind::AppliedTwice => ("write applied twice", "One write has two revisions."),
-            Kind::FromNowhere => ("value from nowhere", "A key has a value that nobody wrote to it."),
-            Kind::FromTheFuture => ("revision from the future", "A response holds what had not happened yet."),
-            Kind::StaleRead => ("stale read", "A read was answered at a revision that the store had already passed."),
-            Kind::Gap => ("revision gap", "The store has revisions that no operation can have made."),
-            Kind::UnexplainedRevision => ("unexplained revision", "Whichever writes of unknown outcome took effect, and whichever leases ended, a response contradicts it."),
-            Kind::RevokedLease => ("put with revoked lease", "A key was attached to a lease that no longer existed."),
-            Kind::WrongRead => ("wrong read", "A read differs from what the store held at its revision."),
-            Kind::WrongDelete => ("wrong delete", "A delete counts other keys than the store held."),
-            Kind::WrongBranch => ("wrong branch", "A transaction took the branch that its conditions rule out."),
-            Kind::WrongVersion => ("wrong version", "A key's version or create revision does not follow from its changes."),
-            Kind::CompactedRead => ("compacted read", "A read below a compaction was answered."),
-            Kind::WrongRefusal => ("wrong refusal", "A revision that the store had was refused as compacted or future."),
-            Kind::MissingEvent => ("missing event", "A watch is not reliable: it skipped an event."),
-            Kind::MissingFirstEvent => ("missing first event", "A watch is not resumable: it began after the revision asked for, and was not cancelled."),
-            Kind::MissingDelete => ("missing delete at compaction", "A watch is not reliable: it skipped a delete at the very revision of a compaction."),
-            Kind::DuplicateEvent => ("duplicate event", "Events are not unique: one came twice on a watch."),
-            Kind::UnorderedEvent => ("unordered event", "Events are not ordered: one came after that of a later revision."),
-            Kind::BeforeStart => ("event before start", "A watch got an event from before the revision that it starts at."),
-            Kind::SplitRevision => ("split revision", "A watch is not atomic: a response held only a part of a revision."),
-            Kind::EarlyProgress => ("early progress", "A watch is not bookmarkable: a progress notification overtook an event."),
-            Kind::ProgressWentBack => ("progress went back", "A watch is not bookmarkable: a progress notification is behind what was delivered."),
-            Kind::UnwantedEvent => ("unwanted event", "A watch got an event of a key or a type that it had not asked for."),
-            Kind::WrongEvent => ("wrong event", "An event differs from the change at its revision."),
-            Kind::WrongPrevious => ("wrong previous value", "An event's previous value is not what its key held before."),
-            Kind::UnjustifiedCancellation => ("unjustified cancellation", "A watch was cancelled for a compaction that took nothing from it."),
+            Kind::FailedWriteVisible => (AnomalyKind::FailedWriteVisible, "A write that was refused took effect."),
+            Kind::RevisionDecreased => (AnomalyKind::RevisionWentBack, "The store's revision decreased, or a write got an old one."),
+            Kind::LostWrite => (AnomalyKind::LostWrite, "A read lacks an acknowledged write, though it is at a later revision."),
+            Kind::SharedRevision => (AnomalyKind::SharedRevision, "Two writes have one revision: one was lost, or members disagree."),
+            Kind::AppliedTwice => (AnomalyKind::WriteAppliedTwice, "One write has two revisions."),
+            Kind::FromNowhere => (AnomalyKind::ValueFromNowhere, "A key has a value that nobody wrote to it."),
+            Kind::FromTheFuture => (AnomalyKind::RevisionFromTheFuture, "A response holds what had not happened yet."),
+            Kind::StaleRead => (AnomalyKind::StaleRead, "A read was answered at a revision that the store had already passed."),
+            Kind::Gap => (AnomalyKind::RevisionGap, "The store has revisions that no operation can have made."),
+            Kind::UnexplainedRevision => (AnomalyKind::UnexplainedRevision, "Whichever writes of unknown outcome took effect, and whichever leases ended, a response contradicts it."),
+            Kind::RevokedLease => (AnomalyKind::PutWithRevokedLease, "A key was attached to a lease that no longer existed."),
+            Kind::WrongRead => (AnomalyKind::WrongRead, "A read differs from what the store held at its revision."),
+            Kind::WrongDelete => (AnomalyKind::WrongDelete, "A delete counts other keys than the store held."),
+            Kind::WrongBranch => (AnomalyKind::WrongBranch, "A transaction took the branch that its conditions rule out."),
+            Kind::WrongVersion => (AnomalyKind::WrongVersion, "A key's version or create revision does not follow from its changes."),
+            Kind::CompactedRead => (AnomalyKind::CompactedRead, "A read below a compaction was answered."),
+            Kind::WrongRefusal => (AnomalyKind::WrongRefusal, "A revision that the store had was refused as compacted or future."),
+            Kind::MissingEvent => (AnomalyKind::MissingEvent, "A watch is not reliable: it skipped an event."),
+            Kind::MissingFirstEvent => (AnomalyKind::MissingFirstEvent, "A watch is not resumable: it began after the revision asked for, and was not cancelled."),
+            Kind::MissingDelete => (AnomalyKind::MissingDeleteAtCompaction, "A watch is not reliable: it skipped a delete at the very revision of a compaction."),
+            Kind::DuplicateEvent => (AnomalyKind::DuplicateEvent, "Events are not unique: one came twice on a watch."),
+            Kind::UnorderedEvent => (AnomalyKind::UnorderedEvent, "Events are not ordered: one came after that of a later revision."),
+            Kind::BeforeStart => (AnomalyKind::EventBeforeStart, "A watch got an event from before the revision that it starts at."),
+            Kind::SplitRevision => (AnomalyKind::SplitRevision, "A watch is not atomic: a response held only a part of a revision."),
+            Kind::EarlyProgress => (AnomalyKind::EarlyProgress, "A watch is not bookmarkable: a progress notification overtook an event."),
+            Kind::ProgressWentBack => (AnomalyKind::ProgressWentBack, "A watch is not bookmarkable: a progress notification is behind what was delivered."),
+            Kind::UnwantedEvent => (AnomalyKind::UnwantedEvent, "A watch got an event of a key or a type that it had not asked for."),
+            Kind::WrongEvent => (AnomalyKind::WrongEvent, "An event differs from the change at its revision."),
+            Kind::WrongPrevious => (AnomalyKind::WrongPreviousValue, "An event's previous value is not what its key held before."),
+            Kind::UnjustifiedCancellation => (AnomalyKind::UnjustifiedCancellation, "A watch was cancelled for a compaction that took nothing from it."),
         }
     }
 

@@ -5,7 +5,7 @@ use partita_history::{History, OpId, Value};
 use super::index::{Arrival, Watch};
 use super::index::{Index, Source};
 use super::watch_guarantees::{ExpectedEvents, Flaw};
-use crate::collector::AnomalyKind;
+use crate::collector::CheckedKind;
 
 /// How many events are kept on either side of a violation.
 const AROUND: usize = 4;

@@ -14,7 +14,7 @@ use super::unique_registers::with_sources;
 use super::{Objects, Op, grow_only_pruning, unique_registers};
 use crate::prose::{Clock, client, client_via, list_first, sentence};
 use crate::search::Budget;
-use crate::verdict::{Anomaly, Edge, EdgeKind, Partial, Step, Stuck};
+use crate::verdict::{Anomaly, AnomalyKind, Edge, EdgeKind, Partial, Step, Stuck};
 
 /// How many operations may be looked at for one counterexample, and how many configurations in one attempt: about a second.
 const WORK_MAX: u64 = 1_000_000;
@@ -209,10 +209,10 @@ fn build_anomaly(
         kind: EdgeKind::Process,
         key: None,
     };
-    let (name, gloss) = match is_impossible {
-        true => ("impossible result", ""),
+    let (kind, gloss) = match is_impossible {
+        true => (AnomalyKind::ImpossibleResult, ""),
         false => (
-            "no sequential order",
+            AnomalyKind::NoSequentialOrder,
             "Clients saw operations in an order that contradicts their own, or each other's.",
         ),
     };
@@ -221,7 +221,7 @@ fn build_anomaly(
         .first()
         .filter(|_| keys.len() == 1)
         .map(|&key| &objects.keys[key]);
-    let anomaly = Anomaly::new(history, name, operations, sentences.join(" "));
+    let anomaly = Anomaly::new(history, kind.name(), operations, sentences.join(" "));
     Anomaly {
         gloss: gloss.to_owned(),
         key: key.and_then(|key| key.name.cloned()),

@@ -165,7 +165,7 @@ fn so_it_is_where_histories_are_judged_as_a_whole() {
         operations.push((f, input, good));
         let (offline, online) = judged(model, &operations);
         let analysis = offline.unwrap();
-        assert_eq!(analysis.anomalies[0].name, UNREADABLE);
+        assert_eq!(analysis.anomalies[0].name, "unreadable answer");
         assert!(analysis.isolation.is_none_or(|it| it.strongest.is_empty()));
         assert!(matches!(online, Standing::Violated(_)), "{model}");
     }
@@ -181,7 +181,7 @@ fn what_else_is_wrong_is_still_reported() {
     ];
     let (offline, online) = judged("register", &operations);
     let names: Vec<String> = offline.unwrap().anomalies.into_iter().map(|it| it.name).collect();
-    assert_eq!(names, [UNREADABLE, "stale read"]);
+    assert_eq!(names, ["unreadable answer", "stale read"]);
     assert!(matches!(online, Standing::Violated(it) if it.position == 5));
 }
 

@@ -2,7 +2,7 @@
 
 pub(crate) mod anomaly_operations;
 pub(crate) mod isolation;
-pub(crate) mod loss;
+mod kind;
 pub(crate) mod severity;
 
 use std::fmt;
@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use self::anomaly_operations::Involved;
 use self::isolation::Isolation;
+#[doc(hidden)]
+pub use self::kind::{AnomalyFamily, AnomalyKind};
 use self::severity::Severity;
 
-/// The name of the anomaly that an unreadable result is.
-pub(crate) const UNREADABLE: &str = "unreadable answer";
 /// How many operations of a violation are listed.
 const LISTED_MAX: usize = 12;
 
@@ -190,15 +190,21 @@ impl Anomaly {
         }
     }
 
+    /// What its name stands for.
+    #[doc(hidden)]
+    pub fn kind(&self) -> AnomalyKind {
+        AnomalyKind::named(&self.name)
+    }
+
     /// Whether an operation succeeded with a result that no client can have written.
     pub fn is_unreadable(&self) -> bool {
-        self.name == UNREADABLE
+        self.kind() == AnomalyKind::UnreadableAnswer
     }
 
     /// Whether it says that acknowledged data of a single object is gone.
     #[doc(hidden)]
     pub fn is_loss(&self) -> bool {
-        loss::ALL.contains(&self.name.as_str())
+        self.kind().is_loss()
     }
 
     /// The gloss, unless the story already contains it.

@@ -66,6 +66,38 @@ pub enum AnomalyKind {
 }
 
 impl AnomalyKind {
+    /// All kinds.
+    #[doc(hidden)]
+    pub fn all() -> impl Iterator<Item = AnomalyKind> {
+        use AnomalyKind as Kind;
+        let plain = [
+            Kind::DuplicateElements,
+            Kind::ReadFromNowhere,
+            Kind::Internal,
+            Kind::FutureRead,
+            Kind::G1a,
+            Kind::DirtyUpdate,
+            Kind::G1b,
+            Kind::IncompatibleOrder,
+            Kind::CyclicVersions,
+            Kind::LostUpdate,
+            Kind::WriteSkew,
+            Kind::NonMonotonicRead,
+            Kind::FracturedRead,
+            Kind::CausalityViolation,
+        ];
+        let classes = [
+            Cycle::G0,
+            Cycle::G1c,
+            Cycle::GSingle,
+            Cycle::GNonadjacent,
+            Cycle::G2Item,
+        ];
+        let orders = [ExtraOrder::Data, ExtraOrder::Process, ExtraOrder::RealTime];
+        let cycles = classes.map(|class| orders.map(|order| Kind::Cycle(class, order)));
+        plain.into_iter().chain(cycles.into_iter().flatten())
+    }
+
     /// Its name in the literature and in Elle.
     pub fn name(self) -> &'static str {
         use Cycle::*;

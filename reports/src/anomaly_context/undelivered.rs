@@ -1,6 +1,6 @@
 //! Explains an element that stayed on the node which accepted it, and never reached another.
 
-use partita_checker::Anomaly;
+use partita_checker::{Anomaly, AnomalyKind};
 use partita_history::{History, Operation, Outcome};
 
 use super::claim::{Claim, LinkCut};
@@ -18,7 +18,7 @@ const ON_ITS_WAY_NS: u64 = 1_000_000_000;
 pub fn undelivered_write<'h>(history: &'h History, anomaly: &Anomaly) -> Option<Operation<'h>> {
     let read = history
         .get(anomaly.culprit)
-        .filter(|_| anomaly.name == "lost element")?;
+        .filter(|_| anomaly.kind() == AnomalyKind::LostElement)?;
     let mut operations = anomaly.operations.iter().filter_map(|&id| history.get(id));
     let write = operations.find(|it| it.f != read.f && it.node != read.node)?;
     let own_reads = history

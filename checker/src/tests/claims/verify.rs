@@ -6,7 +6,6 @@ use partita_history::{OpId, Outcome, Value};
 
 use super::evidence::Evidence;
 use crate::explain::claim::{Claim, Datum, Instead, Measure, Story};
-use crate::verdict::loss;
 
 impl Evidence<'_> {
     pub(super) fn holds(&self, claim: &Claim) -> bool {
@@ -305,7 +304,7 @@ pub(super) enum Stance {
 
 /// All stances that a story takes, by its name or by a claim. More than one is a contradiction.
 pub(super) fn stances(story: &Story) -> Result<BTreeSet<Stance>, &'static str> {
-    let is_loss = loss::ALL.contains(&story.name);
+    let is_loss = story.kind.is_loss();
     let shows_loss = |claim: &Claim| {
         matches!(
             claim,

@@ -1,8 +1,8 @@
 //! Shrinks a history to the few operations that show its anomaly.
 
 use anyhow::{Context, bail};
-use partita_checker::transactions::AnomalyKind;
-use partita_checker::{Anomaly, InitialState, Verdict};
+use partita_checker::transactions::AnomalyKind::ReadFromNowhere;
+use partita_checker::{Anomaly, AnomalyKind, InitialState, Verdict};
 use partita_history::{Event, History, OpId};
 
 use super::build_subhistory::only;
@@ -17,7 +17,7 @@ pub(crate) fn smaller(
 ) -> anyhow::Result<(History, Vec<Event>)> {
     let (history, model, mut options) = (&input.history, input.model, input.options.clone());
     // What the transactions that are left out wrote must not come from nowhere.
-    let is_garbage = anomaly.name == AnomalyKind::ReadFromNowhere.name();
+    let is_garbage = anomaly.kind() == AnomalyKind::Isolation(ReadFromNowhere);
     if options.before == InitialState::nothing() && !is_garbage {
         options.before = InitialState::Same;
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use partita_checker::findings::Findings;
-use partita_checker::{Analysis, Finding, FindingKind, Model, Options, Verdict};
+use partita_checker::{Analysis, AnomalyKind, Finding, FindingKind, Model, Options, Verdict};
 use partita_history::History;
 use partita_reports::run::Summary;
 use tokio::sync::oneshot;
@@ -52,7 +52,7 @@ impl PendingExplanation {
                 && explained
                     .anomalies
                     .iter()
-                    .any(|it| it.name == "seen write undone")
+                    .any(|it| it.kind() == AnomalyKind::SeenWriteUndone)
             {
                 let hint = "Many stores show a write before its fsync ends, and promise only what they have acknowledged. If this one \
                             does, give its definition `durability = \"acknowledged\"` under [run].";
