@@ -38,7 +38,13 @@ impl Report<'_> {
     /// As [`text_part`].
     #[doc(hidden)]
     pub fn text_part(&self, part: Part, width: usize, color: bool) -> String {
-        render(self, part, width, color)
+        render(self, part, width, color, false)
+    }
+
+    /// The same, with the severity of a violation and the weaker guarantees that still hold.
+    #[doc(hidden)]
+    pub fn verbose_text_part(&self, part: Part, width: usize, color: bool) -> String {
+        render(self, part, width, color, true)
     }
 }
 
@@ -62,7 +68,7 @@ pub fn text_part(run: &Run, part: Part, width: usize, color: bool) -> String {
     Report::of(run).text_part(part, width, color)
 }
 
-fn render(run: &Report<'_>, part: Part, width: usize, color: bool) -> String {
+fn render(run: &Report<'_>, part: Part, width: usize, color: bool, is_verbose: bool) -> String {
     let mut page = Sheet {
         out: String::new(),
         width: width.max(WIDTH_MIN),
@@ -76,7 +82,7 @@ fn render(run: &Report<'_>, part: Part, width: usize, color: bool) -> String {
                 page.paragraph(&note, 2);
                 page.gap();
             }
-            story(&mut page, run);
+            story(&mut page, run, is_verbose);
             operations(&mut page, run);
             faults(&mut page, run);
             checks(&mut page, run);
@@ -174,7 +180,7 @@ fn head(page: &mut Sheet, run: &Report<'_>) {
     page.gap();
 }
 
-fn story(page: &mut Sheet, run: &Report<'_>) {
+fn story(page: &mut Sheet, run: &Report<'_>, is_verbose: bool) {
     if let Some((check, anomaly)) = run.anomalies().next() {
         let title = headline::title(anomaly);
         let title = page.painted(&title, "1");
@@ -182,7 +188,12 @@ fn story(page: &mut Sheet, run: &Report<'_>) {
         page.paragraph(anomaly.unsaid().unwrap_or_default(), 2);
         page.paragraph(&display::story(&anomaly.story), 2);
         page.paragraph(&anomaly_context::evidence(run, anomaly).sentences.join(" "), 2);
-        for line in anomaly.severity.iter().flat_map(Severity::lines) {
+        for line in anomaly
+            .severity
+            .iter()
+            .filter(|_| is_verbose)
+            .flat_map(Severity::lines)
+        {
             page.paragraph(&line, 4);
         }
         if let Some(table) = item_table::of(run, check, anomaly, ITEMS_MAX) {

@@ -7,7 +7,7 @@ use partita_checker::{DescribedStep, Finding, Model, Severity, Verdict, Witness}
 use partita_history::{History, printable};
 use partita_reports::run::Tested;
 
-use super::terminal::{BOLD, WEAK, fitted, painted};
+use super::terminal::{BOLD, WEAK, fitted, is_verbose, painted};
 use super::{Failure, print, print_json, print_painted, say, units};
 use crate::check::input::InputOptions;
 use crate::check::{CheckedFile, Limits, check};
@@ -141,7 +141,12 @@ impl CheckedFile<'_> {
                 if let Some(gloss) = anomaly.unsaid() {
                     put(&mut text, &format!("    {gloss}"));
                 }
-                for line in anomaly.severity.iter().flat_map(Severity::lines) {
+                for line in anomaly
+                    .severity
+                    .iter()
+                    .filter(|_| is_verbose())
+                    .flat_map(Severity::lines)
+                {
                     put(&mut text, &format!("    {line}"));
                 }
             }

@@ -44,12 +44,9 @@ fn verdicts_are_exit_codes_and_join_to_the_worst() {
     };
     assert_eq!(code(&[&valid]).0, Some(0));
     assert_eq!(code(&[&invalid]).0, Some(1));
-    assert!(
-        code(&[&invalid])
-            .1
-            .contains("Still holds for this object: sequential"),
-        "how wrong it is"
-    );
+    let severity = "Still holds for this object: sequential";
+    assert!(code(&[&invalid, "-v"]).1.contains(severity));
+    assert!(!code(&[&invalid]).1.contains(severity));
     assert_eq!(code(&[&empty]).0, Some(3));
     let (joined, text) = code(&[&valid, &invalid, &empty]);
     assert_eq!(joined, Some(1));
@@ -65,7 +62,7 @@ fn a_violation_without_times_or_concurrency_gets_no_advice_about_either() {
     let text = |last: &str| {
         let lines = [&[WRITE[0], WRITE[1]].repeat(50)[..], &[READ[0], last]].concat();
         let file = write(directory.path(), "history.jsonl", &lines);
-        printed(&partita(&["check", &file]).output().unwrap())
+        printed(&partita(&["check", "-v", &file]).output().unwrap())
     };
     assert!(text(READ[1]).contains("nothing was concurrent"));
     let invalid = text(STALE);

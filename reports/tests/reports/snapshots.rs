@@ -60,6 +60,12 @@ fn a_valid_run() {
 fn an_invalid_run() {
     let run = placed(&sample::invalid(&brief()));
     insta::assert_snapshot!("invalid-text", text(&run, 80, false));
+    let verbose =
+        partita_reports::Report::of(&run).verbose_text_part(partita_reports::Part::Story, 200, false);
+    assert!(
+        verbose.contains("Still holds for this object: sequential"),
+        "{verbose}"
+    );
     insta::assert_snapshot!("invalid-junit", junit(&run));
     insta::assert_snapshot!("invalid-markdown", markdown(&run));
     insta::assert_snapshot!("invalid-page", page(&run));

@@ -234,7 +234,11 @@ impl Output<'_> {
     fn print_part(&self, report: &Report<'_>, part: Part) {
         if !self.json {
             self.run.progress.make_room();
-            print_painted(&report.text_part(part, terminal::width(), terminal::color()));
+            let (width, color) = (terminal::width(), terminal::color());
+            print_painted(&match terminal::is_verbose() {
+                true => report.verbose_text_part(part, width, color),
+                false => report.text_part(part, width, color),
+            });
         }
     }
 }
