@@ -58,7 +58,11 @@ fn render(run: &Report<'_>) -> String {
         verdict if verdict == Verdict::NotExercised || (verdict != Verdict::Valid && !is_explained) => {
             outcome(verdict, headline, summary.not_exercised.join("\n"))
         }
-        _ => Outcome::Passed(summary.weakness().map(|why| format!("weakly tested: {why}"))),
+        _ => {
+            let weakness = summary.weakness().map(|why| format!("weakly tested: {why}"));
+            let notes = Vec::from_iter(weakness.into_iter().chain(summary.caveat()));
+            Outcome::Passed((!notes.is_empty()).then(|| notes.join("\n")))
+        }
     };
     suite.case(class, "exercised", None, &exercised);
     suite.finish(class, summary.duration_ms as f64 / 1e3, None)

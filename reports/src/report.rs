@@ -102,13 +102,17 @@ impl<'a> Report<'a> {
         figures.map(|(name, value)| (display::value(&name.as_str().into()), display::value(value)))
     }
 
-    /// The notes on the run's files.
+    /// What stands beside the verdict: the gaps of a pass, and the notes on the run's files.
     pub(crate) fn all_notes(&self) -> Vec<String> {
         let problem = self.problem.iter().map(|error| {
             format!(
                 "The stored findings are left out, and those of built-in checks were made again: {error}."
             )
         });
-        self.run.notes.iter().cloned().chain(problem).collect()
+        let caveat = self.run.summary.caveat().into_iter();
+        caveat
+            .chain(self.run.notes.iter().cloned())
+            .chain(problem)
+            .collect()
     }
 }

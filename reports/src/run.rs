@@ -40,6 +40,9 @@ pub const DIAGNOSTICS: &str = "diagnostics";
 #[doc(hidden)]
 pub const DISK_AT_CRASH: &str = "disk at crash";
 
+/// The start of the name of each fact that says what a pass does not cover. The rest is the subject, as in `not checked: replicas`.
+const GAP: &str = "not checked: ";
+
 /// `verdict.json`: the verdict of a run, and what it tested.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -146,6 +149,28 @@ impl Summary {
             Some(_) => format!("{}, weakly tested", self.verdict),
             None => self.verdict.to_string(),
         }
+    }
+
+    /// Records something that a pass does not cover.
+    #[doc(hidden)]
+    pub fn add_gap(&mut self, subject: &str, what: &str) {
+        let gaps = self.facts.entry(format!("{GAP}{subject}")).or_default();
+        gaps.push_str(if gaps.is_empty() { "" } else { "; " });
+        gaps.push_str(what);
+    }
+
+    /// What a pass does not cover, by subject.
+    #[doc(hidden)]
+    pub fn gaps(&self) -> impl Iterator<Item = (&str, &str)> {
+        let facts = self.facts.iter();
+        facts.filter_map(|(name, what)| Some((name.strip_prefix(GAP)?, what.as_str())))
+    }
+
+    /// The gaps of a pass in one sentence; none for any other verdict.
+    pub(crate) fn caveat(&self) -> Option<String> {
+        let gaps = Vec::from_iter(self.gaps().map(|(_, what)| what));
+        (self.verdict == Verdict::Valid && !gaps.is_empty())
+            .then(|| format!("Not checked: {}.", gaps.join("; ")))
     }
 
     /// Those of the [`FIGURES`] that the run has, by name.

@@ -33,10 +33,21 @@ impl RoleChange {
 
     /// The term that the node leads, if this line of its log says that it was elected.
     pub fn elected(line: &str) -> Option<u64> {
-        RoleChange::parse(line)
-            .filter(|change| is_leader(&change.role))?
-            .term
+        let change = RoleChange::parse(line).filter(|change| is_leader(&change.role));
+        change.map_or_else(|| election_won(line), |change| change.term)
     }
+}
+
+/// `... election won: term=2 tally=2`, or the same as JSON, as hashicorp/raft logs it. Its other changes of role name no term.
+fn election_won(line: &str) -> Option<u64> {
+    let (_, rest) = line.split_once("election won")?;
+    let (_, term) = rest
+        .split_once(" term=")
+        .or_else(|| rest.split_once("\"term\":"))?;
+    term.split(|char: char| !char.is_ascii_digit())
+        .next()?
+        .parse()
+        .ok()
 }
 
 /// `... {"role":"leader","term":2,"leader":"n4"}`, as our own servers log it. Any other system may, too.

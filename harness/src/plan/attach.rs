@@ -173,7 +173,10 @@ mod tests {
             "etcd --attach n1=pod:db/a,n2=pod:db/b:2379,n3=pod:db/c --context lab --agent-image lab/partita";
         assert!(asked(line).unwrap().faults.is_empty());
         let plan = asked(&format!("{line} --nemesis hard")).unwrap();
-        assert!(plan.left_out["power-cut"].contains("did not start") && !plan.left_out.contains_key("loss"));
+        assert!(
+            plan.left_out["power-cut"].to_string().contains("did not start")
+                && !plan.left_out.contains_key("loss")
+        );
         assert_eq!(
             toml::from_str::<RunRequest>(&toml::to_string(&plan).unwrap()).unwrap(),
             plan.to_request()

@@ -142,8 +142,7 @@ impl Plan {
             let sets = self.options.nemesis.iter().filter_map(|asked| Set::find(asked));
             let names = sets.flat_map(Set::faults).map(|fault| fault.name());
             for name in names.filter(|name| joined.contains(name)) {
-                let why = "the plan is older than this fault";
-                self.options.left_out.insert(name.into(), why.into());
+                self.options.left_out.insert(name.into(), super::LeftOut::Newer);
             }
         }
     }

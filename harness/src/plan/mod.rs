@@ -9,6 +9,7 @@
 //! - [`command_line`]: writes a request or a plan as a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, which
 //!   [`schedule_syntax`] parses.
+//! - [`left_out`]: why a fault of a set is not planned.
 //! - [`nemesis_syntax`]: how faults are named. [`faults_by_role`]: faults that are aimed at a role.
 //! - [`flip_flop`]: the tracks and shapes of `--nemesis-flip-flop`.
 //! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the calls to a disk at which faults strike.
@@ -25,6 +26,7 @@ mod faults_by_role;
 mod file;
 mod flip_flop;
 mod hosts;
+mod left_out;
 mod lives;
 mod nemesis;
 mod nemesis_syntax;
@@ -61,10 +63,11 @@ use partita_workloads::Workload;
 use serde::{Serialize, Serializer};
 
 pub(crate) use self::attach_syntax::AttachedNode;
+pub(crate) use self::left_out::LeftOut;
 pub(crate) use self::lives::{FaultStep, Step, is_crash};
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
+pub(crate) use self::nemesis::why_not_in_virtual_time;
 use self::nemesis::{Constraints, Obstacle};
-pub(crate) use self::nemesis::{UNPROMISED, why_not_in_virtual_time};
 pub(crate) use self::nemesis_syntax::is_asked;
 pub(crate) use self::option_error::{OptionError, Problem};
 pub(crate) use self::option_values::{node_names, seed};
@@ -316,24 +319,16 @@ impl Plan {
 
     /// A message for each function with too few ok operations.
     pub(crate) fn shortfalls(&self, history: &History) -> Vec<String> {
-        match self.min_ok {
-            least if partita_workloads::ordered_map::is_on_map(self.workload) => {
-                partita_workloads::shortfalls_on_map(
-                    history,
-                    least.map_or(partita_workloads::OK_MIN, u64::from),
-                )
-            }
-            least if partita_workloads::find(self.workload.name()).is_none() => {
-                let (wanted, least) = least
-                    .map_or((self.workload.functions(), partita_workloads::OK_MIN), |it| {
-                        (&[], it.into())
-                    });
-                let load_ns = self.time_limit_ms.saturating_mul(1_000_000);
-                partita_workloads::too_few_in_load(wanted, history, least, load_ns)
-            }
-            None => partita_workloads::shortfalls(self.workload, history),
-            Some(least) => partita_workloads::too_few(&[], history, least.into()),
+        let least = self.min_ok.map_or(partita_workloads::OK_MIN, u64::from);
+        if partita_workloads::ordered_map::is_on_map(self.workload) {
+            return partita_workloads::shortfalls_on_map(history, least);
         }
+        // A user's workload may call a function only after the load.
+        let load_ns = match partita_workloads::find(self.workload.name()) {
+            Some(_) => u64::MAX,
+            None => self.time_limit_ms.saturating_mul(1_000_000),
+        };
+        partita_workloads::too_few_in_load(self.workload.functions(), history, least, load_ns)
     }
 
     /// The network to build.

@@ -9,14 +9,8 @@ use partita_nemesis::sandbox::{NetworkChoice, NetworkKind};
 use partita_targets::{Capability, Target};
 
 use super::nemesis_syntax::{DEFAULT, NONE, named};
-use super::{FAULTS_MAX, Placement, Plan, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, unknown};
+use super::{FAULTS_MAX, LeftOut, Placement, Plan, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, unknown};
 
-/// Why the default has no kills for a target whose nodes need not be durable.
-const SPARED: &str = "these nodes need not keep files; if yours do, say --nemesis standard,kill";
-/// Why no set has connection faults for a definition: one that never takes effect would make the run not exercised.
-const BRIEF: &str = "it needs clients that keep their connections; if yours do, name it in --nemesis";
-pub(crate) const UNPROMISED: &str =
-    "this system does not promise to stay consistent under it; to see what happens, name it in --nemesis";
 const TOO_MANY: &str = "that would be too many faults: raise --nemesis-interval, or lower --time-limit";
 
 /// The mean time from one fault to the next in a schedule as it is drawn, in milliseconds.
@@ -43,7 +37,7 @@ pub(super) struct Constraints<'a> {
 pub(super) struct Drawn {
     pub(super) faults: Vec<PlannedFault>,
     /// Faults of a set that are not possible here, and why.
-    pub(super) left_out: BTreeMap<String, String>,
+    pub(super) left_out: BTreeMap<String, LeftOut>,
 }
 
 /// Draws a schedule from the faults asked for: `kill` in all its shapes, `kill:leader` in one, `partition:n1>n2+n3`
@@ -204,7 +198,7 @@ impl Constraints<'_> {
     pub(super) fn kinds(
         &self,
         asked: &[String],
-    ) -> anyhow::Result<(Vec<FaultKind>, BTreeMap<String, String>)> {
+    ) -> anyhow::Result<(Vec<FaultKind>, BTreeMap<String, LeftOut>)> {
         let (each, left_out) = self.each(asked)?;
         let mut kinds = Vec::new();
         for asked in each {
@@ -218,7 +212,7 @@ impl Constraints<'_> {
     ///
     /// # Errors
     /// When something is unknown, or was asked for by name and is not possible.
-    pub(super) fn each(&self, asked: &[String]) -> anyhow::Result<(Vec<Asked>, BTreeMap<String, String>)> {
+    pub(super) fn each(&self, asked: &[String]) -> anyhow::Result<(Vec<Asked>, BTreeMap<String, LeftOut>)> {
         let mut kinds = Vec::new();
         let mut left_out = BTreeMap::new();
         let mut before = None;
@@ -234,9 +228,11 @@ impl Constraints<'_> {
                     let may_miss = fault.facts().needs_connections
                         && self.target.facts().definition.is_some()
                         && !is_among_programs(fault, self.target);
-                    let spared = is_spared.then_some(SPARED).or(may_miss.then_some(BRIEF));
-                    let why = spared.map(str::to_owned).or_else(|| self.lacks(fault, None));
-                    match why.or(is_unpromised.then(|| UNPROMISED.to_owned())) {
+                    let spared = is_spared
+                        .then_some(LeftOut::NotDurable)
+                        .or(may_miss.then_some(LeftOut::MayMiss));
+                    let why = spared.or_else(|| self.lacks(fault, None).map(LeftOut::Impossible));
+                    match why.or(is_unpromised.then_some(LeftOut::Unpromised)) {
                         Some(why) => drop(left_out.insert(fault.name().to_owned(), why)),
                         None => kinds.push(Asked {
                             fault,

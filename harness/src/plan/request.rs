@@ -254,7 +254,7 @@ pub(crate) struct RunRequest {
     /// The faults left out of a set that was asked for, and why.
     #[arg(skip)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) left_out: BTreeMap<String, String>,
+    pub(crate) left_out: BTreeMap<String, super::LeftOut>,
     /// The tables of `schedule_file`.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -111,7 +111,7 @@ impl ScheduleTable {
         &self,
         constraints: &Constraints<'_>,
         load_ms: u64,
-        left_out: &mut BTreeMap<String, String>,
+        left_out: &mut BTreeMap<String, super::LeftOut>,
     ) -> anyhow::Result<(tracks::Track, Vec<String>)> {
         if self.faults.is_empty() {
             bail!("`faults` is empty; name a fault, or leave the table out");

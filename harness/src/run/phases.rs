@@ -79,11 +79,11 @@ pub(crate) async fn execute(
 
     // 6. The checkers judge the history, and all results join to the worst.
     let mut judged = async {
+        summary.facts.append(&mut observed.facts);
         has_agents()?;
         let tested = tested?;
         exits?;
         let online = online.transpose()?;
-        summary.facts.append(&mut observed.facts);
         let Some(Tested { tap, offline }) = tested else {
             let mut results = not_begun();
             if let Some(until) = run.plan.until {

@@ -1,6 +1,6 @@
 //! The kinds of checks, and the ways in which a load ends. Stored results name both with strings, which only this file knows.
 
-use partita_checker::{Analysis, Verdict};
+use partita_checker::Analysis;
 use serde::{Deserialize, Serialize};
 
 /// Why the load ended: `ended` in `verdict.json`.
@@ -62,6 +62,8 @@ pub(crate) enum CheckKind {
     Linearizability,
     /// The clients understood the system's answers.
     Answers,
+    /// The large values that were tried before the load came back whole.
+    Values,
     /// Every step of our own servers kept the invariants of their protocol.
     Invariants,
     /// No assertion in the code of a node failed.
@@ -81,12 +83,17 @@ pub(crate) enum CheckKind {
     StableLatency,
     /// The run did all that was planned.
     Exercised,
+    /// The faults, the rate and the functions that were asked for. These have only gaps, and no verdict.
+    Faults,
+    Rate,
+    Functions,
 }
 
 impl CheckKind {
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 17] = [
         Self::Linearizability,
         Self::Answers,
+        Self::Values,
         Self::Invariants,
         Self::Assertions,
         Self::Processes,
@@ -98,6 +105,9 @@ impl CheckKind {
         Self::MedianLatency,
         Self::StableLatency,
         Self::Exercised,
+        Self::Faults,
+        Self::Rate,
+        Self::Functions,
     ];
 
     pub(crate) fn name(self) -> &'static str {
@@ -105,6 +115,7 @@ impl CheckKind {
             Self::Other => "",
             Self::Linearizability => "linearizability",
             Self::Answers => "answers",
+            Self::Values => "values",
             Self::Invariants => "invariants",
             Self::Assertions => "assertions",
             Self::Processes => "processes",
@@ -116,6 +127,9 @@ impl CheckKind {
             Self::MedianLatency => "max-median-latency",
             Self::StableLatency => "max-stable-latency",
             Self::Exercised => "exercised",
+            Self::Faults => "faults",
+            Self::Rate => "rate",
+            Self::Functions => "functions",
         }
     }
 
@@ -129,6 +143,7 @@ impl CheckKind {
         match self {
             Self::Replicas => Some("replicas disagree"),
             Self::Leaders => Some("two leaders in one term"),
+            Self::Values => Some("large value mishandled"),
             Self::Invariants => Some("broken invariant"),
             Self::Assertions => Some("failed assertion"),
             _ => None,
@@ -148,45 +163,6 @@ impl From<String> for CheckKind {
     }
 }
 
-/// The result of one check of a run, with its reason.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum CheckOutcome {
-    Valid(String),
-    Invalid(String),
-    /// The check could not be made, so the run can't pass.
-    Undecided(String),
-    /// Work that was planned and not done, if any. It is stored in `not_exercised`, not among the `checks`.
-    Missing(Vec<String>),
-}
-
-/// The results of all checks of a run, in the form in which they are stored.
-#[derive(Debug, Default)]
-pub(crate) struct CheckResults {
-    /// The first with the worst verdict gives the run its reason.
-    pub(crate) checks: Vec<Analysis>,
-    pub(crate) not_exercised: Vec<String>,
-    pub(crate) ended: EndReason,
-    /// See [`rate`](super::rate).
-    pub(crate) rate: partita_reports::run::Rate,
-}
-
-impl CheckResults {
-    pub(crate) fn add(&mut self, kind: CheckKind, result: CheckOutcome) {
-        let (verdict, reason) = match result {
-            CheckOutcome::Valid(reason) => (Verdict::Valid, reason),
-            CheckOutcome::Invalid(reason) => (Verdict::Invalid, reason),
-            CheckOutcome::Undecided(reason) => (Verdict::NotExercised, reason),
-            CheckOutcome::Missing(work) => return self.not_exercised.extend(work),
-        };
-        self.checks.push(Analysis {
-            checker: kind.name().to_owned(),
-            verdict,
-            reason,
-            ..Analysis::default()
-        });
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -195,8 +171,8 @@ mod tests {
     fn the_stored_names_stay_and_are_read_back() {
         let ends = ["time limit", "interrupted", "violation", "all was done"];
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
-        let checks = "linearizability answers invariants assertions processes recovery replicas leaders availability \
-                      max-msgs-per-op max-median-latency max-stable-latency exercised";
+        let checks = "linearizability answers values invariants assertions processes recovery replicas leaders availability \
+                      max-msgs-per-op max-median-latency max-stable-latency exercised faults rate functions";
         let checks: Vec<CheckKind> = checks.split(' ').map(|name| name.to_owned().into()).collect();
         assert_eq!(checks, CheckKind::ALL);
         let (ended, check): (EndReason, CheckKind) = serde_json::from_str(r#"["cut short","bank"]"#).unwrap();

@@ -7,6 +7,7 @@
 
 mod check_kinds;
 pub(crate) mod failure;
+mod outcome;
 
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
@@ -19,7 +20,8 @@ use partita_history::{History, Outcome, counted};
 use partita_reports::Report;
 use partita_reports::run::{Outcomes, Rate, Summary, Tested};
 
-pub(crate) use self::check_kinds::{CheckKind, CheckOutcome, CheckResults, EndReason};
+pub(crate) use self::check_kinds::{CheckKind, EndReason};
+pub(crate) use self::outcome::{CheckOutcome, CheckResults, Held};
 use crate::os::files;
 
 /// The fact that a node broke its protocol with Partita. It is the reason of a run that is not exercised.
@@ -54,6 +56,9 @@ pub(crate) fn decide(summary: &mut Summary, history: &History, checked: CheckRes
     summary.rate = checked.rate;
     summary.checks = checked.checks;
     summary.not_exercised = checked.not_exercised;
+    for gap in checked.gaps {
+        summary.add_gap(gap.kind.name(), &gap.what);
+    }
     count(summary, history);
     summary.tested = summary
         .effort()
@@ -120,8 +125,8 @@ pub(crate) fn reason(summary: &Summary) -> String {
         .iter()
         .filter(|check| check.verdict == summary.verdict);
     let is_cause = |kind| match kind {
-        // Answers that were not understood are why the other checks had too little to judge.
-        CheckKind::Answers => true,
+        // Answers that were not understood, and a store that a large value has broken, explain what the other checks found.
+        CheckKind::Answers | CheckKind::Values => true,
         // For Maelstrom a crash outweighs all results, and gives the exit code.
         CheckKind::Processes => summary.target == "maelstrom",
         _ => false,
@@ -234,7 +239,10 @@ mod tests {
             (summary.exit_code, summary.checks.len(), summary.reason)
         };
         let results = [
-            (CheckKind::Processes, CheckOutcome::Valid("none exited".into())),
+            (
+                CheckKind::Processes,
+                Held::new("none exited", "of", 1, "node").into(),
+            ),
             (
                 CheckKind::Exercised,
                 CheckOutcome::Missing(vec!["no kill".into()]),

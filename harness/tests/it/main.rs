@@ -55,6 +55,7 @@ mod planted;
 mod postgres;
 mod recorders;
 mod recovery;
+mod run_checks;
 mod run_failures;
 mod runs;
 mod same_in_all_formats;

@@ -116,11 +116,6 @@ fn a_store_that_cannot_hold_such_values_is_refused_before_the_load() {
     for (mode, workload, expected) in [
         ("integers", "register", "`write` did not succeed"),
         (
-            "short-column",
-            "register",
-            "its padding cut short: 254 of 1024 bytes",
-        ),
-        (
             "small-objects",
             "list",
             "150 padded values of 1.0 kB in one list, `append` did not succeed: HTTP 413",
@@ -139,6 +134,48 @@ fn a_store_that_cannot_hold_such_values_is_refused_before_the_load() {
         );
         assert!(!latest(home.path(), "history.jsonl").exists());
     }
+}
+
+#[test]
+fn a_store_that_takes_texts_and_damages_a_large_one_or_dies_of_it_is_invalid() {
+    for (mode, expected) in [
+        ("short-column", "its padding cut short: 254 of 4096 bytes"),
+        ("aborts", "a node ended by itself"),
+    ] {
+        let Some(home) = store(mode) else { return };
+        let output = run(home.path(), "--nemesis none --time-limit 1s --value-size 4KiB", 1);
+        let reason = json(&output)["reason"].to_string();
+        assert!(
+            reason.contains("short texts work") && reason.contains(expected),
+            "{reason}"
+        );
+    }
+}
+
+#[test]
+fn a_hunt_whose_large_values_are_refused_counts_that_episode_and_says_that_none_was_tried() {
+    let Some(home) = store("small-values") else { return };
+    let _turn = turn();
+    let hunt = "--nemesis failpoints --workload register --time-limit 1s --jobs 1 --seed 1 --shrink-time 0s";
+    // The hunt goes on until an episode has padded values.
+    for _ in 0..40 {
+        let output = partita(&["hunt", "--json", "--time-budget", "1s", "--dir"])
+            .args([home.path().join("hunt"), home.path().join("store.toml")])
+            .args(hunt.split(' '))
+            .output()
+            .unwrap();
+        let result = json(&output);
+        if result["cut_short"] == 1 {
+            let gap = result["gaps"]["values"]["what"].as_str().unwrap();
+            assert!(
+                gap.starts_with("no large value was tried") && gap.contains("HTTP 413"),
+                "{gap}"
+            );
+            assert_eq!(result["broken"], 0);
+            return;
+        }
+    }
+    panic!("no episode had padded values");
 }
 
 const KILLS: &str = "--nemesis kill --nemesis-interval 1s --time-limit 4s";

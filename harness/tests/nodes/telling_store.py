@@ -53,6 +53,8 @@ if MODE in ("asserts", "fails-at-first-start"):
 def stored(text: str) -> str:
     if MODE == "integers":
         return str(int(text))
+    if MODE == "aborts" and len(text) > 2000:
+        os.abort()
     return text[:255] if MODE == "short-column" else text
 
 
@@ -84,7 +86,7 @@ class Handler(BaseHTTPRequestHandler):
             applies = parse_qs(url.query).get("from", [old or "null"]) == [old or "null"]
             if old and url.path.startswith("/list/"):
                 text = f"{old},{text}"
-            if MODE == "small-objects" and len(text) > 20_000:
+            if len(text) > {"small-objects": 20_000, "small-values": 100}.get(MODE, len(text)):
                 self.answer(413)
                 return
             if applies:

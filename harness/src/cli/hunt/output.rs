@@ -14,7 +14,7 @@ use crate::search::hunt::Hunt;
 use crate::search::hunt::coverage::ObservationKind;
 use crate::search::hunt::estimate_unseen_coverage::Estimate;
 use crate::search::hunt::run_episodes::Episode;
-use crate::search::hunt::saved_state::{Corpus, named};
+use crate::search::hunt::saved_state::{Corpus, Unexplained, named};
 use crate::search::hunt::summary::{HuntSummary, minutes};
 use crate::text::console::json_result;
 
@@ -50,11 +50,9 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>) -> String {
                 error.lines().next().unwrap_or_default()
             )
         }
-        Episode::SmallValuesOnly(error) => {
-            let error = format!("{error:#}");
+        Episode::SmallValuesOnly(refusal) => {
             format!(
-                "{seconds:>5.0} s  an episode with padded values broke, so values stay small: {}",
-                error.lines().next().unwrap_or_default()
+                "{seconds:>5.0} s  episode {number} was refused its padded values, so values stay small: {refusal}"
             )
         }
         Episode::Late(outcome) => format!(
@@ -127,6 +125,7 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
         let episodes = counted(corpus.unchecked, "episode");
         text += &format!("  unchecked: a check could not be made in {episodes}\n");
     }
+    text += &gaps(summary);
     let kinds = ObservationKind::ALL.map(|(kind, name)| (corpus.count(kind), name));
     let kinds = kinds.iter().filter(|(count, _)| *count > 0);
     let kinds: Vec<_> = kinds
@@ -161,6 +160,27 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
         );
     }
     text + &format!("  go on: {}\n", summary.command())
+}
+
+/// What the episodes did not check, and those that came to no result.
+fn gaps(summary: &HuntSummary<'_>) -> String {
+    let (corpus, mut text) = (summary.corpus, String::new());
+    for gap in summary.gaps.values() {
+        let share = match gap.episodes < corpus.episodes {
+            true => format!(" in {}", counted(gap.episodes, "episode")),
+            false => String::new(),
+        };
+        text += &format!("  not checked{share}: {}\n", printable(&gap.what));
+    }
+    if corpus.cut_short > 0 {
+        text += &format!("  cut short: {}\n", counted(corpus.cut_short, "more episode"));
+    }
+    for Unexplained { run, reason } in &corpus.unexplained {
+        text += &format!("  unexplained: {}\n", printable(reason));
+        let run = run.iter().map(|run| summary.directory.join("runs").join(run));
+        text.extend(run.map(|run| format!("    kept: {}\n", quoted(&run.display().to_string()))));
+    }
+    text
 }
 
 /// A line with the first of these names, if there are any.
@@ -216,6 +236,10 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "episodes": corpus.episodes,
         "starved": corpus.starved,
         "unchecked": corpus.unchecked,
+        "broken": corpus.broken,
+        "cut_short": corpus.cut_short,
+        "gaps": summary.gaps,
+        "unexplained": corpus.unexplained,
         "operations": corpus.operations,
         "seconds": corpus.seconds,
         "observations": kinds.into_iter().collect::<BTreeMap<_, _>>(),
@@ -268,6 +292,7 @@ mod tests {
             directory: Path::new("runs/a hunt"),
             never_took: vec!["pause"],
             unused: Default::default(),
+            gaps: corpus.gaps.clone(),
             undecided: 0,
             failed_before: 0,
             has_leader: true,
@@ -301,6 +326,28 @@ mod tests {
         assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
         assert!(text(&ended(&corpus)).contains("unchecked: a check could not be made in 1 episode"));
         assert_eq!(json(&ended(&corpus))["unchecked"], 1);
+    }
+
+    #[test]
+    fn no_episode_and_no_gap_is_left_out_of_a_pass() {
+        let mut corpus = three_episodes();
+        let mut blind = result(&[], 0..2);
+        blind.gaps.insert("replicas".into(), "n2 gave no checksum".into());
+        corpus.record(schedule(&[("kill", "one")]), "run", blind);
+        (corpus.broken, corpus.cut_short) = (1, 2);
+        corpus.keep_unexplained(Some("b".into()), "n1 did not start\nits log");
+        let printed = strip_str(&text(&ended(&corpus))).to_string();
+        for line in [
+            "valid: nothing was violated in 4 episodes (40 s; 1 more broke)\n",
+            "  not checked in 1 episode: n2 gave no checksum\n",
+            "  cut short: 2 more episodes\n",
+            "  unexplained: n1 did not start\n    kept: 'runs/a hunt/runs/b'\n",
+        ] {
+            assert!(printed.contains(line), "{printed}");
+        }
+        assert_documented("partita hunt --json", &json(&ended(&corpus)));
+        corpus.broken = 5;
+        assert_eq!(ended(&corpus).verdict(), Verdict::NotExercised);
     }
 
     #[test]

@@ -52,7 +52,11 @@ fn what_a_target_has_no_call_for_is_refused_by_name_and_left_out_of_all() {
         }
         let plan = ask(target, &["all"], |_| None).unwrap();
         assert!(!names(&plan).contains("membership") && names(&plan).contains("kill"));
-        assert!(plan.left_out["membership"].contains("has no known call"));
+        assert!(
+            plan.left_out["membership"]
+                .to_string()
+                .contains("has no known call")
+        );
         assert!(plan.asked().iter().all(|(name, _)| names(&plan).contains(*name)));
     }
     for target in ["etcd", "etcd-leased"] {
@@ -71,7 +75,11 @@ fn what_this_machine_cannot_do_is_left_out_of_a_set_and_refused_by_name() {
     let no_fuse: Obstacle = |fault| fault.facts().needs_disks.then(|| "there is no /dev/fuse".into());
     for set in ["all", "hard", "disk"] {
         let plan = ask("raft", &[set], no_fuse).unwrap();
-        assert_eq!(plan.left_out["power-cut"], "there is no /dev/fuse", "{set}");
+        assert_eq!(
+            plan.left_out["power-cut"].to_string(),
+            "there is no /dev/fuse",
+            "{set}"
+        );
         assert!(!names(&plan).contains("power-cut") && !plan.asked().contains(&("power-cut", None)));
         assert_eq!(plan.nemesis, [set], "it is asked for as it was");
         let text = toml::to_string(&plan).unwrap();
@@ -94,7 +102,7 @@ fn what_this_machine_cannot_do_is_left_out_of_a_set_and_refused_by_name() {
 fn nodes_that_need_not_keep_files_are_killed_only_on_request() {
     let plan = asked("maelstrom --time-limit 240s").unwrap();
     assert_eq!(names(&plan), ["partition", "pause"].map(str::to_owned).into());
-    assert!(plan.left_out["kill"].contains("--nemesis standard,kill"));
+    assert!(plan.left_out["kill"] == LeftOut::NotDurable);
     let plan = ask("maelstrom", &["standard", "kill"], |_| None).unwrap();
     assert!(names(&plan).contains("kill") && plan.left_out.is_empty());
 }
@@ -221,7 +229,7 @@ fn what_so_few_nodes_cannot_have_is_refused_with_the_reason_and_left_out_of_a_se
     assert_eq!(asked_for.faults[0].shape, "n1", "who names a node has to know");
     let of_one = on("raft", 1, "all").unwrap();
     for fault in ["transfer", "bit-rot", "membership"] {
-        let why = &of_one.left_out[fault];
+        let why = &of_one.left_out[fault].to_string();
         assert!(why.starts_with("it needs at least "), "{fault}: {why}");
     }
     let delays = on("raft", 1, "delay").unwrap().faults.clone();
@@ -288,7 +296,7 @@ fn what_the_network_asked_for_cannot_do_is_left_out_of_a_set_and_refused_by_name
 fn no_set_has_a_fault_under_which_the_system_promises_nothing() {
     let plan = asked("vault --time-limit 240s").unwrap();
     assert!(names(&plan).iter().eq(["kill", "partition"]));
-    assert_eq!(plan.left_out["pause"], UNPROMISED);
+    assert_eq!(plan.left_out["pause"], LeftOut::Unpromised);
     assert!(!names(&ask("vault", &["hard"], |_| None).unwrap()).contains("pause"));
     let named = ask("vault", &["standard", "pause"], |_| None).unwrap();
     assert!(names(&named).contains("pause") && named.left_out.is_empty());

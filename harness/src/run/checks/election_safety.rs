@@ -4,7 +4,7 @@
 //! with the new term until its disk has stored the change, and a new leader may show its new role with the old term. So a
 //! status counts only if it is repeated, and either can't be such a mixture or lasts too long for one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
@@ -12,7 +12,7 @@ use std::path::Path;
 use partita_checker::run::RoleChange;
 use partita_targets::Status;
 
-use crate::verdict::CheckOutcome;
+use crate::verdict::{CheckOutcome, Held};
 
 /// This many statuses in a row, two seconds' worth, can't be a change in progress.
 const LASTING: u32 = 10;
@@ -57,6 +57,11 @@ pub(crate) struct Leaders {
     conflict: Option<String>,
     /// What each node claims at present.
     claims: BTreeMap<String, Claim>,
+    /// How many statuses have counted as showing a leader with its term, and how many lines of logs.
+    samples: u64,
+    elections: u64,
+    /// The terms of those lines.
+    logged: BTreeSet<u64>,
 }
 
 impl Leaders {
@@ -80,7 +85,7 @@ impl Leaders {
             Then::AnotherRole
         };
         if let Some(claim) = before.as_ref().filter(|claim| claim.counts(then)) {
-            self.note(node, claim.term);
+            self.note_claim(node, claim);
         }
         if leads {
             let claim = Claim {
@@ -98,13 +103,24 @@ impl Leaders {
     pub(crate) fn check(&mut self) -> CheckOutcome {
         for (node, claim) in std::mem::take(&mut self.claims) {
             if claim.counts(Then::Nothing) {
-                self.note(&node, claim.term);
+                self.note_claim(&node, &claim);
             }
         }
-        match self.conflict.clone() {
-            Some(conflict) => CheckOutcome::Invalid(conflict),
-            None => CheckOutcome::Valid("no term had two leaders".into()),
+        if let Some(conflict) = self.conflict.clone() {
+            return CheckOutcome::Invalid(conflict);
         }
+        let is_sampled = self.by_term.keys().any(|term| !self.logged.contains(term));
+        let between = "a node that led only between two status samples would be missed, since the logs don't name every election";
+        Held::new("no term had two leaders", "in", self.samples, "status sample")
+            .and("in", self.elections, "logged election")
+            .skipping(is_sampled.then(|| between.to_owned()))
+            .or_else("A sample counts only if it shows a leader and its term; `partita check-target` shows what the nodes report")
+            .into()
+    }
+
+    fn note_claim(&mut self, node: &str, claim: &Claim) {
+        self.samples += u64::from(claim.times);
+        self.note(node, claim.term);
     }
 
     /// A node has led a term.
@@ -131,6 +147,8 @@ impl Leaders {
         let mut line = Vec::new();
         while lines.read_until(b'\n', &mut line)? > 0 {
             if let Some(term) = RoleChange::elected(&String::from_utf8_lossy(&line)) {
+                self.elections += 1;
+                self.logged.insert(term);
                 self.note(node, term);
             }
             line.clear();
@@ -141,6 +159,8 @@ impl Leaders {
 
 #[cfg(test)]
 mod tests {
+    use partita_checker::Verdict;
+
     use super::*;
 
     #[test]
@@ -186,6 +206,24 @@ mod tests {
     }
 
     #[test]
+    fn leaders_without_a_term_are_no_pass() {
+        let judged = |term| {
+            let mut leaders = Leaders::default();
+            let role = "leader".into();
+            let status = Status {
+                role,
+                term,
+                ..Status::default()
+            };
+            (0..3).for_each(|_| leaders.note_status("n1", &status));
+            leaders.check().judged().unwrap()
+        };
+        assert_eq!(judged(0).0, Verdict::NotExercised);
+        let sampled = "no term had two leaders, in 3 status samples";
+        assert_eq!(judged(1), (Verdict::Valid, sampled.into()));
+    }
+
+    #[test]
     fn logs_tell_of_leaders_that_nobody_asked() {
         let folder = tempfile::tempdir().unwrap();
         let read = |logs: &[(&str, &str)]| {
@@ -201,9 +239,12 @@ mod tests {
             |role: &str, term: u64| format!("now {{\"role\":\"{role}\",\"term\":{term},\"leader\":null}}\n");
         let first = ours("leader", 3) + &ours("follower", 4);
         let fine = [("n1", first.as_str()), ("n2", &ours("leader", 4))];
-        assert!(matches!(read(&fine), CheckOutcome::Valid(_)));
+        assert!(matches!(read(&fine), CheckOutcome::Held(_)));
         let apart = CheckOutcome::Invalid("n1 and n2 both reported being the leader of term 3".to_owned());
         assert_eq!(read(&[("n1", &first), ("n2", &ours("leader", 3))]), apart);
+        let won = "[INFO]  raft: election won: term=3 tally=2\n";
+        let as_json = r#"{"@level":"info","@message":"election won","tally":2,"term":3}"#;
+        assert_eq!(read(&[("n1", won), ("n2", as_json)]), apart);
         let etcd = |id: &str| format!("{{\"level\":\"info\",\"msg\":\"{id} became leader at term 3\"}}\n");
         assert_eq!(read(&[("n1", &etcd("8e9e")), ("n2", &etcd("91bc"))]), apart);
     }

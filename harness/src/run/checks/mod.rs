@@ -1,9 +1,10 @@
 //! The checks of a run beside those of its history. A new one is a file, a [`CheckKind`] and a line in [`CHECKS`].
 //!
-//! Most are functions of the history and the [`Observations`]. Four need the running nodes, so their phase leaves their
+//! Most are functions of the history and the [`Observations`]. Five need the running nodes, so their phase leaves their
 //! result among the observations. The [`online_checker`] follows the history while it grows.
 
 pub(super) mod election_safety;
+mod fallbacks;
 pub(super) mod online_checker;
 mod out_of_room;
 pub(super) mod protocol_invariants;
@@ -21,27 +22,31 @@ use partita_reports::run::Summary;
 use super::observe::controller_observations::Observations;
 use super::observe::node_diagnostics;
 use crate::plan::Plan;
-use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults};
+use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, EndReason};
 
-/// Returns `None` if it does not apply to the run.
+/// Returns `None` if the run claims nothing of this kind.
 type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
-const CHECKS: [(CheckKind, Check); 12] = [
+const CHECKS: [(CheckKind, Check); 16] = [
     (CheckKind::Answers, unparsed_read_responses::check),
+    (CheckKind::Values, large_values),
     (CheckKind::Invariants, |run| run.observed.invariants.clone()),
     (CheckKind::Assertions, |run| run.observed.assertions.clone()),
     (CheckKind::Processes, unexpected_exits::check),
     (CheckKind::Recovery, |run| {
         Some(out_of_room::excuse(run, recovery::check(run)?))
     }),
-    (CheckKind::Replicas, |run| run.observed.replicas.clone()),
-    (CheckKind::Leaders, |run| run.observed.leaders.clone()),
+    (CheckKind::Replicas, replicas),
+    (CheckKind::Leaders, leaders),
     (CheckKind::Availability, thresholds::availability),
     (CheckKind::Messages, thresholds::messages),
     (CheckKind::MedianLatency, thresholds::median_latency),
     (CheckKind::StableLatency, thresholds::stable_latency),
     (CheckKind::Exercised, ran_as_planned::check),
+    (CheckKind::Faults, fallbacks::faults),
+    (CheckKind::Rate, fallbacks::rate),
+    (CheckKind::Functions, fallbacks::functions),
 ];
 
 /// All that a check may look at.
@@ -51,6 +56,33 @@ struct Evidence<'a> {
     observed: &'a Observations,
     /// The results so far, beginning with those of the history's checkers.
     earlier: &'a [Analysis],
+}
+
+fn large_values(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutcome> {
+    match plan.value_size.and(plan.values_together().err()) {
+        Some(why) => Some(CheckOutcome::Skipped(format!("values stayed small, since {why}"))),
+        None => observed.large_values.clone(),
+    }
+}
+
+fn replicas(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutcome> {
+    let why = match plan.placement.is_attached() {
+        true => "Partita did not start them",
+        false => "the target gives no checksums",
+    };
+    // The roles of an application are no replicas of each other, and only messages reach Maelstrom's nodes.
+    let facts = plan.target.facts();
+    let has_replicas = plan.nodes.len() > 1 && !facts.is_application && !facts.relays_messages;
+    let skipped = CheckOutcome::Skipped(format!("the nodes' data was not compared, since {why}"));
+    let is_skipped = has_replicas && observed.ended != EndReason::Violation;
+    observed.replicas.clone().or(is_skipped.then_some(skipped))
+}
+
+fn leaders(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutcome> {
+    let why = "two leaders in one term would be missed, since only the nodes' logs show them, and those are out of reach";
+    let is_skipped = plan.target.facts().logs_one_leader_a_term() && plan.placement.is_attached();
+    let skipped = is_skipped.then(|| CheckOutcome::Skipped(why.into()));
+    observed.leaders.clone().or(skipped)
 }
 
 /// Adds the checks of the run to those of its history, and puts the verdict into the summary.
@@ -69,9 +101,9 @@ pub(super) fn judge(
     };
     let mut results = CheckResults {
         checks: history_checks,
-        not_exercised: Vec::new(),
         ended: observed.ended,
         rate: verdict::rate(requested, load.invoked, load.ok, observed.load_seconds),
+        ..CheckResults::default()
     };
     for (kind, check) in CHECKS {
         let evidence = Evidence {

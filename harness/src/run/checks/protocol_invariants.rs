@@ -11,14 +11,13 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use anyhow::Context;
-use partita_history::counted;
 use partita_protocols::ProtocolKind;
 use partita_replica::input_log::Reader;
 use partita_simulator::Violation;
 use tokio::sync::watch;
 
 use crate::plan::Plan;
-use crate::verdict::CheckOutcome;
+use crate::verdict::{CheckOutcome, Held};
 
 /// The file with the steps, in the run directory. Like all temporary files there, its name begins with a dot.
 const FILE: &str = ".steps";
@@ -96,9 +95,8 @@ fn check(protocol: ProtocolKind, steps: File, ended: &mpsc::Receiver<()>) -> any
             }
         }
         if is_whole {
-            let steps = counted(cluster.steps(), "step");
-            let why = format!("the protocol's invariants held after each of {steps}");
-            return Ok(CheckOutcome::Valid(why));
+            let claim = "the protocol's invariants held";
+            return Ok(Held::new(claim, "after each of", cluster.steps(), "step").into());
         }
     }
 }

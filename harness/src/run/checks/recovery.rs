@@ -5,8 +5,8 @@ use partita_history::{FaultPhase, Outcome};
 use super::{Evidence, unparsed_read_responses};
 use crate::run::observe::recovery_failure::RecoveryFailure;
 use crate::run::observe::{broken_clients, node_diagnostics};
-use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
-use crate::verdict::EndReason;
+use crate::verdict::CheckOutcome::{self, Invalid, Undecided};
+use crate::verdict::{EndReason, Held};
 
 /// How many failures are told in full.
 const TOLD_MAX: usize = 3;
@@ -52,12 +52,19 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
             "the cluster had not recovered yet when the waiting ended: {why}"
         ))
     } else {
-        Valid(recovered(run))
+        recovered(run).into()
     })
 }
 
 /// What was seen to work, and no more.
-fn recovered(&Evidence { plan, observed, .. }: &Evidence<'_>) -> String {
+fn recovered(
+    &Evidence {
+        plan,
+        history,
+        observed,
+        ..
+    }: &Evidence<'_>,
+) -> Held {
     let nodes = match &observed.served_nodes[..] {
         [] => "no node".into(),
         nodes if nodes.len() == plan.nodes.len() => "every node".into(),
@@ -67,10 +74,20 @@ fn recovered(&Evidence { plan, observed, .. }: &Evidence<'_>) -> String {
     if plan.target.facts().has_leader {
         text += ", all nodes agreed on one leader";
     }
-    text + match observed.has_read_all {
-        true => ", and every key could be read",
-        false => ", but not every final read was answered",
+    if observed.has_read_all {
+        text += ", and every key could be read";
     }
+    let healed = history
+        .faults
+        .iter()
+        .filter(|event| event.value.phase == FaultPhase::Healed);
+    // Each life recovers by itself, and the last one may end with a fault.
+    let healed = healed.map(|event| event.time).max().filter(|_| !plan.has_lives());
+    let served = history.operations().filter(|operation| {
+        operation.outcome == Outcome::Ok && operation.completed.map(|end| end.time) >= healed
+    });
+    let unread = (!observed.has_read_all).then(|| "not every final read was answered".to_owned());
+    Held::new(text, "in", served.count() as u64, "successful operation").skipping(unread)
 }
 
 /// Why a failure says nothing about the system, if the clients are as likely to be at fault. That is so if the same

@@ -7,7 +7,7 @@ use std::time::Duration;
 use partita_history::printable;
 use partita_targets::Checksum;
 
-use crate::verdict::CheckOutcome;
+use crate::verdict::{CheckOutcome, Held};
 
 /// How long nodes may take to reach the same position once all have caught up.
 pub(crate) const SAME_POSITION_LIMIT: Duration = Duration::from_secs(10);
@@ -79,10 +79,11 @@ pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>]) -> Ch
     if let Some((position, sums)) = positions.first_key_value()
         && sums.values().flatten().count() == nodes
     {
-        return CheckOutcome::Valid(match nodes {
+        let claim = match nodes {
             1 => format!("the only node is at position {position}"),
             _ => format!("all {nodes} nodes have the same state at position {position}"),
-        });
+        };
+        return Held::new(claim, "by", nodes as u64, "checksum").into();
     }
     let at = answers.map(|(node, sum)| match sum {
         Ok(sum) => format!("{node} at {}", sum.position),
@@ -131,9 +132,9 @@ mod tests {
 
     #[test]
     fn nodes_are_compared_where_they_have_applied_as_much() {
-        use CheckOutcome::{Invalid, Undecided, Valid};
+        use CheckOutcome::{Held, Invalid, Undecided};
         let same = judged(&[("n1", 7, "a"), ("n2", 7, "a"), ("n3", 7, "a")]);
-        assert!(matches!(same, Valid(_)), "{same:?}");
+        assert!(matches!(same, Held(_)), "{same:?}");
         let apart = judged(&[("n1", 7, "a"), ("n2", 7, "b"), ("n3", 7, "a")]);
         assert!(
             matches!(&apart, Invalid(why) if why.ends_with("n1, n3 with the checksum a against n2 with the checksum b")),

@@ -10,7 +10,6 @@ use super::*;
 use crate::plan::tests::plan;
 use crate::run::observe::failed_final_reads::FailedReads;
 use crate::run::observe::recovery_failure::RecoveryFailure;
-use crate::verdict::EndReason;
 
 fn rich_history() -> History {
     use partita_history::{EventType, OpEvent, Value};
@@ -311,6 +310,10 @@ fn thresholds_judge_the_nodes_and_never_pass_without_their_figure() {
             ended,
             messages: Some(messages),
             figures: Some(figures),
+            load: crate::run::progress::Counts {
+                ok: 99,
+                ..Default::default()
+            },
             ..Observations::default()
         };
         let plan = crate::plan::tests::asked(&line).unwrap();

@@ -5,8 +5,8 @@ use partita_history::object;
 use super::Evidence;
 use crate::run::observe::actual_message_latency::LATENESS_MAX;
 use crate::run::observe::gossip_stats::{Figures, StableLatency};
-use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
-use crate::verdict::EndReason;
+use crate::verdict::CheckOutcome::{self, Invalid, Undecided};
+use crate::verdict::{EndReason, Held};
 
 pub(super) fn availability(run: &Evidence<'_>) -> Option<CheckOutcome> {
     let least = run.plan.availability?;
@@ -17,7 +17,7 @@ pub(super) fn availability(run: &Evidence<'_>) -> Option<CheckOutcome> {
             false => format!("{}, and all must", it.describe()),
         };
         if it.ok_fraction >= least {
-            return Some(Valid(text));
+            return Some(Held::new(text, "over", it.invoked, "operation").into());
         }
         let errors = run
             .history
@@ -37,10 +37,11 @@ pub(super) fn availability(run: &Evidence<'_>) -> Option<CheckOutcome> {
 pub(super) fn messages(run: &Evidence<'_>) -> Option<CheckOutcome> {
     let most = run.plan.max_msgs_per_op?;
     Some(judge(run, "the number of messages per operation", |figures| {
-        let per_op = figures.messages?.servers.per_op?;
+        let messages = figures.messages?;
+        let per_op = messages.servers.per_op?;
         let text = format!("servers sent {per_op:.2} messages per operation, and the limit is {most}");
         Some(if per_op <= most {
-            Valid(text)
+            Held::new(text, "over", messages.operations, "operation").into()
         } else {
             Invalid(format!("too many messages: {text}"))
         })
@@ -66,7 +67,9 @@ fn latency(run: &Evidence<'_>, name: &str, most: u64, pick: fn(StableLatency) ->
         // An element passes each node once at most, and has no time for more hops than its latency allows.
         let hops = (run.plan.nodes.len() as u64).min(latency / run.plan.latency_ms.max(1));
         Some(match late.map(|late| late.as_millis() as u64) {
-            _ if latency <= most => Valid(text),
+            _ if latency <= most => {
+                Held::new(text, "over", run.observed.load.ok, "successful operation").into()
+            }
             Some(late) if latency - most <= late * hops => Undecided(format!(
                 "not judged: {text}, but this machine was too busy, and delivered messages up to {late} ms late"
             )),

@@ -1,19 +1,29 @@
 //! Checks that no node exited by itself.
 
-use partita_history::{FaultOutcome, FaultPhase, clock, printable};
+use partita_history::{FaultOutcome, FaultPhase, clock, counted, printable};
 
 use super::Evidence;
 use crate::run::observe::recovery_failure::last_losses;
-use crate::verdict::CheckOutcome;
+use crate::verdict::{CheckOutcome, Held};
 
 pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
-    let exits = run.observed.unexpected_exits.as_deref()?;
+    let Some(exits) = run.observed.unexpected_exits.as_deref() else {
+        let why = "nobody watched whether nodes exited, since Partita can't see their processes";
+        return Some(CheckOutcome::Skipped(why.into()));
+    };
     // A node that can't start says the same each time.
     let mut distinct = exits.to_vec();
     distinct.dedup();
     let (said, cause) = (distinct.join("; and "), last_fault(run).unwrap_or_default());
     Some(match exits.len() {
-        0 => CheckOutcome::Valid("no node ended by itself".into()),
+        0 => {
+            let excused = Some(run.observed.excused_exits).filter(|&count| count > 0);
+            let excused = excused.map(|count| format!("Faults explain {}", counted(count, "exit")));
+            let nodes = run.plan.nodes.len() as u64;
+            Held::new("no node ended by itself", "among", nodes, "watched node")
+                .with_note(excused)
+                .into()
+        }
         1 => CheckOutcome::Invalid(format!("a node ended by itself: {said}{cause}")),
         count => CheckOutcome::Invalid(format!("nodes ended by themselves, {count} times: {said}{cause}")),
     })

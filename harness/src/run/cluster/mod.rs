@@ -14,7 +14,7 @@ mod first_data;
 pub(crate) mod fresh_start;
 mod host_versions;
 pub(crate) mod node_status;
-mod padding_trial;
+pub(crate) mod padding_trial;
 pub(crate) mod program_fingerprints;
 pub(crate) mod replica_progress;
 pub(crate) mod setup;

@@ -1,21 +1,28 @@
-//! Tries padded values on the healthy cluster, before the load. A system that parses them as numbers, cuts them or limits their
-//! size is not wrong, and must not get as far as a verdict.
+//! Tries padded values on the healthy cluster, before the load. A system that takes only numbers, or that refuses large values, is
+//! not wrong, and must not get as far as a verdict. One that takes short texts, but dies of a long one or damages it, is wrong.
 //!
-//! Small values are tried first each time, which tells a system that refuses padded ones from one that is not ready yet.
+//! Numbers are tried first each time, which tells a system that refuses padded values from one that is not ready yet.
 
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
 use partita_generator::random;
 use partita_history::{Outcome, Value, counted, object, printable};
-use partita_target::padding::Padding;
+use partita_nemesis::Cluster;
+use partita_target::padding::{BYTES_MIN, Padding};
 use partita_targets::{Client, ClientOptions, Completion, Reads, Request};
 
 use crate::plan::Plan;
 use crate::run::clients::{ClientFactory, prefixed};
+use crate::run::observe::controller_observations::Observations;
+use crate::run::observe::node_diagnostics;
 use crate::text::units;
+use crate::verdict::{CheckOutcome, Held};
 
-/// How often padded values must fail for the run to be refused.
+/// The fact that says why a run was refused its padded values. It tells a hunt to go on with small ones.
+pub(crate) const REFUSED: &str = "padded values refused";
+
+/// How often padded values must fail before that is believed.
 const ROUNDS: u32 = 3;
 /// Generous, so that a busy machine is not taken for a limit of the system.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -25,60 +32,174 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// The first of the numbers that the trial uses as keys and values. Workloads stay far below, and it fits into 32 bits.
 const FIRST: i64 = 2_000_000_000;
 
-/// Returns when the system has held the largest value, and an object as large as the workload will make one.
+/// What came of the trial.
+pub(crate) enum Tried {
+    /// The result of the check, if the workload has a trial. The run goes on.
+    Checked(Option<CheckOutcome>),
+    /// The system does not take such values, with what happened and what to do.
+    Refused(String),
+}
+
+impl Tried {
+    /// # Errors
+    /// When the values were refused, which is also recorded.
+    pub(crate) fn checked(self, observed: &mut Observations) -> anyhow::Result<Option<CheckOutcome>> {
+        match self {
+            Tried::Checked(outcome) => Ok(outcome),
+            Tried::Refused(why) => {
+                observed.fact(REFUSED, &why);
+                bail!("{why}. Choose a smaller size, or leave the option out")
+            }
+        }
+    }
+}
+
+/// How one try has failed, and in words.
+#[derive(Clone)]
+enum Failure {
+    /// A change did not succeed.
+    Refused(String),
+    /// A read returned padding that is not intact.
+    Damaged(String),
+    /// All changes were acknowledged, but reads did not show them.
+    Unconfirmed(String),
+}
+
+impl Failure {
+    fn text(&self) -> String {
+        let (Self::Refused(text) | Self::Damaged(text) | Self::Unconfirmed(text)) = self;
+        printable(text).into_owned()
+    }
+}
+
+/// Tries the largest value, in an object as large as the workload will make one.
 ///
 /// # Errors
-/// When it does not, with what happened and what to do.
-pub(crate) async fn run(plan: &Plan, factory: &ClientFactory) -> anyhow::Result<()> {
+/// When not even numbers can be stored.
+pub(crate) async fn run(plan: &Plan, factory: &ClientFactory, cluster: &Cluster) -> anyhow::Result<Tried> {
     let (Some(size), Some(padding), Ok(together)) = (plan.value_size, plan.padding(), plan.values_together())
     else {
-        return Ok(());
+        return Ok(Tried::Checked(None));
     };
     let object = factory.options.object;
     // Watches would see the trial. Only a target that is known to hold such values gets them.
     // Scans of an ordered map would too, and a definition that offers one promises to hold them.
     if [object::MVCC.name, object::ORDERED_MAP.name].contains(&object) {
-        return Ok(());
+        return Ok(Tried::Checked(None));
     }
     // Values of the largest size reach the object's size in the fewest operations. Four more allow for chance.
     let count = match object == object::LOG.name {
         true => 1,
         false => together.min((together * padding.mean()).div_ceil(padding.most()) + 4),
     };
-    let largest = Padding::new(padding.most(), padding.most());
-    let deadline = Instant::now() + plan.target.facts().start_limit;
-    let (mut failures, mut first) = (0, None);
-    let mut number = 0;
-    loop {
-        number += 2;
-        let small = Trial::new(plan, factory, number, None)?.store_and_read(1).await;
-        match small {
-            Ok(()) => match Trial::new(plan, factory, number + 1, Some(largest))?
-                .store_and_read(count)
-                .await
-            {
-                Ok(()) => return Ok(()),
-                Err(why) => drop(first.get_or_insert(why)),
-            },
-            Err(why) if first.is_none() && Instant::now() >= deadline => bail!(
-                "--value-size {size} could not be tried, because small values fail too: {}. `partita check-target` shows more",
-                printable(&why)
-            ),
-            // After a padded value, this is a node that ended or hangs because of it.
-            Err(_) => {}
+    let most = units::size(padding.most() as u64);
+    let large = format!(
+        "{} of {most} in one {object}",
+        counted(count as u64, "padded value")
+    );
+    let refused = |values: &str, why: String| {
+        Tried::Refused(format!(
+            "--value-size {size} does not suit `{}`: small values work, but with {values}, {why}",
+            plan.target.name()
+        ))
+    };
+    let mut tries = Tries {
+        plan,
+        factory,
+        cluster,
+        node: 0,
+        number: 0,
+    };
+    if let Err(why) = tries.numbers().await? {
+        bail!(
+            "--value-size {size} could not be tried, because small values fail too: {why}. `partita check-target` shows more"
+        );
+    }
+    if let Err(failure) = tries.padded(BYTES_MIN, 1).await? {
+        let short = format!("a padded value of {BYTES_MIN} bytes, which is a text and not a number");
+        return Ok(refused(&short, failure.text()));
+    }
+    let Err(failure) = tries.padded(padding.most(), count).await? else {
+        let held = Held::new(
+            format!("values of {most} came back whole"),
+            "in a trial of",
+            count as u64,
+            "value",
+        );
+        return Ok(Tried::Checked(Some(held.into())));
+    };
+    let afterwards = tries.numbers().await?;
+    let but = format!("short texts work, but with {large},");
+    let outcome = match (
+        node_diagnostics::unexpected_exits(cluster).first(),
+        &failure,
+        afterwards,
+    ) {
+        (Some(exit), ..) => CheckOutcome::Invalid(format!("{but} a node ended by itself: {exit}")),
+        (None, Failure::Damaged(_), _) => CheckOutcome::Invalid(format!("{but} {}", failure.text())),
+        (None, _, Err(why)) => CheckOutcome::Unknown(format!(
+            "{but} {}, and after that numbers failed too: {why}",
+            failure.text()
+        )),
+        (None, Failure::Unconfirmed(_), Ok(())) => {
+            CheckOutcome::Unknown(format!("{but} which the system acknowledged, {}", failure.text()))
         }
-        failures += u32::from(first.is_some());
-        if let Some(why) = first.as_ref().filter(|_| failures == ROUNDS) {
-            bail!(
-                "--value-size {size} does not suit `{}`: small values work, but with {} of {} in one {object}, {}. A padded \
-                 value is a text, not a number. Choose a smaller size, or leave the option out",
-                plan.target.name(),
-                counted(count as u64, "padded value"),
-                units::size(padding.most() as u64),
-                printable(why)
-            );
+        (None, Failure::Refused(_), Ok(())) => return Ok(refused(&large, failure.text())),
+    };
+    Ok(Tried::Checked(Some(outcome)))
+}
+
+/// Makes trials, each on another object.
+struct Tries<'a> {
+    plan: &'a Plan,
+    factory: &'a ClientFactory,
+    cluster: &'a Cluster,
+    /// Padded values go to the node that has last stored a number.
+    node: usize,
+    /// That of the last one.
+    number: i64,
+}
+
+impl Tries<'_> {
+    async fn once(&mut self, padding: Option<Padding>, count: usize) -> anyhow::Result<Result<(), Failure>> {
+        self.number += 1;
+        let trial = Trial::new(self.plan, self.factory, (self.node, self.number), padding)?;
+        Ok(trial.store_and_read(count).await)
+    }
+
+    fn has_exit(&self) -> bool {
+        !self.cluster.unexpected_exits().is_empty()
+    }
+
+    /// Waits until the system stores numbers.
+    async fn numbers(&mut self) -> anyhow::Result<Result<(), String>> {
+        let deadline = Instant::now() + self.plan.target.facts().start_limit;
+        loop {
+            match self.once(None, 1).await? {
+                Err(_) if Instant::now() < deadline && !self.has_exit() => {
+                    self.node = (self.node + 1) % self.factory.homes.len();
+                    tokio::time::sleep(PAUSE).await;
+                }
+                result => return Ok(result.map_err(|failure| failure.text())),
+            }
         }
-        tokio::time::sleep(PAUSE).await;
+    }
+
+    /// Returns the first failure, unless a later try works. No later try makes up for damage or an exit.
+    async fn padded(&mut self, bytes: usize, count: usize) -> anyhow::Result<Result<(), Failure>> {
+        let mut first = None;
+        for round in 1.. {
+            let failure = match self.once(Some(Padding::new(bytes, bytes)), count).await? {
+                Ok(()) => break,
+                Err(damage @ Failure::Damaged(_)) => return Ok(Err(damage)),
+                Err(failure) => first.get_or_insert(failure).clone(),
+            };
+            tokio::time::sleep(PAUSE).await;
+            if round == ROUNDS || self.numbers().await?.is_err() || self.has_exit() {
+                return Ok(Err(failure));
+            }
+        }
+        Ok(Ok(()))
     }
 }
 
@@ -97,7 +218,7 @@ impl Trial {
     fn new(
         plan: &Plan,
         factory: &ClientFactory,
-        number: i64,
+        (node, number): (usize, i64),
         padding: Option<Padding>,
     ) -> anyhow::Result<Trial> {
         let options = ClientOptions {
@@ -105,7 +226,6 @@ impl Trial {
             timeout: TIMEOUT.max(factory.options.timeout),
             ..factory.options
         };
-        let node = (number / 2 - 1) as usize % factory.homes.len();
         let client = factory.unpadded(node, &format!("padding-{number}"), options)?;
         // A system may take only keys of the type that the workload uses.
         let mut generator = plan.workload.generator_for(&plan.settings());
@@ -139,7 +259,7 @@ impl Trial {
         })
     }
 
-    async fn store_and_read(mut self, count: usize) -> Result<(), String> {
+    async fn store_and_read(mut self, count: usize) -> Result<(), Failure> {
         let mut stored = Vec::from_iter((FIRST..).take(count).map(Value::Int));
         for value in &stored {
             let (f, argument) = self.storing(value.clone());
@@ -187,12 +307,12 @@ impl Trial {
         if self.functions.contains(&f) { f } else { "txn" }
     }
 
-    async fn read(&mut self, stored: &[Value]) -> Result<(), String> {
+    async fn read(&mut self, stored: &[Value]) -> Result<(), Failure> {
         let has_all = |found: &Value| stored.iter().all(|value| holds(found, value));
         self.read_until(has_all, "something other than was written").await
     }
 
-    async fn read_until(&mut self, is_right: impl Fn(&Value) -> bool, wrong: &str) -> Result<(), String> {
+    async fn read_until(&mut self, is_right: impl Fn(&Value) -> bool, wrong: &str) -> Result<(), Failure> {
         let step = |step| Value::List(vec![Value::List(step)]);
         let (f, argument) = match self.object {
             "queue" => ("dequeue", Value::Null),
@@ -204,18 +324,23 @@ impl Trial {
         };
         let deadline = Instant::now() + VISIBLE;
         loop {
-            let found = self.perform(f, argument.clone()).await?;
+            let found = self.perform(f, argument.clone()).await;
+            let found = found.map_err(|failure| match failure {
+                Failure::Refused(why) => Failure::Unconfirmed(why),
+                other => other,
+            })?;
             if is_right(&found) {
                 return Ok(());
             }
             if Instant::now() >= deadline {
-                return Err(format!("`{f}` returned {wrong}: {:.100}", found.to_string()));
+                let why = format!("`{f}` returned {wrong}: {:.100}", found.to_string());
+                return Err(Failure::Unconfirmed(why));
             }
             tokio::time::sleep(PAUSE).await;
         }
     }
 
-    async fn perform(&mut self, f: &str, value: Value) -> Result<Value, String> {
+    async fn perform(&mut self, f: &str, value: Value) -> Result<Value, Failure> {
         self.client.ready().await;
         let (key, value) = (self.key.as_ref(), &value);
         let Completion {
@@ -226,11 +351,11 @@ impl Trial {
         } = self.client.perform(Request { f, key, value }).await;
         match (outcome, value.as_unreadable()) {
             (Outcome::Ok, None) => Ok(value),
-            (Outcome::Ok, Some(text)) => Err(format!("`{f}` returned `{text}`")),
-            _ => Err(format!(
+            (Outcome::Ok, Some(text)) => Err(Failure::Damaged(format!("`{f}` returned `{text}`"))),
+            _ => Err(Failure::Refused(format!(
                 "`{f}` did not succeed: {:.300}",
                 error.as_deref().unwrap_or("it found another value")
-            )),
+            ))),
         }
     }
 }

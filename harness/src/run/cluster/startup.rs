@@ -302,11 +302,12 @@ impl LiveCluster {
         match (plan.value_size, plan.values_together()) {
             (None, _) => {}
             (Some(size), Ok(_)) => {
-                tokio::select! {
+                let tried = tokio::select! {
                     biased;
-                    tried = padding_trial::run(plan, &factory) => tried?,
+                    tried = padding_trial::run(plan, &factory, cluster) => tried?,
                     () = run.progress.interrupted() => return Ok(None),
-                }
+                };
+                observed.large_values = tried.checked(observed)?;
                 observed.fact(VALUES, format!("padded to {size}"));
             }
             (Some(_), Err(why)) => {

@@ -42,12 +42,7 @@ pub(crate) fn create(
     started: SystemTime,
 ) -> anyhow::Result<(PathBuf, File)> {
     let (runs, time) = (location.runs, stamp(started));
-    let usual = format!(
-        "{time}-{}-{}-{}",
-        plan.target.name(),
-        plan.workload.name(),
-        plan.seed
-    );
+    let usual = format!("{time}{}", name_after_time(plan));
     let cannot = || {
         let remedy = location.name.map_or("; name another with --runs-dir", |_| "");
         format!("can't create a run directory in `{}`{remedy}", runs.display())
@@ -70,6 +65,18 @@ pub(crate) fn create(
     point_latest(&runs, &directory)
         .with_context(|| format!("`{}` can't be made", runs.join("latest").display()))?;
     Ok((directory, file))
+}
+
+/// The name of the newest run of this plan in `runs`, for a caller whose child has not said it.
+pub(crate) fn find(runs: &Path, plan: &Plan) -> Option<String> {
+    let entries = fs::read_dir(runs).ok()?.flatten();
+    let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+    let after_time = name_after_time(plan);
+    names.filter(|name| name.ends_with(&after_time)).max()
+}
+
+fn name_after_time(plan: &Plan) -> String {
+    format!("-{}-{}-{}", plan.target.name(), plan.workload.name(), plan.seed)
 }
 
 /// Where a run keeps a file of the script of this option, unless it is too large or no plain file.

@@ -45,7 +45,9 @@ pub(crate) fn record_exits(
         }
     }
     observed.facts.extend(cluster.facts().clone());
-    observed.list("ended because of a fault", &cluster.excused_exits());
+    let excused = cluster.excused_exits();
+    observed.excused_exits = excused.len() as u64;
+    observed.list("ended because of a fault", &excused);
     match machine_failed(cluster) {
         Some(why) => bail!("{why}"),
         None => Ok(()),

@@ -35,6 +35,8 @@ pub(crate) struct Observations {
     pub(crate) messages: Option<MessageStats>,
     /// The exits that no fault caused; `None` if the nodes' processes can't be seen.
     pub(crate) unexpected_exits: Option<Vec<String>>,
+    /// How many other exits a fault explains.
+    pub(crate) excused_exits: u64,
     /// The node that had the first of them, and when on the run's clock.
     pub(crate) first_exit: Option<(String, u64)>,
     /// When the last life began. Faults before that have hit other data.
@@ -55,6 +57,7 @@ pub(crate) struct Observations {
     pub(crate) unsettled: Option<String>,
     /// The results of the checks that need the running nodes, where they apply.
     pub(crate) replicas: Option<CheckOutcome>,
+    pub(crate) large_values: Option<CheckOutcome>,
     pub(crate) invariants: Option<CheckOutcome>,
     pub(crate) assertions: Option<CheckOutcome>,
     pub(crate) leaders: Option<CheckOutcome>,

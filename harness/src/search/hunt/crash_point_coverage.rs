@@ -71,6 +71,9 @@ impl CrashPointCoverage {
         if self.is_truncated {
             text += "    further crash points were ignored\n";
         }
+        if self.visited > 0 {
+            text += "    a visit tries one of the many states that a crash there can leave\n";
+        }
         text
     }
 }
@@ -130,7 +133,8 @@ mod tests {
         assert_eq!(
             coverage.text(),
             "  2 of 3 crash points visited; 1 before and after the call under each of kill\n    \
-             not visited: mkdir of # following start\n    partly visited: fsync of log following write\n"
+             not visited: mkdir of # following start\n    partly visited: fsync of log following write\n    \
+             a visit tries one of the many states that a crash there can leave\n"
         );
         assert!(!coverage.is_complete());
         let many = CrashPointCoverage {

@@ -27,7 +27,7 @@ mod search_space;
 pub(crate) mod shards;
 pub(crate) mod summary;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -44,6 +44,7 @@ use self::search_space::search_space;
 use crate::os::own_executable::command;
 use crate::plan::{OnViolation, Plan, RunRequest, node_names, variables};
 use crate::text::units::stamp;
+use crate::verdict::CheckKind;
 use crate::verdict::failure::Failure;
 
 /// The default faults: those that a correct server survives.
@@ -94,9 +95,11 @@ pub(crate) struct Hunt {
     /// What all episodes have in common. Its own faults are never injected.
     pub(crate) plan: Plan,
     space: SearchSpace,
-    /// Episodes without a verdict since the hunt was started or resumed: the checker gave up, or the cluster was late to
-    /// recover once.
+    /// Episodes without a verdict since the hunt was started or resumed: they were unknown, broke during their load, or
+    /// were late to recover once.
     undecided: u64,
+    /// How the system has refused padded values.
+    refusal: Option<String>,
     /// How many episodes had failed before the hunt was resumed.
     failed_before: u64,
 }
@@ -201,6 +204,7 @@ impl Hunt {
             plan,
             space,
             undecided: 0,
+            refusal: None,
         })
     }
 
@@ -269,6 +273,28 @@ impl Hunt {
             ..corpus.into()
         };
         random_schedule::next(earlier, &self.space, self.plan.seed, number)
+    }
+
+    /// What no episode has checked, by subject.
+    fn gaps(&self) -> BTreeMap<String, String> {
+        let (plan, padded) = (&self.plan, self.dir.corpus.padded);
+        let values = match (&self.refusal, padded) {
+            (Some(refusal), Some(0)) => Some(format!("no large value was tried: {refusal}")),
+            (Some(refusal), _) => Some(format!("only some sizes of values were tried: {refusal}")),
+            // An application's script chooses its own values.
+            (None, Some(0)) if plan.values_together().is_ok() => {
+                Some("no large value was tried; --value-size asks for them".into())
+            }
+            (None, _) => None,
+        };
+        let gaps = [
+            (CheckKind::Values, values),
+            (CheckKind::Faults, plan.faults_left_out()),
+        ];
+        let gaps = gaps
+            .into_iter()
+            .filter_map(|(kind, what)| Some((kind.name().to_owned(), what?)));
+        gaps.collect()
     }
 
     /// The possible faults that never took effect.

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow};
 use partita_checker::Verdict;
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_reports::Run;
@@ -19,10 +19,11 @@ use super::{Hunt, busy_machine, offered};
 use crate::nights::night::merge::target_version;
 use crate::os::{files, jobs};
 use crate::plan::{Plan, RunRequest, failpoints};
+use crate::run::cluster::padding_trial;
 use crate::run::directory;
 use crate::run::finish::message_diagram;
 use crate::run::subprocess::{self, Outcome};
-use crate::verdict::EndReason;
+use crate::verdict::{CheckKind, EndReason};
 
 /// The hunt gives up after this many broken episodes in a row.
 const BROKEN_MAX: usize = 3;
@@ -51,8 +52,8 @@ pub(crate) enum Episode<'a> {
     Late(&'a Outcome),
     /// It has ended with the verdict *unknown*.
     Unjudged(&'a Outcome),
-    /// It tried larger values, and broke with this error.
-    SmallValuesOnly(&'a anyhow::Error),
+    /// The system refused its padded values, in this way.
+    SmallValuesOnly(&'a str),
     /// It ended with a harness failure.
     Broke(&'a anyhow::Error),
 }
@@ -76,6 +77,20 @@ type Planned = (u64, Schedule, Plan);
 
 /// An episode's outcome, the name of its run directory, and its result.
 type Finished = (Outcome, String, EpisodeResult);
+
+/// An episode without a verdict.
+struct Broken {
+    error: anyhow::Error,
+    /// None if its process has crashed, hung or refused the plan.
+    outcome: Option<Box<Outcome>>,
+}
+
+impl<E: Into<anyhow::Error>> From<E> for Broken {
+    fn from(error: E) -> Broken {
+        let error = error.into();
+        Broken { error, outcome: None }
+    }
+}
 
 /// The state that all jobs share.
 struct Shared<'a> {
@@ -164,15 +179,17 @@ impl Search<'_> {
             now.running -= 1;
             match ended {
                 Ok(ended) => now.record(schedule, plan, ended, self.on_episode),
-                // An episode that is cancelled while it starts has no result, but is not broken.
-                Err(_) if is_cancelled => Ok(None),
-                // The system may take only numbers. Whatever else broke will break the next episode, too.
-                Err(error) if schedule.value_size.is_some() => {
-                    now.hunt.space.value_size = None;
-                    (self.on_episode)(&now.hunt.dir.corpus, Episode::SmallValuesOnly(&error));
-                    Ok(None)
+                Err(broken) => {
+                    let facts = broken.outcome.as_ref().map(|outcome| &outcome.facts);
+                    let refusal = facts.and_then(|facts| facts.get(padding_trial::REFUSED));
+                    match refusal.filter(|_| schedule.value_size.is_some()) {
+                        Some(refusal) => now.keep_values_small(refusal, self.on_episode),
+                        // An episode that is cancelled while it starts has no result, but is not broken.
+                        None if is_cancelled => now.cut_short(),
+                        None => now.broke(number, &plan, broken, self.on_episode),
+                    }
+                    .map(|()| None)
                 }
-                Err(error) => now.broke(number, error, self.on_episode).map(|()| None),
             }
         });
         let result = match recorded {
@@ -231,16 +248,42 @@ impl Shared<'_> {
         Ok((number, schedule, plan))
     }
 
+    fn cut_short(&mut self) -> anyhow::Result<()> {
+        let dir = &mut self.hunt.dir;
+        dir.corpus.seconds = self.before + self.began.elapsed().as_secs_f64();
+        dir.corpus.cut_short += 1;
+        dir.save()
+    }
+
+    /// Records an episode whose padded values the system has refused, and pads no more.
+    fn keep_values_small(
+        &mut self,
+        refusal: &str,
+        on_episode: &dyn Fn(&Corpus, Episode<'_>),
+    ) -> anyhow::Result<()> {
+        self.hunt.space.value_size = None;
+        self.hunt.refusal = Some(refusal.to_owned());
+        self.cut_short()?;
+        on_episode(&self.hunt.dir.corpus, Episode::SmallValuesOnly(refusal));
+        Ok(())
+    }
+
     /// Records a broken episode. Only the first episode is retried, and only once.
     fn broke(
         &mut self,
         number: u64,
-        error: anyhow::Error,
+        plan: &Plan,
+        Broken { error, outcome }: Broken,
         on_episode: &dyn Fn(&Corpus, Episode<'_>),
     ) -> anyhow::Result<()> {
         self.broken += 1;
-        // An agent was lost, or a container ended by itself: this episode may have had a violation.
-        self.hunt.undecided += u64::from(self.hunt.plan.placement.has_agents());
+        let run = directory::find(&self.hunt.dir.runs(), plan);
+        // Once clients have begun, or if an agent was lost, this episode may have had a violation.
+        let has_begun = match outcome {
+            Some(outcome) => outcome.facts.contains_key(partita_reports::TIME_ZERO),
+            None => run.is_some(),
+        };
+        self.hunt.undecided += u64::from(has_begun || plan.placement.has_agents());
         if number == FIRST {
             self.first_broke += 1;
             self.is_first_due = self.first_broke == 1;
@@ -248,6 +291,7 @@ impl Shared<'_> {
         let dir = &mut self.hunt.dir;
         dir.corpus.seconds = self.before + self.began.elapsed().as_secs_f64();
         dir.corpus.broken += 1;
+        dir.corpus.keep_unexplained(run, &format!("{error:#}"));
         on_episode(&dir.corpus, Episode::Broke(&error));
         self.last_error = Some(error);
         dir.save()
@@ -281,12 +325,13 @@ impl Shared<'_> {
                 outcome,
             }));
         }
-        // An interrupted episode is incomplete, and does not count.
         if outcome.ended == EndReason::Interrupted {
-            dir.save()?;
-            return Ok(None);
+            return self.cut_short().map(|()| None);
         }
-        self.hunt.undecided += u64::from(outcome.verdict == Verdict::Unknown);
+        if outcome.verdict == Verdict::Unknown {
+            self.hunt.undecided += 1;
+            dir.corpus.keep_unexplained(Some(run.clone()), &outcome.reason);
+        }
         // A visit counts only if its outcome was judged.
         let crash_points = outcome.run_dir.join(files::CRASH_POINTS);
         if outcome.verdict != Verdict::Unknown && crash_points.exists() {
@@ -322,12 +367,15 @@ fn locked<'a, 'b>(shared: &'a Mutex<Shared<'b>>) -> MutexGuard<'a, Shared<'b>> {
 }
 
 /// Runs an episode.
-fn episode(plan: &Plan, runs: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<Finished> {
+fn episode(plan: &Plan, runs: &Path, is_cancelled: &dyn Fn() -> bool) -> Result<Finished, Broken> {
     let corpus = runs.with_file_name(files::HUNT);
     let options = ["--keep-data", "--corpus", &corpus.to_string_lossy()];
     let outcome = subprocess::run(plan, runs, &options, Duration::MAX, is_cancelled)?;
     if outcome.verdict == Verdict::HarnessFailure {
-        bail!("{}", outcome.reason);
+        return Err(Broken {
+            error: anyhow!("{}", outcome.reason),
+            outcome: Some(Box::new(outcome)),
+        });
     }
     let run = partita_reports::load(&outcome.run_dir)?;
     let messages = message_diagram::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
@@ -335,8 +383,8 @@ fn episode(plan: &Plan, runs: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow:
         called: offered::called(plan, &run.history, &outcome.run_dir),
         ..result(plan, &run, &messages)
     };
-    // The nodes' data is large, and only needed to investigate a violation.
-    if outcome.verdict != Verdict::Invalid {
+    // The nodes' data is large, and only needed to investigate a failure.
+    if outcome.verdict < Verdict::Unknown {
         let _ = directory::remove_data(&outcome.run_dir);
     }
     Ok((outcome, run.summary.run, result))
@@ -358,10 +406,22 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
     let answered = run.summary.tested.as_ref().map_or(1.0, |tested| {
         1.0 - tested.without_success_ms as f64 / tested.asked_ms.max(1) as f64
     });
+    let is_starved = !plan.shortfalls(&run.history).is_empty();
+    let checks = run.summary.checks.iter();
+    let unmade = checks.filter(|check| check.verdict == Verdict::NotExercised && !is_starved);
+    // The hunt as a whole says which values and functions it has not tried.
+    let is_own =
+        |subject: &str| ![CheckKind::Values, CheckKind::Functions].contains(&subject.to_owned().into());
+    let gaps = run.summary.gaps().filter(|(subject, _)| is_own(subject));
+    let gaps = gaps.chain(unmade.map(|check| (&*check.checker, &*check.reason)));
     EpisodeResult {
         observations: observe(run, messages),
         operations: run.summary.operations.values().map(|outcomes| outcomes.ok).sum(),
-        is_starved: !plan.shortfalls(&run.history).is_empty(),
+        is_starved,
+        is_padded: plan.padding().is_some(),
+        gaps: gaps
+            .map(|(subject, what)| (subject.into(), what.into()))
+            .collect(),
         answered: answered.clamp(0.0, 1.0),
         took: took.filter(|_| !plan.has_lives()).map(|value| value.id).collect(),
         roles,

@@ -16,6 +16,8 @@ use super::crash_point_coverage::{CrashPointCoverage, ErrorPointCoverage};
 pub(crate) const FORMAT: u32 = 1;
 /// How many episodes are kept, with their run directories.
 const KEPT_MAX: usize = 30;
+/// How many unexplained failures are kept. A hunt with more has one cause for most of them.
+const UNEXPLAINED_MAX: usize = 10;
 /// A system with more observations has random words in its logs.
 const OBSERVATIONS_MAX: usize = 20_000;
 
@@ -38,6 +40,18 @@ pub(crate) struct Corpus {
     /// The number of other episodes in which a check could not be made.
     #[serde(default)]
     pub(crate) unchecked: u64,
+    /// The number of episodes that were ended early: by Ctrl-C, by another one's violation, or because their values were refused.
+    #[serde(default)]
+    pub(crate) cut_short: u64,
+    /// The number of finished episodes with padded values. Older versions did not count them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) padded: Option<u64>,
+    /// What finished episodes have not checked, by subject.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) gaps: BTreeMap<String, GapCount>,
+    /// The first episodes that broke or could not be judged. Their runs are kept.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unexplained: Vec<Unexplained>,
     /// How many operations succeeded in episodes without a violation.
     #[serde(default)]
     pub(crate) operations: u64,
@@ -86,6 +100,21 @@ pub(crate) struct StoredViolation {
     pub(crate) findings: Vec<String>,
 }
 
+/// In how many episodes something was not checked, and what the last of them said.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GapCount {
+    pub(crate) episodes: u64,
+    pub(crate) what: String,
+}
+
+/// An episode that has neither passed nor shown a violation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Unexplained {
+    /// The name of its run directory, if it got that far.
+    pub(crate) run: Option<String>,
+    pub(crate) reason: String,
+}
+
 /// An observation, and how rare it is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ObservationCount {
@@ -130,6 +159,9 @@ pub(crate) struct EpisodeResult {
     /// How many operations succeeded, and whether that is too few for the workload.
     pub(crate) operations: u64,
     pub(crate) is_starved: bool,
+    pub(crate) is_padded: bool,
+    /// What it has not checked, by subject.
+    pub(crate) gaps: BTreeMap<String, String>,
     /// The ids of the faults that took effect.
     pub(crate) took: BTreeSet<u64>,
     /// In lives, their names instead.
@@ -167,6 +199,7 @@ impl Corpus {
             format: FORMAT,
             command,
             varied,
+            padded: Some(0),
             ..Corpus::default()
         }
     }
@@ -194,6 +227,15 @@ impl Corpus {
             .iter()
             .filter_map(|kept| kept.run.as_deref())
             .chain(found)
+            .chain(self.unexplained.iter().filter_map(|it| it.run.as_deref()))
+    }
+
+    /// Keeps a run whose failure is not explained, unless there are enough.
+    pub(crate) fn keep_unexplained(&mut self, run: Option<String>, reason: &str) {
+        if self.unexplained.len() < UNEXPLAINED_MAX {
+            let reason = reason.lines().next().unwrap_or_default().to_owned();
+            self.unexplained.push(Unexplained { run, reason });
+        }
     }
 
     /// Adds the result of an episode. Returns the number of new observations.
@@ -201,6 +243,11 @@ impl Corpus {
         let episode = self.episodes;
         self.episodes += 1;
         self.starved += u64::from(result.is_starved);
+        self.padded = self.padded.map(|padded| padded + u64::from(result.is_padded));
+        for (subject, what) in result.gaps {
+            let gap = self.gaps.entry(subject).or_default();
+            (gap.episodes, gap.what) = (gap.episodes + 1, what);
+        }
         self.operations += result.operations;
         self.lives += result.lives;
         self.capacity.add(result.capacity);
@@ -271,9 +318,9 @@ impl Corpus {
         })
     }
 
-    /// The number of episodes that finished or broke.
+    /// The number of episodes that have ended, in whatever way.
     pub(crate) fn begun(&self) -> u64 {
-        self.episodes + self.broken
+        self.episodes + self.broken + self.cut_short
     }
 
     /// How many observations of this kind there are.
@@ -382,6 +429,9 @@ pub(crate) mod tests {
             run: "b".into(),
             findings: vec!["stale read".into()],
         });
+        corpus.keep_unexplained(Some("c".into()), "n1 did not start");
+        corpus.gaps.insert("replicas".into(), GapCount::default());
+        assert_eq!(Vec::from_iter(corpus.runs()), ["a", "b", "c"]);
         let text = serde_json::to_string(&corpus).unwrap();
         assert_documented("corpus.json", &serde_json::from_str(&text).unwrap());
         assert_eq!(Corpus::parse(&text).unwrap(), corpus);

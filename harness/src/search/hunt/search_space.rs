@@ -10,7 +10,7 @@ use partita_targets::Role;
 use partita_workloads::ordered_map::{has_lives, is_on_map};
 use partita_workloads::{Workload, covered_by};
 
-use crate::plan::{Plan, UNPROMISED, failpoints, fitting_workloads, node_names, variables};
+use crate::plan::{LeftOut, Plan, failpoints, fitting_workloads, node_names, variables};
 
 /// Factors for the number of clients and for the rate. The default load finds the most bugs.
 const CLIENTS: [f64; 4] = [1.0, 1.0, 0.3, 3.0];
@@ -47,7 +47,7 @@ pub(crate) fn check_failpoints(plan: &Plan) -> anyhow::Result<()> {
     if plan.nemesis.iter().any(|it| it == failpoints::SET)
         && !plan.asked().iter().any(|(name, _)| crashes_disk(name))
         && let Some((_, why)) = plan.left_out.iter().find(|(name, _)| crashes_disk(name))
-        && why != UNPROMISED
+        && *why != LeftOut::Unpromised
     {
         bail!(
             "failpoints need Partita's own disks, which are not possible here: {why}; or leave `failpoints` out of --nemesis"
@@ -109,7 +109,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     let has_disks_anyway = plan
         .left_out
         .iter()
-        .any(|(name, why)| crashes_disk(name) && why == UNPROMISED);
+        .any(|(name, why)| crashes_disk(name) && *why == LeftOut::Unpromised);
     let has_disks = has_disks_anyway || plan.asked().iter().any(|(name, _)| crashes_disk(name));
     let is_asked = |sets: &[&str]| plan.nemesis.iter().any(|it| sets.contains(&it.as_str()));
     let focus = match &plan.nemesis[..] {
@@ -310,8 +310,10 @@ mod tests {
         let refusal = |nemesis: &str, has_fuse: bool| {
             let mut plan = crate::plan::tests::plan(nemesis);
             for fault in fault::all().filter(|it| it.facts().needs_disks && !has_fuse) {
-                plan.left_out
-                    .insert(fault.name().into(), "there is no /dev/fuse".into());
+                plan.left_out.insert(
+                    fault.name().into(),
+                    LeftOut::Impossible("there is no /dev/fuse".into()),
+                );
             }
             search_space(&plan, &BTreeSet::new())
                 .err()

@@ -1,5 +1,6 @@
 //! The verdict of a hunt, and its reason.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use partita_checker::Verdict;
@@ -9,7 +10,7 @@ use super::estimate_unseen_coverage::Estimate;
 use super::offered::Unused;
 use super::reproduce::Reproduction;
 use super::run_episodes::Finding;
-use super::saved_state::Corpus;
+use super::saved_state::{Corpus, GapCount};
 use crate::os::own_executable::command;
 use crate::text::units::counted;
 
@@ -20,6 +21,8 @@ pub(crate) struct HuntSummary<'a> {
     /// Faults that were possible, and never took effect.
     pub(crate) never_took: Vec<&'a str>,
     pub(crate) unused: Unused,
+    /// What was not checked, by subject.
+    pub(crate) gaps: BTreeMap<String, GapCount>,
     /// How many episodes can't be judged.
     pub(crate) undecided: u64,
     /// How many episodes had failed before the hunt was resumed.
@@ -40,7 +43,12 @@ pub(crate) fn minutes(seconds: f64) -> String {
 
 impl<'a> HuntSummary<'a> {
     pub(crate) fn new(hunt: &'a Hunt, found: Option<(Finding, Reproduction)>, is_interrupted: bool) -> Self {
+        let episodes = hunt.dir.corpus.episodes;
+        let mut gaps = hunt.dir.corpus.gaps.clone();
+        let of_all = hunt.gaps().into_iter();
+        gaps.extend(of_all.map(|(subject, what)| (subject, GapCount { episodes, what })));
         HuntSummary {
+            gaps,
             corpus: &hunt.dir.corpus,
             directory: &hunt.dir.path,
             never_took: hunt.never_took(),
@@ -59,7 +67,11 @@ impl<'a> HuntSummary<'a> {
             Verdict::Invalid
         } else if self.undecided > 0 {
             Verdict::Unknown
-        } else if self.is_interrupted || corpus.episodes == 0 || self.has_tested_little() || !self.took_any()
+        } else if self.is_interrupted
+            || corpus.episodes == 0
+            || corpus.broken > corpus.episodes
+            || self.has_tested_little()
+            || !self.took_any()
         {
             Verdict::NotExercised
         } else {
@@ -108,8 +120,12 @@ impl<'a> HuntSummary<'a> {
                 counted(failed, "episode")
             ),
         };
+        let broken = match corpus.broken {
+            0 => String::new(),
+            broken => format!("; {broken} more broke"),
+        };
         let nothing = format!(
-            "{earlier}nothing was violated in {} ({})",
+            "{earlier}nothing was violated in {} ({}{broken})",
             counted(corpus.episodes, "episode"),
             minutes(corpus.seconds)
         );
@@ -117,6 +133,9 @@ impl<'a> HuntSummary<'a> {
             Verdict::Unknown => format!("{nothing}, but {} of them can't be judged", self.undecided),
             Verdict::NotExercised if self.is_interrupted => {
                 format!("{nothing}, and then the hunt was interrupted")
+            }
+            Verdict::NotExercised if corpus.broken > corpus.episodes => {
+                format!("{nothing}, but most episodes broke")
             }
             Verdict::NotExercised if self.has_tested_little() && corpus.unchecked > 0 => {
                 let starved = match corpus.starved {

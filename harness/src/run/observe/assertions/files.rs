@@ -254,7 +254,7 @@ mod tests {
         assert!(matches!(in_the_middle, CheckOutcome::Invalid(why) if why.contains("`always: m`")));
         assert!(matches!(
             outcome(sorted(Some(true), &details)),
-            CheckOutcome::Valid(_)
+            CheckOutcome::Held(_)
         ));
     }
 

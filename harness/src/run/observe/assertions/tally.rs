@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use partita_history::counted;
 
 use super::line::{Assertion, Kind};
-use crate::verdict::CheckOutcome;
+use crate::verdict::{CheckOutcome, Held};
 
 /// How many different assertions are kept, and as many that failed. Messages with numbers in them would never end.
 const KEPT_MAX: usize = 10_000;
@@ -79,42 +79,50 @@ impl Tally {
                 "{node} wrote an assertion that may have failed, but is torn or can't be read: look at it in `nodes/{node}/assertions`"
             )),
             (0, None) if self.seen.is_empty() => return None,
-            (0, None) => {
-                let held = self
-                    .seen
-                    .iter()
-                    .filter(|((kind, _), held)| !kind.is_coverage() && **held);
-                let held = held.count();
-                CheckOutcome::Valid(format!(
-                    "no assertion of a node failed, and {held} `always` held{coverage}"
-                ))
-            }
+            (0, None) => self.held().with_note(coverage).into(),
             (count, _) => CheckOutcome::Invalid(format!(
-                "{} of the system failed: {told}{coverage}",
-                counted(count as u64, "assertion")
+                "{} of the system failed: {told}{}",
+                counted(count as u64, "assertion"),
+                coverage.map_or(String::new(), |text| format!(". {text}"))
             )),
         })
     }
 
-    fn describe_coverage(&self) -> String {
+    /// The result if none has failed.
+    fn held(&self) -> Held {
+        let seen = self.seen.iter();
+        let always = seen
+            .clone()
+            .filter(|((kind, _), held)| !kind.is_coverage() && **held);
+        let claim = match always.count() {
+            0 => "no assertion of a node failed".to_owned(),
+            count => format!("no assertion of a node failed, and {count} `always` held"),
+        };
+        // These two are right if they are never reached.
+        let may_be_unreached = |kind| matches!(kind, Kind::Unreachable | Kind::AlwaysOrUnreachable);
+        let made = seen
+            .clone()
+            .filter(|((kind, _), held)| **held || may_be_unreached(*kind));
+        let unreached = seen.filter(|((kind, _), held)| *kind == Kind::Always && !**held);
+        let unreached = named(unreached.map(|((_, message), _)| format!("`always: {message}`")));
+        let unreached = (!unreached.is_empty()).then(|| format!("no node reached {unreached}"));
+        let more = self
+            .has_more
+            .then(|| format!("only the first {KEPT_MAX} assertions are counted"));
+        Held::new(claim, "among", made.count() as u64, "observed assertion")
+            .skipping(unreached.into_iter().chain(more))
+    }
+
+    fn describe_coverage(&self) -> Option<String> {
         let (held, missed) = (self.coverage(true).count(), self.coverage(false).count());
-        let mut text = String::new();
-        if held + missed > 0 {
-            text += &format!(
-                ". Of `sometimes` and `reachable`, {held} of {} held",
-                held + missed
-            );
-        }
+        let mut text = format!("Of `sometimes` and `reachable`, {held} of {} held", held + missed);
         if missed > 0 {
             text += &format!(
                 "; not {}",
                 named(self.coverage(false).map(|name| format!("`{name}`")))
             );
         }
-        if self.has_more {
-            text += &format!(". Only the first {KEPT_MAX} assertions are counted");
-        }
-        text
+        (held + missed > 0).then_some(text)
     }
 }
 
@@ -145,6 +153,8 @@ fn named(mut all: impl Iterator<Item = String>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use partita_checker::Verdict;
+
     use super::super::line::{parse, tests::line};
     use super::*;
 
@@ -157,14 +167,20 @@ mod tests {
         let mut tally = Tally::default();
         assert_eq!(tally.outcome(), None);
         add(&mut tally, "n1", Kind::Always, "declared", None);
+        assert_eq!(
+            tally.outcome().unwrap().judged().unwrap().0,
+            Verdict::NotExercised
+        );
         add(&mut tally, "n1", Kind::Unreachable, "declared", None);
         add(&mut tally, "n1", Kind::Always, "ordered", Some(true));
         add(&mut tally, "n1", Kind::Sometimes, "full", Some(true));
         add(&mut tally, "n2", Kind::Sometimes, "full", Some(false));
         add(&mut tally, "n2", Kind::Reachable, "split", None);
         let coverage = "Of `sometimes` and `reachable`, 1 of 2 held; not `reachable: split`";
-        let valid = format!("no assertion of a node failed, and 1 `always` held. {coverage}");
-        assert_eq!(tally.outcome(), Some(CheckOutcome::Valid(valid)));
+        let valid = format!(
+            "no assertion of a node failed, and 1 `always` held, among 3 observed assertions. {coverage}"
+        );
+        assert_eq!(tally.outcome().unwrap().judged(), Some((Verdict::Valid, valid)));
         for node in ["n2", "n2", "n1"] {
             add(&mut tally, node, Kind::Always, "ordered", Some(false));
         }

@@ -1,0 +1,81 @@
+//! Why a fault of a set is not in a plan. Plans store the reason as a sentence, which only this file knows.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::Plan;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub(crate) enum LeftOut {
+    /// The target does not promise to survive it.
+    Unpromised,
+    /// The default set has no crashes for nodes that need not be durable.
+    NotDurable,
+    /// It may find no connection, and would then make the run not exercised.
+    MayMiss,
+    /// The plan was made before the fault joined its set.
+    Newer,
+    /// This target, network or machine can't have it.
+    Impossible(String),
+}
+
+impl LeftOut {
+    fn as_str(&self) -> &str {
+        match self {
+            Self::Unpromised => {
+                "this system does not promise to stay consistent under it; to see what happens, name it in --nemesis"
+            }
+            Self::NotDurable => "these nodes need not keep files; if yours do, say --nemesis standard,kill",
+            Self::MayMiss => {
+                "it needs clients that keep their connections; if yours do, name it in --nemesis"
+            }
+            Self::Newer => "the plan is older than this fault",
+            Self::Impossible(why) => why,
+        }
+    }
+}
+
+impl fmt::Display for LeftOut {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+impl From<LeftOut> for String {
+    fn from(reason: LeftOut) -> String {
+        reason.to_string()
+    }
+}
+
+impl From<String> for LeftOut {
+    fn from(text: String) -> LeftOut {
+        let fixed = [Self::Unpromised, Self::NotDurable, Self::MayMiss, Self::Newer];
+        let found = fixed.into_iter().find(|reason| reason.as_str() == text);
+        found.unwrap_or(Self::Impossible(text))
+    }
+}
+
+impl Plan {
+    /// A clause that names the faults which were asked for as part of a set, and which a pass says nothing about.
+    pub(crate) fn faults_left_out(&self) -> Option<String> {
+        let names = Vec::from_iter(self.left_out.keys().map(String::as_str));
+        let were = if names.len() == 1 { "was" } else { "were" };
+        (!names.is_empty()).then(|| format!("{} {were} left out of the faults", names.join(", ")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sentences_of_stored_plans_are_read_back_as_reasons() {
+        let stored = r#"["this system does not promise to stay consistent under it; to see what happens, name it in --nemesis","there is no /dev/fuse"]"#;
+        let read: Vec<LeftOut> = serde_json::from_str(stored).unwrap();
+        let impossible = LeftOut::Impossible("there is no /dev/fuse".into());
+        assert_eq!(read, [LeftOut::Unpromised, impossible]);
+        assert_eq!(serde_json::to_string(&read).unwrap(), stored);
+    }
+}
