@@ -106,11 +106,7 @@ impl Tally {
         let unreached = seen.filter(|((kind, _), held)| *kind == Kind::Always && !**held);
         let unreached = named(unreached.map(|((_, message), _)| format!("`always: {message}`")));
         let unreached = (!unreached.is_empty()).then(|| format!("no node reached {unreached}"));
-        let more = self
-            .has_more
-            .then(|| format!("only the first {KEPT_MAX} assertions are counted"));
-        Held::new(claim, "among", made.count() as u64, "observed assertion")
-            .skipping(unreached.into_iter().chain(more))
+        Held::new(claim, "among", made.count() as u64, "observed assertion").skipping(unreached)
     }
 
     fn describe_coverage(&self) -> Option<String> {
@@ -122,7 +118,11 @@ impl Tally {
                 named(self.coverage(false).map(|name| format!("`{name}`")))
             );
         }
-        (held + missed > 0).then_some(text)
+        let more = self
+            .has_more
+            .then(|| format!("Only the first {KEPT_MAX} assertions are counted"));
+        let parts = Vec::from_iter((held + missed > 0).then_some(text).into_iter().chain(more));
+        (!parts.is_empty()).then(|| parts.join(". "))
     }
 }
 
