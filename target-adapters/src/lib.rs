@@ -27,6 +27,7 @@ mod nats;
 mod partita_servers;
 mod postgres;
 mod redis_sentinel;
+mod replica_contents;
 mod server_launcher_common;
 mod tcp;
 mod tls;
@@ -45,7 +46,7 @@ pub use partita_target::{
 };
 
 #[doc(hidden)]
-pub use partita_target::CLIENT_NAMES;
+pub use partita_target::{CLIENT_NAMES, Contents, Replica};
 
 pub use definition::shipped::{SHIPPED, Shipped};
 pub use deprecated::*;

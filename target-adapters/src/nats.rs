@@ -26,6 +26,7 @@ mod log_consumer;
 mod membership;
 mod monitoring;
 mod protocol;
+mod replica_messages;
 mod server_names;
 mod status_observer;
 
@@ -237,6 +238,7 @@ impl Target for Nats {
         Ok(Box::new(NatsObserver {
             http: http::client(timeout, source)?,
             cluster: cluster.to_vec(),
+            source,
         }))
     }
 

@@ -4,6 +4,7 @@ mod client;
 mod errors;
 mod executable;
 mod jute;
+mod replica_znodes;
 mod session;
 
 use std::io;
@@ -19,8 +20,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::client_skeleton::{Driver, within};
 use crate::constant_methods_macro::facts;
 use crate::{
-    BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start, Status, Target,
-    lock, tcp,
+    BoxFuture, Client, ClientError, ClientOptions, Contents, Node, Observer, Options, Program, Start, Status,
+    Target, lock, tcp,
 };
 
 /// Apache ZooKeeper. It has no downgrades: nothing promises that an older server reads the data of a newer one.
@@ -162,6 +163,10 @@ impl ZooKeeperObserver {
 impl Observer for ZooKeeperObserver {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
         Box::pin(self.status_of(node))
+    }
+
+    fn contents(&self) -> BoxFuture<'_, Option<Contents>> {
+        Box::pin(async { Some(replica_znodes::read(&self.cluster).await) })
     }
 }
 

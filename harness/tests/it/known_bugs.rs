@@ -172,7 +172,11 @@ fn nats_keeps_lists_and_logs_while_members_and_leaders_change() {
         assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
         let told = json(&output);
         let mut checks = told["checks"].as_array().unwrap().iter();
-        assert!(checks.any(|check| check["checker"] == "replicas"), "{told:#}");
+        let replicas = checks.find(|check| check["checker"] == "replicas").unwrap();
+        assert!(
+            replicas["reason"].as_str().unwrap().ends_with(" messages"),
+            "{told:#}"
+        );
     }
 }
 

@@ -155,6 +155,8 @@ pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay, TwinStatus};
 #[doc(hidden)]
 pub use relay::{Sent, Step, Wake};
 pub use status_observer::{Checksum, Observer, Status};
+#[doc(hidden)]
+pub use status_observer::{Contents, Replica};
 pub use target::{
     ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, ProcessEnv, Program, RunDefaults, Start, Target,
 };

@@ -14,6 +14,19 @@ pub trait Observer: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
+    /// What a [checksum](Observer::checksum) stands for, to follow "compared by".
+    #[doc(hidden)]
+    fn checksum_kind(&self) -> &'static str {
+        "their checksums"
+    }
+
+    /// Reads what each node itself holds; `None` if the target can't. Unlike a checksum it may take seconds and may leave traces
+    /// in the system, so it is asked for only after the final reads.
+    #[doc(hidden)]
+    fn contents(&self) -> BoxFuture<'_, Option<Contents>> {
+        Box::pin(async { None })
+    }
+
     /// Checksums of recently applied operations, one per block of consecutive operations; empty if the target has none. Nodes
     /// that applied the same operations report the same sums, so they can be compared under load. An error if the node does not
     /// answer in time.
@@ -35,6 +48,28 @@ pub struct Checksum {
     pub position: u64,
     /// The sum, in the target's own form.
     pub sum: String,
+}
+
+/// What the nodes hold. Those at the same position must have the same items.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Contents {
+    /// The system's word for an item: `message`, `znode`, ...
+    pub item: &'static str,
+    /// For each node, or why it could not be read.
+    pub replicas: Vec<Result<Replica, String>>,
+    /// How many of the oldest items were not read, to bound the time.
+    pub left_out: u64,
+}
+
+/// What one node holds.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Replica {
+    /// The log position at which it was read.
+    pub position: u64,
+    /// The name of each item, and a short text that differs if its content does.
+    pub items: Vec<(String, String)>,
 }
 
 /// What a node reports about itself.

@@ -160,6 +160,10 @@ fn to_status(cluster: &[Node], ids: &[String], status: &StatusBody, members: &Me
 }
 
 impl Observer for EtcdObserver {
+    fn checksum_kind(&self) -> &'static str {
+        "their keys, values and revisions"
+    }
+
     fn checksum(&self, node: usize) -> BoxFuture<'_, Result<Option<Checksum>, String>> {
         Box::pin(async move { self.sum_of(node).await.map(Some) })
     }

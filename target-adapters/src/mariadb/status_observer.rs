@@ -8,6 +8,7 @@ use super::DATABASE;
 use super::connection::{Connection, MariaDbError};
 use super::login::Login;
 use crate::client_skeleton::within;
+use crate::replica_contents::STILL_CHANGING;
 use crate::{BoxFuture, Checksum, Node, Observer, Status};
 
 pub(super) struct MariaDbObserver {
@@ -84,7 +85,7 @@ impl MariaDbObserver {
         };
         let (before, position, sums) = within(self.timeout, ask).await?;
         if before != position {
-            return Err("it is still changing".into());
+            return Err(STILL_CHANGING.into());
         }
         let sums: Vec<String> = sums
             .into_iter()
@@ -100,6 +101,10 @@ impl MariaDbObserver {
 impl Observer for MariaDbObserver {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
         Box::pin(self.status_of(node))
+    }
+
+    fn checksum_kind(&self) -> &'static str {
+        "the checksums of their tables"
     }
 
     fn checksum(&self, node: usize) -> BoxFuture<'_, Result<Option<Checksum>, String>> {

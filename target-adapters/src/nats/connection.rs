@@ -115,7 +115,7 @@ impl Connection {
         let inbox = self.reply_subject();
         loop {
             match self.next().await? {
-                Frame::Message { subject, content } if subject == inbox => return Ok(content),
+                Frame::Message { subject, content, .. } if subject == inbox => return Ok(content),
                 _ => {}
             }
         }
@@ -126,7 +126,7 @@ impl Connection {
     }
 
     /// The next frame other than a ping or a notice.
-    async fn next(&mut self) -> io::Result<Frame> {
+    pub(super) async fn next(&mut self) -> io::Result<Frame> {
         loop {
             match protocol::parse(&self.received) {
                 Ok((frame, rest)) => {

@@ -38,7 +38,7 @@ pub(super) struct Stream {
     pub(super) state: State,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct State {
     pub(super) messages: u64,

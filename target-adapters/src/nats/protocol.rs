@@ -14,6 +14,8 @@ pub(super) enum Frame {
     Error(String),
     Message {
         subject: String,
+        /// Empty if it wants no answer.
+        reply_to: String,
         content: Content,
     },
 }
@@ -102,10 +104,12 @@ fn message<'a>(has_headers: bool, words: &[&str], rest: &'a [u8]) -> Result<(Fra
         Ok(size) if size <= PAYLOAD_BYTES_MAX => Ok(size),
         _ => Err(ParseError::Malformed),
     };
-    let (subject, headers, all) = match (has_headers, words) {
-        (false, [subject, _, all] | [subject, _, _, all]) => (subject, 0, size(all)?),
-        (true, [subject, _, headers, all] | [subject, _, _, headers, all]) => {
-            (subject, size(headers)?, size(all)?)
+    let (subject, reply_to, headers, all) = match (has_headers, words) {
+        (false, [subject, _, reply_to @ .., all]) if reply_to.len() <= 1 => {
+            (subject, reply_to, 0, size(all)?)
+        }
+        (true, [subject, _, reply_to @ .., headers, all]) if reply_to.len() <= 1 => {
+            (subject, reply_to, size(headers)?, size(all)?)
         }
         _ => return Err(ParseError::Malformed),
     };
@@ -113,6 +117,7 @@ fn message<'a>(has_headers: bool, words: &[&str], rest: &'a [u8]) -> Result<(Fra
     let (headers, payload) = content.split_at_checked(headers).ok_or(ParseError::Malformed)?;
     let frame = Frame::Message {
         subject: (*subject).to_owned(),
+        reply_to: reply_to.concat(),
         content: Content {
             headers: String::from_utf8_lossy(headers).into_owned(),
             payload: payload.to_vec(),
@@ -125,10 +130,11 @@ fn message<'a>(has_headers: bool, words: &[&str], rest: &'a [u8]) -> Result<(Fra
 mod tests {
     use super::*;
 
-    fn message(headers: &str, payload: &str) -> Frame {
+    fn message(reply_to: &str, headers: &str, payload: &str) -> Frame {
         let (headers, payload) = (headers.into(), payload.into());
         Frame::Message {
             subject: "a.b".into(),
+            reply_to: reply_to.into(),
             content: Content { headers, payload },
         }
     }
@@ -154,15 +160,15 @@ mod tests {
                 "-ERR 'Stale Connection'\r\n",
                 Frame::Error("'Stale Connection'".into()),
             ),
-            ("MSG a.b 1 4\r\n7\r\n8\r\n", message("", "7\r\n8")),
-            ("MSG a.b 1 c.d 0\r\n\r\n", message("", "")),
+            ("MSG a.b 1 4\r\n7\r\n8\r\n", message("", "", "7\r\n8")),
+            ("MSG a.b 1 c.d 0\r\n\r\n", message("c.d", "", "")),
             (
                 "HMSG a.b 1  16 16\r\nNATS/1.0 503\r\n\r\n\r\n",
-                message("NATS/1.0 503\r\n\r\n", ""),
+                message("", "NATS/1.0 503\r\n\r\n", ""),
             ),
             (
                 "HMSG a.b 1 c 18 19\r\nNATS/1.0\r\nA: b\r\n\r\n7\r\n",
-                message("NATS/1.0\r\nA: b\r\n\r\n", "7"),
+                message("c", "NATS/1.0\r\nA: b\r\n\r\n", "7"),
             ),
         ];
         for (bytes, frame) in cases {

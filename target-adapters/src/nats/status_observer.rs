@@ -1,14 +1,19 @@
 //! The status and the checksums of NATS nodes, from their HTTP monitoring. It has no terms.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use futures_util::future::join_all;
 
 use super::monitoring::{self, Report, State};
+use super::replica_messages;
 use super::server_names::node_of;
-use crate::{BoxFuture, Checksum, Node, Observer, Status};
+use crate::{BoxFuture, Checksum, Contents, Node, Observer, Status};
 
 pub(super) struct NatsObserver {
     pub(super) http: reqwest::Client,
     pub(super) cluster: Vec<Node>,
+    pub(super) source: Option<IpAddr>,
 }
 
 impl Observer for NatsObserver {
@@ -22,6 +27,22 @@ impl Observer for NatsObserver {
     fn checksum(&self, node: usize) -> BoxFuture<'_, Result<Option<Checksum>, String>> {
         Box::pin(async move { checksum(&monitoring::ask(&self.http, &self.cluster[node]).await?).map(Some) })
     }
+
+    fn checksum_kind(&self) -> &'static str {
+        "counts and sizes"
+    }
+
+    fn contents(&self) -> BoxFuture<'_, Option<Contents>> {
+        Box::pin(async {
+            let ask = async |node| state(&monitoring::ask(&self.http, node).await?);
+            let states = join_all(self.cluster.iter().map(ask)).await;
+            Some(replica_messages::read(&self.cluster, self.source, &states).await)
+        })
+    }
+}
+
+fn state(report: &Report) -> Result<State, String> {
+    Ok(report.stream().ok_or("it does not have the stream")?.state)
 }
 
 /// No server hashes its messages. But the stream has no limits and nothing is deleted, so copies that end at the same message must
@@ -31,7 +52,7 @@ fn checksum(report: &Report) -> Result<Checksum, String> {
         messages,
         bytes,
         last_seq,
-    } = report.stream().ok_or("it does not have the stream")?.state;
+    } = state(report)?;
     Ok(Checksum {
         position: last_seq,
         sum: format!("{messages} messages, {bytes} bytes"),

@@ -105,11 +105,25 @@ const IDS: &str = "CREATE SEQUENCE IF NOT EXISTS partita_ids";
 /// Gives a number that nobody else is given.
 pub(super) const NEXT_ID: &str = "SELECT nextval('partita_ids')";
 
+fn tables_of_objects() -> impl Iterator<Item = String> {
+    (1..=SPREAD).flat_map(|number| RowKind::ALL.map(|kind| format!("{}{number}", kind.prefix())))
+}
+
+/// Gives the name of each table, and a text with the count and a hash of its rows, whatever their order. The sequence is left
+/// out: the log has its values ahead of time, so a replica's is further than the primary's.
+pub(super) fn table_hashes() -> String {
+    let hash = |table: String| {
+        format!(
+            "SELECT '{table}', count(*) || ' rows, hash ' || \
+             coalesce(sum(('x' || substr(md5(t::text), 1, 12))::bit(48)::bigint), 0) FROM {table} t"
+        )
+    };
+    Vec::from_iter(tables_of_objects().chain([ACCOUNTS.into()]).map(hash)).join(" UNION ALL ")
+}
+
 /// Creates everything that there is not yet.
 pub(super) fn creation() -> Vec<String> {
-    let numbers = 1..=SPREAD;
-    let of_objects = numbers.flat_map(|number| RowKind::ALL.map(|kind| format!("{}{number}", kind.prefix())));
-    let of_objects = of_objects.map(|table| {
+    let of_objects = tables_of_objects().map(|table| {
         format!("CREATE TABLE IF NOT EXISTS {table} (key text PRIMARY KEY, value text NOT NULL)")
     });
     let of_accounts = format!(

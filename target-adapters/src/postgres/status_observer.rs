@@ -4,11 +4,14 @@ use std::net::IpAddr;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::sync::Mutex;
 
 use super::connection::{Connection, Hosts, Login, PostgresError, Row};
+use super::schema;
 use crate::client_skeleton::within;
-use crate::{BoxFuture, Node, Observer, Status};
+use crate::replica_contents::{READ_LIMIT, STILL_CHANGING};
+use crate::{BoxFuture, Contents, Node, Observer, Replica, Status};
 
 /// How much to ask a server. After any error it is asked for less.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -144,11 +147,46 @@ impl PostgresObserver {
         }
         status(&self.cluster, node, detail, &rows)
     }
+
+    /// A replica has a status only while it follows, so its position is one in the primary's log.
+    async fn tables(&self, index: usize) -> Result<Replica, String> {
+        let node = &self.cluster[index];
+        // On a connection of its own, because polls of the status would time out behind a long query.
+        let mut login = Login::all(&self.cluster, &Hosts::new()).swap_remove(index);
+        let opened = login.finish(node, node.control, self.source, READ_LIMIT).await;
+        let connection = opened.map_err(|error| error.to_string())?;
+        let position = self.ask(index).await?.applied;
+        let rows = connection.rows(&schema::table_hashes()).await;
+        let rows = rows.map_err(|error| error.to_string())?;
+        if self.ask(index).await?.applied != position {
+            return Err(STILL_CHANGING.into());
+        }
+        let item = |row: Row| Some((row.first()?.clone()?, row.get(1)?.clone()?));
+        let items = rows.into_iter().map(item).collect::<Option<_>>();
+        Ok(Replica {
+            position,
+            items: items.ok_or("a table has no hash")?,
+        })
+    }
 }
 
 impl Observer for PostgresObserver {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
         Box::pin(within(self.timeout, self.ask(node)))
+    }
+
+    fn contents(&self) -> BoxFuture<'_, Option<Contents>> {
+        Box::pin(async {
+            if self.cluster.len() == 1 {
+                return None;
+            }
+            let read = (0..self.cluster.len()).map(|node| within(READ_LIMIT, self.tables(node)));
+            Some(Contents {
+                item: "table",
+                replicas: join_all(read).await,
+                left_out: 0,
+            })
+        })
     }
 
     fn lacks(&self) -> Option<String> {

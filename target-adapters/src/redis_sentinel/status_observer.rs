@@ -4,11 +4,34 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use super::MASTER;
 use super::connection::Connection;
 use super::resp::Reply;
 use crate::client_skeleton::within;
-use crate::{BoxFuture, Node, Observer, Status};
+use crate::replica_contents::READ_LIMIT;
+use crate::{BoxFuture, Contents, Node, Observer, Replica, Status};
+
+/// Returns the id of the replication stream, the offset in it, and a line for each key. A script is atomic, which matters because
+/// pings and the sentinels' greetings keep the offset moving. `DEBUG DIGEST` would name no key, and is disabled from Redis 7 on.
+const READ_ALL: &str = r"
+local info = redis.call('INFO', 'replication')
+local lines = {}
+for _, key in ipairs(redis.call('KEYS', '*')) do
+  local value
+  if redis.call('TYPE', key).ok == 'set' then
+    local members = redis.call('SMEMBERS', key)
+    table.sort(members)
+    value = '{' .. table.concat(members, ',') .. '}'
+  else
+    value = redis.call('GET', key)
+  end
+  if #value > 24 or value:find('[^ -~]') then value = 'hash ' .. redis.sha1hex(value):sub(1, 16) end
+  lines[#lines + 1] = key .. '\t' .. value
+end
+table.sort(lines)
+return {info:match('master_replid:(%x+)'), info:match('master_repl_offset:(%d+)'), table.concat(lines, '\n')}";
 
 pub(super) struct RedisObserver {
     pub(super) cluster: Vec<Node>,
@@ -38,6 +61,44 @@ impl RedisObserver {
 impl Observer for RedisObserver {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
         Box::pin(within(self.timeout, self.ask_both(&self.cluster[node])))
+    }
+
+    fn contents(&self) -> BoxFuture<'_, Option<Contents>> {
+        Box::pin(async {
+            let read = |node: &Node| within(READ_LIMIT, self.ask(node.control, &["EVAL", READ_ALL, "0"]));
+            Some(contents(join_all(self.cluster.iter().map(read)).await))
+        })
+    }
+}
+
+/// From each node's reply to [`READ_ALL`]. Offsets can be compared only within one replication stream.
+fn contents(replies: Vec<Result<Reply, String>>) -> Contents {
+    let mut first_stream = None;
+    let replica = |reply: Result<Reply, String>| {
+        let reply = reply?;
+        let unexpected = || format!("unexpected reply from the server: {reply}");
+        let Reply::Array(parts) = &reply else {
+            return Err(unexpected());
+        };
+        let [Reply::Text(stream), Reply::Text(offset), Reply::Text(lines)] = &parts[..] else {
+            return Err(unexpected());
+        };
+        if first_stream.get_or_insert_with(|| stream.clone()) != stream {
+            return Err("it does not follow the same master as the first node".into());
+        }
+        let lines = String::from_utf8_lossy(lines);
+        let items = lines.lines().filter_map(|line| line.rsplit_once('\t'));
+        Ok(Replica {
+            position: String::from_utf8_lossy(offset)
+                .parse()
+                .map_err(|_| unexpected())?,
+            items: items.map(|(key, value)| (key.into(), value.into())).collect(),
+        })
+    };
+    Contents {
+        item: "key",
+        replicas: replies.into_iter().map(replica).collect(),
+        left_out: 0,
     }
 }
 
@@ -154,6 +215,21 @@ mod tests {
         assert_eq!(leader(up, "master,s_down", "10.0.0.2"), None);
         assert_eq!(leader(up, "master", "10.0.0.3"), None);
         assert_eq!(leader("role:master", "master", "10.0.0.2"), None);
+    }
+
+    #[test]
+    fn keys_are_compared_only_within_one_replication_stream() {
+        let reply = |stream: &str| {
+            Ok(Reply::Array(
+                [stream, "70", "a\t1\nb\t{2,3}"]
+                    .map(|it| Reply::Text(it.into()))
+                    .into(),
+            ))
+        };
+        let replicas = contents(vec![reply("aa"), reply("bb"), Ok(Reply::Nil)]).replicas;
+        let items = vec![("a".into(), "1".into()), ("b".into(), "{2,3}".into())];
+        assert_eq!(replicas[0], Ok(Replica { position: 70, items }));
+        assert!(replicas[1].is_err() && replicas[2].is_err());
     }
 
     #[test]

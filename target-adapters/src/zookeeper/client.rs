@@ -154,7 +154,7 @@ impl ZooKeeperClient {
 fn failed(kind: OpCode, why: String) -> OpError {
     match kind {
         OpCode::Create | OpCode::SetData => OpError::Indefinite(why),
-        OpCode::GetData | OpCode::Sync => OpError::Definite(why),
+        OpCode::GetData | OpCode::GetChildren | OpCode::Sync => OpError::Definite(why),
     }
 }
 

@@ -20,12 +20,15 @@ pub(super) enum OpCode {
     Create = 1,
     GetData = 4,
     SetData = 5,
+    GetChildren = 8,
     Sync = 9,
 }
 
 /// What a server answers: the code of its error, 0 if there is none, and the record that follows.
 pub(super) struct Reply {
     pub(super) error: i32,
+    /// The last transaction that the server has applied.
+    pub(super) zxid: i64,
     pub(super) record: Vec<u8>,
 }
 
@@ -76,7 +79,7 @@ impl Session {
             let answer = receive(&mut self.stream).await?;
             let mut reader = Reader(&answer);
             let number = reader.int().ok_or_else(unreadable)?;
-            let _transaction = reader.long().ok_or_else(unreadable)?;
+            let zxid = reader.long().ok_or_else(unreadable)?;
             let error = reader.int().ok_or_else(unreadable)?;
             // Negative ones are notices that belong to no request.
             if number >= 0 {
@@ -84,7 +87,7 @@ impl Session {
                     return Err(unreadable());
                 }
                 let record = reader.0.to_vec();
-                return Ok(Reply { error, record });
+                return Ok(Reply { error, zxid, record });
             }
         }
     }

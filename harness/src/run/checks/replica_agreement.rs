@@ -1,11 +1,11 @@
 //! Checks that the replicas agree, even if no client saw a difference: they must apply the same operations, and those at the
 //! same position must have the same state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use partita_history::printable;
-use partita_targets::Checksum;
+use partita_history::{counted, printable};
+use partita_targets::{Checksum, Contents, Replica};
 
 use crate::verdict::{CheckOutcome, Held};
 
@@ -50,8 +50,8 @@ impl AppliedBlocks {
     }
 }
 
-/// Compares the checksums of the nodes that answered.
-pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>]) -> CheckOutcome {
+/// Compares the checksums of the nodes that answered. `kind` says what they stand for.
+pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>], kind: &str) -> CheckOutcome {
     let (nodes, answers) = (names.len(), names.iter().zip(sums));
     let known = answers
         .clone()
@@ -79,11 +79,13 @@ pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>]) -> Ch
     if let Some((position, sums)) = positions.first_key_value()
         && sums.values().flatten().count() == nodes
     {
-        let claim = match nodes {
-            1 => format!("the only node is at position {position}"),
-            _ => format!("all {nodes} nodes have the same state at position {position}"),
+        let claim = same_state(nodes, *position);
+        return match position {
+            0 => CheckOutcome::Undecided(
+                "the nodes could not be compared, because none has applied anything".into(),
+            ),
+            _ => Held::new(claim, &format!("by {kind} from"), nodes as u64, "node").into(),
         };
-        return Held::new(claim, "by", nodes as u64, "checksum").into();
     }
     let at = answers.map(|(node, sum)| match sum {
         Ok(sum) => format!("{node} at {}", sum.position),
@@ -93,6 +95,113 @@ pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>]) -> Ch
         "the nodes could not be compared, because they gave no checksums of the same position ({})",
         Vec::from_iter(at).join(", ")
     ))
+}
+
+/// Compares the items of the nodes that could be read.
+pub(crate) fn compare_contents(names: &[String], contents: &Contents) -> CheckOutcome {
+    let Contents {
+        item,
+        replicas,
+        left_out,
+    } = contents;
+    let mut positions: BTreeMap<u64, Vec<(&str, &Replica)>> = BTreeMap::new();
+    for (node, replica) in names.iter().zip(replicas) {
+        if let Ok(replica) = replica {
+            positions
+                .entry(replica.position)
+                .or_default()
+                .push((node, replica));
+        }
+    }
+    for (position, nodes) in &positions {
+        if let Some(difference) = difference(item, nodes) {
+            return CheckOutcome::Invalid(format!(
+                "nodes at the same position {position} have different states: {difference}"
+            ));
+        }
+    }
+    let Some((position, nodes)) = positions.iter().find(|(_, nodes)| nodes.len() == names.len()) else {
+        let at = names.iter().zip(replicas).map(|(node, replica)| match replica {
+            Ok(replica) => format!("{node} at {}", replica.position),
+            Err(error) => format!("{node} could not be read: {}", printable(error)),
+        });
+        let most = positions.values().map(Vec::len).max().filter(|most| *most > 1);
+        let compared = most.map_or_else(|| "none".to_owned(), |most| format!("only {most}"));
+        return CheckOutcome::Undecided(format!(
+            "{compared} of {} nodes could be compared by their {item}s ({})",
+            names.len(),
+            Vec::from_iter(at).join(", ")
+        ));
+    };
+    let (count, claim) = (nodes[0].1.items.len() as u64, same_state(names.len(), *position));
+    if count == 0 {
+        return CheckOutcome::Skipped(format!("the nodes had no {item} to compare"));
+    }
+    let skipped =
+        (*left_out > 0).then(|| format!("the oldest {left_out} {item}s were not compared between nodes"));
+    Held::new(claim, "by their", count, item).skipping(skipped).into()
+}
+
+fn same_state(nodes: usize, position: u64) -> String {
+    match nodes {
+        1 => format!("the only node is at position {position}"),
+        _ => format!("all {nodes} nodes have the same state at position {position}"),
+    }
+}
+
+/// Describes the first item that is not the same on all these nodes, and counts the others.
+fn difference(item: &str, nodes: &[(&str, &Replica)]) -> Option<String> {
+    let indexes = nodes.iter().map(|(_, replica)| {
+        replica
+            .items
+            .iter()
+            .map(|(name, content)| (name, content))
+            .collect()
+    });
+    let indexes: Vec<BTreeMap<&String, &String>> = indexes.collect();
+    let mut names = nodes
+        .iter()
+        .flat_map(|(_, replica)| &replica.items)
+        .map(|(name, _)| name);
+    let differs = |name: &&String| {
+        indexes
+            .iter()
+            .any(|index| index.get(*name) != indexes[0].get(*name))
+    };
+    let first = names.find(differs)?;
+    let others: BTreeSet<_> = names.filter(|name| *name != first).filter(differs).collect();
+    let mut holders: BTreeMap<Option<&String>, Vec<&str>> = BTreeMap::new();
+    for ((node, _), index) in nodes.iter().zip(&indexes) {
+        holders.entry(index.get(first).copied()).or_default().push(node);
+    }
+    let mut holders = Vec::from_iter(holders);
+    holders.sort_by_key(|(_, nodes)| (nodes.len(), nodes[0]));
+    let group = |(content, nodes): (Option<&String>, Vec<&str>)| match content {
+        Some(content) => format!("`{}` on {}", printable(content), nodes.join(", ")),
+        None => format!("missing on {}", nodes.join(", ")),
+    };
+    let more = match others.len() {
+        0 => String::new(),
+        count => format!(
+            "; they also differ in {}",
+            counted(count as u64, &format!("other {item}"))
+        ),
+    };
+    let groups = Vec::from_iter(holders.into_iter().map(group)).join(", but ");
+    Some(format!("{item} {} is {groups}{more}", printable(first)))
+}
+
+/// The result of both comparisons. Contents name what differs, and see more than a checksum that only counts.
+pub(crate) fn together(
+    by_sums: Option<CheckOutcome>,
+    by_contents: Option<CheckOutcome>,
+) -> Option<CheckOutcome> {
+    use CheckOutcome::{Held, Invalid, Undecided};
+    match (by_sums, by_contents) {
+        (_, Some(Invalid(why))) | (Some(Invalid(why)), _) => Some(Invalid(why)),
+        (Some(Held(held)), Some(Undecided(why))) => Some(held.skipping([why]).into()),
+        (by_sums, by_contents) => by_contents.or(by_sums),
+    }
 }
 
 #[cfg(test)]
@@ -108,7 +217,61 @@ mod tests {
                 sum: sum.into(),
             })
         });
-        compare(&names.map(String::from), &sums)
+        compare(&names.map(String::from), &sums, "counts and sizes")
+    }
+
+    /// Each node is at position 9 with these messages, and an empty text is a node that can't be read.
+    fn by_contents(nodes: [&str; 3]) -> CheckOutcome {
+        let replica = |messages: &str| {
+            let items = (8..)
+                .zip(messages.split(' '))
+                .map(|(number, it): (u32, _)| (number.to_string(), it.into()));
+            let replica = Replica {
+                position: 9,
+                items: items.collect(),
+            };
+            if messages.is_empty() {
+                Err("timed out".to_owned())
+            } else {
+                Ok(replica)
+            }
+        };
+        let contents = Contents {
+            item: "message",
+            replicas: nodes.map(replica).into(),
+            left_out: 0,
+        };
+        compare_contents(&["n1", "n2", "n3"].map(String::from), &contents)
+    }
+
+    #[test]
+    fn contents_name_the_first_difference_and_outweigh_counts() {
+        let counts = judged(&[("n1", 9, "a"), ("n2", 9, "a"), ("n3", 9, "a")]);
+        let said = |nodes| {
+            together(Some(counts.clone()), Some(by_contents(nodes)))
+                .unwrap()
+                .judged()
+                .unwrap()
+                .1
+        };
+        let same = "all 3 nodes have the same state at position 9, by";
+        assert_eq!(said(["a b"; 3]), format!("{same} their 2 messages"));
+        assert_eq!(
+            said(["a b", "", "a b"]),
+            format!("{same} counts and sizes from 3 nodes")
+        );
+        let apart = "nodes at the same position 9 have different states: message";
+        assert_eq!(
+            said(["a b c", "a x y", "a b c"]),
+            format!("{apart} 9 is `x` on n2, but `b` on n1, n3; they also differ in 1 other message")
+        );
+        assert_eq!(
+            said(["a", "", "a b"]),
+            format!("{apart} 9 is missing on n1, but `b` on n3")
+        );
+        let two = "only 2 of 3 nodes could be compared by their messages (n1 at 9, n2 could not be read: timed out, n3 at 9)";
+        let alone = together(None, Some(by_contents(["a", "", "a"])));
+        assert_eq!(alone, Some(CheckOutcome::Undecided(two.into())));
     }
 
     #[test]

@@ -68,6 +68,16 @@ impl ReplicaProgress {
         self.nodes.iter().all(|node| matches!(node.position, Ok(1..)))
     }
 
+    /// The nodes that were never past 0, although another was. Nobody can tell whether they have caught up.
+    pub(crate) fn without_position(&self) -> Vec<String> {
+        let has_positions = self.nodes.iter().any(|node| node.highest > 0);
+        let without = self
+            .nodes
+            .iter()
+            .filter(|node| has_positions && node.highest == 0);
+        without.map(|node| node.name.clone()).collect()
+    }
+
     /// The position of the node that is furthest.
     pub(crate) fn furthest(&self) -> Option<u64> {
         self.nodes
@@ -116,6 +126,14 @@ impl ReplicaProgress {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_without_a_position_is_named_if_others_have_one() {
+        let mut progress = ReplicaProgress::new(["n1", "n2"].map(String::from).iter());
+        assert!(progress.without_position().is_empty());
+        progress.note(0, Ok(5), true, 1);
+        assert_eq!(progress.without_position(), ["n2"]);
+    }
 
     /// Who is behind after these polls, each with its leader. A negative position is no answer.
     fn behind(polls: &[(usize, [i64; 3])]) -> Vec<String> {

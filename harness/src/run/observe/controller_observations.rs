@@ -30,6 +30,10 @@ pub(crate) struct Observations {
     pub(crate) snapshots_installed: Option<u64>,
     /// What the target noticed about its nodes, and what their disks refused.
     pub(crate) remarks: Vec<Remark>,
+    /// The nodes whose status never had a position, although those of others had.
+    pub(crate) without_position: Vec<String>,
+    /// The maintenance calls that never succeeded.
+    pub(crate) failed_maintenance: Vec<String>,
     /// What became of the nodes' messages, if Partita carried them.
     #[serde(skip)]
     pub(crate) messages: Option<MessageStats>,

@@ -21,6 +21,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 const ADVANCING_FACTOR: u32 = 3;
 /// The limit once the run is invalid anyway.
 const GRACE: Duration = Duration::from_secs(3);
+/// Between the two looks that must both find contents to differ.
+const SECOND_LOOK: Duration = Duration::from_secs(1);
 
 /// Asks for checksums during the load. `followed` is set once all nodes give one: only then can one be demanded at the end. The
 /// asking goes on only if nothing else shows since when a replica is behind.
@@ -81,7 +83,14 @@ pub(crate) async fn inspect(
         } else {
             Duration::ZERO
         };
-        observed.replicas = compare(&live.status, &run.plan.nodes, limit).await;
+        let (names, deadline) = (&run.plan.nodes, Instant::now() + limit);
+        let by_sums = compare(&live.status, names, deadline).await;
+        let deadline = if is_invalid { Instant::now() } else { deadline };
+        let by_contents = compare_contents(&live.status, names, deadline).await;
+        observed.replicas = replica_agreement::together(by_sums, by_contents);
+    }
+    if observed.replicas.is_none() {
+        observed.without_position = live.status.progress().without_position();
     }
     // After a short wait, a replica that is behind proves nothing, but may be why the cluster does not serve.
     match is_stuck && (!is_invalid || !observed.not_recovered.is_empty()) {
@@ -149,17 +158,44 @@ async fn wait(
 }
 
 /// Compares all nodes once they are at the same position; `None` if the target has no checksums.
-async fn compare(status: &StatusPoller, names: &[String], limit: Duration) -> Option<CheckOutcome> {
-    let deadline = Instant::now() + limit;
+async fn compare(status: &StatusPoller, names: &[String], deadline: Instant) -> Option<CheckOutcome> {
+    let kind = status.observer.checksum_kind();
     loop {
         let sums = status.checksums().await.into_iter().map(Result::transpose);
         let sums: Vec<_> = sums.collect::<Option<_>>()?;
-        let result = status
-            .divergence()
-            .map_or_else(|| replica_agreement::compare(names, &sums), CheckOutcome::Invalid);
+        let result = status.divergence().map_or_else(
+            || replica_agreement::compare(names, &sums, kind),
+            CheckOutcome::Invalid,
+        );
         if !matches!(result, CheckOutcome::Undecided(_)) || Instant::now() >= deadline {
             return Some(result);
         }
         sleep(PERIOD).await;
+    }
+}
+
+/// The same by their contents. A position and the contents are not always read in one step: PostgreSQL's primary shows a commit
+/// a moment after its log has it. So a difference counts only if it is seen twice.
+async fn compare_contents(
+    status: &StatusPoller,
+    names: &[String],
+    deadline: Instant,
+) -> Option<CheckOutcome> {
+    let mut seen_once = None;
+    loop {
+        let contents = status.observer.contents().await?;
+        match (replica_agreement::compare_contents(names, &contents), &seen_once) {
+            (CheckOutcome::Invalid(difference), None) => {
+                seen_once = Some(difference);
+                sleep(SECOND_LOOK).await;
+            }
+            (CheckOutcome::Undecided(_), _) if Instant::now() < deadline => sleep(PERIOD).await,
+            (CheckOutcome::Undecided(why), Some(difference)) => {
+                return Some(CheckOutcome::Unknown(format!(
+                    "{difference}. But at a second look {why}"
+                )));
+            }
+            (result, _) => return Some(result),
+        }
     }
 }
