@@ -6,7 +6,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use partita_history::Value;
+use partita_history::{Cause, Value};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::{BoxFuture, Changed, Client, Completion, Request};
@@ -29,7 +29,7 @@ pub(crate) enum OpError {
 impl OpError {
     /// There is a response, but it does not say whether the operation happened.
     pub(crate) fn unclear(response: impl Display) -> OpError {
-        OpError::Indefinite(format!("{}: {response}", Completion::UNCLEAR))
+        OpError::Indefinite(Cause::Unclear.error(response))
     }
 
     /// How the operation is recorded.
@@ -124,7 +124,7 @@ pub(crate) async fn reconnect<C>(
 /// The text of an error that came before the request left. Without these words, `partita check` takes a `fail` that
 /// mentions a timeout or a reset for a mistake of the client.
 pub(crate) fn not_sent(why: impl Display) -> String {
-    format!("not sent: {why}")
+    Cause::NotSent.error(why)
 }
 
 /// Awaits a request until the deadline. A timeout is an error like any other.

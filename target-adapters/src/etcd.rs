@@ -377,10 +377,7 @@ impl EtcdClient {
             Ok(answer) if status == 200 && answer.header.is_some() => Ok(answer),
             Ok(_) if status == 200 => Err(OpError::unclear("HTTP 200 without a header")),
             Ok(answer) => Err(errors::classify(errors::ERRORS, status, &answer)),
-            Err(_) => Err(OpError::Indefinite(format!(
-                "HTTP {status} with {}",
-                Completion::UNCLEAR
-            ))),
+            Err(_) => Err(OpError::Indefinite(partita_history::Cause::unclear_body(status))),
         }
     }
 }

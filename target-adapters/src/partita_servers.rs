@@ -350,7 +350,7 @@ impl PartitaClient {
         // A retry would hide a read that returned garbage.
         let not_understood = || match status == 200 && micro_ops::is_read_only(request) {
             true => Attempt::Done(Completion::unreadable(&bytes)),
-            false => Attempt::Indefinite(format!("HTTP {status} with {}", Completion::UNCLEAR)),
+            false => Attempt::Indefinite(partita_history::Cause::unclear_body(status)),
         };
         let Ok(answer) = serde_json::from_slice::<OpResponse>(&bytes) else {
             return not_understood();

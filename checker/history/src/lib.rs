@@ -15,6 +15,7 @@
 //! Outcomes are Jepsen's: `ok` means that the operation happened, `fail` that it certainly did not, and `info` that it
 //! is unknown: the operation may take effect at any later time, or never.
 
+mod cause;
 #[doc(hidden)]
 pub mod disk_loss;
 pub mod event;
@@ -28,6 +29,8 @@ pub mod ordered_map;
 mod units_and_escaping;
 pub mod value;
 
+#[doc(hidden)]
+pub use cause::Cause;
 pub use event::{
     ClockChange, DirectedLink, Event, EventType, FaultEffect, FaultEvent, FaultOutcome, FaultPhase,
     FaultValue, OpEvent,

@@ -1,6 +1,6 @@
 //! Lints for clients that record a wrong outcome, and for clocks that run backwards.
 
-use partita_history::{Moment, OpId, Outcome};
+use partita_history::{Cause, Moment, OpId, Outcome};
 use rustc_hash::FxHashMap;
 
 use super::{Finding, FindingKind, LintContext, about};
@@ -22,7 +22,7 @@ const INDETERMINATE: &[&str] = &[
     "unavailable",
 ];
 
-/// What errors say that came before anything was sent.
+/// What other clients say of errors that came before anything was sent.
 const NOT_SENT: &[&str] = &[
     "not sent",
     "timed out connecting",
@@ -45,9 +45,11 @@ const DEFINITE: &[&str] = &[
 
 pub(super) fn indeterminate_fail(test: &LintContext<'_>) -> Option<Finding> {
     let is_open = |error: &str| {
-        let error = error.to_lowercase();
+        let (cause, error) = (Cause::of(error), error.to_lowercase());
         let says = |patterns: &[&str]| patterns.iter().any(|pattern| error.contains(pattern));
-        says(INDETERMINATE) && !says(NOT_SENT) && !says(DEFINITE)
+        // After a cause come a server's words, and a server has got the request.
+        let was_not_sent = cause.map_or_else(|| says(NOT_SENT), |cause| cause == Cause::NotSent);
+        says(INDETERMINATE) && !was_not_sent && !says(DEFINITE)
     };
     let found = test.ids(|op| {
         op.outcome() == Outcome::Fail && op.error().is_some_and(is_open) && test.may_change(op.operation())

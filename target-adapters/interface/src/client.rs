@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use partita_history::{Outcome, Value};
+use partita_history::{Cause, Outcome, Value};
 use serde::{Deserialize, Serialize};
 
 use crate::BoxFuture;
@@ -86,17 +86,17 @@ pub struct Completion {
 }
 
 impl Completion {
-    /// Part of the error of an operation whose response said neither that it happened nor that it did not. The summary of a run
-    /// counts these.
-    pub const UNCLEAR: &str = "an answer that can't be read";
+    /// The start of the error of an operation whose response said neither that it happened nor that it did not. The summary of a
+    /// run counts these.
+    pub const UNCLEAR: &str = Cause::Unclear.words();
 
     /// The start of the error of a read whose result could not be found in the response. That response might have shown a
     /// violation, so the run does not pass.
-    pub const NO_RESULT: &str = "no result was found in the answer";
+    pub const NO_RESULT: &str = Cause::NoResult.words();
 
     /// Like [`NO_RESULT`](Completion::NO_RESULT), for a response that may simply mean "no value". It keeps a run from passing
     /// only if the function never returns a value.
-    pub const NO_RESULT_YET: &str = "no result was found in the answer, nor in any before it";
+    pub const NO_RESULT_YET: &str = Cause::NoResultYet.words();
 
     /// The operation happened.
     pub fn ok(value: Value) -> Self {
@@ -117,7 +117,7 @@ impl Completion {
 
     /// There is an answer, but it does not say whether the operation happened.
     pub fn unclear(request: Request<'_>, answer: impl std::fmt::Display) -> Self {
-        Completion::unknown(request, format!("{}: {answer}", Completion::UNCLEAR))
+        Completion::unknown(request, Cause::Unclear.error(answer))
     }
 
     /// The operation certainly did not happen.

@@ -231,7 +231,8 @@ impl SharedClient {
         if let Some(Err(why)) = self.opened.take_if(|opened| opened.is_err()) {
             sleep(RESTART_PAUSE).await;
             return Err(OpError::Definite(format!(
-                "not sent, because the client did not open: {why}"
+                "{}, because the client did not open: {why}",
+                partita_history::Cause::NotSent
             )));
         }
         let program = self.program.as_ref().filter(|program| !program.has_ended());

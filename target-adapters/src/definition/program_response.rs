@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use partita_history::{Outcome, object};
+use partita_history::{Cause, Outcome, object};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -47,19 +47,15 @@ impl Interpreter {
             let has_read = object::signature_in(self.object, request.f).returns_written
                 && contains(line, id.to_string().as_bytes())
                 && contains(line, b"\"ok\"");
-            let kind = if has_read {
-                Completion::NO_RESULT
-            } else {
-                Completion::UNCLEAR
-            };
-            OpError::Indefinite(format!("{kind}: the client answered `{}`: {error}", shown()))
+            let cause = if has_read { Cause::NoResult } else { Cause::Unclear };
+            OpError::Indefinite(cause.error(format_args!("the client answered `{}`: {error}", shown())))
         })?;
         if answered.id != id {
             let message = format!("the client answered `{}`, and was asked {id}", shown());
             return Err(OpError::Indefinite(message));
         }
         let error = answered.error.as_ref().map(extract_from_response::text);
-        let error = error.unwrap_or_else(|| "the client does not say why".into());
+        let error = error.map_or_else(|| "the client does not say why".into(), Cause::relayed);
         let node = answered.node.as_ref().and_then(Json::as_str);
         let node = node.and_then(|node| placeholders::named(&self.cluster, node));
         let node = node.map(|node| self.cluster[node].name.clone());

@@ -113,7 +113,7 @@ impl Translation for Registers {
         match (request.f, request.value.as_pair()) {
             // Nodes expect a number here, as nobody can know the value of a key without having seen it.
             ("cas", Some((Value::Null, _))) => {
-                let why = "not sent: lin-kv has no cas of a key that does not exist";
+                let why = crate::client_skeleton::not_sent("lin-kv has no cas of a key that does not exist");
                 Ok(Completion::refused(request, why))
             }
             ("cas", Some((from, to))) => {

@@ -6,8 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use partita_history::{History, Operation, Outcome, Value, counted};
-use partita_targets::Completion;
+use partita_history::{Cause, History, Operation, Outcome, Value, counted};
 
 use super::Evidence;
 use crate::verdict::{CheckKind, CheckOutcome};
@@ -41,13 +40,10 @@ pub(super) fn without_result(history: &History) -> impl Iterator<Item = (&str, &
     };
     let proven = history.operations().filter(gave_a_value);
     let proven: BTreeSet<_> = proven.map(|operation| operation.f).collect();
-    history.operations().filter_map(move |operation| {
-        let error = operation.error?;
-        let answer = match error.strip_prefix(Completion::NO_RESULT_YET) {
-            Some(_) if proven.contains(operation.f) => return None,
-            Some(answer) => answer,
-            None => error.strip_prefix(Completion::NO_RESULT)?,
-        };
-        Some((operation.f, answer.trim_start_matches(": ")))
-    })
+    history
+        .operations()
+        .filter_map(move |operation| match Cause::split(operation.error?)? {
+            (Cause::NoResultYet, _) if proven.contains(operation.f) => None,
+            (cause, answer) => cause.lacks_result().then_some((operation.f, answer)),
+        })
 }

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use partita_generator::Op;
 use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART};
-use partita_history::{Outcome, Value, object};
-use partita_targets::Completion;
+use partita_history::{Cause, Outcome, Value, object};
 use partita_workloads::ordered_map::inventory::Inventory;
 use tokio::time::Instant;
 
@@ -283,8 +282,9 @@ impl<'a> Life<'a> {
             }
             let lacks_result = completion
                 .error
-                .as_ref()
-                .is_some_and(|it| it.starts_with(Completion::NO_RESULT));
+                .as_deref()
+                .and_then(Cause::of)
+                .is_some_and(Cause::lacks_result);
             let has_worked = self.caller.worked.contains(op.f) && !lacks_result;
             // The first life must also wait for a store that opens its port before it serves.
             if first_failure.get_or_insert_with(Instant::now).elapsed()

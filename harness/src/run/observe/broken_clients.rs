@@ -7,9 +7,8 @@ use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
 use partita_checker::Verdict;
-use partita_history::{History, Operation, Outcome, counted};
+use partita_history::{Cause, History, Operation, Outcome, counted};
 use partita_reports::run::Summary;
-use partita_targets::Completion;
 use partita_workloads::OK_MIN;
 
 use super::controller_observations::Observations;
@@ -47,11 +46,7 @@ pub(crate) fn diagnose(
     observed: &Observations,
     run: &Path,
 ) {
-    let is_unclear = |operation: &Operation| {
-        operation
-            .error
-            .is_some_and(|error| error.contains(Completion::UNCLEAR))
-    };
+    let is_unclear = |operation: &Operation| operation.error.and_then(Cause::of) == Some(Cause::Unclear);
     let mut unclear = history.operations().filter(is_unclear);
     if let Some(first) = unclear.next() {
         let text = format!(
@@ -95,10 +90,9 @@ fn most_frequent<'a>(errors: impl Iterator<Item = &'a str>) -> Option<String> {
     let mut kinds: BTreeMap<String, (u64, &str)> = BTreeMap::new();
     let mut all = 0;
     for error in errors {
-        let status = error
-            .get(.."HTTP 500".len())
-            .filter(|start| start.starts_with("HTTP "));
-        let kind = status.unwrap_or_default().to_owned()
+        let kind = Cause::of(error)
+            .map(|cause| cause.to_string())
+            .unwrap_or_default()
             + &error.replace(|letter: char| letter.is_ascii_digit(), "");
         kinds.entry(kind).or_insert((0, error)).0 += 1;
         all += 1;
