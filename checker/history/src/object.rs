@@ -144,7 +144,7 @@ object_types! {
     REGISTER = "register" of Item {
         "read": QUERY, "write": STORE, "cas": UPDATE;
         ("read", "null", Some("null")), ("write", "1", ANY), ("read", "null", Some("1")),
-        ("cas", "[1,2]", ANY), ("cas", "[1,3]", None)
+        ("cas", "[1,2]", ANY), ("cas", "[1,3]", None), ("cas", "[null,4]", None)
     }
     /// A register that keeps the first value proposed.
     WRITE_ONCE_REGISTER = "write-once-register" of Item {
@@ -159,7 +159,7 @@ object_types! {
     /// A set.
     SET = "set" of Items {
         "add": STORE, "remove": STORE, "contains": Signature { takes_item: true, ..QUERY }, "read": QUERY;
-        ("add", "1", ANY), ("read", "null", Some("[1]")), ("remove", "1", ANY)
+        ("add", "1", ANY), ("read", "null", Some("[1]")), ("contains", "1", ANY), ("remove", "1", ANY)
     }
     /// A counter.
     COUNTER = "counter" of Count {
@@ -169,7 +169,8 @@ object_types! {
     /// A first-in, first-out queue.
     QUEUE = "queue" of Item {
         "enqueue": STORE, "dequeue": EXCHANGE, "peek": QUERY;
-        ("enqueue", "1", ANY), ("dequeue", "null", Some("1")), ("dequeue", "null", Some("null"))
+        ("enqueue", "1", ANY), ("peek", "null", Some("1")), ("dequeue", "null", Some("1")),
+        ("dequeue", "null", Some("null"))
     }
     /// A lock with fencing tokens. It has no example, because a release needs the token of its acquisition.
     LOCK = "lock" of Item {

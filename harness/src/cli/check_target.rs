@@ -38,10 +38,14 @@ fn summary_text(target: &dyn Target, version: &str, seen: &SmokeTest, possible: 
         }
         text.push_str(&operation(tried));
     }
-    for note in &seen.notes {
-        let _ = writeln!(text, "  {}", partita_history::printable(note));
+    text += &possibilities(target, possible);
+    if !seen.unconfirmed.is_empty() {
+        text += "\nNOT CONFIRMED\n";
     }
-    text + &possibilities(target, possible)
+    for what in &seen.unconfirmed {
+        let _ = writeln!(text, "  {}", partita_history::printable(what));
+    }
+    text
 }
 
 /// The workloads and faults that are possible, and what the others need. The plan has all faults.

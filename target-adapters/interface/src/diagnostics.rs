@@ -13,4 +13,12 @@ pub enum Remark {
     Breach(String),
     /// A node is not going to start, so there is no need to wait for it.
     NoStart(String),
+    /// A pointer of a definition has fitted no response so far.
+    #[doc(hidden)]
+    UnfitPointer {
+        /// Names the pointer, and quotes a response.
+        text: String,
+        /// Whether a check lacks its evidence, so that the run does not pass.
+        is_for_a_check: bool,
+    },
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::DefinedTarget;
+use super::admin_request::Answer;
 use super::http_client::ResponseMatcher;
 use super::http_transport::Transport;
-use super::validated;
+use super::{DefinedTarget, error_heuristics, extract_from_response, validated};
 use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node};
 
 /// How long to wait before another node is asked.
@@ -60,6 +60,8 @@ impl DefinedAdministrator {
             Change::Snapshot(node) => node,
             _ => leader.unwrap_or_else(|| self.first.load(Relaxed)),
         };
+        // A refusal with a success status. If its text matched by chance, the change was made.
+        let mut doubt = None;
         let changed = loop {
             let about = match change {
                 Change::Add(node) | Change::Remove(node) | Change::Snapshot(node) => node,
@@ -67,11 +69,11 @@ impl DefinedAdministrator {
                 Change::Transfer(None) if leader == Some(after(at)) => after(after(at)),
                 Change::Transfer(None) => after(at),
             };
-            match self.ask(at, about, how).await {
+            match self.ask(at, about, how, &mut doubt).await {
                 Changed::Rejected(why)
                     if Instant::now() >= deadline || matches!(change, Change::Snapshot(_)) =>
                 {
-                    break Changed::Rejected(why);
+                    break doubt.map_or(Changed::Rejected(why), Changed::Unknown);
                 }
                 Changed::Rejected(_) => {
                     sleep(PAUSE).await;
@@ -90,7 +92,13 @@ impl DefinedAdministrator {
     }
 
     /// Asks the node `at` for a change that concerns the node `about`.
-    async fn ask(&self, at: usize, about: usize, how: &validated::ChangeSpec) -> Changed {
+    async fn ask(
+        &self,
+        at: usize,
+        about: usize,
+        how: &validated::ChangeSpec,
+        doubt: &mut Option<String>,
+    ) -> Changed {
         let asked = self.target.ask(
             &self.transport,
             &how.query,
@@ -102,14 +110,29 @@ impl DefinedAdministrator {
             Ok(answer) => answer,
             Err(error) => return error.into(),
         };
-        let says = |list: &[ResponseMatcher]| list.iter().any(|it| it.is_in(answer.status, &answer.body));
-        if answer.is_success() || says(&how.done) {
-            Changed::Done
-        } else if says(&how.fail) {
-            Changed::Rejected(answer.describe())
-        } else {
-            Changed::Unknown(answer.describe())
+        let changed = outcome(how, &answer);
+        if answer.is_success() && matches!(changed, Changed::Rejected(_)) {
+            *doubt = Some(answer.describe());
         }
+        changed
+    }
+}
+
+/// A node that counts as removed is wiped. If it is still a member, a correct system may lose data. So a success status does not
+/// outweigh a refusal or an error in the body.
+fn outcome(how: &validated::ChangeSpec, answer: &Answer) -> Changed {
+    let says = |list: &[ResponseMatcher]| list.iter().any(|it| it.is_in(answer.status, &answer.body));
+    let json = extract_from_response::json(&answer.body);
+    let has_error =
+        json.is_object() && (error_heuristics::is_error(&json) || error_heuristics::denies(&json));
+    if says(&how.done) {
+        Changed::Done
+    } else if says(&how.fail) {
+        Changed::Rejected(answer.describe())
+    } else if answer.is_success() && !has_error {
+        Changed::Done
+    } else {
+        Changed::Unknown(answer.describe())
     }
 }
 
@@ -120,5 +143,40 @@ impl Administrator for DefinedAdministrator {
 
     fn transfer_from(&self, leader: usize, to: Option<usize>) -> BoxFuture<'_, (Changed, Option<usize>)> {
         Box::pin(self.make(Change::Transfer(to), Some(leader)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_success_status_does_not_outweigh_the_body() {
+        let how = validated::ChangeSpec {
+            query: validated::Query::Command(Vec::new()),
+            fail: vec![ResponseMatcher::Text("ask n2".into())],
+            done: vec![ResponseMatcher::Text("no member".into())],
+        };
+        let of = |status, body: &str| {
+            let (headers, body) = (Default::default(), body.into());
+            outcome(
+                &how,
+                &Answer {
+                    status,
+                    headers,
+                    body,
+                },
+            )
+        };
+        assert_eq!(of(200, r#"{"error": null}"#), Changed::Done);
+        assert_eq!(of(409, r#"{"error": "no member"}"#), Changed::Done);
+        assert_eq!(of(200, "ask n2"), Changed::Rejected("HTTP 200 ask n2".into()));
+        for (status, body) in [
+            (200, r#"{"error": "no quorum"}"#),
+            (200, r#"{"ok": false}"#),
+            (500, ""),
+        ] {
+            assert!(matches!(of(status, body), Changed::Unknown(_)), "{body}");
+        }
     }
 }

@@ -1,16 +1,45 @@
-//! Fills in the placeholders in the pointers of a call, as in `value = "/{key}"`.
+//! Fills in the placeholders in the pointers of a call, as in `value = "/{key}"`, and notes whether they fit.
 
 use std::borrow::Cow;
 
-use partita_history::Value;
+use partita_history::{Outcome, Value};
 
 use super::extract_from_response::{Condition, Pointer};
-use super::http_client::{Call, HttpClient, argument};
+use super::http_client::{Attempt, Call, HttpClient, argument, describe};
+use super::pointer_fit::Key;
 use super::saved_values::{self, Origin, Saved};
 use crate::client_skeleton::to_json;
+use crate::http::HttpResponse;
 use crate::{Reads, Request};
 
 impl HttpClient {
+    /// Notes whether `observed` found a value in a refusal. A wrong `value` or `ok` shows in the history; this one would only
+    /// take evidence out of it.
+    pub(super) fn note_observed(
+        &self,
+        call: &Call,
+        request: Request<'_>,
+        attempt: &Attempt,
+        answer: &HttpResponse,
+    ) {
+        if let (Some(pointer), Attempt::Done(done)) = (&call.observed, attempt)
+            && done.outcome == Outcome::Fail
+            // Other statuses refuse for other reasons than the value.
+            && matches!(answer.status, 200..300 | 400 | 409 | 412)
+            && (self.object, request.f) == (partita_history::object::REGISTER.name, "cas")
+        {
+            let key = match request.value.as_pair() {
+                Some((Value::Null, _)) => Key::CreateObserved,
+                _ => Key::CasObserved,
+            };
+            let response = || describe(answer.status, &answer.body);
+            self.target
+                .state
+                .pointers
+                .note(key, pointer, done.observed.is_some(), response);
+        }
+    }
+
     /// The call, with the pointers that this request needs.
     pub(super) fn with_pointers<'a>(
         &self,

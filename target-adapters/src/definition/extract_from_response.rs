@@ -5,8 +5,8 @@ mod pointer;
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use partita_history::Value;
 use partita_history::object::{self, Contents};
+use partita_history::{Cause, Value};
 use partita_target::padding;
 use serde::Deserialize as _;
 use serde_json::Value as Json;
@@ -69,7 +69,7 @@ const SHOWN_BYTES: usize = 200;
 
 /// The operation has read something, and the definition does not say how to find it in this answer.
 pub(super) fn no_result(request: Request<'_>, answer: &str) -> Completion {
-    Completion::unknown(request, format!("{}: {answer}", Completion::NO_RESULT))
+    Completion::unknown(request, Cause::NoResult.error(answer))
 }
 
 /// The completion of an operation that happened. `result` is its result, if any, and `raw` the whole response.
@@ -100,7 +100,16 @@ pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, ra
             ("poll", Some(Value::Null)) => Completion::ok(Value::List(Vec::new())),
             // Without its responses, what the stream delivers next would seem to have a gap.
             ("poll" | "range" | "txn", None) => no_result(request, &shown(raw)),
-            (_, result) => Completion::ok(result.unwrap_or_default()),
+            ("poll", Some(responses @ Value::List(_))) => Completion::ok(responses),
+            ("poll", _) => no_result(request, &shown(raw)),
+            (_, Some(result @ Value::Map(_))) => Completion::ok(result),
+            ("range" | "txn", Some(result)) if !result.is_null() => no_result(request, &shown(raw)),
+            // Other results are optional, so an empty body or a word such as `OK` is none.
+            (_, Some(Value::Str(_))) if error_heuristics::is_error(&json(raw)) => {
+                Completion::unclear(request, shown(raw))
+            }
+            (_, None | Some(Value::Null | Value::Str(_))) => Completion::ok(Value::Null),
+            _ => no_result(request, &shown(raw)),
         };
     }
     if !object::signature(request.f).has_result {
@@ -153,6 +162,7 @@ fn undecodable<'a>(contents: Contents, f: &str, result: &'a Value) -> Option<&'a
     let no_int = |value: &&Value| !is_item(value);
     match (contents, f, result) {
         (_, "generate", _) | (_, "contains", Value::Bool(_) | Value::Int(_)) | (_, _, Value::Null) => None,
+        (_, "echo", Value::Str(text)) if !text.is_empty() => None,
         (_, "txn", _) => micro_ops::of(result).find_map(|part| match part {
             [Value::Str(f), _, read] if f == "r" => undecodable(contents, "read", read),
             _ => None,
@@ -196,7 +206,7 @@ pub(super) fn refused(
             let seen = shown(seen.to_string().as_bytes());
             Completion::refused(
                 request,
-                format!("{}: `observed` is {seen}", Completion::NO_RESULT),
+                Cause::NoResult.error(format_args!("`observed` is {seen}")),
             )
         }
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use partita_history::{Value, object};
+use partita_history::{Cause, Value, object};
 use partita_target::padding;
 use reqwest::Method;
 use reqwest::header::{HeaderMap, HeaderName, LOCATION};
@@ -214,8 +214,13 @@ pub(super) fn written(value: &Value, form: Encoding, location: Location) -> Cow<
     path.into()
 }
 
-/// Does the function change nothing?
+/// Is the function known to change nothing? A `read` of the user's own type may consume what it returns.
 pub(super) fn only_reads(object: &str, f: &str) -> bool {
+    object::find(object).is_some() && is_called_a_read(object, f)
+}
+
+/// Does `--reads local` apply to the function?
+fn is_called_a_read(object: &str, f: &str) -> bool {
     object::signature_in(object, f).is_read_only
 }
 
@@ -235,9 +240,7 @@ pub(super) fn argument<'a>(object: &str, request: Request<'a>, name: &str) -> Op
 
 /// A response, as one line.
 pub(super) fn describe(status: u16, body: &[u8]) -> String {
-    format!("HTTP {status} {}", extract_from_response::shown(body))
-        .trim_end()
-        .to_owned()
+    Cause::Status(status).error(extract_from_response::shown(body))
 }
 
 pub(super) fn contains(body: &[u8], text: &[u8]) -> bool {
@@ -269,10 +272,10 @@ impl Driver for HttpClient {
             return Err(OpError::Definite(format!("the definition has no `{f}`")));
         };
 
-        let only_reads = only_reads(self.object, f);
-        let stays = !self.fails_over || (only_reads && self.reads == Reads::Local);
+        let is_read = is_called_a_read(self.object, f);
+        let stays = !self.fails_over || (is_read && self.reads == Reads::Local);
         let nodes = self.cluster.len();
-        let mut at = self.at[usize::from(only_reads)];
+        let mut at = self.at[usize::from(is_read)];
         let own = call
             .role
             .map(|role| Role::members(self.target.definition.placeholders.roles, role, nodes));
@@ -303,7 +306,7 @@ impl Driver for HttpClient {
             if is_over || Instant::now() + MIN_ATTEMPT_TIME >= deadline {
                 let node = (at != self.home).then(|| self.cluster[at].name.clone());
                 let is_guest = own.as_ref().is_some_and(|own| !own.contains(&self.home));
-                self.at[usize::from(only_reads)] = if serves && !returns && !is_guest {
+                self.at[usize::from(is_read)] = if serves && !returns && !is_guest {
                     at
                 } else {
                     self.home
@@ -327,8 +330,12 @@ impl HttpClient {
             let step = &*self.with_pointers(step, request, &saved);
             let answer = self.exchange(at, step, request, &saved, true, deadline).await;
             // Only the last request has an effect on the object.
-            let not_sent =
-                |why: String| Completion::refused(request, format!("{NOT_SENT} step {number}: {why}"));
+            let not_sent = |why: String| {
+                Completion::refused(
+                    request,
+                    format!("{}, because of step {number}: {why}", Cause::NotSent),
+                )
+            };
             match answer.map(|answer| step.prepare(self.object, request, &answer)) {
                 Ok(Prepared::Proceed(more)) => saved.extend(more),
                 Ok(Prepared::Decided(completion)) => return Attempt::Done(completion),
@@ -348,9 +355,13 @@ impl HttpClient {
             )
             .await
         {
-            Ok(answer) => self
-                .with_pointers(call, request, &saved)
-                .interpret(self.object, request, &answer),
+            Ok(answer) => {
+                let attempt =
+                    self.with_pointers(call, request, &saved)
+                        .interpret(self.object, request, &answer);
+                self.note_observed(call, request, &attempt, &answer);
+                attempt
+            }
             Err(OpError::Definite(why)) => Attempt::Unreachable(Completion::refused(request, why)),
             Err(error) => Attempt::Done(error.complete(request)),
         }
@@ -385,7 +396,7 @@ impl HttpClient {
             }
         };
         let (mut path, body) = call.ask.filled(fill);
-        let stays = only_reads(self.object, request.f) && self.reads == Reads::Local;
+        let stays = is_called_a_read(self.object, request.f) && self.reads == Reads::Local;
         let mut redirects = 0;
         loop {
             let (node, method) = (&self.cluster[*at], &call.ask.method);
@@ -467,9 +478,6 @@ impl HttpClient {
         Some((node, uri.path_and_query()?.to_string()))
     }
 }
-
-/// The start of the error of an operation that ended before its last request.
-const NOT_SENT: &str = "not sent, because of";
 
 /// What the answer to a step before a call leads to.
 enum Prepared {

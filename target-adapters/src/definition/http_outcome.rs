@@ -8,7 +8,7 @@
 use std::borrow::Cow;
 use std::sync::atomic::Ordering::Relaxed;
 
-use partita_history::Outcome;
+use partita_history::Cause;
 use partita_history::object::{self, signature_in};
 use serde_json::Value as Json;
 
@@ -42,7 +42,11 @@ impl Call {
             return open(Completion::unknown(request, describe(status, body)));
         }
         if says(&self.fail) {
-            return Attempt::Done(Completion::refused(request, describe(status, body)));
+            let refused = || Completion::refused(request, describe(status, body));
+            return Attempt::Done(
+                self.refusal_with_value(object, request, body)
+                    .unwrap_or_else(refused),
+            );
         }
         if says(&self.elsewhere) {
             return Attempt::Redirect(Completion::refused(request, describe(status, body)));
@@ -51,10 +55,7 @@ impl Call {
         let is_done = says(&self.done);
         let is_success = is_done || ((200..300).contains(&status) && status != ACCEPTED);
         if object::find(object).is_none() {
-            return match self.of_own_type(object, request, answer, &json, is_success) {
-                completion if completion.outcome == Outcome::Info => open(completion),
-                completion => Attempt::Done(completion),
-            };
+            return Attempt::Done(self.of_own_type(object, request, answer, &json, is_success));
         }
         if may_find_nothing(object, request.f) {
             let is_absence = error_heuristics::is_absence(&json);
@@ -82,6 +83,19 @@ impl Call {
             return open(Completion::unknown(request, describe(status, body)));
         }
         Attempt::Done(self.understand(object, request, answer, &json, is_done))
+    }
+
+    /// A compare-and-set that `fail` matches, if `observed` finds the value that it saw.
+    fn refusal_with_value(&self, object: &str, request: Request<'_>, body: &[u8]) -> Option<Completion> {
+        let pointer = self
+            .observed
+            .as_ref()
+            .filter(|_| object == object::REGISTER.name)?;
+        let json = extract_from_response::json(body);
+        // An error that is not about the value may have a null in its place.
+        let seen = pointer.find(&json).filter(|seen| !seen.is_null())?;
+        let refusal = extract_from_response::refused(request, Some(&seen), &self.has_found);
+        refusal.observed.is_some().then_some(refusal)
     }
 
     /// For a type of object that only the user's scripts know: every function has a result, and any JSON is one.
@@ -152,9 +166,11 @@ impl Call {
                 _ => {
                     let observed = self.observed.as_ref().and_then(|at| self.result(Some(at), json));
                     if self.observed.is_some() && observed.is_none() {
-                        let why = format!("refused, in {}: it lacks `observed`", Completion::UNCLEAR);
-                        return Completion::refused(request, why);
+                        return Completion::refused(request, Cause::unclear_refusal("observed"));
                     }
+                    // A wrong pointer would make every refusal a read of "no value".
+                    let is_found = self.observed.as_ref().is_some_and(|at| at.find(json).is_some());
+                    let observed = observed.filter(|_| is_found || self.has_found.load(Relaxed));
                     return extract_from_response::refused(request, observed.as_deref(), &self.has_found);
                 }
             }
@@ -194,7 +210,7 @@ impl Call {
         }
         if is_understood && !is_error && self.may_have_wrong_pointer(json) {
             let answer = describe(answer.status, &answer.body);
-            return Completion::unknown(request, format!("{}: {answer}", Completion::NO_RESULT_YET));
+            return Completion::unknown(request, Cause::NoResultYet.error(answer));
         }
         if is_understood {
             return if is_error && !is_vouched_for {

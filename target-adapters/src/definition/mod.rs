@@ -8,6 +8,7 @@
 //! - [`http_client`], [`program_client`], [`multiplexed_program_client`]: the kinds of client. [`client_launch`]: how programs are started.
 //!   [`request_log`]: what they sent and received.
 //! - [`call_pointers`], [`extract_from_response`], [`http_outcome`], [`error_heuristics`], [`program_response`]: from a response to an outcome.
+//!   [`pointer_fit`]: the pointers that never fitted one.
 //! - [`status_observer`]: status and checksums, with the [`member_list`]. [`administrator`]: changes. [`diagnostics_command`]: `[node] diagnostics`.
 //! - [`admin_request`]: asks a node, through [`http_transport`], a [command](spawn_command) or the shared program.
 
@@ -26,6 +27,7 @@ mod member_list;
 mod multiplexed_program_client;
 mod parse;
 mod placeholders;
+mod pointer_fit;
 mod program_client;
 mod program_response;
 mod request_log;
@@ -56,6 +58,7 @@ use self::http_client::HttpClient;
 use self::http_transport::Transport;
 use self::multiplexed_program_client::{SharedClient, SharedProgram};
 use self::placeholders::NodeContext;
+use self::pointer_fit::PointerFit;
 use self::program_client::ReadBehavior;
 use self::request_log::RequestLog;
 use self::saved_values::Saved;
@@ -94,6 +97,7 @@ struct ClusterState {
     own_program: PathBuf,
     shipped_roles: Vec<ShippedRole>,
     life_cycle: LifeCycle,
+    pointers: PointerFit,
     tls: OnceLock<Arc<rustls::ClientConfig>>,
     program: SharedProgram,
     exchanges: Arc<RequestLog>,
@@ -472,7 +476,8 @@ impl Target for DefinedTarget {
             .life_cycle
             .remarks()
             .into_iter()
-            .chain(of_targets)
+            .chain(of_targets.filter(|remark| !matches!(remark, Remark::UnfitPointer { .. })))
+            .chain(self.unfit_pointers())
             .collect()
     }
 

@@ -41,6 +41,11 @@ pub(super) fn target(named: &str, nodes: usize) -> Result<&'static dyn Target, S
             });
         }
     };
+    if target.name() == crate::mariadb::MYSQL.name() {
+        return Err(format!(
+            "`{named}` is for servers that already run, and a role is started: use `mariadb`"
+        ));
+    }
     if nodes < 3 && ONLY_AS_CLUSTER.iter().any(|it| name.starts_with(it)) {
         return Err(format!("`{named}` runs only as a cluster: say nodes = 3"));
     }

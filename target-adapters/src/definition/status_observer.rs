@@ -1,5 +1,6 @@
 //! Polls nodes as a definition's `[ready]`, `[status]` and `[checksum]` tables say.
 
+use std::fmt::Display;
 use std::net::IpAddr;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -8,9 +9,10 @@ use serde_json::Value as Json;
 
 use super::extract_from_response::{self, Pointer, fill_known};
 use super::http_transport::Transport;
+use super::pointer_fit::Key;
 use super::validated::{Query, Ready, StatusSpec};
 use super::{DefinedTarget, http_client, member_list};
-use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Status, lock, tcp};
+use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Remark, Status, lock, tcp};
 
 pub(super) struct DefinedObserver {
     target: DefinedTarget,
@@ -21,6 +23,27 @@ pub(super) struct DefinedObserver {
     of_shipped_roles: Vec<Box<dyn Observer>>,
     /// For each node, the term in which it claimed to lead when it was last polled.
     leading: Mutex<Vec<Option<u64>>>,
+}
+
+impl DefinedTarget {
+    /// The pointers that have fitted no response so far.
+    pub(super) fn unfit_pointers(&self) -> Vec<Remark> {
+        let has_replicas = lock(&self.state.data).len() != 1;
+        let checks_leaders = self
+            .definition
+            .status
+            .as_ref()
+            .is_some_and(|it| it.one_leader_a_term);
+        let is_for_a_check = |key| match key {
+            Key::Leads | Key::Term => checks_leaders,
+            Key::Leader | Key::Snapshot => false,
+            Key::Position => has_replicas,
+            Key::ChecksumPosition | Key::Sum | Key::CasObserved | Key::CreateObserved => true,
+        };
+        self.state
+            .pointers
+            .remarks(is_for_a_check, |text| self.state.life_cycle.mask(text))
+    }
 }
 
 impl DefinedObserver {
@@ -110,17 +133,27 @@ impl DefinedObserver {
     /// Converts a node's response to a [`Status`].
     fn to_status(&self, node: usize, spec: &StatusSpec, answer: &Json) -> Status {
         let find = |pointer: &Option<Pointer>| self.filled(pointer.as_ref()?, node).find_one(answer);
-        let number = |pointer| {
-            let found = find(pointer).and_then(|found| extract_from_response::number(&found));
-            found.unwrap_or(0)
+        let number = |key, pointer: &Option<Pointer>| {
+            let found = find(pointer);
+            let number = found.as_deref().and_then(extract_from_response::number);
+            let fits = match key {
+                Key::Position => number > Some(0),
+                // Until the first snapshot.
+                Key::Snapshot => number.is_some() || found.as_deref() == Some(&Json::Null),
+                _ => number.is_some(),
+            };
+            self.note(key, pointer.as_ref(), fits, answer);
+            number.unwrap_or(0)
         };
-        let term = number(&spec.term);
+        let term = number(Key::Term, &spec.term);
         let named = find(&spec.leader).map(|leader| extract_from_response::text(&leader));
         let named = named.and_then(|leader| member_list::identify(&self.cluster, &leader));
         let leads = match &spec.leads {
             Some(leads) => leads.filled(&|name| self.placeholder(name, node)).holds(answer),
             None => named == Some(node),
         };
+        self.note(Key::Leader, spec.leader.as_ref(), named.is_some(), answer);
+        self.note(Key::Leads, spec.leads.as_ref(), leads, answer);
         let mut leading = lock(&self.leading);
         leading[node] = leads.then_some(term);
         // If nodes don't name their leader, it is the node that claims to lead in the highest term.
@@ -134,7 +167,7 @@ impl DefinedObserver {
             (false, Some(_)) => named,
             (false, None) => known(),
         };
-        let position = number(&spec.position);
+        let position = number(Key::Position, &spec.position);
         let members = spec.members.as_ref().map(|pointer| {
             let listed = self.filled(pointer, node).find(answer);
             // Until a cluster has formed, it may have no list yet.
@@ -151,8 +184,18 @@ impl DefinedObserver {
             commit: position,
             applied: position,
             members,
-            snapshot_index: spec.snapshot.as_ref().map(|_| number(&spec.snapshot)),
+            snapshot_index: spec
+                .snapshot
+                .as_ref()
+                .map(|_| number(Key::Snapshot, &spec.snapshot)),
             ..Status::default()
+        }
+    }
+
+    fn note(&self, key: Key, pointer: Option<&impl Display>, fits: bool, answer: &Json) {
+        if let Some(pointer) = pointer {
+            let response = || extract_from_response::shown(answer.to_string().as_bytes());
+            self.target.state.pointers.note(key, pointer, fits, response);
         }
     }
 
@@ -198,6 +241,10 @@ impl Observer for DefinedObserver {
         })
     }
 
+    fn checksum_kind(&self) -> &'static str {
+        "the definition's checksum"
+    }
+
     fn checksum(&self, node: usize) -> BoxFuture<'_, Result<Option<Checksum>, String>> {
         Box::pin(async move {
             let Some(sum) = &self.target.definition.sum else {
@@ -212,9 +259,18 @@ impl Observer for DefinedObserver {
                 Some(pointer) => self
                     .filled(pointer, node)
                     .find(&answer)
+                    .filter(|found| !found.is_null())
                     .map(|found| extract_from_response::text(&found)),
                 None => Some(answer.to_string()),
             };
+            self.note(
+                Key::ChecksumPosition,
+                Some(&sum.position),
+                position.is_some(),
+                &answer,
+            );
+            let has_sum = text.as_ref().is_some_and(|text| !text.is_empty());
+            self.note(Key::Sum, sum.sum.as_ref(), has_sum, &answer);
             match (position, text) {
                 (Some(position), Some(sum)) => Ok(Some(Checksum { position, sum })),
                 _ => Err(format!(

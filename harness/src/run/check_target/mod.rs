@@ -1,12 +1,13 @@
 //! Tries out a target: starts it, calls each function once, and gives advice on answers that were not expected.
 
+mod follow_workload;
 pub(crate) mod try_each_function;
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use partita_checker::Verdict;
-use partita_history::Outcome;
+use partita_history::{Cause, Outcome};
 use partita_targets::Completion;
 
 use self::try_each_function::{Attempt, SmokeTest};
@@ -111,11 +112,12 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
 }
 
 impl TargetCheck {
-    /// Valid, or an error with advice if an operation did not end as expected.
+    /// Valid if everything was confirmed, or an error with advice if an operation did not end as expected.
     pub(crate) fn verdict(&self) -> Result<Verdict, Failure> {
         let (tried, client_errors) = (&self.seen.tried, &self.client_errors);
         match tried.iter().filter(|it| it.expected.is_some()).count() {
-            0 => Ok(Verdict::Valid),
+            0 if self.seen.unconfirmed.is_empty() => Ok(Verdict::Valid),
+            0 => Ok(Verdict::NotExercised),
             wrong => Err(usage!(
                 "{wrong} of {} operations did not end as expected of a system without faults{}{client_errors}",
                 tried.len(),
@@ -128,18 +130,17 @@ impl TargetCheck {
 /// The most likely mistake in the definition.
 fn advice(tried: &[Attempt]) -> &'static str {
     let any = |test: &dyn Fn(&Completion) -> bool| tried.iter().any(|it| test(&it.completion));
-    let starts =
-        |it: &Completion, start: &str| it.error.as_ref().is_some_and(|error| error.starts_with(start));
-    let is_unknown = |start: &str| any(&|it| it.outcome == Outcome::Info && starts(it, start));
-    if any(&|it| it.value.as_unreadable().is_some() || starts(it, Completion::NO_RESULT)) {
+    let cause = |it: &Completion| Cause::of(it.error.as_deref()?);
+    let is_unknown = |why: Cause| any(&|it| it.outcome == Outcome::Info && cause(it) == Some(why));
+    if any(&|it| it.value.as_unreadable().is_some() || cause(it).is_some_and(Cause::lacks_result)) {
         "; an answer holds no value that Partita wrote: say where the value is (`value`, `observed`), or which answer means that there is none, as in null = 404"
-    } else if is_unknown(Completion::UNCLEAR) {
+    } else if is_unknown(Cause::Unclear) {
         "; an answer says neither yes nor no: look at `ok`, and if the system leaves out what is false, add missing_is_false = true"
-    } else if is_unknown("HTTP 202") {
+    } else if is_unknown(Cause::Status(202)) {
         "; HTTP 202 leaves open whether it happened: if this system has done it by then, add done = 202"
-    } else if is_unknown("HTTP 400") {
+    } else if is_unknown(Cause::Status(400)) {
         "; HTTP 400 often means that the request is wrong: compare what was sent with what the system expects"
-    } else if is_unknown("HTTP ") {
+    } else if any(&|it| it.outcome == Outcome::Info && matches!(cause(it), Some(Cause::Status(_)))) {
         "; if an answer means that the node did nothing, list it, as in [client] fail = 421, and others are asked"
     } else if tried
         .iter()

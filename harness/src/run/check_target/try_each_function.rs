@@ -5,16 +5,23 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures_util::future::OptionFuture;
-use partita_generator::{Client, Op, random};
-use partita_history::{Outcome, Value, object, ordered_map};
+use partita_generator::Op;
+use partita_history::{Cause, Outcome, Value, object, ordered_map};
 use partita_nemesis::Cluster;
-use partita_targets::{ClientOptions, Completion, Reads, Request};
+use partita_targets::{Client, ClientOptions, Completion, Reads, Remark, Request};
+use tokio::time::{Instant, sleep};
 
+use super::follow_workload;
 use crate::run::clients::prefixed;
 use crate::run::cluster::cluster_operator::Launcher;
+use crate::run::cluster::node_status::StatusPoller;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::{node_status, startup};
 use crate::run::finish::teardown;
+
+/// How long the nodes may take to show in their status what was written.
+const APPLY_LIMIT: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_millis(200);
 
 /// One operation that was tried.
 pub(crate) struct Attempt {
@@ -34,7 +41,7 @@ pub(crate) struct SmokeTest {
     /// The status of each node.
     pub(crate) nodes: Vec<String>,
     /// What could not be confirmed.
-    pub(crate) notes: Vec<String>,
+    pub(crate) unconfirmed: Vec<String>,
     pub(crate) tried: Vec<Attempt>,
 }
 
@@ -58,17 +65,25 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
     let started = startup::start_nodes(run, cluster, None).await?;
     let (launcher, status) = started.context("interrupted while the nodes started")?;
     let Launcher { target, nodes, .. } = &launcher;
-    let (prefix, homes) = (run.deployment.key_prefix(), run.plan.homes());
-    let mut tried = Vec::new();
+    let homes = run.plan.homes();
+    let mut caller = Caller {
+        run,
+        launcher: &launcher,
+        prefix: run.deployment.key_prefix(),
+        clients: 0,
+    };
+    let (mut tried, mut unconfirmed) = (Vec::new(), Vec::new());
     for (object, steps) in object::ALL.iter().map(|object| (object.name, object.example)) {
         if !target.facts().serves_all_objects && object != run.workload.object() {
             continue;
         }
-        // The example of an ordered map clears it.
-        if object == object::ORDERED_MAP.name && run.plan.placement.is_attached() {
+        let offered = target.functions(object);
+        if object == object::ORDERED_MAP.name && run.plan.placement.is_attached() && !offered.is_empty() {
+            unconfirmed.push(format!(
+                "[{object}] is not tried on an existing cluster, because that would clear it"
+            ));
             continue;
         }
-        let offered = target.functions(object);
         let steps = steps.iter().filter(|(f, ..)| offered.contains(f));
         for (number, &(f, argument, expected)) in steps.enumerate() {
             // Rotate through the nodes, so that each is tried. Only one of them holds a snapshot.
@@ -77,7 +92,6 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
             } else {
                 homes[number % homes.len()]
             };
-            let client = (node, tried.len());
             let mut argument: serde_json::Value = serde_json::from_str(argument).context("an argument")?;
             if let Some(members) = argument
                 .as_object_mut()
@@ -86,44 +100,56 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
                 members.remove(ordered_map::SPACE);
             }
             let op = Op::new(f, object.into(), serde_json::from_value(argument)?);
-            tried.push(attempt_one(run, &prefix, &launcher, client, object, op, expected).await?);
+            tried.push(caller.call(object, node, &op, expected).await?);
+        }
+        // The calls of a built-in target have tests of their own.
+        if target.facts().definition.is_some() {
+            for &workload in partita_workloads::ALL.iter().filter(|it| it.object() == object) {
+                follow_workload::confirm(&mut caller, workload, &mut tried).await?;
+            }
+            unconfirmed.extend(untried(object, offered, &tried));
         }
     }
-    for op in of_own_type(run)? {
-        let (client, object) = (
-            (homes[tried.len() % homes.len()], tried.len()),
-            run.workload.object(),
-        );
-        tried.push(attempt_one(run, &prefix, &launcher, client, object, op, Some("")).await?);
+    let own = run.workload.object();
+    if object::find(own).is_none() {
+        follow_workload::confirm(&mut caller, run.workload, &mut tried).await?;
+        unconfirmed.extend(untried(own, run.workload.functions(), &tried));
     }
     for &f in target.facts().maintenance {
-        let (client, op) = (
-            (homes[0], tried.len()),
-            Op {
-                f,
-                key: None,
-                value: Value::Null,
-            },
-        );
-        let attempt = attempt_one(run, &prefix, &launcher, client, object::MAINTENANCE, op, Some("")).await?;
-        // It may have nothing to do, and say so with an error.
+        let op = Op {
+            f,
+            key: None,
+            value: Value::Null,
+        };
+        let attempt = caller.call(object::MAINTENANCE, homes[0], &op, Some("")).await?;
+        // It may have nothing to do, and say so with an error. But a wrong path looks the same.
+        if attempt.expected.is_some() {
+            unconfirmed.push(format!("the maintenance call `{f}` did not succeed"));
+        }
         tried.push(Attempt {
             expected: None,
             ..attempt
         });
     }
-    let mut untried = Vec::from_iter(run.workload.functions().iter().copied());
-    untried.retain(|f| object::find(run.workload.object()).is_none() && tried.iter().all(|it| it.f != *f));
-    let mut notes = Vec::from_iter(
-        untried
-            .iter()
-            .map(|f| format!("`{f}` was not tried: the workload does not begin with it")),
-    );
-    let stages = target.facts().stages;
-    let settled = stages.and_then(|stages| stages.settle(nodes, cluster.control_source()));
-    if let Some(Err(why)) = OptionFuture::from(settled).await {
-        notes.push(format!("not settled at the first try: {why}"));
+    if let Some(stages) = target.facts().stages {
+        let settled = async || {
+            OptionFuture::from(stages.settle(nodes, cluster.control_source()))
+                .await?
+                .err()
+        };
+        let limit = if tried.iter().any(|it| it.expected.is_some()) {
+            Duration::ZERO
+        } else {
+            target.facts().recovery_limit
+        };
+        let unsettled = until_none(limit, settled).await;
+        unconfirmed.extend(unsettled.map(|why| format!("not settled within {} s: {why}", limit.as_secs())));
     }
+    unconfirmed.extend(
+        until_none(APPLY_LIMIT, async || unfit(run, &launcher, &status).await)
+            .await
+            .unwrap_or_default(),
+    );
     let answers = status.poll_all().await;
     let states = nodes.iter().zip(answers).map(|(node, answer)| match answer {
         Ok(status) if target.facts().has_leader => format!("{}: {}", node.name, node_status::state(&status)),
@@ -133,76 +159,139 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
     Ok(SmokeTest {
         nodes: states.collect(),
         tried,
-        notes,
+        unconfirmed,
     })
 }
 
-/// For a type of object that has no example: the first operation of each function that the workload gives out.
-fn of_own_type(run: &RunContext<'_>) -> anyhow::Result<Vec<Op>> {
-    const ASKED_MAX: usize = 200;
-    let mut first: Vec<Op> = Vec::new();
-    if object::find(run.workload.object()).is_none() {
-        let (mut generator, mut rng) = (run.workload.generator(), random(run.plan.seed, "operations"));
-        let client = Client { process: 0, seat: 0 };
-        for op in std::iter::from_fn(|| generator.next(client, &mut rng)).take(ASKED_MAX) {
-            if op.f != object::CRASH && first.iter().all(|it| it.f != op.f) {
-                first.push(op);
-            }
+/// A sentence for each of these functions that has no attempt.
+fn untried(object: &str, functions: &[&str], tried: &[Attempt]) -> Vec<String> {
+    let untried = functions
+        .iter()
+        .filter(|f| !tried.iter().any(|it| it.object == object && it.f == **f));
+    Vec::from_iter(
+        untried.map(|f| format!("`{f}` of `{object}` was not tried: no workload that can run has called it")),
+    )
+}
+
+/// Asks again and again until there is no complaint. Returns the last one if the time is over.
+async fn until_none<T>(limit: Duration, complaint: impl AsyncFn() -> Option<T>) -> Option<T> {
+    let deadline = Instant::now() + limit;
+    loop {
+        let complaint = complaint().await?;
+        if Instant::now() >= deadline {
+            return Some(complaint);
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+/// Asks for statuses and checksums. Returns the pointers that have never fitted, and why nodes gave no checksum.
+async fn unfit(run: &RunContext<'_>, launcher: &Launcher, status: &StatusPoller) -> Option<Vec<String>> {
+    status.poll_all().await;
+    // Runs don't compare the nodes of an existing cluster.
+    let sums = OptionFuture::from((!run.plan.placement.is_attached()).then(|| status.checksums())).await;
+    let mut unfit = Vec::new();
+    for remark in launcher.target.remarks() {
+        if let Remark::UnfitPointer { text, .. } = remark {
+            unfit.push(text);
         }
     }
-    run.plan.check_generator().map(|()| first)
+    let mut sums = launcher.nodes.iter().zip(sums.unwrap_or_default());
+    unfit.extend(
+        sums.find_map(|(node, sum)| Some(format!("{} gives no checksum: {}", node.name, sum.err()?))),
+    );
+    (!unfit.is_empty()).then_some(unfit)
 }
 
-async fn attempt_one(
-    run: &RunContext<'_>,
-    prefix: &str,
-    Launcher { target, nodes, .. }: &Launcher,
-    (node, number): (usize, usize),
-    object: &'static str,
-    Op { f, key, value }: Op,
-    expected: Option<&str>,
-) -> anyhow::Result<Attempt> {
-    let options = ClientOptions {
-        object,
-        reads: Reads::Linearizable,
-        isolation: run.plan.isolation,
-        timeout: Duration::from_millis(run.plan.operation_timeout_ms),
-    };
-    // A system with sessions would take a second client of the same name for a retry of the first.
-    let name = format!("{prefix}check-{number}");
-    let mut client = target
-        .client(nodes, node, &name, options)
-        .map_err(|error| anyhow::anyhow!("can't create a client: {error}"))?;
-    target.exchanges();
-    let completion = client
-        .perform(Request {
+/// Performs operations, one at a time.
+pub(super) struct Caller<'a> {
+    pub(super) run: &'a RunContext<'a>,
+    launcher: &'a Launcher,
+    prefix: String,
+    /// How many clients there have been.
+    clients: usize,
+}
+
+impl Caller<'_> {
+    /// The functions that the target has for this type of object.
+    pub(super) fn offered(&self, object: &str) -> &'static [&'static str] {
+        self.launcher.target.functions(object)
+    }
+
+    /// A new client of this node.
+    pub(super) fn client(&mut self, object: &'static str, node: usize) -> anyhow::Result<Box<dyn Client>> {
+        let options = ClientOptions {
+            object,
+            reads: Reads::Linearizable,
+            isolation: self.run.plan.isolation,
+            timeout: Duration::from_millis(self.run.plan.operation_timeout_ms),
+        };
+        // A system with sessions would take a second client of the same name for a retry of the first.
+        let name = format!("{}check-{}", self.prefix, self.clients);
+        self.clients += 1;
+        let client = self
+            .launcher
+            .target
+            .client(&self.launcher.nodes, node, &name, options);
+        client.map_err(|error| anyhow::anyhow!("can't create a client: {error}"))
+    }
+
+    /// Performs an operation with a new client.
+    async fn call(
+        &mut self,
+        object: &'static str,
+        node: usize,
+        op: &Op,
+        expected: Option<&str>,
+    ) -> anyhow::Result<Attempt> {
+        let mut client = self.client(object, node)?;
+        self.perform(&mut *client, (object, node), op, expected).await
+    }
+
+    /// `expected` is as in a [step](object::Step) of an example.
+    pub(super) async fn perform(
+        &self,
+        client: &mut dyn Client,
+        (object, node): (&'static str, usize),
+        Op { f, key, value }: &Op,
+        expected: Option<&str>,
+    ) -> anyhow::Result<Attempt> {
+        let Launcher { target, nodes, .. } = self.launcher;
+        target.exchanges();
+        let completion = client
+            .perform(Request {
+                f,
+                key: key.as_ref().map(|key| prefixed(&self.prefix, key)).as_deref(),
+                value,
+            })
+            .await;
+        let result = serde_json::to_string(&completion.value)?;
+        let cause = completion.error.as_deref().and_then(Cause::of);
+        let is_expected = match expected {
+            _ if completion.value.as_unreadable().is_some() || cause.is_some_and(Cause::lacks_result) => {
+                false
+            }
+            // The models read a list or set that doesn't exist as an empty one.
+            Some("[]") if completion.value == Value::Null => completion.outcome == Outcome::Ok,
+            Some(expected) => {
+                completion.outcome == Outcome::Ok && (expected.is_empty() || expected == result)
+            }
+            None => completion.outcome == Outcome::Fail,
+        };
+        let expected = expected.map_or_else(
+            || "a refusal (fail), with the value that it saw if it tells one".to_owned(),
+            |expected| format!("ok {expected}").trim_end().to_owned(),
+        );
+        Ok(Attempt {
+            object,
+            node: completion
+                .node
+                .clone()
+                .unwrap_or_else(|| nodes[node].name.clone()),
             f,
-            key: key.as_ref().map(|key| prefixed(prefix, key)).as_deref(),
-            value: &value,
+            completion,
+            exchanges: target.exchanges(),
+            expected: (!is_expected).then_some(expected),
         })
-        .await;
-    let result = serde_json::to_string(&completion.value)?;
-    let error = completion.error.as_deref().unwrap_or_default();
-    let is_expected = match expected {
-        _ if completion.value.as_unreadable().is_some() || error.starts_with(Completion::NO_RESULT) => false,
-        // The models read a list or set that doesn't exist as an empty one.
-        Some("[]") if completion.value == Value::Null => completion.outcome == Outcome::Ok,
-        Some(expected) => completion.outcome == Outcome::Ok && (expected.is_empty() || expected == result),
-        None => completion.outcome == Outcome::Fail,
-    };
-    let expected = expected.map_or_else(
-        || "a refusal (fail), with the value that it saw if it tells one".to_owned(),
-        |expected| format!("ok {expected}").trim_end().to_owned(),
-    );
-    Ok(Attempt {
-        object,
-        node: completion
-            .node
-            .clone()
-            .unwrap_or_else(|| nodes[node].name.clone()),
-        f,
-        completion,
-        exchanges: target.exchanges(),
-        expected: (!is_expected).then_some(expected),
-    })
+    }
 }

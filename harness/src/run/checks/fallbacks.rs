@@ -20,13 +20,26 @@ pub(super) fn rate(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<Ch
 }
 
 /// `--min-ok 0` excuses these, and so do the rules for an ordered map.
-pub(super) fn functions(&Evidence { plan, history, .. }: &Evidence<'_>) -> Option<CheckOutcome> {
+pub(super) fn functions(
+    &Evidence {
+        plan,
+        history,
+        observed,
+        ..
+    }: &Evidence<'_>,
+) -> Option<CheckOutcome> {
     // A store offers only some calls of an ordered map.
     let wanted = (!is_on_map(plan.workload)).then(|| plan.workload.functions());
     let mut has_succeeded = BTreeMap::from_iter(wanted.into_iter().flatten().map(|&f| (f, false)));
     for row in history.rows().filter(|row| row.f() != object::CRASH) {
         *has_succeeded.entry(row.f()).or_default() |= row.outcome() == Outcome::Ok;
     }
+    has_succeeded.extend(
+        observed
+            .failed_maintenance
+            .iter()
+            .map(|call| (call.as_str(), false)),
+    );
     let never = has_succeeded.into_iter().filter(|(_, has)| !has);
     let never = Vec::from_iter(never.map(|(f, _)| format!("`{f}`")));
     (!never.is_empty()).then(|| Skipped(format!("no call of {} succeeded", never.join(" or "))))

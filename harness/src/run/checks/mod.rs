@@ -13,6 +13,7 @@ mod recovery;
 pub(super) mod replica_agreement;
 mod thresholds;
 mod unexpected_exits;
+mod unfit_pointers;
 mod unparsed_read_responses;
 
 use partita_checker::Analysis;
@@ -28,7 +29,7 @@ use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, EndReason};
 type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
-const CHECKS: [(CheckKind, Check); 16] = [
+const CHECKS: [(CheckKind, Check); 17] = [
     (CheckKind::Answers, unparsed_read_responses::check),
     (CheckKind::Values, large_values),
     (CheckKind::Invariants, |run| run.observed.invariants.clone()),
@@ -37,6 +38,8 @@ const CHECKS: [(CheckKind, Check); 16] = [
     (CheckKind::Recovery, |run| {
         Some(out_of_room::excuse(run, recovery::check(run)?))
     }),
+    // After the recovery, which answers that were not understood excuse, and a pointer of `[status]` does not.
+    (CheckKind::Answers, unfit_pointers::check),
     (CheckKind::Replicas, replicas),
     (CheckKind::Leaders, leaders),
     (CheckKind::Availability, thresholds::availability),

@@ -6,7 +6,7 @@ use super::{Evidence, unparsed_read_responses};
 use crate::run::observe::recovery_failure::RecoveryFailure;
 use crate::run::observe::{broken_clients, node_diagnostics};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided};
-use crate::verdict::{EndReason, Held};
+use crate::verdict::{CheckKind, EndReason, Held};
 
 /// How many failures are told in full.
 const TOLD_MAX: usize = 3;
@@ -86,8 +86,11 @@ fn recovered(
     let served = history.operations().filter(|operation| {
         operation.outcome == Outcome::Ok && operation.completed.map(|end| end.time) >= healed
     });
+    let unfollowed = (observed.without_position.iter())
+        .map(|node| format!("{node} never gave a position above 0, so it may not have caught up"));
     let unread = (!observed.has_read_all).then(|| "not every final read was answered".to_owned());
-    Held::new(text, "in", served.count() as u64, "successful operation").skipping(unread)
+    Held::new(text, "in", served.count() as u64, "successful operation")
+        .skipping(unread.into_iter().chain(unfollowed))
 }
 
 /// Why a failure says nothing about the system, if the clients are as likely to be at fault. That is so if the same
@@ -98,7 +101,7 @@ fn blame_clients(
         plan,
         history,
         observed,
-        ..
+        earlier,
     }: &Evidence<'_>,
     why: &str,
 ) -> Option<String> {
@@ -108,7 +111,10 @@ fn blame_clients(
     };
     if plan.target.facts().definition.is_some()
         && (!broken_clients::never_succeeded(plan, history, observed).is_empty()
-            || unparsed_read_responses::without_result(history).next().is_some())
+            || unparsed_read_responses::without_result(history).next().is_some()
+            || earlier
+                .iter()
+                .any(|check| CheckKind::of(check) == CheckKind::Answers))
     {
         let advice = "`partita check-target` shows what is sent and answered";
         return Some(format!(

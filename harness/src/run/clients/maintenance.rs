@@ -60,14 +60,14 @@ pub(crate) async fn perform(client: &mut dyn Client, call: &str) -> Completion {
     client.perform(request).await
 }
 
-/// Makes calls until `stop` becomes true. Returns how they ended, for people.
+/// Makes calls until `stop` becomes true. Returns for each how often it was made, and how often it succeeded.
 pub(crate) async fn work(
     plan: &Plan,
     factory: &ClientFactory,
     recorder: &Recorder,
     directory: &Path,
     mut stop: watch::Receiver<bool>,
-) -> anyhow::Result<Vec<String>> {
+) -> anyhow::Result<BTreeMap<&'static str, (u64, u64)>> {
     let (calls, rng) = (
         plan.target.facts().maintenance,
         &mut random(plan.seed, "maintenance"),
@@ -112,10 +112,7 @@ pub(crate) async fn work(
         (*all, *ok) = (*all + 1, *ok + u64::from(outcome == Outcome::Ok));
         idle.extend((outcome != Outcome::Info).then_some((node, client)));
     }
-    Ok(counts
-        .iter()
-        .map(|(call, (all, ok))| format!("{call}: {ok} of {all} ok"))
-        .collect())
+    Ok(counts)
 }
 
 /// The calls that a run has made.

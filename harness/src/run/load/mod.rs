@@ -93,10 +93,13 @@ pub(super) async fn apply(
     };
     let next = next.context("the clients panicked")??;
     if let Some(maintenance) = maintenance {
-        observed.list(
-            "calls that must change nothing",
-            &maintenance.await.context("a client panicked")??,
-        );
+        let counts = maintenance.await.context("a client panicked")??;
+        let lines = counts
+            .iter()
+            .map(|(call, (all, ok))| format!("{call}: {ok} of {all} ok"));
+        observed.list("calls that must change nothing", &Vec::from_iter(lines));
+        let failed = counts.iter().filter(|(_, (_, ok))| *ok == 0);
+        observed.failed_maintenance = failed.map(|(call, _)| (*call).to_owned()).collect();
     }
     driver?;
     saved?;

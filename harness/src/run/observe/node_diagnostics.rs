@@ -66,8 +66,15 @@ pub(crate) async fn watch(cluster: Arc<Cluster>, target: ClusterTarget, progress
 
 /// Possible reasons why a cluster did not start, one a line.
 pub(crate) fn of_failed_start(cluster: &Cluster, target: &dyn Target) -> String {
-    let lines = breach(&target.remarks())
+    let remarks = target.remarks();
+    // Before any load, a position is rightly 0. So these are only possible reasons.
+    let unfit = remarks.iter().filter_map(|remark| match remark {
+        Remark::UnfitPointer { text, .. } => Some(text.clone()),
+        _ => None,
+    });
+    let lines = breach(&remarks)
         .into_iter()
+        .chain(unfit)
         .chain(target.advice())
         .chain(refusals(cluster));
     lines.map(|line| line + "\n").collect()

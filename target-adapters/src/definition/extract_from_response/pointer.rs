@@ -1,6 +1,7 @@
 //! Pointers into responses, and conditions on what they point to.
 
 use std::borrow::Cow;
+use std::fmt;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -142,6 +143,18 @@ impl Pointer {
         };
         let list = item.rsplit_once('/').and_then(|(list, _)| answer.pointer(list));
         list.is_some_and(Json::is_array) && answer.pointer(item).is_some()
+    }
+}
+
+/// As in the definition.
+impl fmt::Display for Pointer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ending = match self.form {
+            Form::Plain => "",
+            Form::Base64 => ":base64",
+            Form::Length => ":length",
+        };
+        write!(f, "{}{ending}", self.path)
     }
 }
 
@@ -308,6 +321,16 @@ impl Condition {
 
     pub(in crate::definition) fn holds(&self, answer: &Json) -> bool {
         self.decide(answer) == Some(true)
+    }
+}
+
+impl fmt::Display for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.right {
+            None => write!(f, "{}", self.left),
+            Some(Right::Pointer(right)) => write!(f, "{} = {right}", self.left),
+            Some(Right::Text(right)) => write!(f, "{} = {right}", self.left),
+        }
     }
 }
 

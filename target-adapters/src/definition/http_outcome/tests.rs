@@ -27,7 +27,7 @@ fn call(object: &str, f: &str, keys: &str) -> Call {
     let Clients::Http(calls) = parse::read(Path::new("/kv.toml"), &text, None).unwrap().clients else {
         panic!("no calls");
     };
-    calls[object][f].clone()
+    calls[object.trim_start_matches("object.")][f].clone()
 }
 
 fn tried(call: &Call, (object, f): (&str, &str), answer: &HttpResponse) -> Attempt {
@@ -154,6 +154,13 @@ fn another_node_is_asked_only_where_nothing_can_have_happened() {
     assert!(goes_on(READ, 500, "") && !goes_on(WRITE, 500, ""));
     assert!(goes_on(READ, 200, "stepped down") && !goes_on(WRITE, 421, "not the leader: stepped down"));
     assert!(!goes_on(CAS, 409, "") && !goes_on(WRITE, 200, "") && !goes_on(READ, 404, ""));
+    // In a type of the user's own, a function of any name may change something.
+    let own = tried(
+        &call("object.tape", "read", ""),
+        ("tape", "read"),
+        &framed(500, ""),
+    );
+    assert!(matches!(own, Attempt::Done(_)), "{own:?}");
 }
 
 #[test]
@@ -250,15 +257,26 @@ fn a_refused_compare_and_set_is_a_read() {
             (200, r#"{"swapped":true}"#, ok("[1,2]")),
             (200, "{}", Class::Unclear),
             // So far the pointer may be wrong.
+            (200, r#"{"swapped":false}"#, Class::Fail(None)),
             (200, r#"{"swapped":false,"seen":"5?"}"#, Class::NoResult),
             (200, r#"{"swapped":false,"seen":5}"#, Class::Fail(Some(5.into()))),
             (200, r#"{"swapped":false,"seen":"5?"}"#, bytes("5?")),
+            (200, r#"{"swapped":false}"#, Class::Fail(Some(Value::Null))),
+        ],
+    );
+    holds(
+        CAS,
+        "fail = 409\nobserved = \"/seen\"",
+        &[
+            (409, r#"{"seen":5}"#, Class::Fail(Some(5.into()))),
+            (409, r#"{"seen":null}"#, Class::Fail(None)),
         ],
     );
     holds(
         CAS,
         &format!("{keys}\nmissing_is_false = true"),
         &[
+            (200, r#"{"seen":5}"#, Class::Fail(Some(5.into()))),
             (200, "{}", Class::Fail(Some(Value::Null))),
             (200, r#"{"error":"leadership lost"}"#, Class::Unclear),
             (200, "", Class::Unclear),

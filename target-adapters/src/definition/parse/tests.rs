@@ -425,6 +425,11 @@ fn mistakes_in_an_application_say_what_to_do() {
             ":3: there is no target `redis`: did you mean `redis-sentinel`?",
         ),
         (
+            "\"postgres\"",
+            "\"mysql\"",
+            "`mysql` is for servers that already run",
+        ),
+        (
             "[role.worker]",
             "command = \"db\"\n[role.worker]",
             "knows how to start its nodes",
