@@ -21,6 +21,7 @@ mod disks;
 mod doc_commands;
 mod doc_links;
 mod early_verdict;
+mod every_table;
 mod facts;
 mod failpoints;
 mod fault_pacing;
