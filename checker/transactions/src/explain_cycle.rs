@@ -63,14 +63,22 @@ fn told(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: AnomalyKind, openi
     }
 }
 
-/// What follows from a cycle whose edges are all certain.
-fn conclusion(cycle: &[Edge]) -> String {
+/// What follows from a cycle whose edges are all certain, unless an update was lost.
+fn conclusion(index: &VersionIndex<'_>, links: &[Link], cycle: &[Edge]) -> String {
+    let is_conditional = links
+        .iter()
+        .any(|&link| explain_edge::rests_on_no_lost_update(index, link));
+    let so = if is_conditional {
+        "So an update was lost, or"
+    } else {
+        "So"
+    };
     match cycle {
         [one, _] => {
             let [one, other] = [one.before, one.after].map(|txn| name(txn as Txn));
-            format!(" So {one} came both before and after {other}.")
+            format!(" {so} {one} came both before and after {other}.")
         }
-        _ => " So each of them came before the next one, and the last before the first.".to_owned(),
+        _ => format!(" {so} each of them came before the next one, and the last before the first."),
     }
 }
 
@@ -96,7 +104,7 @@ pub(crate) fn explain_with_causes(
     };
     let paths: Vec<Vec<Link>> = paths.filter(|path| !is_direct(path)).collect();
     let mut anomaly = told(index, links.clone(), kind, None);
-    anomaly.story += &conclusion(&anomaly.cycle);
+    anomaly.story += &conclusion(index, &links, &anomaly.cycle);
     for path in paths.iter().take(EXPLAINED_LAST) {
         let [writer, reader] = [path[0].before, path[path.len() - 1].after].map(name);
         anomaly.story += &format!(" How {reader} depends on {writer}: {}.", reasons(index, path));
@@ -164,6 +172,8 @@ fn headline(index: &VersionIndex<'_>, kind: AnomalyKind, links: &[Link]) -> Stri
     };
     let second = name(one.after);
     let [a, b] = [one.before, one.after].map(|txn| name_and_client(index.history, txn));
+    let had_written = explain_edge::had_begun(index.history, one.after, one.before)
+        && !explain_edge::rests_on_no_lost_update(index, *back);
     match (class, through, back.kind) {
         (Cycle::GSingle, ExtraOrder::RealTime, RealTime) if one.kind == ReadWrite => {
             format!("Stale read: {a} did not see what {b} had written, although {second} had ended before.")
@@ -174,7 +184,7 @@ fn headline(index: &VersionIndex<'_>, kind: AnomalyKind, links: &[Link]) -> Stri
         (Cycle::GSingle, ExtraOrder::Data, WriteRead) if one.kind == ReadWrite => {
             format!("Read skew: {a} saw one part of what {b} did, and missed another.")
         }
-        (Cycle::GSingle, ExtraOrder::Data, WriteWrite) if one.kind == ReadWrite => {
+        (Cycle::GSingle, ExtraOrder::Data, WriteWrite) if one.kind == ReadWrite && had_written => {
             format!("{a} overwrote what {b} had written, without having seen all that {second} did.")
         }
         (Cycle::G2Item, ExtraOrder::Data, ReadWrite) => {

@@ -1,6 +1,6 @@
 //! Explains one edge of a cycle in prose: why one transaction came before another.
 
-use partita_history::{MicroOp, OpId, Value, clock};
+use partita_history::{History, MicroOp, OpId, Value, clock};
 
 use crate::cycle::Link;
 use crate::display::{client, list, name, name_and_client, short};
@@ -32,6 +32,22 @@ fn in_process(index: &VersionIndex<'_>, link: Link) -> String {
     let process = index.history.row(link.after as OpId).process();
     let client = client(index.history, process);
     format!("{client} did {} before {}", name(link.before), name(link.after))
+}
+
+/// Whether one transaction had begun when the other ended.
+pub(crate) fn had_begun(history: &History, txn: Txn, other: Txn) -> bool {
+    let end = history.row(other as OpId).deadline();
+    end.is_none_or(|end| history.row(txn as OpId).invoked().position < end)
+}
+
+/// The rest of the story of a value that only a later transaction tried to write, and failed.
+pub(crate) fn before_its_writer(history: &History, reader: Txn, writer: Txn) -> String {
+    format!(
+        "before any write of it had begun. {} tried to write it only after {} had ended, and failed. It may be left over from \
+         before the test.",
+        name_and_client(history, writer),
+        name(reader)
+    )
 }
 
 fn in_time(index: &VersionIndex<'_>, link: Link) -> String {
@@ -185,7 +201,14 @@ fn missed(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     (Some(read.key()), why)
 }
 
-fn overwrote(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
+/// Whether nothing shows this order of two writes, but that an update would be lost otherwise.
+pub(crate) fn rests_on_no_lost_update(index: &VersionIndex<'_>, link: Link) -> bool {
+    link.kind == EdgeKind::WriteWrite
+        && (link.is_update && !link.is_assumed || writes_of_both(index, link).is_none())
+}
+
+/// The earlier one's write, the later one's write of the same key, and whether that was read.
+fn writes_of_both(index: &VersionIndex<'_>, link: Link) -> Option<(Access, Access, bool)> {
     let (earlier, later) = (link.before, link.after);
     // Of several registers that both wrote, the order is known for one where the later had read the earlier's value.
     let is_followed = |write: &Access| {
@@ -194,15 +217,19 @@ fn overwrote(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     };
     let writes = index.writes(later).filter(is_followed).chain(index.writes(later));
     let mut writes = writes.filter(|write| link.key.is_none_or(|key| key == write.key()));
-    let both = writes.find_map(|write| {
+    writes.find_map(|write| {
         let before = index.writes(earlier).filter(|access| access.key() == write.key());
         let ordered = index.ordered[write.key() as usize];
         // The earlier one may also have appended later elements, and ones that nobody read.
         let is_free = index.objects == Objects::Registers || link.key.is_some();
         let before = before.filter(|access| is_free || access.at < write.at.min(ordered));
         Some((before.max_by_key(|access| access.at)?, write, write.at < ordered))
-    });
-    let Some((before, write, is_read)) = both else {
+    })
+}
+
+fn overwrote(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
+    let (earlier, later) = (link.before, link.after);
+    let Some((before, write, is_read)) = writes_of_both(index, link) else {
         return updated(index, link);
     };
     let (first, second) = (wrote(index, earlier, before), short(written(index, later, write)));
@@ -269,7 +296,7 @@ fn updated(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     let found = found(index, link.before, read);
     let value = short(written(index, link.after, write));
     let why = format!(
-        "{earlier} read {found} and changed it, and no update was lost, so {later} wrote {value} there later"
+        "{earlier} read {found} and changed it, so unless an update was lost, {later} wrote {value} there later"
     );
     (Some(read.key()), why)
 }

@@ -21,6 +21,9 @@ pub(crate) fn once_each(txns: impl Iterator<Item = OpId>) -> Vec<OpId> {
 pub(crate) struct Findings {
     counts: BTreeMap<AnomalyKind, usize>,
     anomalies: Vec<Anomaly>,
+    /// Reads of what was written only after they had ended. Data left over from an earlier test looks like that, so they must
+    /// not crowd out the others.
+    implausible: Vec<Anomaly>,
 }
 
 impl Findings {
@@ -32,10 +35,26 @@ impl Findings {
         operations: &[u32],
         story: impl FnOnce() -> String,
     ) {
-        let count = self.counts.entry(kind).or_default();
-        *count += 1;
-        if *count <= EXAMPLES_MAX {
-            self.anomalies.push(Anomaly {
+        self.add_read(kind, key, operations, true, story);
+    }
+
+    /// The same for a read, which `is_plausible` if the write that it saw had begun by its end.
+    pub(crate) fn add_read(
+        &mut self,
+        kind: AnomalyKind,
+        key: &Value,
+        operations: &[u32],
+        is_plausible: bool,
+        story: impl FnOnce() -> String,
+    ) {
+        *self.counts.entry(kind).or_default() += 1;
+        let kept = if is_plausible {
+            &mut self.anomalies
+        } else {
+            &mut self.implausible
+        };
+        if kept.iter().filter(|it| it.kind == kind).count() < EXAMPLES_MAX {
+            kept.push(Anomaly {
                 kind,
                 key: Some(key.clone()),
                 operations: once_each(operations.iter().map(|&id| id as OpId)),
@@ -59,11 +78,17 @@ impl Findings {
     /// The anomalies, the clearest first; and a note for each kind of which some were left out. `complete` gets
     /// those that are no cycles.
     pub(crate) fn finish(mut self, complete: impl Fn(&mut Anomaly)) -> (Vec<Anomaly>, Vec<String>) {
+        self.anomalies.sort_by_key(|anomaly| anomaly.kind);
+        self.implausible.sort_by_key(|anomaly| anomaly.kind);
+        for anomaly in self.implausible {
+            if self.anomalies.iter().filter(|it| it.kind == anomaly.kind).count() < EXAMPLES_MAX {
+                self.anomalies.push(anomaly);
+            }
+        }
         self.anomalies
             .iter_mut()
             .filter(|it| it.cycle.is_empty())
             .for_each(complete);
-        self.anomalies.sort_by_key(|anomaly| anomaly.kind);
         let notes = self.counts.iter().filter_map(|(&kind, &count)| {
             let shown = self.anomalies.iter().filter(|it| it.kind == kind).count();
             (count > shown).then(|| format!("There are {count} cases of {}; {shown} are shown.", kind.name()))

@@ -178,6 +178,19 @@ impl<'a> Reader<'_, 'a> {
             });
         };
         let writer = || name_and_client(history, write.txn);
+        let is_plausible = explain_edge::had_begun(history, write.txn, txn);
+        if write.version == NONE && !is_plausible {
+            return findings.add_read(
+                AnomalyKind::ReadFromNowhere,
+                name,
+                &[txn, write.txn],
+                false,
+                || {
+                    let rest = explain_edge::before_its_writer(history, txn, write.txn);
+                    format!("{} read {} {rest}", who(), found())
+                },
+            );
+        }
         if write.version == NONE {
             return findings.add(AnomalyKind::G1a, name, &[txn, write.txn], || {
                 format!(
@@ -199,7 +212,7 @@ impl<'a> Reader<'_, 'a> {
         }
         self.is_seen[write.txn as usize] = true;
         if write.is_inner {
-            findings.add(AnomalyKind::G1b, name, &[txn, write.txn], || {
+            findings.add_read(AnomalyKind::G1b, name, &[txn, write.txn], is_plausible, || {
                 format!(
                     "{} saw {} half done: it read {}, which that transaction overwrote itself.",
                     who(),

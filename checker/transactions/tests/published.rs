@@ -457,7 +457,7 @@ fn a_lost_update_is_not_reported_as_write_skew() {
     assert_eq!(kinds, ["G-single"]);
     let story = &report.anomalies[0].story;
     assert!(
-        story.contains("no update was lost, so T1 wrote 2 there later"),
+        story.contains("so unless an update was lost, T1 wrote 2 there later"),
         "{story}"
     );
 }

@@ -176,3 +176,35 @@ fn a_refutation_names_the_transactions_of_all_its_cycles() {
     anomaly.operations.sort_unstable();
     assert_eq!(anomaly.operations, [0, 1, 2, 3, 4, 5, 6], "{}", anomaly.story);
 }
+
+#[test]
+fn reads_of_what_failed_only_later_do_not_hide_aborted_reads() {
+    for (objects, write, found) in [(Objects::Registers, "w", "7"), (Objects::Lists, "append", "[7]")] {
+        let txn = |at: u64, steps: String| {
+            let steps = Value::from_json(&steps).unwrap();
+            Call::new(at, 10 * at..10 * at + 5, "txn", steps.clone()).returned(steps)
+        };
+        let read = |at, key: u64| txn(at, format!(r#"[["r",{key},{found}]]"#));
+        let failed = |at, key: u64| txn(at, format!(r#"[["{write}",{key},7]]"#)).failed();
+        let calls = (0..4)
+            .map(|key| read(key, key))
+            .chain((0..5).map(|key| failed(4 + key, key)));
+        let history = History::from_calls(calls.chain([read(9, 4)])).unwrap();
+        let report = check(&history, &options(objects, Level::ReadCommitted), &|| false).unwrap();
+        let [aborted, early, ..] = &report.anomalies[..] else {
+            panic!("{report:?}");
+        };
+        assert_eq!(
+            (aborted.kind.name(), &aborted.operations[..]),
+            ("G1a", &[9, 8][..])
+        );
+        assert_eq!(early.kind.name(), "read-from-nowhere");
+        assert!(
+            early
+                .story
+                .contains("T4 (client 4) tried to write it only after T0 had ended"),
+            "{}",
+            early.story
+        );
+    }
+}

@@ -5,6 +5,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Longest, duplicate, future_read};
 use crate::budget::Budget;
+use crate::explain_edge::{before_its_writer, had_begun};
 use crate::micro_ops::micros;
 use crate::version_index::{Access, Dependency, NONE, ScanError, Txn, VersionIndex};
 use crate::{AnomalyKind, Initial, InputError, display};
@@ -145,7 +146,16 @@ impl<'a> List<'_, 'a> {
     ) {
         let (name, history) = (self.name(), self.index.history);
         let story = || story(name, txns.map(|txn| display::name_and_client(history, txn)));
-        self.index.findings.add(kind, name, &txns, story);
+        // Of these kinds, the first transaction read what the second wrote.
+        let is_plausible = match (kind, &txns[..]) {
+            (AnomalyKind::ReadFromNowhere | AnomalyKind::G1b, &[reader, writer]) => {
+                had_begun(history, writer, reader)
+            }
+            _ => true,
+        };
+        self.index
+            .findings
+            .add_read(kind, name, &txns, is_plausible, story);
     }
 
     fn invalid(&self, txn: Txn, message: String) -> InputError {
@@ -340,7 +350,19 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
                 continue;
             }
             let read = display::list(&elements[..=place as usize]);
-            if let Some(writer) = self.failed_writer(place) {
+            let failed = self.failed_writer(place);
+            if let Some(writer) = failed.filter(|&writer| !had_begun(history, writer, reader)) {
+                self.report(
+                    AnomalyKind::ReadFromNowhere,
+                    [reader, writer],
+                    |name, [who, _]| {
+                        format!(
+                            "{who} read {element} in {name} {}",
+                            before_its_writer(history, reader, writer)
+                        )
+                    },
+                );
+            } else if let Some(writer) = failed {
                 self.report(AnomalyKind::G1a, [reader, writer], |name, [who, writer]| {
                     format!(
                         "{who} read {element} in {name}, which {writer} had appended; but that transaction had failed, so nobody \
@@ -371,7 +393,9 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
         let mut later = (place + 1..elements.len() as u32).map(|place| (place, self.writer(place)));
         let committed =
             later.find(|&(_, writer)| writer == NONE || history.row(writer as OpId).outcome() == Outcome::Ok);
-        let Some((next, writer)) = committed.filter(|&(_, writer)| writer != NONE) else {
+        let Some((next, writer)) =
+            committed.filter(|&(_, writer)| writer != NONE && had_begun(history, failed, writer))
+        else {
             return;
         };
         self.report(AnomalyKind::DirtyUpdate, [writer, failed, self.longest.reader], |name, [who, ..]| {

@@ -116,7 +116,7 @@ impl Facts<'_> {
             )
         } else if let Some([a, k, old, b, v]) = parts(
             text,
-            "_ read _ = _ and changed it, and no update was lost, so _ wrote _ there later",
+            "_ read _ = _ and changed it, so unless an update was lost, _ wrote _ there later",
         ) {
             let is_older = match old.starts_with('[') {
                 true => !self.found(a, k, old)?.contains(&numbers(v)[0]),
@@ -186,7 +186,16 @@ impl Facts<'_> {
     fn of_cycle(&self, text: &str) -> Option<bool> {
         use EdgeKind::*;
         let cycle = &self.anomaly.cycle;
-        let is_certain = !cycle.is_empty() && cycle.iter().all(|edge| !edge.why.contains("is taken to"));
+        let is_conditional = cycle
+            .iter()
+            .any(|edge| edge.why.contains("unless an update was lost"));
+        let excused = text
+            .strip_prefix("So an update was lost, or ")
+            .map(|rest| format!("So {rest}"));
+        let text = excused.as_deref().unwrap_or(text);
+        let is_certain = !cycle.is_empty()
+            && cycle.iter().all(|edge| !edge.why.contains("is taken to"))
+            && is_conditional == excused.is_some();
         let both = |a, b, there, back| self.has(a, b, there) && self.has(b, a, back);
         let either = |a, b| self.has(a, b, WriteWrite) || self.has(a, b, WriteRead);
         Some(
@@ -208,7 +217,7 @@ impl Facts<'_> {
                 text,
                 "_ overwrote what _ had written, without having seen all that _ did",
             ) {
-                b == c && both(a, b, ReadWrite, WriteWrite)
+                b == c && both(a, b, ReadWrite, WriteWrite) && !self.had_ended(a, b) && !is_conditional
             } else if let Some([a, b]) = parts(
                 text,
                 "_ and _ each read what the other one changed, and neither saw the change",
@@ -302,7 +311,16 @@ impl Facts<'_> {
                     &format!("_ read _ in K, which _ had appended{aborted}"),
                 ))
             {
-                self.has_read(a, k, v) && self.wrote(b, k, v) && self.failed(b)
+                self.has_read(a, k, v) && self.wrote(b, k, v) && self.failed(b) && !self.had_ended(a, b)
+            } else if let Some([a, v]) = self
+                .keyed(text, "_ read K = _ before any write of it had begun")
+                .or(self.keyed(text, "_ read _ in K before any write of it had begun"))
+            {
+                self.has_read(a, k, v) && self.all().all(|b| !self.wrote(&b, k, v) || self.had_ended(a, &b))
+            } else if let Some([b, a]) = parts(text, "_ tried to write it only after _ had ended, and failed") {
+                self.has_seen(a, k, b) && self.failed(b) && self.had_ended(a, b)
+            } else if text == "It may be left over from before the test" {
+                self.anomaly.kind == AnomalyKind::ReadFromNowhere
             } else if let Some([a, v]) = self.keyed(text, "_ read K = _ before it wrote that itself").or(self.keyed(
                 text,
                 "_ read _ in K before it appended _ itself",
@@ -362,7 +380,7 @@ impl Facts<'_> {
              of one that was not",
             ) {
                 let is_seen = self.is_seen_before(k, numbers(old)[0], numbers(new)[0]);
-                self.wrote(a, k, new) && self.wrote(b, k, old) && self.failed(b) && !self.failed(a) && is_seen
+                self.wrote(a, k, new) && self.wrote(b, k, old) && self.failed(b) && !self.failed(a) && is_seen && !self.had_ended(a, b)
             } else if let Some([a, list]) = self.keyed(
                 text,
                 "_ read K = _, which does not have its own appends in their order",
