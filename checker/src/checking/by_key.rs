@@ -3,24 +3,24 @@
 use partita_history::{History, KeyGroups};
 use rayon::iter::{IntoParallelIterator, IntoParallelRefIterator, ParallelIterator};
 
+use super::clearest::{self, Example, Teller};
 use super::verdict_sentence;
 use crate::engine::all_keys::AfterViolation;
 use crate::engine::one_key::{self, Judgement, KeyOutcome, Violation};
 use crate::engine::{Object, all_keys};
-use crate::explain::anomaly_builder;
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
 use crate::monitor::Monitor;
 use crate::per_key_specification::KeySpecifications;
 use crate::registry::{self, Registration};
 use crate::search::Budget;
+use crate::severity;
 use crate::specification::{EXTERNAL, InitialState, Model, Options};
 use crate::subhistory::{Classes, Entry};
 use crate::verdict::anomaly_operations::Involved;
 use crate::verdict::severity::Severity;
 use crate::verdict::{Analysis, Anomaly, KeyResult, Verdict};
 use crate::witness::Witness;
-use crate::{minimise, severity};
 
 /// The budget of an explanation that starts after the time limit: a fraction of a second. So violations on easy keys are
 /// explained even if a hard key took all the time.
@@ -345,7 +345,7 @@ impl ByKey<'_> {
             }
         }
         let is_late = stop();
-        let violated = clearest(&objects, &judgements, self.options.explained_max);
+        let violated = earliest(&objects, &judgements, self.options.explained_max);
         let is_external = self.origins.first(0).facts().model == EXTERNAL;
         let together = match violated.is_empty() || is_external || objects.len() < self.groups.len() {
             true => None,
@@ -355,51 +355,51 @@ impl ByKey<'_> {
             .iter()
             .map(|&(i, _)| (!is_external).then(|| severity::measure(&objects[i], budget)))
             .collect();
-        for &(i, _) in &violated {
-            let object = &mut objects[i];
-            object.classes.add_blind(object.specification);
-            object.monitor = object.algorithms.monitor(&object.classes, object.specification);
+        let mut teller = Teller {
+            objects: &mut objects,
+            template: self.registration.explain,
+        };
+        let mut examples = Vec::new();
+        for ((i, violation), severity) in violated.into_iter().zip(severities) {
+            let budget = match is_late {
+                true => Budget {
+                    configurations: LATE + LATE_ROUNDS * teller.objects[i].entries.len() as u64,
+                    stop: &|| false,
+                    ..budget
+                },
+                false => budget,
+            };
+            let mut example = teller.tell(i, violation, budget);
+            example.anomaly.severity = severity;
+            examples.push(example);
         }
-        let mut anomalies: Vec<Anomaly> = violated
-            .into_iter()
-            .zip(severities)
-            .map(|((i, violation), mut severity)| {
-                let budget = match is_late {
-                    true => Budget {
-                        configurations: LATE + LATE_ROUNDS * objects[i].entries.len() as u64,
-                        stop: &|| false,
-                        ..budget
-                    },
-                    false => budget,
-                };
-                let core = minimise::minimise(&objects[i], violation, budget);
-                if let Some(severity) = &mut severity {
-                    severity.levels.extend(together.clone());
-                }
-                let (mut anomaly, _) = anomaly_builder::anomaly(
-                    &objects[i],
-                    violation,
-                    &core,
-                    self.registration.explain,
-                    budget,
-                );
-                if self.options.before == InitialState::Any {
-                    anomaly.story +=
-                        " (This is told for the initial state that fits longest; no other fits to the end.)";
-                }
-                Anomaly { severity, ..anomaly }
-            })
-            .collect();
-        anomalies.sort_by_key(|anomaly| anomaly.operations.len());
-        for anomaly in &mut anomalies {
-            anomaly.involved = Involved::of(self.history, anomaly);
+        clearest::sort(&mut examples);
+        if !is_external {
+            let violated = Vec::from_iter((0..judgements.len()).filter(|&i| judgements[i].is_violated()));
+            teller.prefer_stalest_read(&mut examples, &violated, budget);
         }
-        anomalies
+        let complete = |example: Example| {
+            let (is_missed_write, mut anomaly) = (example.is_missed_write(), example.anomaly);
+            if let Some(mut severity) = anomaly.severity.take() {
+                if is_missed_write {
+                    severity::add_stale_read(&mut severity, &objects[example.object], &anomaly);
+                }
+                severity.levels.extend(together.clone());
+                anomaly.severity = Some(severity);
+            }
+            if self.options.before == InitialState::Any {
+                anomaly.story +=
+                    " (This is told for the initial state that fits longest; no other fits to the end.)";
+            }
+            anomaly.involved = Involved::of(self.history, &anomaly);
+            anomaly
+        };
+        examples.into_iter().map(complete).collect()
     }
 }
 
 /// The violations whose prefixes are shortest, with the indices of their objects.
-fn clearest<'j>(
+fn earliest<'j>(
     objects: &[Object<'_>],
     judgements: &[&'j Judgement],
     at_most: usize,

@@ -1,6 +1,7 @@
 //! The entry points. A check has two steps: the verdict, which is known early, and then the explanations.
 
 mod by_key;
+mod clearest;
 pub(crate) mod external;
 mod sequential_check;
 pub(crate) mod verdict_sentence;

@@ -3,8 +3,9 @@
 //! A model's explainer chooses claims, and has no words of its own. `tests/claims` verifies every kind against the
 //! history, so a new kind of sentence needs a variant here, its words in `words.rs`, and its check there.
 
-use partita_history::{OpId, Value};
+use partita_history::{History, OpId, Value};
 
+use crate::prose::Clock;
 use crate::verdict::{AnomalyKind, Partial};
 
 /// What a change leaves in an object, and what a later operation sees or misses.
@@ -205,6 +206,8 @@ pub(crate) enum Claim {
     BuiltOn { swap: OpId, older: Value, change: OpId },
     /// The count that was asked for last is too low as well, by at least so much.
     ShortInTheEnd { last: OpId, by: i128 },
+    /// The history ends before the system had settled, so its last operations don't show a final state.
+    Unsettled,
     /// These operations have no linearization, and the history had one until `culprit` ended.
     NoOrder { operations: Vec<OpId>, culprit: OpId },
     /// The order of them that gets furthest.
@@ -257,6 +260,25 @@ impl Story {
 
     pub(super) fn of(self, noun: &'static str) -> Story {
         Story { noun, ..self }
+    }
+
+    /// The shortest time, in nanoseconds, between two operations whose order it rests on. None if it rests on no clock.
+    pub(crate) fn margin(&self, history: &History) -> Option<u64> {
+        let clock = Clock::new(history);
+        let orders = self.claims.iter().filter_map(|claim| match *claim {
+            Claim::Answer { of, after, .. } => Some((after?, of)),
+            Claim::Acknowledged { change, before, .. } => Some((change, before)),
+            Claim::AtLeast { of, last, .. } => Some((last, of)),
+            Claim::NoSource {
+                by,
+                instead: Instead::Later(write),
+                ..
+            } => Some((by, write)),
+            _ => None,
+        });
+        let gaps = orders
+            .filter_map(|(first, second)| clock.gap(history.operation(first), history.operation(second)));
+        gaps.map(|gap| gap.0).min()
     }
 
     /// The acknowledged change that this operation missed. A wrong count can't tell which.

@@ -111,6 +111,10 @@ impl Counter<'_, '_> {
             return Some(Story::new(AnomalyKind::StaleRead, claims));
         };
         claims.push(short);
+        if !self.explainer.has_settled() {
+            claims.push(Claim::Unsettled);
+            return Some(Story::new(AnomalyKind::CountTooLow, claims));
+        }
         let has_decrements = self.changes.iter().any(|(_, amount)| *amount < 0);
         Some(Story::new(
             if has_decrements {
@@ -137,7 +141,7 @@ impl Counter<'_, '_> {
             .filter(|last| last.id == read.id || precedes(read, last))?;
         let (count, (least, _)) = (self.count(last)?, self.bounds(last));
         let is_last_word = counts().all(|other| precedes(other, last) || self.count(other) < Some(least));
-        (count < least && is_last_word && self.explainer.has_settled()).then_some(Claim::ShortInTheEnd {
+        (count < least && is_last_word).then_some(Claim::ShortInTheEnd {
             last: last.id,
             by: least - count,
         })

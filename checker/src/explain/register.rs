@@ -24,8 +24,11 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
 
 /// What the culprit alone shows; in near-linear time.
 pub(super) fn explain_one_read(explainer: &Explainer<'_>) -> Option<Story> {
-    let orphan = orphan_read::find(explainer.subhistory())?;
-    let reader = Some(&explainer.prefix[orphan.reader]).filter(|it| it.id == explainer.culprit)?;
+    // The culprit need not be the first wrong read: the stalest may be told instead.
+    let is_needed = |it: &&Entry| it.id == explainer.culprit || !explainer.is_observer(it);
+    let entries: Vec<Entry> = explainer.prefix.iter().filter(is_needed).copied().collect();
+    let orphan = orphan_read::find(explainer.object.subhistory(&entries))?;
+    let reader = Some(&entries[orphan.reader]).filter(|it| it.id == explainer.culprit)?;
     let story = match (found(explainer, reader), orphan.overwriter) {
         (None, _) => {
             let seen = Said::RefusedAt(explainer.operation(reader).observed?.clone());
@@ -47,10 +50,7 @@ pub(super) fn explain_one_read(explainer: &Explainer<'_>) -> Option<Story> {
         }
         (Some(value), Some(overwriter)) => {
             // One of the counterexample is best, since the drawing shows it.
-            let changes = explainer
-                .suspects()
-                .into_iter()
-                .chain([&explainer.prefix[overwriter]]);
+            let changes = explainer.suspects().into_iter().chain([&entries[overwriter]]);
             changes
                 .filter(|it| precedes(it, reader))
                 .find_map(|change| overwritten(explainer, reader, change, value))?

@@ -285,6 +285,7 @@ impl Words<'_> {
                 "the last count, given to {}, was still too low by at least {by}",
                 self.who_when(*last)
             ),
+            Claim::Unsettled => "the history ends while a fault or an operation is still open, so what is missing may be lost or late".to_owned(),
             Claim::NoOrder { operations, culprit } => self.no_order(operations, *culprit),
             Claim::Furthest(partial) => self.furthest(partial),
         }

@@ -35,7 +35,9 @@ use self::register_history::{Ambiguity, RegisterHistory};
 use self::staleness::Zones;
 use crate::engine::Object;
 use crate::monitor::register::Step;
+use crate::prose::client_via;
 use crate::search::Budget;
+use crate::verdict::Anomaly;
 
 /// Measures a key that is not linearizable. Takes near-linear time; when `budget.stop` says so, what is not yet
 /// known stays so.
@@ -66,6 +68,31 @@ pub(crate) fn measure(object: &Object<'_>, budget: Budget<'_>) -> Severity {
         versions,
         levels: consistency_levels::levels(&register, &origins, budget.stop),
         stale_reads: Some(stale_reads),
+    }
+}
+
+/// Corrects the guarantees by a read that the changes alone show to be stale. `regular` and `safe` go by the times of writes, and
+/// miss an order that only a compare-and-set shows.
+pub(crate) fn add_stale_read(severity: &mut Severity, object: &Object<'_>, anomaly: &Anomaly) {
+    let read = object.history.operation(anomaly.culprit);
+    let mut changes = object
+        .entries
+        .iter()
+        .filter(|it| !object.classes.is_observer(it.class));
+    let is_alone = changes.all(|it| {
+        let change = object.history.operation(it.id);
+        it.id == anomaly.culprit || change.precedes(&read) || read.precedes(&change)
+    });
+    for level in severity.levels.iter_mut().filter(|it| it.holds == Holds::Yes) {
+        if level.consistency == Consistency::Regular || level.consistency == Consistency::Safe && is_alone {
+            level.holds = Holds::No {
+                operations: anomaly.operations.clone(),
+                why: format!(
+                    "{} found what had been overwritten in every possible order of the changes",
+                    client_via(read)
+                ),
+            };
+        }
     }
 }
 

@@ -138,7 +138,7 @@ pub struct Anomaly {
     pub operations: Vec<OpId>,
     /// The operation at whose completion the contradiction became certain.
     pub culprit: OpId,
-    /// The number of events in the shortest prefix of the history that has no linearization.
+    /// The number of events in the shortest prefix of the history that shows it.
     pub prefix_events: u32,
     /// The ordering constraints that contradict the values, each with its reason.
     pub edges: Vec<Edge>,

@@ -204,6 +204,22 @@ impl<'a> Evidence<'a> {
             })
     }
 
+    /// The state after an operation; none if it is impossible there.
+    pub(super) fn after(&self, state: &Value, id: OpId) -> Option<Value> {
+        self.specification.step(state, self.classes[id].as_ref()?)
+    }
+
+    /// The most operations that count in any order of some of these that real time and the model allow.
+    pub(super) fn furthest(&self, state: &Value, left: &[OpId], counts: &dyn Fn(OpId) -> bool) -> usize {
+        let from = |&id: &OpId| {
+            let others: Vec<OpId> = left.iter().copied().filter(|&other| other != id).collect();
+            let is_next = !others.iter().any(|&other| self.precedes(other, id));
+            let next = self.after(state, id).filter(|_| is_next)?;
+            Some(usize::from(counts(id)) + self.furthest(&next, &others, counts))
+        };
+        left.iter().filter_map(from).max().unwrap_or(0)
+    }
+
     /// Whether these operations have an order that real time and the model allow.
     pub(super) fn have_order(&self, state: &Value, left: &[OpId]) -> bool {
         left.iter().all(|&id| self.result(id).is_none())

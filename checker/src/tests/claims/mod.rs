@@ -20,10 +20,10 @@ use crate::explain::anomaly_builder;
 use crate::explain::claim::{Claim, Datum, Story};
 use crate::findings::{Fate, Findings};
 use crate::specification::{FailMeaning, Model, Options, Specification};
-use crate::verdict::{Analysis, Anomaly};
-use crate::{Check, minimise};
+use crate::verdict::{Analysis, Anomaly, AnomalyKind};
+use crate::{Check, Consistency, Holds, minimise};
 
-/// How many variants [`Claim`] has.
+/// How many variants [`Claim`] has, besides [`Claim::Unsettled`]: the random histories leave nothing open.
 const KINDS: usize = 26;
 
 fn told(history: &History, specification: &dyn Specification) -> Option<(Anomaly, Story)> {
@@ -185,7 +185,7 @@ fn verify_all(
     history: &History,
     model: &Model,
     options: &Options,
-    story: Option<&Story>,
+    story: Option<(&Anomaly, &Story)>,
 ) -> Result<(), String> {
     let specification = specification(history, model, options);
     let result = whole_result(history, model, options);
@@ -193,11 +193,21 @@ fn verify_all(
         let verified =
             mentions::verify(history, &anomaly.story).and_then(|()| verify_final_reads(history, anomaly));
         verified.map_err(|why| format!("{why} in: {}", anomaly.story))?;
+        let mut levels = anomaly.severity.iter().flat_map(|it| &it.levels);
+        let is_regular = levels.any(|it| it.consistency == Consistency::Regular && it.holds == Holds::Yes);
+        if is_regular && matches!(anomaly.kind(), AnomalyKind::StaleRead | AnomalyKind::LostWrite) {
+            return Err(format!("a regular register has no {}", anomaly.name));
+        }
     }
-    let Some(story) = story else { return Ok(()) };
+    let Some((anomaly, story)) = story else {
+        return Ok(());
+    };
     let evidence = Evidence::new(history, model.name, &*specification);
     if let Some(claim) = story.claims.iter().find(|claim| !evidence.holds(claim)) {
         return Err(format!("false: {claim:?}"));
+    }
+    if !evidence.is_furthest(story, anomaly.prefix_events - 1, &anomaly.blind) {
+        return Err("another order gets further".to_owned());
     }
     if !evidence.is_proof(story) {
         return Err("what the story names is no violation".to_owned());
@@ -228,7 +238,7 @@ fn every_claim_is_true_and_none_contradicts_another() {
             let history = faulty_store::history(seed, model.name, &*(model.specification)(&options));
             let (anomaly, story) = told(&history, &*specification(&history, model, &options))?;
             kinds.extend(story.claims.iter().map(discriminant));
-            let why = verify_all(&history, model, &options, Some(&story)).err()?;
+            let why = verify_all(&history, model, &options, Some((&anomaly, &story))).err()?;
             Some(format!(
                 "{}, seed {seed}: {why}\n{}: {}\n{}",
                 model.name,
@@ -283,7 +293,10 @@ fn a_sighting_before_the_read_does_not_show_that_nothing_was_lost() {
         "At 7.010 s client 2 was told that 2 was not in the list. But the append of 2 had been acknowledged to client 0 at \
          0.110 s, 6.89 s before this read began. Client 1 saw 2 at 0.160 s, but no operation that began after this read did."
     );
-    assert_eq!(verify_all(&history, model, &options, Some(&story)), Ok(()));
+    assert_eq!(
+        verify_all(&history, model, &options, Some((&anomaly, &story))),
+        Ok(())
+    );
     story.claims.push(Claim::SeenAfter {
         datum: Datum::Item(2.into()),
         read: 2,
@@ -291,8 +304,51 @@ fn a_sighting_before_the_read_does_not_show_that_nothing_was_lost() {
         is_only_late: true,
     });
     assert!(
-        verify_all(&history, model, &options, Some(&story))
+        verify_all(&history, model, &options, Some((&anomaly, &story)))
             .is_err_and(|why| why.starts_with("false: SeenAfter"))
     );
     assert!(mentions::verify(&history, "Client 1 saw 2 at 0.110 s.").is_err());
+}
+
+/// As when two holders of a lock overwrite each other's increments, and the run stops there.
+#[test]
+fn a_count_that_never_recovers_is_not_called_stale() {
+    let lines = r#"{"process":0,"type":"invoke","f":"add","value":2}
+{"process":0,"type":"ok","f":"add","value":2}
+{"process":1,"type":"invoke","f":"read","value":null}
+{"process":1,"type":"ok","f":"read","value":0}
+{"process":0,"type":"invoke","f":"add","value":1}"#;
+    let history = partita_history::jsonl::read(lines.as_bytes(), false).unwrap();
+    let (model, options) = (Model::by_name("counter").unwrap(), Options::default());
+    let (anomaly, story) = told(&history, &*(model.specification)(&options)).unwrap();
+    assert_eq!(anomaly.kind(), AnomalyKind::CountTooLow);
+    assert!(
+        anomaly.story.ends_with("may be lost or late."),
+        "{}",
+        anomaly.story
+    );
+    assert_eq!(
+        verify_all(&history, model, &options, Some((&anomaly, &story))),
+        Ok(())
+    );
+}
+
+#[test]
+fn a_register_is_not_regular_if_only_a_compare_and_set_shows_that_a_read_is_stale() {
+    use partita_history::Call;
+    let history = History::from_calls([
+        Call::new(0, 0..10, "write", 1),
+        Call::new(1, 1..5, "cas", Value::pair(1.into(), 2.into())),
+        Call::new(2, 11..12, "read", ()).returned(1),
+    ])
+    .unwrap();
+    let (analysis, _) = whole_result(
+        &history,
+        Model::by_name("cas-register").unwrap(),
+        &Options::default(),
+    );
+    let anomaly = &analysis.anomalies[0];
+    assert_eq!(anomaly.kind(), AnomalyKind::StaleRead);
+    let lines = anomaly.severity.as_ref().unwrap().lines().join(" ");
+    assert!(lines.contains("broken: regular, safe"), "{lines}");
 }

@@ -6,6 +6,7 @@ use partita_history::{OpId, Outcome, Value};
 
 use super::evidence::Evidence;
 use crate::explain::claim::{Claim, Datum, Instead, Measure, Story};
+use crate::verdict::AnomalyKind;
 
 impl Evidence<'_> {
     pub(super) fn holds(&self, claim: &Claim) -> bool {
@@ -43,7 +44,9 @@ impl Evidence<'_> {
                 let detail = match *instead {
                     Instead::Nobody => !self.all().any(|id| self.tries_to_put(id, datum)),
                     Instead::Failed(id) => {
-                        self.tries_to_put(id, datum) && self.operations[id].outcome == Outcome::Fail
+                        self.tries_to_put(id, datum)
+                            && self.operations[id].outcome == Outcome::Fail
+                            && !precedes(*by, id)
                     }
                     Instead::Later(id) => self.all().find(|&id| self.may_put(id, datum)) == Some(id),
                     Instead::Other => true,
@@ -118,7 +121,12 @@ impl Evidence<'_> {
                     .changes_by(*of)
                     .filter(|id| id != of && id != change)
                     .collect();
-                self.can_enable(&self.specification.initial(), &others, *of)
+                let initial = self.specification.initial();
+                // Every order of the changes leaves a state that rules it out, and that is no fault of the changes.
+                let with_it = [&others[..], &[*change, *of]].concat();
+                self.can_enable(&initial, &others, *of)
+                    && precedes(*change, *of)
+                    && !self.have_order(&initial, &with_it)
             }
             // `is_proof` shows that the answers break it.
             Claim::Law(_) => true,
@@ -189,6 +197,7 @@ impl Evidence<'_> {
                 self.all().rfind(|&id| count(id).is_some()) == Some(*last)
                     && count(*last).map(|count| self.bounds(*last, Measure::Count).0 - count) == Some(*by)
             }
+            Claim::Unsettled => self.operations.iter().any(|it| it.completed.is_none()),
             Claim::NoOrder { operations, culprit } => {
                 operations.contains(culprit) && !self.have_order(&self.specification.initial(), operations)
             }
@@ -197,6 +206,29 @@ impl Evidence<'_> {
                 (0..steps.len()).all(|at| !steps[at..].iter().any(|&later| precedes(later, steps[at])))
             }
         }
+    }
+
+    /// The order that is shown is possible, and no order of the operations that have none has more completed ones.
+    pub(super) fn is_furthest(&self, story: &Story, end: u32, blind: &[OpId]) -> bool {
+        let [Claim::NoOrder { operations, .. }, Claim::Furthest(partial)] = &story.claims[..] else {
+            return true;
+        };
+        let steps: Vec<OpId> = partial.steps.iter().map(|step| step.operation).collect();
+        let has_ended = |id: OpId| self.operations[id].deadline().is_some_and(|it| it <= end);
+        let initial = self.specification.initial();
+        let state = steps
+            .iter()
+            .try_fold(initial.clone(), |state, &id| self.after(&state, id));
+        let is_stuck = |state: Value| {
+            partial
+                .stuck
+                .iter()
+                .all(|it| self.after(&state, it.operation).is_none())
+        };
+        let reached = steps.iter().filter(|&&id| has_ended(id)).count();
+        // A compare-and-set that counts only for what it wrote is another operation than the recorded one.
+        !blind.is_empty()
+            || state.is_some_and(is_stuck) && reached == self.furthest(&initial, operations, &has_ended)
     }
 
     /// The changes, and the observers that the story names, are a violation by themselves.
@@ -313,6 +345,10 @@ pub(super) fn stances(story: &Story) -> Result<BTreeSet<Stance>, &'static str> {
     };
     if is_loss && !story.claims.iter().any(shows_loss) {
         return Err("it is called a loss, and no claim shows one");
+    }
+    let is_short = |claim: &Claim| matches!(claim, Claim::ShortInTheEnd { .. });
+    if story.kind == AnomalyKind::StaleRead && story.claims.iter().any(is_short) {
+        return Err("it is called stale, and the count never recovers");
     }
     if !is_loss
         && story
