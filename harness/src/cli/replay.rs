@@ -133,7 +133,7 @@ fn text(original: Option<&Original>, counts: &Counts) -> String {
     match counts.partings.iter().flatten().next() {
         Some(parting) => text += &format!("a run was not the same as the original: {parting}\n"),
         None if counts.partings.is_empty() => {}
-        None => text += "it repeats exactly\n",
+        None => text += &format!("it repeats exactly: {}\n", counts.compared),
     }
     text
 }
@@ -154,7 +154,7 @@ mod tests {
             trials: 4,
             same_verdict: 3,
             same_anomaly: 2,
-            partings: Vec::new(),
+            ..Counts::default()
         };
         insta::assert_snapshot!(
             "replayed-text",

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -12,6 +12,7 @@ use partita_history::printable;
 use partita_reports::run::Summary;
 use partita_targets::{MESSAGES, RecordedMessage};
 
+use super::symptom::Symptom;
 use crate::os::files;
 use crate::plan::{Plan, RunRequest};
 use crate::run::directory::node_directory;
@@ -24,7 +25,7 @@ pub(crate) const FACT: &str = "second run";
 const REAL_TIME: &str = "in real time";
 /// Both, in the order in which they are shown.
 pub(crate) const FACTS: [&str; 2] = [FACT, REAL_TIME];
-/// Where that run is kept if it has failed too.
+/// Where that run is kept if it has failed.
 const REAL_FOLDER: &str = "real-time";
 /// In a run's directory, the folder of a second run that was different.
 const FOLDER: &str = "second-run";
@@ -80,16 +81,22 @@ fn run_in_real_time(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) ->
         let outcome = subprocess::run(&real, &folder, &[], Duration::MAX, is_cancelled)?;
         anyhow::ensure!(!is_cancelled(), "it was interrupted");
         anyhow::ensure!(outcome.verdict != Verdict::HarnessFailure, "{}", outcome.reason);
-        Ok(outcome)
+        let is_same = is_same_violation(&summary(run)?, &summary(&outcome.run_dir)?);
+        Ok((outcome, is_same))
     };
     match ran() {
-        Ok(outcome) if outcome.verdict == Verdict::Invalid => {
+        Ok((outcome, is_same)) if outcome.verdict == Verdict::Invalid => {
             let found = outcome.findings().join(", ");
+            let how = if is_same {
+                "failed too"
+            } else {
+                "did not show this violation, but another"
+            };
             format!(
-                "one run with the same schedule failed too: {found}. It is in the folder {REAL_FOLDER} of this run"
+                "one run with the same schedule {how}: {found}. It is in the folder {REAL_FOLDER} of this run"
             )
         }
-        Ok(outcome) => {
+        Ok((outcome, _)) => {
             let _ = fs::remove_dir_all(&folder);
             format!(
                 "one run with the same schedule did not fail, but was {}. The violation may need a rare order of events; or it may \
@@ -101,10 +108,19 @@ fn run_in_real_time(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) ->
     }
 }
 
+fn summary(run: &Path) -> anyhow::Result<Summary> {
+    files::read_json(&run.join("verdict.json"))
+}
+
+/// Whether the second run has the kind of violation that the first is known by.
+fn is_same_violation(first: &Summary, second: &Summary) -> bool {
+    Symptom::of_run(first).is_some_and(|symptom| !symptom.in_run(second).is_empty())
+}
+
 /// Runs the plan of a run that has failed once more, and says whether that went the same way.
 fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String {
     let (folder, file) = (run.join(FOLDER), run.join("plan.toml"));
-    let compared = || -> anyhow::Result<Option<Parting>> {
+    let again = || -> anyhow::Result<PathBuf> {
         let words = [
             "run".as_ref(),
             "--once".as_ref(),
@@ -116,23 +132,52 @@ fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String
         let second = subprocess::run_program(program, &words, timeout, &folder, is_cancelled)?;
         anyhow::ensure!(!is_cancelled(), "it was interrupted");
         anyhow::ensure!(second.verdict != Verdict::HarnessFailure, "{}", second.reason);
-        parting(run, &second.run_dir)
+        Ok(second.run_dir)
     };
-    match compared() {
-        Ok(None) => {
+    let compared = || -> anyhow::Result<String> {
+        let second = again()?;
+        let Some(first_difference) = parting(run, &second)? else {
             // It has nothing that the first lacks.
             let _ = fs::remove_dir_all(&folder);
-            match plan.has_virtual_servers() {
-                true => "repeats exactly: it had the same history".to_owned(),
-                false => "repeats exactly: it had the same history and the same messages".to_owned(),
-            }
-        }
-        Ok(Some(parting)) => format!(
+            return Ok(format!("repeats exactly: {}", what_was_compared(run, plan)));
+        };
+        // The second run lies at a longer path than the first. Only a third beside it can tell whether that is the cause.
+        let third = again().and_then(|third| parting(&second, &third));
+        Ok(difference(
+            &first_difference,
+            third.ok().map(|it| it.is_none()),
+            &folder,
+        ))
+    };
+    compared().unwrap_or_else(|error| format!("not known to repeat, as it has no result: {error:#}"))
+}
+
+/// What to say of a second run that parts from the first. `is_repeated`: whether a third was like it, if that is known.
+fn difference(parting: &Parting, is_repeated: Option<bool>, folder: &Path) -> String {
+    let folder = folder.display();
+    match is_repeated {
+        Some(false) => format!(
             "does not repeat: {parting}. The nodes depend on something that the seed does not decide, such as a file outside their \
-             directories; see docs/virtual-time.md. That run is in {}",
-            folder.display()
+             directories; see docs/virtual-time.md. The other runs are in {folder}"
         ),
-        Err(error) => format!("not known to repeat, as it has no result: {error:#}"),
+        Some(true) => format!(
+            "differs from the first, though a third run repeats the second: {parting}. A node may depend on the path of the run's \
+             directory, which shows in /proc/self/mountinfo, or on a file that the first run left. So `partita replay` may still \
+             repeat the first. The other runs are in {folder}"
+        ),
+        None => format!("differs from the first: {parting}. That run is in {folder}"),
+    }
+}
+
+/// What a run that does not [part](parting) from this one has in common with it.
+pub(crate) fn what_was_compared(run: &Path, plan: &Plan) -> &'static str {
+    let has_messages = |node: &String| node_directory(run, node).join(MESSAGES).exists();
+    match (plan.has_virtual_servers(), plan.nodes.iter().any(has_messages)) {
+        (true, _) => "it had the same history",
+        (false, true) => "it had the same history and the same messages",
+        (false, false) => {
+            "it had the same history. Messages were not compared: a valid run keeps them only with --keep-data"
+        }
     }
 }
 
@@ -141,7 +186,7 @@ fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String
 /// # Errors
 /// When their files can't be read.
 pub(crate) fn parting(first: &Path, second: &Path) -> anyhow::Result<Option<Parting>> {
-    let summary: Summary = files::read_json(&first.join("verdict.json"))?;
+    let summary = summary(first)?;
     let zero = summary.time_zero_us.unwrap_or_default();
     let mut partings = Vec::new();
     for node in &summary.nodes {
@@ -249,6 +294,54 @@ fn first_difference(one: impl BufRead, other: impl BufRead) -> io::Result<Option
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_same_kind_of_violation_confirms_one() {
+        use partita_checker::{Analysis, Anomaly};
+        let failed = |checker: &str, names: &[&str]| {
+            let anomaly = |name: &&str| Anomaly {
+                name: (*name).to_owned(),
+                ..Anomaly::default()
+            };
+            let check = Analysis {
+                checker: checker.to_owned(),
+                verdict: Verdict::Invalid,
+                anomalies: names.iter().map(anomaly).collect(),
+                ..Analysis::default()
+            };
+            Summary {
+                checks: vec![check],
+                ..Summary::default()
+            }
+        };
+        let lost = failed("linearizability", &["lost write"]);
+        assert!(is_same_violation(
+            &lost,
+            &failed("linearizability", &["phantom item", "stale read"])
+        ));
+        assert!(!is_same_violation(
+            &lost,
+            &failed("linearizability", &["phantom item"])
+        ));
+        assert!(!is_same_violation(&lost, &failed("recovery", &[])));
+    }
+
+    #[test]
+    fn a_seed_is_said_not_to_repeat_only_if_two_runs_in_one_place_differ() {
+        let parting = Parting {
+            at_us: 0,
+            place: "the history".into(),
+            lines: [None, None],
+        };
+        for is_repeated in [Some(true), Some(false), None] {
+            let text = difference(&parting, is_repeated, Path::new(FOLDER));
+            assert_eq!(
+                text.contains("does not repeat"),
+                is_repeated == Some(false),
+                "{text}"
+            );
+        }
+    }
 
     #[test]
     fn a_file_that_only_ends_sooner_differs_too() {

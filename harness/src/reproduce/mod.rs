@@ -2,9 +2,11 @@
 //!
 //! - [`replay`] runs its plan again. In virtual time, [`exact_replay`] shows that two runs were the same, or where they part.
 //! - [`shrink`] finds the smallest plan, or the smallest history, that still fails.
+//! - [`symptom`] says which violations are the same.
 //! - [`bug_report`] packs a page for a tracker, and an archive that repeats the run elsewhere.
 
 pub(crate) mod bug_report;
 pub(crate) mod exact_replay;
 pub(crate) mod replay;
 pub(crate) mod shrink;
+mod symptom;

@@ -55,6 +55,8 @@ pub(crate) struct Counts {
     pub(crate) same_anomaly: u64,
     /// In virtual time: where each run parts from the original, if it does.
     pub(crate) partings: Vec<Option<Parting>>,
+    /// What a run that does not part has in common with the original, as a clause.
+    pub(crate) compared: &'static str,
 }
 
 /// Repeats a run. `finished` is called with the number and the result of each repetition.
@@ -88,6 +90,7 @@ pub(crate) fn replay(
     );
     let timeout = subprocess::run_timeout(&plan);
     let (mut counts, mut runs) = (Counts::default(), Vec::new());
+    counts.compared = exact_replay::what_was_compared(&run, &plan);
     for number in 1..=times {
         let outcome = subprocess::run_words(&words, timeout, runs_dir).unwrap_or_else(|error| Outcome {
             verdict: Verdict::HarnessFailure,

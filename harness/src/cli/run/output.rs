@@ -77,6 +77,8 @@ impl Output<'_> {
             let _lap = run.times.lap(exact_replay::FACT);
             run.progress
                 .on_terminal("still to come: a second run, the report");
+            // The other runs are compared with the explained violation.
+            verdict::write(&run.directory, &summary)?;
             (summary.facts).extend(exact_replay::confirm(&run.directory, run.plan, &|| {
                 run.progress.is_interrupted()
             }));

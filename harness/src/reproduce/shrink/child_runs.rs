@@ -8,12 +8,12 @@ use anyhow::{Context, ensure};
 use partita_checker::Verdict;
 
 use super::sighting::Violations;
-use super::symptom::Symptom;
 use super::time_budget::TimeBudget;
 use super::trials::{Purpose, Runner, Tally, Tried};
 use crate::os::files;
 use crate::os::jobs::{self, keep_to_processor};
 use crate::plan::Plan;
+use crate::reproduce::symptom::Symptom;
 use crate::run::subprocess;
 use crate::verdict::EndReason;
 

@@ -1,6 +1,6 @@
 //! Finds the smallest plan that still fails: the fewest faults, nodes, clients and operations, and the shortest time.
 //!
-//! - [`sighting`]: what a failed run knows. [`symptom`]: which violations are the same.
+//! - [`sighting`]: what a failed run knows.
 //! - [`guesses`]: the plans that a run suggests. [`plan_reductions`], [`fewer_nodes`]: single changes. [`search`]: their order.
 //!   [`shorter_life`]: the same for the steps of a life.
 //! - [`trials`]: which plans count as failing. [`child_runs`] runs them, as far as the [`time_budget`] allows.
@@ -18,7 +18,6 @@ mod search;
 mod shorter_life;
 mod shrunk;
 mod sighting;
-mod symptom;
 #[cfg(test)]
 mod tests;
 mod time_budget;

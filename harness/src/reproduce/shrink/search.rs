@@ -8,9 +8,9 @@ use super::guesses::{Evidence, restarts};
 use super::plan_reductions::{RATE_MIN, changed, end_at, with_clients, with_rate, with_requests};
 use super::progress::Progress;
 use super::sighting::Nearness;
-use super::symptom::Symptom;
 use super::trials::{FEW_FAULTS, Trials};
 use crate::plan::{Plan, RunRequest, failpoints, variables};
+use crate::reproduce::symptom::Symptom;
 
 /// So many groups of a list are proposed at a time: each is a whole plan, and all are outdated once one has failed.
 const GROUPS: usize = 8;

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Context;
-use partita_checker::{Analysis, Anomaly, Verdict};
+use partita_checker::Anomaly;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue};
 use partita_reports::run::Summary;
 use serde::Deserialize;
 
-use super::symptom::Symptom;
 use crate::os::files;
 use crate::plan::Plan;
+use crate::reproduce::symptom::Symptom;
 
 /// A violation in a run. All times are milliseconds since the load began.
 #[derive(Clone, Debug, Default)]
@@ -59,34 +59,14 @@ impl Violations {
         files::read_json(&run.join("verdict.json")).map(Violations)
     }
 
-    fn all(&self) -> impl Iterator<Item = (&Analysis, Option<&Anomaly>)> {
-        let failed = self.0.checks.iter().filter(|it| it.verdict == Verdict::Invalid);
-        failed.flat_map(|check| {
-            let unnamed = check.anomalies.is_empty().then_some((check, None));
-            check
-                .anomalies
-                .iter()
-                .map(move |it| (check, Some(it)))
-                .chain(unnamed)
-        })
-    }
-
-    /// The symptom of the violation that the run is known by: that which its reason tells, or else the first.
+    /// The symptom of the violation that the run is known by.
     pub(super) fn symptom(&self) -> Option<Symptom> {
-        let told = self.all().min_by_key(|(check, _)| check.reason != self.0.reason);
-        told.map(|(check, anomaly)| Symptom::of(check, anomaly))
+        Symptom::of_run(&self.0)
     }
 
     /// The times of the earliest violation with this symptom, if there is one.
     fn earliest(&self, symptom: &Symptom, load_ms: u64) -> Option<(Sighting, Option<&Anomaly>)> {
-        // A node that has crashed does not recover either, and that is another violation.
-        if symptom.is_incidental() && !self.symptom()?.is_incidental() {
-            return None;
-        }
-        let alike = self
-            .all()
-            .filter(|&(check, anomaly)| Symptom::of(check, anomaly) == *symptom);
-        let sightings = alike.map(|(check, anomaly)| {
+        let sightings = symptom.in_run(&self.0).into_iter().map(|(check, anomaly)| {
             let involved = anomaly.map_or(&[][..], |it| &it.involved);
             let is_culprit = |operation| anomaly.is_some_and(|it| it.culprit == operation);
             let certain = involved
@@ -191,6 +171,7 @@ fn requests(run: &Path, plan: &Plan, anomaly: Option<&Anomaly>) -> anyhow::Resul
 
 #[cfg(test)]
 mod tests {
+    use partita_checker::{Analysis, Verdict};
     use partita_history::{Call, History};
 
     use super::*;

@@ -10,10 +10,10 @@ use super::guesses::{Evidence, restarts};
 use super::plan_reductions::changed;
 use super::search::Search;
 use super::sighting::{Nearness, Request, Sighting, Span};
-use super::symptom::Symptom;
 use super::trials::{Failing, Purpose, Runner, Tally, Trials, Tried};
 use crate::plan::Plan;
 use crate::plan::tests::asked;
+use crate::reproduce::symptom::Symptom;
 
 /// What a run of a plan gives, by a random number below 1.
 type System<'a> = &'a dyn Fn(&Plan, f64) -> Tried;

@@ -4,7 +4,8 @@
 //! became shorter. So the anomalies of a built-in check fall into a few families. Only its author knows how the names of a
 //! user's own check are related, so each of them stands alone.
 
-use partita_checker::{Analysis, Anomaly, AnomalyFamily, Model};
+use partita_checker::{Analysis, Anomaly, AnomalyFamily, Model, Verdict};
+use partita_reports::run::Summary;
 
 use crate::verdict::CheckKind;
 
@@ -23,7 +24,32 @@ enum Family {
     BuiltIn(AnomalyFamily),
 }
 
+/// The violations of a run, in the order of its report.
+fn violations(run: &Summary) -> impl Iterator<Item = (&Analysis, Option<&Anomaly>)> {
+    let failed = run.checks.iter().filter(|it| it.verdict == Verdict::Invalid);
+    failed.flat_map(|check| {
+        let unnamed = check.anomalies.is_empty().then_some((check, None));
+        let named = check.anomalies.iter().map(move |it| (check, Some(it)));
+        named.chain(unnamed)
+    })
+}
+
 impl Symptom {
+    /// That of the violation that a run is known by: that which its reason tells, or else the first.
+    pub(super) fn of_run(run: &Summary) -> Option<Symptom> {
+        let told = violations(run).min_by_key(|(check, _)| check.reason != run.reason);
+        told.map(|(check, anomaly)| Symptom::of(check, anomaly))
+    }
+
+    /// The violations of a run that have this symptom.
+    pub(super) fn in_run<'r>(&self, run: &'r Summary) -> Vec<(&'r Analysis, Option<&'r Anomaly>)> {
+        // A node that has crashed does not recover either, and that is another violation.
+        let is_caused = self.is_incidental() && Symptom::of_run(run).is_some_and(|it| !it.is_incidental());
+        let alike =
+            violations(run).filter(|&(check, anomaly)| !is_caused && Symptom::of(check, anomaly) == *self);
+        alike.collect()
+    }
+
     /// That of an anomaly of a check, or of a check that has none.
     pub(super) fn of(check: &Analysis, anomaly: Option<&Anomaly>) -> Symptom {
         let has_our_names =
