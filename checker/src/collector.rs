@@ -1,4 +1,4 @@
-//! Counts anomalies by kind, and explains the first few of each. The checks of sets, logs and revisions share it.
+//! Counts anomalies by kind, and keeps the first few of each. The checks of sets, logs and revisions share it.
 
 use partita_history::{History, OpId};
 
@@ -22,7 +22,23 @@ pub(crate) trait CheckedKind: Copy + PartialEq {
     }
 }
 
+/// The anomaly of a story that these operations prove.
+pub(crate) fn anomaly(
+    history: &History,
+    kind: impl CheckedKind,
+    mut operations: Vec<OpId>,
+    story: &str,
+) -> Anomaly {
+    operations.sort_unstable();
+    operations.dedup();
+    Anomaly {
+        gloss: kind.kind_and_gloss().1.to_owned(),
+        ..Anomaly::new(history, kind.name(), operations, sentence(story))
+    }
+}
+
 /// All anomalies of one kind.
+#[derive(Clone)]
 pub(crate) struct Group<K> {
     pub(crate) kind: K,
     pub(crate) count: usize,
@@ -30,32 +46,25 @@ pub(crate) struct Group<K> {
     examples: Vec<usize>,
 }
 
-pub(crate) struct Collector<'h, K> {
-    history: &'h History,
+/// An example `E` is first a check's claim, and then the [`Anomaly`] that has it in words.
+pub(crate) struct Collector<K, E> {
     examples_max: usize,
     /// In the order in which they were found, until they are sorted.
     groups: Vec<Group<K>>,
-    examples: Vec<(K, Anomaly)>,
+    examples: Vec<(K, E)>,
 }
 
-impl<'h, K: CheckedKind> Collector<'h, K> {
-    pub(crate) fn new(history: &'h History, examples_max: usize) -> Self {
+impl<K: CheckedKind, E> Collector<K, E> {
+    pub(crate) fn new(examples_max: usize) -> Self {
         Collector {
-            history,
             examples_max,
             groups: Vec::new(),
             examples: Vec::new(),
         }
     }
 
-    /// Counts so many anomalies. `explain` gives the operations and the story of one, and is called only for the first few, so
-    /// it may take linear time. Returns the example, if one was made.
-    pub(crate) fn add(
-        &mut self,
-        kind: K,
-        count: usize,
-        explain: impl FnOnce() -> (Vec<OpId>, String),
-    ) -> Option<&mut Anomaly> {
+    /// Counts so many anomalies. `example` is called only for the first few, so it may take linear time.
+    pub(crate) fn add(&mut self, kind: K, count: usize, example: impl FnOnce() -> E) {
         let known = self.groups.iter().position(|group| group.kind == kind);
         let place = known.unwrap_or_else(|| {
             self.groups.push(Group {
@@ -67,17 +76,23 @@ impl<'h, K: CheckedKind> Collector<'h, K> {
         });
         let group = &mut self.groups[place];
         group.count += count;
-        if group.examples.len() >= self.examples_max {
-            return None;
+        if group.examples.len() < self.examples_max {
+            group.examples.push(self.examples.len());
+            self.examples.push((kind, example()));
         }
-        let ((_, gloss), (mut operations, story)) = (kind.kind_and_gloss(), explain());
-        operations.sort_unstable();
-        operations.dedup();
-        let mut anomaly = Anomaly::new(self.history, kind.name(), operations, sentence(&story));
-        anomaly.gloss = gloss.to_owned();
-        group.examples.push(self.examples.len());
-        self.examples.push((kind, anomaly));
-        self.examples.last_mut().map(|(_, anomaly)| anomaly)
+    }
+
+    /// The same, with each example put into words.
+    pub(crate) fn told(&self, tell: impl Fn(K, &E) -> Anomaly) -> Collector<K, Anomaly> {
+        Collector {
+            examples_max: self.examples_max,
+            groups: self.groups.clone(),
+            examples: self
+                .examples
+                .iter()
+                .map(|(kind, it)| (*kind, tell(*kind, it)))
+                .collect(),
+        }
     }
 
     pub(crate) fn groups(&self) -> &[Group<K>] {
@@ -94,13 +109,15 @@ impl<'h, K: CheckedKind> Collector<'h, K> {
     }
 
     /// The examples of some kinds, in the order in which they were found.
-    pub(crate) fn examples(&self, is_wanted: impl Fn(K) -> bool) -> impl Iterator<Item = &Anomaly> {
+    pub(crate) fn examples(&self, is_wanted: impl Fn(K) -> bool) -> impl Iterator<Item = &E> {
         self.examples
             .iter()
             .filter(move |(kind, _)| is_wanted(*kind))
-            .map(|(_, anomaly)| anomaly)
+            .map(|(_, example)| example)
     }
+}
 
+impl<K: CheckedKind> Collector<K, Anomaly> {
     /// One example of each kind that is a violation, and then further ones up to this number.
     pub(crate) fn one_of_each_first(&self, wanted: usize, is_allowed: impl Fn(K) -> bool) -> Vec<Anomaly> {
         let groups = || self.groups.iter().filter(|group| !is_allowed(group.kind));

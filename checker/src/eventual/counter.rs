@@ -10,8 +10,9 @@
 
 use partita_history::{History, OpId, Value, counted};
 
+use super::claim::{Claim, Said, WrongSum};
 use super::counter_findings;
-use super::evidence::{Evidence, Kind, NAMED_MAX, reader};
+use super::evidence::{ALONE, Evidence, Kind};
 use super::models::COUNTER;
 use super::operation::Op;
 use super::split_by_key::{Object, each_object};
@@ -19,7 +20,6 @@ use crate::findings::detail;
 use crate::history_checker::CheckContext;
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
-use crate::prose::list_first;
 use crate::specification::Options;
 use crate::verdict::AnomalyKind;
 
@@ -137,8 +137,9 @@ fn judge_all<'h>(
             one.final_reads[0]
         ),
         all => format!(
-            "Nothing was lost: the final reads of {read} of {} counters agree, and return what the changes add up to",
-            all.len()
+            "Nothing was lost: the final reads of {read} of {} counters {}return what the changes add up to",
+            all.len(),
+            if evidence.is_disputed { "" } else { "agree, and " }
         ),
     };
     if counters.iter().any(|it| !it.is_exact) {
@@ -194,7 +195,7 @@ fn judge<'h>(
     steps: &mut usize,
 ) -> Result<Counter, InputError> {
     let finals = object.final_reads();
-    evidence.note(&finals);
+    evidence.note(&finals, |read| read.output);
     let words = evidence.words;
     let (mut begun, mut counts, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
     let (mut down, mut up, mut sum, mut acknowledged, mut last) = (0, 0, 0, 0, None);
@@ -226,7 +227,7 @@ fn judge<'h>(
         let at = counts.binary_search_by_key(&read.id, |&(id, _)| id);
         at.map_or(0, |at| counts[at].1)
     };
-    let said = |read: &Op<'h>| (*read, format!("that the count was {}", count_of(read)));
+    let said = |read: &Op<'h>| (read.id, Said::Count(count_of(read)));
     let mut figures = Counter {
         key: object.key.cloned(),
         final_reads: finals.certain.iter().rev().map(count_of).collect(),
@@ -251,13 +252,18 @@ fn judge<'h>(
             let beyond: Vec<(OpId, i128)> = beyond.collect();
             figures.errors.extend(beyond.iter().map(|(id, _)| id));
             if let Some(&(id, bound)) = beyond.first() {
-                let (read, most) = (object.op(id), if is_high { "most" } else { "least" });
-                let story = format!(
-                    "{} {}, but whichever of the changes begun by then had arrived, it was at {most} {bound}.",
-                    words.answer(&read),
-                    said(&read).1
+                let count = count_of(&object.op(id));
+                evidence.violation(
+                    kind,
+                    beyond.len(),
+                    &finals,
+                    Claim::CountBeyond {
+                        read: id,
+                        count,
+                        bound,
+                    },
+                    ALONE,
                 );
-                evidence.violation(kind, beyond.len(), &[read], story);
             }
         }
         figures.errors.sort_unstable();
@@ -290,32 +296,24 @@ fn judge<'h>(
             .filter(is_wrong)
             .partition(may_be_late);
         if let Some(read) = finals.early.iter().chain(late).find(is_wrong) {
-            evidence.doubt(|| format!("{} {}, which is not the sum", words.answer(read), said(read).1));
+            evidence.doubt(|| format!("{}, which is not the sum", words.told(read.id, &said(read).1)));
         }
         if let Some(read) = wrong.iter().min_by_key(|read| count_of(read)) {
-            let missing = least - i128::from(count_of(read));
-            let (kind, ending) = match down == 0 && missing > 0 {
-                true => (&TOO_LOW, format!("at least {missing} too few")),
-                false => (&NO_SUM, "a change was lost, or counted twice".to_owned()),
-            };
-            let story = format!(
-                "{} acknowledged, so the count must end as {}. But the {} read of {} returns {}: {ending}.{}",
-                if acknowledged == 1 {
-                    "1 change was".to_owned()
-                } else {
-                    format!("{acknowledged} changes were")
-                },
-                wanted(initial + sum, unknown.len(), &acceptable),
-                finals.adjective(),
-                words.read(read),
-                count_of(read),
-                others(
-                    finals.certain.iter().rev().filter(|other| other.id != read.id),
-                    count_of
-                ),
-            );
-            let ops: Vec<Op<'h>> = last.into_iter().chain([**read]).collect();
-            evidence.violation(kind, wrong.len(), &ops, story);
+            let too_few =
+                Some(least - i128::from(count_of(read))).filter(|&missing| down == 0 && missing > 0);
+            let others = finals.certain.iter().rev().filter(|other| other.id != read.id);
+            let claim = Claim::WrongSum(WrongSum {
+                read: (read.id, count_of(read)),
+                acknowledged,
+                last: last.map(|op| op.id),
+                sum: initial + sum,
+                unknown: unknown.len(),
+                acceptable: acceptable.clone(),
+                too_few,
+                other_reads: others.map(|other| (other.id, count_of(other))).collect(),
+            });
+            let kind = if too_few.is_some() { &TOO_LOW } else { &NO_SUM };
+            evidence.violation(kind, wrong.len(), &finals, claim, ALONE);
         }
         figures.errors.extend(wrong.iter().map(|read| read.id));
         evidence.is_exercised |= last.is_some() && finals.certain.len() + finals.early.len() > 0;
@@ -332,34 +330,4 @@ fn judge<'h>(
 fn within_64_bits(&(low, high): &(i128, i128)) -> Option<(i64, i64)> {
     let (low, high) = (low.max(i64::MIN.into()), high.min(i64::MAX.into()));
     i64::try_from(low).ok().zip(i64::try_from(high).ok())
-}
-
-/// `7`, or `7 or, with 2 changes of unknown outcome, one of 7 to 8 and 10 to 11`
-fn wanted(sum: i128, unknown: usize, acceptable: &[(i128, i128)]) -> String {
-    if unknown == 0 {
-        return sum.to_string();
-    }
-    let intervals = acceptable.iter().map(|(low, high)| match low == high {
-        true => low.to_string(),
-        false => format!("{low} to {high}"),
-    });
-    let unknown = counted(unknown as u64, "change");
-    format!(
-        "{sum} or, with {unknown} of unknown outcome, as one of {}",
-        list_first(intervals, NAMED_MAX)
-    )
-}
-
-/// ` Other final reads: 5 (n1) and 4 (n2).`
-fn others<'a, 'h: 'a>(reads: impl Iterator<Item = &'a Op<'h>>, count_of: impl Fn(&Op<'_>) -> i64) -> String {
-    let reads: Vec<String> = reads
-        .map(|read| format!("{} ({})", count_of(read), reader(read)))
-        .collect();
-    match reads.is_empty() {
-        true => String::new(),
-        false => format!(
-            " Other final reads: {}.",
-            list_first(reads.into_iter(), NAMED_MAX)
-        ),
-    }
 }

@@ -2,21 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use partita_history::{History, Outcome, Value, counted};
+use partita_history::{History, OpId, Value, counted};
 
+use super::claim::{Claim, Others, Said, Story};
 use super::final_reads::FinalReads;
 use super::operation::Op;
-use crate::collector::{CheckedKind, Collector};
+use super::words::{NAMED_MAX, Words, shown};
+use crate::collector::{self, CheckedKind, Collector};
 use crate::findings::Findings;
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
-use crate::prose::{Clock, client, client_via, list, list_first, node_or_client};
+use crate::prose::{list, list_first, node_or_client};
 use crate::specification::Options;
-use crate::unreadable_results;
 use crate::verdict::{Anomaly, AnomalyKind, Verdict};
-
-/// How many nodes or items a sentence names.
-pub(super) const NAMED_MAX: usize = 5;
 
 /// A kind of violation.
 #[derive(PartialEq, Eq)]
@@ -43,11 +41,14 @@ pub(super) const DISAGREE: Kind = Kind {
     said: "between final reads",
 };
 
+/// For a story that names no further elements or items.
+pub(super) const ALONE: (usize, [&Value; 0]) = (0, []);
+
 /// What was found so far.
 pub(crate) struct Evidence<'h> {
-    pub(super) words: Words,
+    pub(super) words: Words<'h>,
     explained_max: usize,
-    found: Collector<'h, &'static Kind>,
+    pub(super) found: Collector<&'static Kind, Story>,
     /// The items and series, if they are wanted.
     pub(super) findings: Findings,
     /// The first thing that may be late or lost, as a clause.
@@ -58,6 +59,9 @@ pub(crate) struct Evidence<'h> {
     pub(super) final_reads: usize,
     /// Whether the test marked or awaited final reads.
     pub(super) is_settled: bool,
+    /// Whether some object has several last reads, and whether a read that overlaps one of them says something else.
+    pub(super) has_compared: bool,
+    pub(super) is_disputed: bool,
     /// Whether all keys were judged.
     pub(super) is_whole: bool,
     unanswered: BTreeSet<String>,
@@ -71,14 +75,16 @@ impl<'h> Evidence<'h> {
         let mut assumptions = options.assumptions();
         assumptions.push("the system had settled when the final reads began".to_owned());
         Evidence {
-            words: Words(Clock::new(history)),
+            words: Words::new(history),
             explained_max: options.explained_max.max(1),
-            found: Collector::new(history, options.explained_max.max(1)),
+            found: Collector::new(options.explained_max.max(1)),
             findings: Findings::default(),
             doubt: None,
             is_exercised: false,
             final_reads: 0,
             is_settled: false,
+            has_compared: false,
+            is_disputed: false,
             is_whole: false,
             unanswered: BTreeSet::new(),
             passed: String::new(),
@@ -95,11 +101,16 @@ impl<'h> Evidence<'h> {
         }
     }
 
-    /// Counts the final reads of one key.
-    pub(super) fn note(&mut self, finals: &FinalReads<'_>) {
+    /// Counts the final reads of one key. `state` is what a read says.
+    pub(super) fn note<S: PartialEq>(&mut self, finals: &FinalReads<'h>, state: impl Fn(&Op<'h>) -> S) {
+        self.has_compared |= finals.certain.len() > 1;
+        if let Some(last) = finals.certain.first() {
+            self.is_disputed |= finals.overlapping.iter().any(|read| state(read) != state(last));
+        }
         self.final_reads += finals.certain.len();
         self.is_settled |= finals.is_settled;
-        self.unanswered.extend(finals.unanswered.iter().map(reader));
+        self.unanswered
+            .extend(finals.unanswered.iter().map(|read| node_or_client(read)));
         if let ([], [], [read, ..]) = (&finals.certain[..], &finals.early[..], &finals.unanswered[..])
             && let Some(key) = read.key
         {
@@ -107,46 +118,64 @@ impl<'h> Evidence<'h> {
         }
     }
 
-    /// Adds so many violations of one key. `ops` show one of them, and the last is the culprit.
-    pub(super) fn violation(&mut self, kind: &'static Kind, count: usize, ops: &[Op<'_>], story: String) {
-        let explain = || (ops.iter().map(|op| op.id).collect(), story);
-        if let (Some(anomaly), Some(last)) = (self.found.add(kind, count, explain), ops.last()) {
-            (anomaly.key, anomaly.culprit) = (last.key.cloned(), last.id);
-        }
+    /// Adds so many violations of one key, of which the claim is one. `others` are the further elements or items.
+    pub(super) fn violation<'v>(
+        &mut self,
+        kind: &'static Kind,
+        count: usize,
+        finals: &FinalReads<'_>,
+        claim: Claim,
+        others: (usize, impl IntoIterator<Item = &'v Value>),
+    ) {
+        self.found.add(kind, count, || Story {
+            claim,
+            others: Others {
+                count: others.0,
+                named: others.1.into_iter().take(NAMED_MAX).cloned().collect(),
+            },
+            is_settled: finals.is_settled,
+            last_reads: finals.certain.len(),
+        });
+    }
+
+    fn told(&self) -> Collector<&'static Kind, Anomaly> {
+        let history = self.words.history;
+        self.found.told(|kind, story| {
+            let operations = story.claim.operations();
+            let culprit = operations[operations.len() - 1];
+            Anomaly {
+                key: history.operation(culprit).key.cloned(),
+                culprit,
+                ..collector::anomaly(history, kind, operations, &self.words.story(story))
+            }
+        })
     }
 
     /// The first losses, or the first other violations.
-    pub(super) fn examples(&self, losses: bool) -> impl Iterator<Item = &Anomaly> {
-        self.found
-            .examples(move |kind| kind.is_loss() == losses)
-            .take(self.explained_max)
+    pub(super) fn examples(&self, losses: bool) -> Vec<Anomaly> {
+        let told = self.told();
+        let examples = told.examples(|kind| kind.is_loss() == losses);
+        examples.take(self.explained_max).cloned().collect()
     }
 
-    /// Two final reads differ. `said` gives what one of them answered.
+    /// Two final reads differ.
     pub(super) fn disagreement(
         &mut self,
         finals: &FinalReads<'_>,
         has_unknown: bool,
-        [a, b]: [(Op<'_>, String); 2],
+        reads: [(OpId, Said); 2],
     ) {
-        let story = format!(
-            "{} {}, but {} {}",
-            self.words.answer(&a.0),
-            a.1,
-            self.words.answer(&b.0),
-            b.1
-        );
+        let words = self.words;
         if has_unknown && !finals.is_settled {
+            let story = words.disagreement(&reads);
             return self.doubt(|| format!("{story}; a write of unknown outcome may have come between"));
         }
-        if [a.0, b.0]
-            .iter()
-            .any(|read| finals.is_too_soon(read, finals.written))
-        {
-            return self.doubt(|| format!("{story}, just after the last write"));
+        let is_too_soon =
+            |(read, _): &(OpId, Said)| finals.is_too_soon(&Op::of(words.history, *read), finals.written);
+        if reads.iter().any(is_too_soon) {
+            return self.doubt(|| format!("{}, just after the last write", words.disagreement(&reads)));
         }
-        let story = format!("{story}. Both are final reads, so the replicas did not converge.");
-        self.violation(&DISAGREE, 1, &[a.0, b.0], story);
+        self.violation(&DISAGREE, 1, finals, Claim::Disagreement(reads), ALONE);
     }
 
     /// Something may be late or lost.
@@ -219,7 +248,7 @@ impl<'h> Evidence<'h> {
             _ if !found.is_empty() => {
                 let found = found.join("; ");
                 let why = silent
-                    .filter(|_| self.examples(true).next().is_some())
+                    .filter(|_| self.summary(true).is_some())
                     .map(|it| it + ": a node that is down or too slow may hold what is missing.");
                 let why = why.unwrap_or_default();
                 let reason = format!("The history is not eventually consistent: {found}.{why}");
@@ -231,73 +260,16 @@ impl<'h> Evidence<'h> {
                 (Verdict::Valid, format!("{}.{silent}", self.passed))
             }
         };
-        let anomalies = self.examples(true).chain(self.examples(false)).cloned().collect();
+        let anomalies = [self.examples(true), self.examples(false)].concat();
+        let kinds = self.told().counts(|_| false);
         CheckResult {
             anomalies,
             findings: Findings {
-                kinds: self.found.counts(|_| false),
+                kinds,
                 ..self.findings
             },
             assumptions: self.assumptions,
             ..CheckResult::new(verdict, reason)
         }
-    }
-}
-
-/// The node that answered, or the client if no node is known.
-pub(super) fn reader(op: &Op<'_>) -> String {
-    node_or_client(op)
-}
-
-/// A value in a story.
-pub(super) fn shown(value: &Value) -> String {
-    match value {
-        Value::Str(_) => format!("\"{}\"", unreadable_results::shown(value)),
-        _ => unreadable_results::shown(value),
-    }
-}
-
-/// Phrases for stories.
-#[derive(Clone, Copy)]
-pub(super) struct Words(Clock);
-
-impl Words {
-    /// `at 2.000 s n3 answered client 7`, `at 2.000 s client 7 was told`
-    pub(super) fn answer(self, op: &Op<'_>) -> String {
-        let (when, client) = (self.0.ended(**op), client(**op));
-        let on = op.key.map_or(String::new(), |key| format!(", for key {key},"));
-        match op.node {
-            Some(node) => format!("{when}{on} {node} answered {client}"),
-            None => format!("{when}{on} {client} was told"),
-        }
-    }
-
-    /// `client 4 added 7, and n1 acknowledged it at 1.210 s`
-    pub(super) fn write(self, op: &Op<'_>, verb: &str, what: &str) -> String {
-        let (when, by) = (self.0.ended(**op), client(**op));
-        match (op.outcome, op.node) {
-            (Outcome::Ok, Some(node)) => format!("{by} {verb} {what}, and {node} acknowledged it {when}"),
-            (Outcome::Ok, None) => format!("{by} {verb} {what}, which was acknowledged {when}"),
-            (Outcome::Fail, _) => format!(
-                "{} {verb} {what}, but was told {when} that this had failed",
-                client_via(**op)
-            ),
-            (Outcome::Info, _) => format!(
-                "{} {verb} {what} {}, with an unknown outcome",
-                client_via(**op),
-                self.0.at(op.invoked)
-            ),
-        }
-    }
-
-    /// `, 9.80 s later`: from the end of one operation to the beginning of the other.
-    pub(super) fn later(self, first: &Op<'_>, second: &Op<'_>) -> String {
-        let gap = self.0.gap(**first, **second);
-        gap.map_or(String::new(), |gap| format!(", {gap} later"))
-    }
-
-    /// `n3 at 2.000 s`
-    pub(super) fn read(self, op: &Op<'_>) -> String {
-        format!("{} {}", reader(op), self.0.ended(**op))
     }
 }

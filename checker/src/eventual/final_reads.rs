@@ -34,6 +34,8 @@ pub(super) struct FinalReads<'h> {
     pub(super) certain: Vec<Op<'h>>,
     /// Last answers that perhaps came too early. What these lack may be late.
     pub(super) early: Vec<Op<'h>>,
+    /// Answers that count for less only because they began before their node's last one, though they did not end before it.
+    pub(super) overlapping: Vec<Op<'h>>,
     /// For each node that gave no answer in the end, its last attempt.
     pub(super) unanswered: Vec<Op<'h>>,
     /// The test marked the certain reads as final, or waited for them. Operations of unknown outcome are then taken to be
@@ -46,11 +48,6 @@ pub(super) struct FinalReads<'h> {
 }
 
 impl FinalReads<'_> {
-    /// What a story calls them. A test that just stopped has made no final reads.
-    pub(super) fn adjective(&self) -> &'static str {
-        if self.is_settled { "final" } else { "last" }
-    }
-
     /// Whether a read began so soon after a write had ended that the write may still have been on its way.
     pub(super) fn is_too_soon(&self, read: &Op<'_>, written: u64) -> bool {
         self.grace > 0 && read.invoked.time < written.saturating_add(self.grace)
@@ -123,17 +120,27 @@ impl Ending {
             |read: &&Op<'h>| is_marked || read.invoked.position >= self.from && self.is_healed(read);
         // Clients stand for nodes only in a phase of their own. Otherwise one that merely stopped early would seem to lag.
         let by_client = is_marked || self.has_pause;
-        let mut has_answered = FxHashMap::default();
+        let (mut has_answered, mut last_began) = (FxHashMap::default(), FxHashMap::default());
         for read in reads.iter().filter(is_final) {
             let client = (by_client && read.node.is_none()).then_some(read.process);
             let later = has_answered.get(&(read.node, client)).copied();
             match (later, read.is_ok()) {
-                (Some(true), _) => continue,
+                (Some(true), is_ok) => {
+                    if is_ok
+                        && last_began
+                            .get(&(read.node, client))
+                            .is_some_and(|&began| read.end() > began)
+                    {
+                        found.overlapping.push(*read);
+                    }
+                    continue;
+                }
                 (None, true) if is_after(read, acknowledged) => found.certain.push(*read),
                 (None, false) => found.unanswered.push(*read),
                 (_, true) => found.early.push(*read),
                 (Some(false), false) => {}
             }
+            last_began.insert((read.node, client), read.invoked.position);
             has_answered.insert((read.node, client), read.is_ok());
         }
         if found.certain.is_empty() && found.early.is_empty() {

@@ -19,6 +19,7 @@
 //! ```
 
 pub(crate) mod checkers;
+mod claim;
 mod counter;
 mod counter_findings;
 mod evidence;
@@ -34,6 +35,9 @@ mod set;
 mod set_findings;
 mod set_result;
 mod split_by_key;
+#[cfg(test)]
+mod tests;
+mod words;
 
 pub use self::counter::{Counter, CounterResult, counter};
 pub(crate) use self::permanent_loss_check::Losses;

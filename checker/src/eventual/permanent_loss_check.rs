@@ -58,7 +58,7 @@ impl<'h> Losses<'h> {
         let sentence = match (evidence.summary(true), evidence.summary(false)) {
             (Some(lost), _) if is_final => {
                 analysis.anomalies.sort_by_key(|anomaly| !anomaly.is_loss());
-                let mut loss = evidence.examples(true).next()?.clone();
+                let mut loss = evidence.examples(true).into_iter().next()?;
                 // An operation of unknown outcome may leave the history linearizable for longer than the loss needs to show.
                 let key = analysis.keys.iter().find(|it| it.key == loss.key);
                 let linearizable = key.map_or(0, |key| key.verified_events.saturating_add(1));
@@ -75,10 +75,12 @@ impl<'h> Losses<'h> {
                     false => format!("{SEEMS_LOST} last reads came too soon: {lost}."),
                 }
             }
-            _ if !is_final || evidence.unexercised().is_some() => match is_loss_reported {
-                true => return None,
-                false => format!("{NOT_KNOWN}."),
-            },
+            _ if !is_final || evidence.is_disputed || evidence.unexercised().is_some() => {
+                match is_loss_reported {
+                    true => return None,
+                    false => format!("{NOT_KNOWN}."),
+                }
+            }
             _ if is_loss_reported => format!("{NO_MORE}."),
             (_, Some(others)) => {
                 format!("{NONE_SHOWN}, but the history is not eventually consistent either: {others}.")
@@ -97,7 +99,8 @@ impl<'h> Losses<'h> {
             _ if changes_an_element_twice(history) => {
                 format!("{NONE_SHOWN} among the elements that nobody tried to add again or to remove.")
             }
-            _ => format!("{NOT_LOST}, and the final reads agree."),
+            _ if evidence.has_compared => format!("{NOT_LOST}, and the final reads agree."),
+            _ => format!("{NOT_LOST}, as far as the last read shows."),
         };
         analysis.reason = format!("{} {sentence}", analysis.reason);
         Some(sentence)

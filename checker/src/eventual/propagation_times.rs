@@ -2,9 +2,9 @@
 
 use rustc_hash::FxHashMap;
 
-use super::evidence::reader;
 use super::operation::Op;
 use super::set_result::{Arrival, Element, Fate};
+use crate::prose::node_or_client;
 
 /// The elements of the sets so far, and the nodes that they name.
 #[derive(Default)]
@@ -16,10 +16,13 @@ pub(super) struct Arrivals {
 
 impl Arrivals {
     fn node(&mut self, read: &Op<'_>) -> usize {
-        *self.places.entry(reader(read)).or_insert_with_key(|name| {
-            self.nodes.push(name.clone());
-            self.nodes.len() - 1
-        })
+        *self
+            .places
+            .entry(node_or_client(read))
+            .or_insert_with_key(|name| {
+                self.nodes.push(name.clone());
+                self.nodes.len() - 1
+            })
     }
 
     /// Adds the elements of one set. Each read comes with its elements, as places in `elements`.

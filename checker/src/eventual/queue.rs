@@ -6,17 +6,18 @@
 use partita_history::{History, OpId, Outcome, Value, counted};
 use rustc_hash::FxHashMap;
 
-use super::evidence::{Evidence, Kind, NAMED_MAX, shown};
+use super::claim::{Claim, Noun};
+use super::evidence::{Evidence, Kind};
+use super::final_reads::FinalReads;
 use super::models::QUEUE;
-use super::operation::Op;
 use super::queue_findings;
 use super::split_by_key::{Object, each_object};
+use super::words::shown;
 use crate::findings::Fate;
 use crate::history_checker::CheckContext;
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
 use crate::models::queue_and_stack_common::{Effect, effect};
-use crate::prose::list_first;
 use crate::specification::{Options, items_of};
 use crate::verdict::AnomalyKind;
 
@@ -130,8 +131,9 @@ fn judge_all<'h>(
 /// The operations on one item.
 #[derive(Default)]
 struct Item {
-    /// Its last acknowledged enqueue, or else its first.
+    /// Its last acknowledged enqueue, and its first one that failed.
     put: Option<OpId>,
+    failed: Option<OpId>,
     /// The position from which it may be there.
     possible_from: Option<u32>,
     possible: usize,
@@ -176,11 +178,8 @@ fn judge<'h>(
                 });
                 if op.f == "enqueue" {
                     let is_acknowledged = op.is_ok() && effect.is_some();
-                    it.put = if is_acknowledged {
-                        Some(op.id)
-                    } else {
-                        it.put.or(Some(op.id))
-                    };
+                    it.put = is_acknowledged.then_some(op.id).or(it.put);
+                    it.failed = it.failed.or((op.outcome == Outcome::Fail).then_some(op.id));
                     it.possible_from = it.possible_from.or(effect.map(|_| op.invoked.position));
                     it.possible += usize::from(effect.is_some());
                     it.acknowledged += usize::from(is_acknowledged);
@@ -199,12 +198,12 @@ fn judge<'h>(
     for value in order {
         let Some(it) = items.remove(value) else { continue };
         let copies = |count| std::iter::repeat_n(value, count).cloned();
-        let put = it.put.map(|id| object.op(id));
         let too_early = it
             .first_out
             .filter(|&(end, _)| it.possible_from.is_none_or(|from| from > end));
-        if let (Some((_, out)), Some(_)) = (too_early, &object.initial) {
-            unexpected.push((value, it.put, out));
+        if let (Some((end, out)), Some(_)) = (too_early, &object.initial) {
+            let failed = it.failed.filter(|&put| object.op(put).invoked.position < end);
+            unexpected.push((value, failed, out));
             figures.unexpected.extend(copies(it.taken.max(1)));
             continue;
         }
@@ -217,31 +216,29 @@ fn judge<'h>(
             .duplicated
             .extend(copies(if it.possible > 0 { it.taken - ok } else { 0 }));
         let absent = it.acknowledged.saturating_sub(it.taken);
-        missing.extend(std::iter::repeat_n((value, put.map(|put| put.id)), absent));
+        missing.extend(std::iter::repeat_n((value, it.put), absent));
         evidence.is_exercised |= it.acknowledged > 0 && it.taken > 0;
     }
-    let words = evidence.words;
-    let the_same = |values: Vec<&Value>| match values.len() {
-        0 => String::new(),
-        _ => format!(
-            " Others of this kind: {}.",
-            list_first(values.into_iter().map(shown), NAMED_MAX)
-        ),
-    };
-    if let Some(&(value, put, out)) = unexpected.first() {
-        let (put, out, value) = (put.map(|id| object.op(id)), object.op(out), shown(value));
-        let failed = put.filter(|put| put.outcome == Outcome::Fail);
-        let answer = words.answer(&out);
-        let story = match failed {
-            Some(put) => format!(
-                "{}. Yet {answer} that it was next.",
-                words.write(&put, "enqueued", &value)
-            ),
-            None => format!("{answer} that {value} was next, but nobody had begun to enqueue it by then."),
+    // A drain stands for a queue's final reads.
+    let finals = FinalReads::default();
+    if let Some((&(value, failed, read), others)) = unexpected.split_first() {
+        let (of, item) = (Noun::Queue, value.clone());
+        let claim = match failed {
+            Some(write) => Claim::FailedWriteSeen {
+                of,
+                item,
+                write,
+                read,
+            },
+            None => Claim::SeenTooEarly {
+                of,
+                item,
+                later: None,
+                read,
+            },
         };
-        let others = the_same(unexpected[1..].iter().map(|it| it.0).collect());
-        let ops: Vec<Op<'h>> = failed.into_iter().chain([out]).collect();
-        evidence.violation(&UNEXPECTED, unexpected.len(), &ops, story + &others);
+        let others = (others.len(), others.iter().map(|it| it.0));
+        evidence.violation(&UNEXPECTED, unexpected.len(), &finals, claim, others);
     }
     let drain =
         empty.filter(|empty| Some(empty.invoked.position) > written && object.ending.is_healed(empty));
@@ -250,28 +247,17 @@ fn judge<'h>(
     let values = missing.iter().map(|(value, _)| (*value).clone());
     match (drain, missing.first()) {
         (Some(drain), Some(&(value, put))) if missing.len() > unknown => {
-            let came_out = match object
-                .ops()
-                .any(|op| op.f == "dequeue" && op.is_ok() && op.output == value)
-            {
-                true => "It came out less often than it went in",
-                false => "No dequeue returned it",
+            let claim = Claim::LostItem {
+                item: value.clone(),
+                put,
+                came_out: object
+                    .ops()
+                    .any(|op| op.f == "dequeue" && op.is_ok() && op.output == value),
+                drain: drain.id,
+                unknown,
             };
-            let (put, value) = (put.map(|id| object.op(id)), shown(value));
-            let went_in = put.map_or_else(
-                || format!("{value} was there from the beginning"),
-                |put| words.write(&put, "enqueued", &value),
-            );
-            let mut story = format!(
-                "{went_in}. {came_out}, and {} that nothing was left.{}",
-                words.answer(&drain),
-                the_same(missing[1..].iter().map(|it| it.0).collect())
-            );
-            if unknown > 0 {
-                story += &format!(" Dequeues of unknown outcome can have taken only {unknown} of these.");
-            }
-            let ops: Vec<Op<'h>> = put.into_iter().chain([drain]).collect();
-            evidence.violation(&LOST, missing.len() - unknown, &ops, story);
+            let others = (missing.len() - 1, missing[1..].iter().map(|it| it.0));
+            evidence.violation(&LOST, missing.len() - unknown, &finals, claim, others);
             figures.lost.extend(values);
         }
         (None, Some((value, _))) => {

@@ -7,7 +7,8 @@
 use partita_history::{History, Value, counted};
 use rustc_hash::FxHashMap;
 
-use super::evidence::{Evidence, Kind, shown};
+use super::claim::{Claim, Said};
+use super::evidence::{ALONE, Evidence, Kind};
 use super::models::REGISTER;
 use super::operation::Op;
 use super::split_by_key::{Object, each_object};
@@ -92,7 +93,12 @@ pub(super) fn find<'h>(history: &'h History, context: &CheckContext<'_>) -> Resu
     evidence.after(judged)?;
     evidence.is_exercised = confirmed > 0;
     evidence.passed = format!(
-        "Every value that was read had been written, and the last reads agree on a value that was not overwritten ({confirmed} of {})",
+        "Every value that was read had been written, and {} a value that was not overwritten ({confirmed} of {})",
+        if evidence.is_disputed {
+            "the reads that began last return"
+        } else {
+            "the last reads agree on"
+        },
         counted(all, "register")
     );
     Ok(evidence)
@@ -101,7 +107,7 @@ pub(super) fn find<'h>(history: &'h History, context: &CheckContext<'_>) -> Resu
 /// Whether the register was read after an acknowledged write had ended.
 fn judge<'h>(object: &Object<'h, '_>, evidence: &mut Evidence<'h>) -> Result<bool, InputError> {
     let finals = object.final_reads();
-    evidence.note(&finals);
+    evidence.note(&finals, |read| read.output);
     let words = evidence.words;
     // The position at which the first write of each value began.
     let mut written: FxHashMap<Value, u32> = FxHashMap::default();
@@ -127,12 +133,11 @@ fn judge<'h>(object: &Object<'h, '_>, evidence: &mut Evidence<'h>) -> Result<boo
         !is_initial(value) && written.get(value).is_none_or(|&from| from > object.op(*id).end())
     });
     if let Some((id, value)) = invented.next() {
-        let read = object.op(*id);
-        let (answer, value) = (words.answer(&read), shown(value));
-        let story = format!(
-            "{answer} that the value was {value}, but no write of it had begun by then, or all had failed."
-        );
-        evidence.violation(&NOWHERE, 1 + invented.count(), &[read], story);
+        let claim = Claim::ValueFromNowhere {
+            value: value.clone(),
+            read: *id,
+        };
+        evidence.violation(&NOWHERE, 1 + invented.count(), &finals, claim, ALONE);
     }
     let acknowledged = writes.iter().map(|(id, _)| object.op(*id)).filter(Op::is_ok);
     let last = LastWrites::new(acknowledged, false);
@@ -143,22 +148,27 @@ fn judge<'h>(object: &Object<'h, '_>, evidence: &mut Evidence<'h>) -> Result<boo
             ops.map(|(id, _)| object.op(*id)).collect()
         };
         let writers = of(&writes);
-        last.overwrote(&writers, is_initial(value))
+        let by_time = last.overwrote(&writers, is_initial(value));
+        by_time
+            .map(|(writer, by)| (writer, by, None))
             .or_else(|| match writers[..] {
                 // Any client that saw the value saw this very write.
                 [writer] if !is_initial(value) => {
                     let replaced = |op: &Op<'h>| match op.is_ok()
                         && writes.binary_search_by_key(&op.id, |it| it.0).is_ok()
                     {
-                        true => Some(*op),
-                        false => last.after(op),
+                        true => Some((Some(writer), *op, None)),
+                        false => Some((Some(writer), last.after(op)?, Some(op.id))),
                     };
-                    of(&seen).iter().find_map(replaced).map(|by| (Some(writer), by))
+                    of(&seen)
+                        .iter()
+                        .filter(|op| !op.precedes(&writer))
+                        .find_map(replaced)
                 }
                 _ => None,
             })
     };
-    let said = |read: &Op<'h>| (*read, format!("that the value was {}", shown(read.output)));
+    let said = |read: &Op<'h>| (read.id, Said::Value(read.output.clone()));
     let Some(read) = finals.certain.iter().chain(&finals.early).next() else {
         return Ok(false);
     };
@@ -169,35 +179,29 @@ fn judge<'h>(object: &Object<'h, '_>, evidence: &mut Evidence<'h>) -> Result<boo
         .flatten()
         .find_map(|read| Some((read, overwriter(read.output)?)));
     match (lost, other) {
-        (Some((read, (_, by))), _)
+        (Some((read, (_, by, _))), _)
             if finals.certain.is_empty() || finals.is_too_soon(read, by.end_time()) =>
         {
             evidence.doubt(|| {
                 format!(
-                    "{} {}, which had been overwritten",
-                    words.answer(read),
-                    said(read).1
+                    "{}, which had been overwritten",
+                    words.told(read.id, &said(read).1)
                 )
             });
         }
-        (Some((read, (writer, by))), _) => {
+        (Some((read, (writer, by, seen))), _) => {
             let value = writes
                 .iter()
                 .find(|(id, _)| *id == by.id)
                 .map_or(by.input, |(_, value)| value);
-            let replaced = writer.map_or("the initial value".to_owned(), |writer| {
-                format!("what client {} had written", writer.process)
-            });
-            let story = format!(
-                "{}. That replaced {replaced}, {}. Yet the {} read of {}{}, returns that older value.",
-                words.write(&by, "wrote", &shown(value)),
-                shown(read.output),
-                finals.adjective(),
-                words.read(read),
-                words.later(&by, read),
-            );
-            let ops: Vec<Op<'h>> = writer.into_iter().chain([by, *read]).collect();
-            evidence.violation(&LOST, 1, &ops, story);
+            let claim = Claim::OverwrittenValue {
+                writer: writer.map(|op| op.id),
+                seen,
+                by: by.id,
+                newer: value.clone(),
+                read: read.id,
+            };
+            evidence.violation(&LOST, 1, &finals, claim, ALONE);
         }
         (None, Some(other)) => {
             let has_unknown = writes.iter().any(|(id, _)| !object.op(*id).is_ok());
@@ -205,7 +209,7 @@ fn judge<'h>(object: &Object<'h, '_>, evidence: &mut Evidence<'h>) -> Result<boo
         }
         (None, None) => {
             if let Some(other) = finals.early.iter().find(differs) {
-                evidence.doubt(|| format!("{} {}, unlike another node", words.answer(other), said(other).1));
+                evidence.doubt(|| format!("{}, unlike another node", words.told(other.id, &said(other).1)));
             }
         }
     }

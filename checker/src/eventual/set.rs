@@ -4,12 +4,13 @@
 //! last read backwards, finds the last read that lacks it. The cost is the total length of all reads, not the
 //! number of reads times the number of elements.
 
-mod story;
+mod claims;
 
 use partita_history::{History, Moment, OpId, Outcome, Value, counted};
 use rustc_hash::FxHashMap;
 
-use super::evidence::{Evidence, Kind, NAMED_MAX, shown};
+use super::claim::Said;
+use super::evidence::{Evidence, Kind};
 use super::final_reads::FinalReads;
 use super::models::{Eventual, LIST};
 use super::operation::Op;
@@ -17,6 +18,7 @@ use super::propagation_times::Arrivals;
 use super::register::LastWrites;
 use super::set_result::{Element, Fate};
 use super::split_by_key::{Object, each_object};
+use super::words::{NAMED_MAX, shown};
 use crate::findings::quantile_of;
 use crate::history_checker::CheckContext;
 use crate::input_error::InputError;
@@ -86,6 +88,8 @@ pub(super) fn find<'h>(
 struct Tracked<'v> {
     value: &'v Value,
     add: Option<OpId>,
+    /// Its first addition that failed.
+    failed: Option<OpId>,
     /// The position from which it may be there.
     possible_from: Option<u32>,
     /// How many copies of it may be there, and how many must.
@@ -201,6 +205,7 @@ impl<'h, 'o> Set<'h, 'o> {
             self.elements.push(Tracked {
                 value,
                 add: None,
+                failed: None,
                 possible_from: None,
                 possible: 0,
                 acknowledged: 0,
@@ -224,6 +229,7 @@ impl<'h, 'o> Set<'h, 'o> {
             it.add = Some(op.id);
         }
         if has_failed {
+            it.failed.get_or_insert(op.id);
             return;
         }
         it.possible_from.get_or_insert(op.invoked.position);
@@ -347,7 +353,9 @@ impl<'h, 'o> Set<'h, 'o> {
 
     /// The fate of each element.
     fn judge(&self, evidence: &mut Evidence<'h>) -> Vec<Fate> {
-        evidence.note(&self.finals);
+        evidence.note(&self.finals, |read| {
+            (self.found(read), self.is_list.then_some(read.output))
+        });
         let mut wrong = [&LOST, &PHANTOM, &FAILED, &TWICE, &RETURNED].map(|kind| Wrongs {
             kind,
             count: 0,
@@ -364,14 +372,14 @@ impl<'h, 'o> Set<'h, 'o> {
             if let Some(id) = it.too_often {
                 note(&mut wrong, &TWICE, seen_by(id));
             }
-            let has_failed = add.is_some_and(|add| add.outcome == Outcome::Fail);
             fates.push(match it.too_early {
                 Some(id) => {
-                    note(
-                        &mut wrong,
-                        if has_failed { &FAILED } else { &PHANTOM },
-                        seen_by(id),
-                    );
+                    let seen = seen_by(id);
+                    let failed = it.failed.map(|id| self.object.op(id));
+                    match failed.filter(|add| add.invoked.position < seen.read.end()) {
+                        None => note(&mut wrong, &PHANTOM, seen),
+                        earlier => note(&mut wrong, &FAILED, Wrong { earlier, ..seen }),
+                    }
                     Fate::Unexpected
                 }
                 None if it.has_removal => self.judge_removed(place, evidence, &mut wrong),
@@ -390,13 +398,13 @@ impl<'h, 'o> Set<'h, 'o> {
                     .count();
                 let said = |read: &Op<'h>| match items(read).get(same) {
                     Some(item) => (
-                        *read,
-                        format!("that item {} of the list is {}", same + 1, shown(item)),
+                        read.id,
+                        Said::Nth {
+                            index: same,
+                            item: item.clone(),
+                        },
                     ),
-                    None => (
-                        *read,
-                        format!("that the list has {}", counted(same as u64, "item")),
-                    ),
+                    None => (read.id, Said::Length(same)),
                 };
                 let has_unknown = self.changes.iter().any(|change| !change.is_certain);
                 evidence.disagreement(&self.finals, has_unknown, [said(other), said(first)]);
@@ -410,7 +418,7 @@ impl<'h, 'o> Set<'h, 'o> {
         let it = &self.elements[place as usize];
         // What was there at first is known from the beginning.
         let known = match it.known {
-            _ if it.possible_from == Some(0) && it.add.is_none() => None,
+            _ if it.acknowledged > 0 && it.add.is_none_or(|add| !self.object.op(add).is_ok()) => None,
             Some((known, _)) => Some(known.position),
             None => return Fate::NeverRead,
         };
@@ -430,7 +438,7 @@ impl<'h, 'o> Set<'h, 'o> {
         let last_absent = it.last_absent.filter(|_| !is_stable).map(|id| self.object.op(id));
         let early = self.finals.early.iter().find(|read| self.lacks(read, place));
         if let Some(read) = missing.next().or(early).copied().or(last_absent).filter(is_after) {
-            let read = evidence.words.read(&read);
+            let read = evidence.words.read(read.id);
             evidence.doubt(|| format!("{} is missing from the read of {read}", shown(it.value)));
         }
         let last_present = it.last_present.map(|id| self.object.op(id));
@@ -453,8 +461,8 @@ impl<'h, 'o> Set<'h, 'o> {
         };
         let is_there = !self.lacks(&read, place);
         let said = |read: &Op<'h>| {
-            let is = if self.lacks(read, place) { "is not" } else { "is" };
-            (*read, format!("that {} {is} in the set", shown(it.value)))
+            let (element, is_there) = (it.value.clone(), !self.lacks(read, place));
+            (read.id, Said::Element { element, is_there })
         };
         if let Some(other) = self
             .finals
@@ -481,8 +489,8 @@ impl<'h, 'o> Set<'h, 'o> {
             return Fate::Removed;
         };
         if self.finals.certain.is_empty() || self.finals.is_too_soon(&read, undone.end_time()) {
-            let (answer, said) = (evidence.words.answer(&read), said(&read).1);
-            evidence.doubt(|| format!("{answer} {said}"));
+            let words = evidence.words;
+            evidence.doubt(|| words.told(read.id, &said(&read).1));
             return Fate::Removed;
         }
         let earlier = Some(undone);

@@ -1,13 +1,9 @@
-//! The kinds of anomalies in logs, the rules for which of them count, and the phrases of their stories.
+//! The kinds of anomalies in logs, and the rules for which of them count.
 
-use partita_history::{OpId, Value};
 use partita_transactions::AnomalyKind as OfTransactions;
 
-use super::index::{Index, Key, MessageId, Offset};
-use crate::collector::{CheckedKind, Collector, EXAMPLES_MAX};
-use crate::prose::{Clock, client_via};
-use crate::specification::items_of;
-use crate::unreadable_results::shown;
+use super::claim::Claim;
+use crate::collector::{CheckedKind, Collector};
 use crate::verdict::{Anomaly, AnomalyKind};
 
 /// The anomalies of one kind.
@@ -132,92 +128,5 @@ impl Kind {
     }
 }
 
-/// Phrases for stories.
-#[derive(Clone, Copy)]
-pub(super) struct Words<'a> {
-    index: &'a Index<'a>,
-    clock: Clock,
-}
-
-impl Words<'_> {
-    /// `client 4 (via n1)`.
-    pub(super) fn who(self, id: OpId) -> String {
-        client_via(self.index.history.operation(id))
-    }
-
-    /// `at 12.402 s`: when the operation ended.
-    pub(super) fn when(self, id: OpId) -> String {
-        self.clock.ended(self.index.history.operation(id))
-    }
-
-    pub(super) fn key(self, key: Key) -> String {
-        format!("key {}", shown(self.index.keys[key as usize]))
-    }
-
-    /// `message 7`.
-    pub(super) fn message(self, message: MessageId) -> String {
-        match self.index.message(message).value {
-            Value::Str(text) => format!("message \"{}\"", shown(&text.as_str().into())),
-            value => format!("message {}", shown(value)),
-        }
-    }
-
-    /// `message 7 at offset 3`.
-    pub(super) fn placed(self, message: MessageId, offset: Option<Offset>) -> String {
-        let at = offset.map(|offset| format!(" at offset {offset}"));
-        self.message(message) + &at.unwrap_or_default()
-    }
-}
-
 /// What has been found so far.
-pub(super) struct Anomalies<'a> {
-    words: Words<'a>,
-    pub(super) found: Collector<'a, Kind>,
-}
-
-impl<'a> Anomalies<'a> {
-    pub(super) fn new(index: &'a Index<'a>) -> Anomalies<'a> {
-        let clock = Clock::new(index.history);
-        Anomalies {
-            words: Words { index, clock },
-            found: Collector::new(index.history, EXAMPLES_MAX),
-        }
-    }
-
-    /// As [`Collector::add`], for one anomaly on this key.
-    pub(super) fn add(
-        &mut self,
-        kind: Kind,
-        key: Option<Key>,
-        explain: impl FnOnce(Words<'a>) -> (Vec<OpId>, String),
-    ) -> Option<&mut Anomaly> {
-        let index = self.words.index;
-        let anomaly = self.found.add(kind, 1, || explain(self.words))?;
-        anomaly.key = key.map(|key| index.keys[key as usize].clone());
-        if let Some(key) = &anomaly.key {
-            for operation in &mut anomaly.involved {
-                operation.result = polls_of(key, &operation.result);
-            }
-        }
-        Some(anomaly)
-    }
-}
-
-/// A result whose polls have only this key: a final poll may have thousands.
-fn polls_of(key: &Value, result: &Value) -> Value {
-    let Value::List(steps) = result else {
-        return result.clone();
-    };
-    let name = key.to_string();
-    let narrowed = |step: &Value| match items_of(step) {
-        [f, Value::Map(keys)] => {
-            let kept = keys
-                .entries()
-                .iter()
-                .filter(|(other, _)| other.to_string() == name);
-            Value::pair(f.clone(), Value::map(kept.cloned()))
-        }
-        _ => step.clone(),
-    };
-    Value::List(steps.iter().map(narrowed).collect())
-}
+pub(super) type Anomalies = Collector<Kind, Claim>;

@@ -4,6 +4,7 @@ use partita_history::{OpId, Operation, Outcome};
 use rustc_hash::FxHashMap;
 
 use super::anomalies::{Anomalies, Kind};
+use super::claim::{Claim, Handled};
 use super::index::{Assignment, Index, Key, Offset, Record, by_key};
 
 /// What is remembered of a client.
@@ -30,7 +31,7 @@ pub(super) struct FinalPoll {
 /// A poll is final if it began after all sends had ended. While clients come and go they are behind for good reasons, so if
 /// assignments changed during the sends, it must also be by a client that was started or rewound afterwards, and
 /// is at the end of a key only if it brought nothing more.
-pub(super) fn check(index: &Index<'_>, anomalies: &mut Anomalies<'_>) -> Vec<Option<FinalPoll>> {
+pub(super) fn check(index: &Index<'_>, anomalies: &mut Anomalies) -> Vec<Option<FinalPoll>> {
     let history = index.history;
     let sends = || (0..history.len()).filter(|&id| !index.sent(id).is_empty());
     let (first_send, last_send) = (sends().next().unwrap_or(0), sends().next_back().unwrap_or(0));
@@ -106,16 +107,15 @@ impl Client {
         index: &Index<'_>,
         id: OpId,
         operation: &Operation<'_>,
-        anomalies: &mut Anomalies<'_>,
+        anomalies: &mut Anomalies,
     ) {
         let mut compare =
-            |verb, skip, back, earlier, later| succession(index, anomalies, verb, skip, back, earlier, later);
+            |skip, back, earlier, later| succession(index, anomalies, skip, back, earlier, later);
         let rebalanced = index.rebalanced.get(&id).map_or(&[][..], Vec::as_slice);
         for records in by_key(index.polled(id)) {
             let (key, last) = (records[0].key, records[records.len() - 1]);
             if let Some(&earlier) = self.last_polled.get(&key) {
                 compare(
-                    "polled",
                     Some(Kind::PollSkip),
                     Kind::NonmonotonicPoll,
                     earlier,
@@ -125,7 +125,7 @@ impl Client {
             if rebalanced.binary_search(&key).is_err() {
                 for pair in records.windows(2) {
                     let (skip, back) = (Kind::InternalPollSkip, Kind::InternalNonmonotonicPoll);
-                    compare("polled", Some(skip), back, (id, pair[0]), (id, pair[1]));
+                    compare(Some(skip), back, (id, pair[0]), (id, pair[1]));
                 }
             }
             // After any other outcome, the client goes back to where it was.
@@ -141,12 +141,12 @@ impl Client {
             }
             for pair in records.windows(2) {
                 let (skip, back) = (Kind::InternalSendSkip, Kind::InternalNonmonotonicSend);
-                compare("sent", Some(skip), back, (id, pair[0]), (id, pair[1]));
+                compare(Some(skip), back, (id, pair[0]), (id, pair[1]));
             }
             if operation.outcome != Outcome::Fail
                 && let Some(earlier) = self.last_sent.insert(key, (id, last))
             {
-                compare("sent", None, Kind::NonmonotonicSend, earlier, (id, records[0]));
+                compare(None, Kind::NonmonotonicSend, earlier, (id, records[0]));
             }
         }
     }
@@ -155,8 +155,7 @@ impl Client {
 /// Compares two messages that a client polled, or sent, one after the other.
 fn succession(
     index: &Index<'_>,
-    anomalies: &mut Anomalies<'_>,
-    verb: &str,
+    anomalies: &mut Anomalies,
     skip: Option<Kind>,
     back: Kind,
     (first, earlier): (OpId, Record),
@@ -170,38 +169,16 @@ fn succession(
         Some(skip) if to > from + 1 => skip,
         _ => return,
     };
-    anomalies.add(kind, Some(later.key), |words| {
-        let placed = |record: Record, rank| words.placed(record.message, Some(index.at(rank).offset));
-        let then = match first == second {
-            true => "and next, in the same operation,".to_owned(),
-            false => format!("and next, {},", words.when(second)),
-        };
-        let mut operations = vec![first, second];
-        let wrong = if to <= from {
-            "Offsets must increase".to_owned()
-        } else {
-            let between = index.at(from + 1);
-            operations.push(between.witness);
-            let more = match to - from - 2 {
-                0 => String::new(),
-                more => format!(", and {more} more"),
-            };
-            format!(
-                "Between them is {}, as {} learnt {}{more}",
-                words.placed(between.message, Some(between.offset)),
-                words.who(between.witness),
-                words.when(between.witness)
-            )
-        };
-        let story = format!(
-            "in {}, {} {} {verb} {}, {then} {}. {wrong}.",
-            words.key(later.key),
-            words.when(first),
-            words.who(first),
-            placed(earlier, from),
-            placed(later, to)
-        );
-        (operations, story)
+    let handled = |by, record: Record, rank| Handled {
+        by,
+        message: record.message,
+        offset: Some(index.at(rank).offset),
+    };
+    anomalies.add(kind, 1, || Claim::Succession {
+        are_sent: matches!(back, Kind::NonmonotonicSend | Kind::InternalNonmonotonicSend),
+        first: handled(first, earlier, from),
+        second: handled(second, later, to),
+        between: (to > from).then(|| (index.at(from + 1).into(), to - from - 2)),
     });
 }
 
@@ -209,7 +186,7 @@ fn succession(
 ///
 /// No more can be asked. Clients commit in any order, so a committed offset may go back; it may be stale; and systems differ in
 /// whether it is the last offset processed or the next.
-fn committed_offsets(index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
+fn committed_offsets(index: &Index<'_>, anomalies: &mut Anomalies) {
     let history = index.history;
     let is_listing = |id: &OpId| {
         index
@@ -251,17 +228,11 @@ fn committed_offsets(index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
             else {
                 continue;
             };
-            anomalies.add(Kind::CommittedAhead, Some(key), |words| {
-                let story = format!(
-                    "{} {} was told that {} is committed up to offset {committed}, but nobody had polled {}. Whoever \
-                     resumes there misses {}.",
-                    words.when(listing),
-                    words.who(listing),
-                    words.key(key),
-                    polled.map_or("it".to_owned(), |offset| format!("it beyond offset {offset}")),
-                    words.placed(missed.message, Some(missed.offset))
-                );
-                (vec![missed.witness, listing], story)
+            anomalies.add(Kind::CommittedAhead, 1, || Claim::CommittedAhead {
+                listing,
+                committed,
+                polled,
+                missed: missed.into(),
             });
         }
     }

@@ -9,19 +9,17 @@ use partita_history::{OpId, Outcome};
 use partita_transactions::{AnomalyKind, Cycle, ExtraOrder};
 use rustc_hash::FxHashMap;
 
-use super::anomalies::{Anomalies, Kind, Words};
-use super::index::{Index, Key};
-use crate::prose::sentence;
+use super::anomalies::{Anomalies, Kind};
+use super::claim::{Claim, Link};
+use super::index::{Index, MessageId};
+use crate::verdict::EdgeKind;
 use crate::verdict::EdgeKind::{Process, RealTime, WriteRead, WriteWrite};
-use crate::verdict::{Edge, EdgeKind};
 
 /// An operation; or, from the length of the history on, a moment at which one ended. Real time runs through the chain of
 /// these moments, which takes a linear number of edges.
 type Node = u32;
 /// In place of a component: on no cycle.
 const ALONE: u32 = u32::MAX;
-/// Of a longer cycle, the story tells only the first steps and the last. Its edges have them all.
-const TOLD_MAX: usize = 5;
 
 struct Graph {
     /// Where the edges of each node begin, and where those of the last end.
@@ -29,7 +27,7 @@ struct Graph {
     edges: Vec<(Node, EdgeKind)>,
 }
 
-pub(super) fn check(index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
+pub(super) fn check(index: &Index<'_>, anomalies: &mut Anomalies) {
     let graph = Graph::new(index);
     let all = graph.components(&[WriteRead, WriteWrite, RealTime], |_| true);
     if all.iter().all(|&component| component == ALONE) {
@@ -215,7 +213,7 @@ fn dependencies(index: &Index<'_>, ended: &[(u32, OpId)], mut edge: impl FnMut(u
     }
 }
 
-fn report(index: &Index<'_>, cycle: &[(OpId, EdgeKind)], anomalies: &mut Anomalies<'_>) {
+fn report(index: &Index<'_>, cycle: &[(OpId, EdgeKind)], anomalies: &mut Anomalies) {
     let has = |kind| cycle.iter().any(|edge| edge.1 == kind);
     let class = if has(WriteRead) { Cycle::G1c } else { Cycle::G0 };
     let through = match (has(RealTime), has(Process)) {
@@ -227,73 +225,30 @@ fn report(index: &Index<'_>, cycle: &[(OpId, EdgeKind)], anomalies: &mut Anomali
         needs_send_order: has(WriteWrite),
         kind: AnomalyKind::Cycle(class, through),
     };
-    let mut edges = Vec::new();
-    let example = anomalies.add(kind, None, |words| {
-        let mut story = String::new();
-        for (&(before, kind), &(after, _)) in cycle.iter().zip(cycle.iter().cycle().skip(1)) {
-            let (key, why) = reason(index, words, before, after, kind);
-            let of = |id| {
-                format!(
-                    "the {} of {} {}",
-                    index.history.operation(id).f,
-                    words.who(id),
-                    words.when(id)
-                )
-            };
-            let (step, last) = (edges.len() + 1, cycle.len());
-            if last <= TOLD_MAX || step < TOLD_MAX - 1 || step == last {
-                story += &sentence(&format!("{} came before {}: it {why}. ", of(before), of(after)));
-            } else if step == TOLD_MAX - 1 {
-                story += &format!("So it goes on for {} more steps. ", last - step);
-            }
-            let key = key.map(|key| index.keys[key as usize].clone());
-            edges.push(Edge {
-                before,
-                after,
-                why,
-                kind,
-                key,
-            });
-        }
-        story += "So each came before itself.";
-        (cycle.iter().map(|&(id, _)| id).collect(), story)
+    anomalies.add(kind, 1, || {
+        let link = |(&(before, kind), &(after, _)): (&(OpId, EdgeKind), &(OpId, EdgeKind))| Link {
+            before,
+            after,
+            kind,
+            message: reason(index, before, after, kind),
+        };
+        Claim::Cycle(cycle.iter().zip(cycle.iter().cycle().skip(1)).map(link).collect())
     });
-    if let Some(example) = example {
-        example.edges.clone_from(&edges);
-        example.cycle = edges;
-    }
 }
 
-/// Why there is this edge, and on which key.
-fn reason(
-    index: &Index<'_>,
-    words: Words<'_>,
-    before: OpId,
-    after: OpId,
-    kind: EdgeKind,
-) -> (Option<Key>, String) {
-    let is_its = |message| index.message(message).send == Some(before);
-    let found = match kind {
-        WriteRead => {
-            let polled = index.polled(after).iter().find(|record| is_its(record.message));
-            polled.map(|record| (record.message, "which the other polled"))
-        }
+/// The message of the earlier operation that is the reason for an edge.
+fn reason(index: &Index<'_>, before: OpId, after: OpId, kind: EdgeKind) -> Option<MessageId> {
+    let is_its = |message: &MessageId| index.message(*message).send == Some(before);
+    match kind {
+        WriteRead => index
+            .polled(after)
+            .iter()
+            .map(|record| record.message)
+            .find(is_its),
         WriteWrite => index.sent(after).iter().find_map(|record| {
             let previous = index.at(record.rank?.checked_sub(1)?);
-            let is_it = previous.key == record.key && is_its(previous.message);
-            is_it.then_some((previous.message, "just before a message of the other"))
+            Some(previous.message).filter(|it| previous.key == record.key && is_its(it))
         }),
-        _ => return (None, "ended before the other began".to_owned()),
-    };
-    let Some((message, how)) = found else {
-        return (
-            None,
-            "sent a message that lies just before one of the other".to_owned(),
-        );
-    };
-    let key = index.message(message).key;
-    (
-        Some(key),
-        format!("sent {} to {}, {how}", words.message(message), words.key(key)),
-    )
+        _ => None,
+    }
 }

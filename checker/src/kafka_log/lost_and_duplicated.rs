@@ -2,10 +2,10 @@
 
 use partita_history::{OpId, Outcome, Value};
 
-use super::anomalies::{Anomalies, Kind, Words};
+use super::anomalies::{Anomalies, Kind};
+use super::claim::{Claim, Handled};
 use super::clients::FinalPoll;
-use super::index::{Index, MessageId, Placement, Rank};
-use crate::prose::sentence;
+use super::index::{Index, Placement, Rank, Record};
 
 /// A message that was acknowledged or polled.
 #[derive(Clone, Debug)]
@@ -41,7 +41,7 @@ pub enum Fate {
 pub(super) fn check<'h>(
     index: &Index<'h>,
     final_polls: &[Option<FinalPoll>],
-    anomalies: &mut Anomalies<'_>,
+    anomalies: &mut Anomalies,
 ) -> Vec<Message<'h>> {
     offsets(index, anomalies);
     sources(index, anomalies);
@@ -62,26 +62,20 @@ pub(super) fn check<'h>(
         let last = message.ranks.map(|(_, last)| last);
         let passed = last.filter(|_| last <= reached[key as usize] && !is_excused);
         let at_end = final_poll.filter(|it| it.is_at_end).map(|it| it.id);
+        let sent = || Handled {
+            by: send,
+            message: id,
+            offset: last.map(|rank| index.at(rank).offset),
+        };
         let fate = match (message.first_poll, passed, at_end) {
             (Some(_), ..) => Fate::Polled,
             (None, Some(rank), _) => {
-                anomalies.add(Kind::LostWrite, Some(key), |words| {
-                    lost(index, words, id, send, rank)
-                });
+                anomalies.add(Kind::LostWrite, 1, || lost(index, sent(), rank));
                 Fate::Lost
             }
             _ if index.history.operation(send).outcome != Outcome::Ok => continue,
             (None, None, Some(poll)) => {
-                anomalies.add(Kind::Unseen, Some(key), |words| {
-                    let story = format!(
-                        "{} No poll ever returned it or anything after it, not even the final poll of {} {}: it is lost, \
-                         or stuck.",
-                        sent(index, words, id, send),
-                        words.who(poll),
-                        words.when(poll)
-                    );
-                    (vec![send, poll], story)
-                });
+                anomalies.add(Kind::Unseen, 1, || Claim::Unseen { sent: sent(), poll });
                 Fate::Unseen
             }
             (None, None, None) => Fate::NotAskedFor,
@@ -97,109 +91,56 @@ pub(super) fn check<'h>(
     messages
 }
 
-/// The sentence with which the story of a missing message begins.
-fn sent(index: &Index<'_>, words: Words<'_>, message: MessageId, send: OpId) -> String {
-    let facts = index.message(message);
-    let offset = facts
-        .ranks
-        .map(|(_, last)| format!(" with offset {}", index.at(last).offset));
-    let outcome = match index.history.operation(send).outcome {
-        Outcome::Ok => format!("it was acknowledged {}", words.when(send)),
-        _ => "the transaction committed, as another of its messages was polled, and stored it".to_owned(),
-    };
-    format!(
-        "{} sent {} to {}, and {outcome}{}.",
-        words.who(send),
-        words.message(message),
-        words.key(facts.key),
-        offset.unwrap_or_default()
-    )
-}
-
-fn lost(
-    index: &Index<'_>,
-    words: Words<'_>,
-    message: MessageId,
-    send: OpId,
-    rank: Rank,
-) -> (Vec<OpId>, String) {
-    let key = index.message(message).key;
+fn lost(index: &Index<'_>, sent: Handled, rank: Rank) -> Claim {
+    let key = index.message(sent.message).key;
     let polls = (0..index.history.len()).filter(|&id| index.history.operation(id).outcome == Outcome::Ok);
     let records = polls.flat_map(|id| index.polled(id).iter().map(move |record| (id, record)));
     // The nearest offset, in the first poll after the send: faults that came later are not to blame.
     let (poll, record) = records
         .filter(|(_, record)| record.key == key && record.rank >= Some(rank))
-        .min_by_key(|&(id, record)| (record.rank, id < send, id))
+        .min_by_key(|&(id, record)| (record.rank, id < sent.by, id))
         .expect("a message is lost only if a poll has passed it");
-    let story = format!(
-        "{} No poll ever returned it, though {} {} polled {}{}.",
-        sent(index, words, message, send),
-        words.when(poll),
-        words.who(poll),
-        words.placed(record.message, record.offset),
-        if record.rank == Some(rank) {
-            ", in its place"
-        } else {
-            ", beyond it"
-        }
-    );
-    (vec![send, poll], story)
+    Claim::Lost {
+        sent,
+        polled: Handled {
+            by: poll,
+            message: record.message,
+            offset: record.offset,
+        },
+        is_in_its_place: record.rank == Some(rank),
+    }
 }
 
 /// Each offset has one message, and each message one offset.
-fn offsets(index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
-    let both = |words: Words<'_>, first: Placement, second: Placement, rule: &str| {
-        let said = |it: Placement| {
-            let is_this = |record: &super::index::Record| {
-                (record.message, record.offset) == (it.message, Some(it.offset))
-            };
-            let did = match index.sent(it.witness).iter().any(is_this) {
-                true => format!(
-                    "sent {} and was told offset {}",
-                    words.message(it.message),
-                    it.offset
-                ),
-                false => format!("polled {}", words.placed(it.message, Some(it.offset))),
-            };
-            format!("{} {} {did}", words.when(it.witness), words.who(it.witness))
-        };
-        let [a, b] = if first.witness <= second.witness {
-            [first, second]
-        } else {
-            [second, first]
-        };
-        let story = format!(
-            "in {}, {}. {}: {rule}.",
-            words.key(a.key),
-            said(a),
-            sentence(&said(b))
-        );
-        (vec![a.witness, b.witness], story)
+fn offsets(index: &Index<'_>, anomalies: &mut Anomalies) {
+    let both = |mut places: [Placement; 2]| {
+        places.sort_by_key(|it| it.witness);
+        Claim::TwoPlaces(places.map(|it| {
+            let is_this = |record: &Record| (record.message, record.offset) == (it.message, Some(it.offset));
+            (it.into(), index.sent(it.witness).iter().any(is_this))
+        }))
     };
     for slot in &index.slots {
         if let [first, second, ..] = index.placements[slot.clone()] {
-            let rule = "an offset holds only one message";
-            anomalies.add(Kind::InconsistentOffsets, Some(first.key), |words| {
-                both(words, first, second, rule)
-            });
+            anomalies.add(Kind::InconsistentOffsets, 1, || both([first, second]));
         }
     }
     for (id, message) in (0..).zip(&index.messages) {
         if let Some((first, last)) = message.ranks.filter(|(first, last)| first != last) {
-            anomalies.add(Kind::Duplicate, Some(message.key), |words| {
-                let [first, last] = [first, last].map(|rank| {
+            anomalies.add(Kind::Duplicate, 1, || {
+                both([first, last].map(|rank| {
                     let slot = &index.placements[index.slots[rank as usize].clone()];
                     *slot.iter().find(|it| it.message == id).expect("it has this rank")
-                });
-                both(words, first, last, "a message is stored only once")
+                }))
             });
         }
     }
 }
 
 /// What is polled was sent, by another operation, and that did not fail.
-fn sources(index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
+fn sources(index: &Index<'_>, anomalies: &mut Anomalies) {
     let mut is_reported = vec![false; index.messages.len()];
+    let mut implausible = Vec::new();
     for (id, operation) in index.history.operations().enumerate() {
         for record in index.polled(id) {
             let message = index.message(record.message);
@@ -217,27 +158,25 @@ fn sources(index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
             {
                 continue;
             }
-            anomalies.add(kind, Some(record.key), |words| {
-                let why = match message.send {
-                    None => "nobody sent that message to that key".to_owned(),
-                    Some(send) if send == id => {
-                        "that same transaction sent it, and had not committed yet".to_owned()
-                    }
-                    Some(send) => format!(
-                        "its send by {} failed {}, and so must have no effect",
-                        words.who(send),
-                        words.when(send)
-                    ),
-                };
-                let story = format!(
-                    "{} {} polled {} of {}, but {why}.",
-                    words.when(id),
-                    words.who(id),
-                    words.placed(record.message, record.offset),
-                    words.key(record.key)
-                );
-                (message.send.into_iter().chain([id]).collect(), story)
-            });
+            let claim = Claim::Uncommitted {
+                polled: Handled {
+                    by: id,
+                    message: record.message,
+                    offset: record.offset,
+                },
+                send: message.send,
+            };
+            match message
+                .send
+                .is_some_and(|send| operation.precedes(&index.history.operation(send)))
+            {
+                true => implausible.push((kind, claim)),
+                false => anomalies.add(kind, 1, || claim),
+            }
         }
+    }
+    // Messages left over from an earlier test are polled before their sends too, so these must not crowd out the others.
+    for (kind, claim) in implausible {
+        anomalies.add(kind, 1, || claim);
     }
 }

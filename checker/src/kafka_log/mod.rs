@@ -4,6 +4,7 @@
 //! are only compared and sorted, so their size costs nothing.
 
 mod anomalies;
+mod claim;
 mod clients;
 mod cycles;
 mod index;
@@ -12,12 +13,13 @@ mod log_findings;
 mod lost_and_duplicated;
 #[cfg(test)]
 mod tests;
+mod words;
 
 use partita_history::{History, Value, counted};
 
 use self::anomalies::{Anomalies, Kind};
 use self::index::Index;
-use crate::collector::{CheckedKind, Collector};
+use crate::collector::{CheckedKind, Collector, EXAMPLES_MAX};
 use crate::findings::{AnomalyCount, Findings};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
@@ -61,6 +63,7 @@ pub struct LogAnalysis<'h> {
 pub fn analyse(history: &History) -> Result<LogAnalysis<'_>, InputError> {
     let index = Index::new(history, &Interruption::never())?;
     let (found, messages) = find(&index, &Interruption::never())?;
+    let found = words::told(&index, &found);
     let is_allowed = |kind: Kind| kind.is_allowed(index.has_subscribers);
     let (verdict, reason) = verdict(&index, &found.counts(is_allowed), &messages);
     let errors = found.groups().iter().map(|group| Errors {
@@ -78,24 +81,24 @@ pub fn analyse(history: &History) -> Result<LogAnalysis<'_>, InputError> {
     })
 }
 
-fn find<'i, 'h>(
-    index: &'i Index<'h>,
+fn find<'h>(
+    index: &Index<'h>,
     interruption: &Interruption<'_>,
-) -> Result<(Collector<'i, Kind>, Vec<Message<'h>>), InputError> {
+) -> Result<(Anomalies, Vec<Message<'h>>), InputError> {
     let go_on = || interruption.before(index.history.len());
-    let mut anomalies = Anomalies::new(index);
+    let mut anomalies = Collector::new(EXAMPLES_MAX);
     go_on()?;
     let final_polls = clients::check(index, &mut anomalies);
     go_on()?;
     let messages = lost_and_duplicated::check(index, &final_polls, &mut anomalies);
-    let mut kinds = anomalies.found.groups().iter().map(|group| group.kind);
+    let mut kinds = anomalies.groups().iter().map(|group| group.kind);
     let is_violated = kinds.any(|kind| !kind.is_allowed(index.has_subscribers));
     match go_on() {
         Ok(()) => cycles::check(index, &mut anomalies),
         Err(_) if is_violated => {}
         Err(error) => return Err(error),
     }
-    Ok((anomalies.found.sorted(), messages))
+    Ok((anomalies.sorted(), messages))
 }
 
 /// Whether a history that names no model is one of logs.
@@ -171,6 +174,7 @@ impl HistoryChecker for KafkaLogChecker {
         let interruption = Interruption::new(context.stop);
         let index = Index::new(history, &interruption)?;
         let (found, messages) = find(&index, &interruption)?;
+        let found = words::told(&index, &found);
         let is_allowed = |kind: Kind| kind.is_allowed(index.has_subscribers);
         let kinds = found.counts(is_allowed);
         let (verdict, reason) = verdict(&index, &kinds, &messages);

@@ -1,14 +1,15 @@
-//! The kinds of anomalies of revisions and watches, the rules for which of them count, and the phrases of their stories.
+//! The kinds of anomalies of revisions and watches, and the rules for which of them count.
 
-use partita_history::{History, OpId, Value, printable};
+use partita_history::Value;
 
-use super::index::{Index, Key, Revision};
-use crate::collector::{CheckedKind, Collector, EXAMPLES_MAX};
+use super::claim::Claim;
+use super::index::{Key, Revision};
+use super::words::Words;
+use crate::collector::{self, CheckedKind, Collector, EXAMPLES_MAX};
 use crate::history_checker::CheckResult;
-use crate::prose::{Clock, client_via, list};
+use crate::prose::list;
 use crate::specification::items_of;
-use crate::unreadable_results::shown;
-use crate::verdict::AnomalyKind;
+use crate::verdict::{Anomaly, AnomalyKind};
 
 /// How many responses, events or entries of a long result are shown.
 const ITEMS_MAX: usize = 3;
@@ -27,6 +28,7 @@ pub(super) enum Kind {
     Gap,
     UnexplainedRevision,
     RevokedLease,
+    RevokedTwice,
     WrongRead,
     WrongDelete,
     WrongBranch,
@@ -63,6 +65,7 @@ impl CheckedKind for Kind {
             Kind::Gap => (AnomalyKind::RevisionGap, "The store has revisions that no operation can have made."),
             Kind::UnexplainedRevision => (AnomalyKind::UnexplainedRevision, "Whichever writes of unknown outcome took effect, and whichever leases ended, a response contradicts it."),
             Kind::RevokedLease => (AnomalyKind::PutWithRevokedLease, "A key was attached to a lease that no longer existed."),
+            Kind::RevokedTwice => (AnomalyKind::LeaseRevokedTwice, "A revocation succeeded for a lease that no longer existed."),
             Kind::WrongRead => (AnomalyKind::WrongRead, "A read differs from what the store held at its revision."),
             Kind::WrongDelete => (AnomalyKind::WrongDelete, "A delete counts other keys than the store held."),
             Kind::WrongBranch => (AnomalyKind::WrongBranch, "A transaction took the branch that its conditions rule out."),
@@ -115,83 +118,38 @@ impl Kind {
     }
 }
 
-/// Phrases for stories.
-#[derive(Clone, Copy)]
-pub(super) struct Words<'a> {
-    pub(super) history: &'a History,
-    index: &'a Index<'a>,
-    clock: Clock,
-}
-
-impl Words<'_> {
-    /// `the put by client 4 (via n1) at 12.402 s`, with the time of its end.
-    pub(super) fn op(self, id: OpId) -> String {
-        let op = self.history.operation(id);
-        let at = self.clock.at(op.completed.unwrap_or(op.invoked));
-        format!("the {} by {} {at}", op.f, printable(&client_via(op)))
-    }
-
-    /// `at 12.402 s`.
-    pub(super) fn when(self, id: OpId) -> String {
-        self.clock.ended(self.history.operation(id))
-    }
-
-    /// `key "a"`.
-    pub(super) fn key(self, key: Key) -> String {
-        format!(
-            "key {}",
-            self.value(Some(&self.index.keys[key as usize].text.into()))
-        )
-    }
-
-    pub(super) fn value(self, value: Option<&Value>) -> String {
-        match value {
-            Some(text @ Value::Str(_)) => format!("\"{}\"", printable(&shown(text))),
-            Some(value) => printable(&shown(value)).into_owned(),
-            None => "a value".to_owned(),
-        }
-    }
-}
-
 /// What an anomaly is about. Long results are cut down to it.
 #[derive(Clone, Copy)]
-pub(super) struct Focus<'a> {
+pub(super) struct Focus {
     pub(super) revision: Revision,
     pub(super) key: Option<Key>,
-    pub(super) watch: Option<&'a Value>,
 }
 
-impl Focus<'_> {
+impl Focus {
     pub(super) fn on(revision: Revision, key: impl Into<Option<Key>>) -> Self {
         Focus {
             revision,
             key: key.into(),
-            watch: None,
         }
     }
 }
 
 /// What has been found so far.
 pub(super) struct Anomalies<'a> {
-    words: Words<'a>,
+    pub(super) words: Words<'a>,
     only_streams: bool,
     /// The lowest revision that members disagree on: two writes have it, or one that its own member refused.
     fork: Option<Revision>,
-    found: Collector<'a, Kind>,
+    pub(super) found: Collector<Kind, (Claim, Focus)>,
 }
 
 impl<'a> Anomalies<'a> {
-    pub(super) fn new(history: &'a History, index: &'a Index<'a>, only_streams: bool) -> Anomalies<'a> {
-        let clock = Clock::new(history);
+    pub(super) fn new(words: Words<'a>, only_streams: bool) -> Anomalies<'a> {
         Anomalies {
-            words: Words {
-                history,
-                index,
-                clock,
-            },
+            words,
             only_streams,
             fork: None,
-            found: Collector::new(history, EXAMPLES_MAX),
+            found: Collector::new(EXAMPLES_MAX),
         }
     }
 
@@ -204,14 +162,9 @@ impl<'a> Anomalies<'a> {
         self.fork.is_some_and(|fork| revision >= fork)
     }
 
-    /// Counts an anomaly, unless it only follows from a fork; returns whether it did. `explain` gives its operations and its
-    /// story, and is called only for the first few, so it may take linear time.
-    pub(super) fn add(
-        &mut self,
-        kind: Kind,
-        focus: Focus<'_>,
-        explain: impl FnOnce(Words<'a>) -> (Vec<OpId>, String),
-    ) -> bool {
+    /// Counts an anomaly, unless it only follows from a fork; returns whether it did. `claim` is called only for the first few,
+    /// so it may take linear time.
+    pub(super) fn add(&mut self, kind: Kind, focus: Focus, claim: impl FnOnce() -> Claim) -> bool {
         if self.only_streams && !kind.is_about_streams()
             || kind.needs_one_log() && self.is_forked(focus.revision)
         {
@@ -232,20 +185,17 @@ impl<'a> Anomalies<'a> {
         {
             self.fork = Some(focus.revision);
         }
-        if let Some(anomaly) = self.found.add(kind, 1, || explain(self.words)) {
-            let key = focus
-                .key
-                .map(|key| self.words.index.keys[key as usize].text.into());
-            for operation in &mut anomaly.involved {
-                operation.result = shortened(&operation.result, focus, key.as_ref());
-            }
-        }
+        self.found.add(kind, 1, || (claim(), focus));
         true
     }
 
     /// The result of a history that has anomalies.
     pub(super) fn into_violation(self, explained_max: usize) -> CheckResult {
-        let found = self.found.sorted();
+        let words = self.words;
+        let found = self
+            .found
+            .sorted()
+            .told(|kind, (claim, focus)| anomaly(words, kind, claim, *focus));
         let counted = found.groups().iter().map(|it| match it.count {
             1 => it.kind.name().to_owned(),
             count => format!("{} ({count} times)", it.kind.name()),
@@ -262,47 +212,77 @@ impl<'a> Anomalies<'a> {
     }
 }
 
+fn anomaly(words: Words<'_>, kind: Kind, claim: &Claim, focus: Focus) -> Anomaly {
+    let Words { history, index, .. } = words;
+    let watch = match *claim {
+        Claim::Watch { watch, .. } => Some(&index.watches[watch]),
+        _ => None,
+    };
+    let operations = claim
+        .operations(history)
+        .into_iter()
+        .chain(watch.map(|it| it.op))
+        .collect();
+    let mut anomaly = collector::anomaly(
+        history,
+        kind,
+        operations,
+        &words.story(kind.kind_and_gloss().0, claim),
+    );
+    let key = focus.key.map(|key| index.keys[key as usize].text.into());
+    let about = About {
+        revision: focus.revision,
+        key: key.as_ref(),
+        watch: watch.map(|it| it.id),
+    };
+    for operation in &mut anomaly.involved {
+        operation.result = shortened(&operation.result, about);
+    }
+    anomaly
+}
+
+/// A [`Focus`] in the terms of results.
+#[derive(Clone, Copy)]
+struct About<'v> {
+    revision: Revision,
+    key: Option<&'v Value>,
+    watch: Option<&'v Value>,
+}
+
 /// A result in which each long list has only the items nearest to the focus: a poll may have thousands.
-fn shortened(result: &Value, focus: Focus<'_>, key: Option<&Value>) -> Value {
+fn shortened(result: &Value, about: About<'_>) -> Value {
     match result {
         Value::List(items) => {
             let mut kept: Vec<usize> = (0..items.len()).collect();
-            kept.sort_by_cached_key(|&at| distance(&items[at], focus, key));
+            kept.sort_by_cached_key(|&at| distance(&items[at], about));
             kept.truncate(ITEMS_MAX);
             kept.sort_unstable();
             let more = items.len() - kept.len();
-            let kept = kept.into_iter().map(|at| shortened(&items[at], focus, key));
+            let kept = kept.into_iter().map(|at| shortened(&items[at], about));
             Value::List(
                 kept.chain((more > 0).then(|| Value::Str(format!("({more} more)"))))
                     .collect(),
             )
         }
-        Value::Map(map) => Value::map(map.entries().iter().map(|(name, value)| {
-            match name {
-                Value::Str(it) if it == "value" => (name.clone(), value.clone()),
-                Value::Str(it) if it == "results" => (
-                    name.clone(),
-                    Value::List(
-                        items_of(value)
-                            .iter()
-                            .map(|it| shortened(it, focus, key))
-                            .collect(),
-                    ),
-                ),
-                _ => (name.clone(), shortened(value, focus, key)),
-            }
+        Value::Map(map) => Value::map(map.entries().iter().map(|(name, value)| match name {
+            Value::Str(it) if it == "value" => (name.clone(), value.clone()),
+            Value::Str(it) if it == "results" => (
+                name.clone(),
+                Value::List(items_of(value).iter().map(|it| shortened(it, about)).collect()),
+            ),
+            _ => (name.clone(), shortened(value, about)),
         })),
         _ => result.clone(),
     }
 }
 
-fn distance(item: &Value, focus: Focus<'_>, key: Option<&Value>) -> (bool, u64) {
+fn distance(item: &Value, about: About<'_>) -> (bool, u64) {
     let differs = |name, wanted: Option<&Value>| item.get(name).zip(wanted).is_some_and(|(a, b)| a != b);
     let away = match (item.get("events"), item.get("mod").or(item.get("revision"))) {
-        (Some(Value::List(events)), _) => events.iter().map(|it| distance(it, focus, key).1).min(),
-        (_, Some(Value::Int(revision))) => Some(revision.abs_diff(focus.revision)),
+        (Some(Value::List(events)), _) => events.iter().map(|it| distance(it, about).1).min(),
+        (_, Some(Value::Int(revision))) => Some(revision.abs_diff(about.revision)),
         _ => None,
     };
-    let is_other = differs("watch", focus.watch) || item.get("type").is_none() && differs("key", key);
+    let is_other = differs("watch", about.watch) || item.get("type").is_none() && differs("key", about.key);
     (is_other, away.unwrap_or(0))
 }

@@ -4,10 +4,11 @@
 //! shows a value that no other write has. A revision that belongs to no write in the log is *open*. To find
 //! gaps, open revisions are matched greedily with the unplaced writes and the leases that began before them.
 
-use partita_history::{History, OpId, Value, counted};
+use partita_history::{History, OpId, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::anomalies::{Anomalies, Focus, Kind, Words};
+use super::anomalies::{Anomalies, Focus, Kind};
+use super::claim::{Claim, Event, Member, Writer};
 use super::index::{Entry, Index, Key, Lease, NEVER, Request, Revision, Source, Step};
 use super::real_time::HighWater;
 
@@ -63,26 +64,15 @@ impl<'h> Change<'h> {
         self.author.or(self.seen_by).expect("a change was made or seen")
     }
 
-    /// The operations that show that it happened at its revision.
-    pub(super) fn proof(&self, history: &History) -> Vec<OpId> {
-        let is_acknowledged = self
-            .author
-            .is_some_and(|it| history.operation(it).output.get("revision").is_some());
-        self.author
-            .into_iter()
-            .chain(self.seen_by.filter(|_| !is_acknowledged))
-            .collect()
-    }
-
-    /// `the put of 7 to key "a" at revision 12`.
-    pub(super) fn describe(&self, words: Words<'_>) -> String {
-        let (key, revision) = (words.key(self.key), self.revision);
-        match self.is_delete {
-            true => format!("the delete of {key} at revision {revision}"),
-            false => format!(
-                "the put of {} to {key} at revision {revision}",
-                words.value(self.value)
-            ),
+    /// What a story says of it.
+    pub(super) fn event(&self) -> Event {
+        Event {
+            key: self.key,
+            revision: self.revision,
+            is_delete: self.is_delete,
+            value: self.value.cloned(),
+            author: self.author,
+            seen_by: self.seen_by,
         }
     }
 }
@@ -246,12 +236,11 @@ impl<'a> ChangeLog<'a> {
         self.placed[number] = Some(placed);
         let other = index.requests[*self.owners.entry(revision).or_insert(number)].op;
         if other != op {
-            anomalies.add(Kind::SharedRevision, Focus::on(revision, None), |words| {
-                let (first, second) = (words.op(other), words.op(op));
-                let story = format!(
-                    "{first} and {second} both changed the store, and both were told revision {revision}."
-                );
-                (vec![other, op], story)
+            anomalies.add(Kind::SharedRevision, Focus::on(revision, None), || {
+                Claim::SharedRevision {
+                    writes: [other, op],
+                    revision,
+                }
             });
         }
         for branch in 0..2 {
@@ -319,28 +308,28 @@ impl<'a> ChangeLog<'a> {
         (change.create, change.version) = (known.create.or(entry.create), known.version.or(entry.version));
         let members = [
             (
-                "lease",
+                Member::Lease,
                 known.lease,
                 entry.lease,
                 wrong(entry.source),
                 known.witness(),
             ),
             (
-                "create revision",
+                Member::Create,
                 known.create,
                 entry.create,
                 Kind::WrongVersion,
                 known.seen_by.unwrap_or(entry.op),
             ),
             (
-                "version",
+                Member::Version,
                 known.version,
                 entry.version,
                 Kind::WrongVersion,
                 known.seen_by.unwrap_or(entry.op),
             ),
         ];
-        if let Some((name, Some(first), Some(second), kind, by)) =
+        if let Some((member, Some(first), Some(second), kind, by)) =
             members.into_iter().find(|it| differ(it.1, it.2))
         {
             let kind = if entry.source == Source::Previous {
@@ -348,12 +337,10 @@ impl<'a> ChangeLog<'a> {
             } else {
                 kind
             };
-            anomalies.add(kind, Focus::on(revision, entry.key), |words| {
-                let (change, one, other) = (known.describe(words), words.op(by), words.op(entry.op));
-                (
-                    vec![by, entry.op],
-                    format!("{change} has {name} {first} in {one}, but {second} in {other}."),
-                )
+            anomalies.add(kind, Focus::on(revision, entry.key), || Claim::Differ {
+                change: known.event(),
+                member,
+                found: [(first, by), (second, entry.op)],
             });
         }
         id
@@ -398,59 +385,36 @@ impl<'a> ChangeLog<'a> {
         }
         let unplaced = unplaced.map(|(it, _)| index.requests[it].op);
         let rival = known.map(|it| it.witness()).or(owner);
-        let (kind, writer) = match (unplaced, writers.placed, writers.failed) {
-            (Some(op), ..) if !is_in_time => (Kind::FromTheFuture, Some(op)),
-            (Some(op), ..) => (Kind::SharedRevision, Some(op)),
-            (_, Some((op, _)), _) if known.is_some() => (wrong(entry.source), Some(op)),
-            (_, Some((op, _)), _) if owner.is_some() => (Kind::SharedRevision, Some(op)),
-            (_, Some((op, _)), _) => (Kind::AppliedTwice, Some(op)),
-            _ if !writers.unplaced.is_empty() => {
-                (Kind::AppliedTwice, Some(index.requests[writers.unplaced[0].0].op))
-            }
-            (.., Some(op)) => (Kind::FailedWriteVisible, Some(op)),
-            _ if seen.value.is_none() => (wrong(entry.source), None),
-            _ => (Kind::FromNowhere, None),
+        let history = anomalies.words.history;
+        let failed = writers
+            .failed
+            .filter(|&it| !history.operation(entry.op).precedes(&history.operation(it)));
+        let (kind, writer) = match (unplaced, writers.placed, failed) {
+            (Some(op), ..) if !is_in_time => (Kind::FromTheFuture, Writer::Later(op)),
+            (Some(op), ..) => (Kind::SharedRevision, Writer::Other(op)),
+            (_, Some((op, at)), _) if known.is_some() => (wrong(entry.source), Writer::At((at, op))),
+            (_, Some((op, at)), _) if owner.is_some() => (Kind::SharedRevision, Writer::At((at, op))),
+            (_, Some((op, at)), _) => (Kind::AppliedTwice, Writer::At((at, op))),
+            _ if !writers.unplaced.is_empty() => (
+                Kind::AppliedTwice,
+                Writer::TooFew(index.requests[writers.unplaced[0].0].op),
+            ),
+            (.., Some(op)) => (Kind::FailedWriteVisible, Writer::Refused(op)),
+            _ if seen.value.is_none() => (wrong(entry.source), Writer::NotKnown),
+            _ => (Kind::FromNowhere, Writer::Nobody),
         };
-        let placed = writers.placed;
         let reported_kind = if entry.source == Source::Previous {
             Kind::WrongPrevious
         } else {
             kind
         };
-        anomalies.add(reported_kind, Focus::on(revision, seen.key), |words| {
-            let role = if entry.source == Source::Previous {
-                ", as a previous value,"
-            } else {
-                ""
-            };
-            let mut story = format!("{} shows{role} {}.", words.op(entry.op), seen.describe(words));
-            story += &match (kind, writer.map(|it| words.op(it)), placed) {
-                (Kind::FromNowhere, ..) => " Nobody wrote that value to that key.".to_owned(),
-                (_, None, _) => String::new(),
-                (Kind::FromTheFuture, Some(writer), _) => {
-                    format!(" But {writer}, which wrote that value, began after that revision.")
-                }
-                (Kind::FailedWriteVisible, Some(writer), _) => {
-                    format!(" But {writer}, which has that value, was refused or took its other branch.")
-                }
-                (_, Some(writer), Some((_, at))) => {
-                    format!(" That value is from {writer}, which has revision {at}.")
-                }
-                (Kind::AppliedTwice, Some(writer), _) => {
-                    format!(" That value has more revisions than writes, such as {writer}.")
-                }
-                (_, Some(writer), _) => format!(" That value is from {writer}."),
-            };
-            story += &match (known, rival) {
-                (Some(known), Some(rival)) => format!(
-                    " By {}, that revision holds {}.",
-                    words.op(rival),
-                    known.describe(words)
-                ),
-                (None, Some(rival)) => format!(" Revision {revision} belongs to {}.", words.op(rival)),
-                _ => String::new(),
-            };
-            ([entry.op].into_iter().chain(writer).chain(rival).collect(), story)
+        anomalies.add(reported_kind, Focus::on(revision, seen.key), || {
+            Claim::Unaccounted {
+                change: seen.event(),
+                is_previous: entry.source == Source::Previous,
+                writer,
+                rival: rival.map(|op| (op, known.map(|it| it.event()))),
+            }
         });
         false
     }
@@ -477,16 +441,11 @@ impl<'a> ChangeLog<'a> {
                 (open, used) = (open + 1, used + 1);
             }
             if open < next {
-                anomalies.add(Kind::Gap, Focus::on(open, None), |words| {
-                    let after = last_op.map_or("the history began".to_owned(), |it| words.op(it));
-                    let story = format!(
-                        "after {after}, the store was at revision {last}, and {} shows revision {}. Writes of unknown outcome and leases that \
-                         ended leave {} between them unexplained. A write was applied twice, or somebody else writes to this store.",
-                        words.op(op),
-                        next.min(highest),
-                        counted((next - open) as u64, "revision"),
-                    );
-                    (last_op.into_iter().chain([op]).collect(), story)
+                anomalies.add(Kind::Gap, Focus::on(open, None), || Claim::Gap {
+                    from: last,
+                    after: last_op,
+                    until: (next.min(highest), op),
+                    count: (next - open) as u64,
                 });
             }
             (last, last_op) = (next, Some(op));

@@ -1,10 +1,11 @@
-//! What the grants and revocations say about the lives of leases, and the rule that a revoked lease takes no more keys.
+//! What the grants and revocations say about the lives of leases, and the rules for a lease that was revoked.
 
 use partita_history::{History, OpId, Outcome};
 use rustc_hash::FxHashMap;
 
 use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::ChangeLog;
+use super::claim::Claim;
 use super::index::{Index, Lease, Revision, Step};
 
 /// For each lease that has keys or is revoked, whether it has only one life: once that has ended, it is gone for good. A lease
@@ -68,16 +69,45 @@ pub(super) fn check_puts(
                 && let Some(lease) = index.lease(key, id)
                 && let Some(revocation) = revoked_before(lease, request.op, revision)
             {
-                anomalies.add(Kind::RevokedLease, Focus::on(revision.unwrap_or(0), key), |words| {
-                    let story = format!(
-                        "{} ended lease {id}, and nobody granted it again. Yet {} took effect after that, and attached {} to it.",
-                        words.op(revocation),
-                        words.op(request.op),
-                        words.key(key)
-                    );
-                    (vec![revocation, request.op], story)
+                anomalies.add(Kind::RevokedLease, Focus::on(revision.unwrap_or(0), key), || {
+                    Claim::PutAfterRevocation {
+                        revocation,
+                        put: request.op,
+                        lease: id,
+                        key,
+                    }
                 });
             }
         }
+    }
+}
+
+/// etcd refuses to revoke a lease that it does not have. So between two revocations that succeed, there is a grant. Clients may
+/// send a grant again, so one grant may lie between several pairs.
+pub(super) fn check_revocations(history: &History, index: &Index<'_>, anomalies: &mut Anomalies<'_>) {
+    let began = |op| history.operation(op).invoked.position;
+    let ended = |op| history.operation(op).deadline().unwrap_or(u32::MAX);
+    let mut earlier: FxHashMap<Lease<'_>, Vec<OpId>> = FxHashMap::default();
+    for &(second, lease, revision) in &index.revocations {
+        if history.operation(second).outcome != Outcome::Ok {
+            continue;
+        }
+        let (grants, earlier) = (index.grants_of(lease), earlier.entry(lease).or_default());
+        // When all grants were over that had begun by this position.
+        let granted = |by| {
+            grants[..grants.partition_point(|it| it.invoked < by)]
+                .last()
+                .map_or(0, |it| it.all_acknowledged)
+        };
+        let first = earlier.get(earlier.partition_point(|&it| began(it) < granted(ended(second))));
+        if let Some(&first) = first.filter(|&&first| granted(ended(first)) <= began(first)) {
+            anomalies.add(Kind::RevokedTwice, Focus::on(revision.unwrap_or(0), None), || {
+                Claim::RevokedTwice {
+                    revocations: [first, second],
+                    lease: lease.1,
+                }
+            });
+        }
+        earlier.push(second);
     }
 }

@@ -5,6 +5,7 @@
 
 mod anomalies;
 mod change_log;
+mod claim;
 mod demux_watch_responses;
 mod fields;
 mod index;
@@ -18,6 +19,7 @@ mod tests;
 mod watch_chart_data;
 mod watch_findings;
 mod watch_guarantees;
+mod words;
 mod writes_without_revision;
 
 use partita_history::{History, counted};
@@ -28,6 +30,7 @@ use self::change_log::ChangeLog;
 use self::index::Index;
 use self::real_time::HighWater;
 use self::watch_guarantees::ExpectedEvents;
+use self::words::Words;
 use crate::findings::Findings;
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
@@ -65,7 +68,7 @@ pub(crate) const WATCH: RevisionsChecker = RevisionsChecker {
 /// If an operation does not have the expected shape.
 pub fn watches(history: &History) -> Result<Vec<WatchSummary<'_>>, InputError> {
     let index = Index::new(history, true, &Interruption::never())?;
-    let mut anomalies = Anomalies::new(history, &index, false);
+    let mut anomalies = Anomalies::new(Words::new(history, &index), false);
     let log = check_store(history, &index, &mut anomalies, &Interruption::never())?;
     let owed = ExpectedEvents::new(&index, &log);
     let flaws = watch_guarantees::check(history, &index, &owed, &mut anomalies, &|| false);
@@ -115,6 +118,7 @@ fn check_store<'a>(
     replay::check(history, index, &reached, &mut log, anomalies);
     log.check_gaps(history, &reached, anomalies);
     leases::check_puts(history, index, &log, anomalies);
+    leases::check_revocations(history, index, anomalies);
     go_on()?;
     Ok(log)
 }
@@ -191,7 +195,7 @@ impl HistoryChecker for RevisionsChecker {
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
         let interruption = Interruption::new(context.stop);
         let index = Index::new(history, !self.only_streams, &interruption)?;
-        let mut anomalies = Anomalies::new(history, &index, self.only_streams);
+        let mut anomalies = Anomalies::new(Words::new(history, &index), self.only_streams);
         let log = match check_store(history, &index, &mut anomalies, &interruption) {
             Err(_) if !anomalies.is_empty() => {
                 return Ok(anomalies.into_violation(context.options.explained_max));

@@ -3,6 +3,7 @@
 use partita_history::{History, OpId, Outcome};
 
 use super::anomalies::{Anomalies, Focus, Kind};
+use super::claim::Claim;
 use super::index::{Index, NEVER, ObservedRevision, Revision, Step};
 
 /// The highest revision that any operation had returned, at each position of the history.
@@ -53,40 +54,30 @@ pub(super) fn check(
             let Step::Range(read) = step else { continue };
             let Some(asked) = read.revision else { continue };
             if let Some(revision) = request.revision.filter(|&it| it < asked) {
-                anomalies.add(Kind::FromTheFuture, Focus::on(asked, None), |words| {
-                    let op = words.op(request.op);
-                    (
-                        vec![request.op],
-                        format!("{op} read revision {asked}, though the store was only at {revision}."),
-                    )
+                anomalies.add(Kind::FromTheFuture, Focus::on(asked, None), || Claim::ReadAhead {
+                    op: request.op,
+                    asked,
+                    revision,
                 });
             }
             if let Some((floor, by)) = compacted.before(request.invoked).filter(|it| asked < it.0) {
-                let (kind, shows) = match history.operation(by).outcome {
-                    Outcome::Fail => (Kind::WrongRefusal, "was refused, which says"),
-                    _ => (Kind::CompactedRead, "was told"),
+                let kind = match history.operation(by).outcome {
+                    Outcome::Fail => Kind::WrongRefusal,
+                    _ => Kind::CompactedRead,
                 };
-                anomalies.add(kind, Focus::on(floor, None), |words| {
-                    let story = format!(
-                        "{} {shows} that revisions below {floor} are compacted. Yet {}, which began later, read revision {asked}.",
-                        words.op(by),
-                        words.op(request.op)
-                    );
-                    (vec![by, request.op], story)
+                anomalies.add(kind, Focus::on(floor, None), || Claim::ReadCompacted {
+                    earlier: (floor, by),
+                    op: request.op,
+                    asked,
                 });
             }
         }
     }
     for &(asked, op) in &index.refused_as_future {
         let earlier = reached.before(history.operation(op).invoked.position);
-        if let Some((revision, by)) = earlier.filter(|it| asked <= it.0) {
-            anomalies.add(Kind::WrongRefusal, Focus::on(revision, None), |words| {
-                let story = format!(
-                    "{} shows the store at revision {revision}. Yet {}, which began later, was told that {asked} is a future revision.",
-                    words.op(by),
-                    words.op(op)
-                );
-                (vec![by, op], story)
+        if let Some(earlier) = earlier.filter(|it| asked <= it.0) {
+            anomalies.add(Kind::WrongRefusal, Focus::on(earlier.0, None), || {
+                Claim::RefusedAsFuture { earlier, op, asked }
             });
         }
     }
@@ -100,27 +91,15 @@ fn behind(
     anomalies: &mut Anomalies<'_>,
 ) {
     let (earlier, later) = (history.operation(by), history.operation(op));
-    let (kind, shows) = match earlier.outcome {
-        Outcome::Fail => (
-            Kind::WrongRefusal,
-            "was refused as compacted, so the store had reached",
-        ),
-        _ if wrote || later.node.is_some() && later.node == earlier.node => {
-            (Kind::RevisionDecreased, "was told")
-        }
-        _ => (Kind::StaleRead, "was told"),
+    let kind = match earlier.outcome {
+        Outcome::Fail => Kind::WrongRefusal,
+        _ if wrote || later.node.is_some() && later.node == earlier.node => Kind::RevisionDecreased,
+        _ => Kind::StaleRead,
     };
-    anomalies.add(kind, Focus::on(floor, None), |words| {
-        let got = if wrote {
-            "made its change at"
-        } else {
-            "found the store at"
-        };
-        let story = format!(
-            "{} {shows} revision {floor}. Yet {}, which began later, {got} revision {revision}.",
-            words.op(by),
-            words.op(op)
-        );
-        (vec![by, op], story)
+    anomalies.add(kind, Focus::on(floor, None), || Claim::Behind {
+        earlier: (floor, by),
+        op,
+        revision,
+        wrote,
     });
 }

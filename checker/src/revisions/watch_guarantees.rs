@@ -2,14 +2,14 @@
 
 use std::ops::RangeInclusive;
 
-use partita_history::{History, OpId, Operation, counted, printable};
+use partita_history::{History, OpId};
 
-use super::anomalies::{Anomalies, Focus, Kind, Words};
+use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::{Change, ChangeId, ChangeLog, Content};
+use super::claim::{Claim, Compaction, OfWatch};
 use super::index::{Arrival, Watch};
 use super::index::{Index, NEVER, Revision, Source, passes};
 use super::writes_without_revision::{self, Unseen};
-use crate::prose::client_via;
 
 /// The changes that watches are owed.
 pub(super) struct ExpectedEvents<'a> {
@@ -138,41 +138,19 @@ struct Check<'c, 'a> {
 }
 
 impl Check<'_, '_> {
-    /// Reports each kind once for a watch. The story continues a sentence that begins with the watch.
-    fn report(&mut self, flaw: Flaw, explain: impl FnOnce(Words<'_>) -> (Vec<OpId>, String)) {
+    /// Reports each kind once for a watch.
+    fn report(&mut self, flaw: Flaw, claim: impl FnOnce() -> OfWatch) {
         if self.flaws.iter().any(|it| it.kind == flaw.kind) {
             return;
         }
-        let watch = self.watch;
-        let focus = Focus {
-            watch: Some(watch.id),
-            ..Focus::on(flaw.revision, None)
-        };
-        let is_new = self.anomalies.add(flaw.kind, focus, |words| {
-            let (mut operations, story) = explain(words);
-            operations.extend([watch.op, flaw.poll]);
-            let (request, poll) = (
-                words.history.operation(watch.op),
-                words.history.operation(flaw.poll),
-            );
-            let who = client_via(Operation {
-                node: poll.node.or(request.node),
-                ..request
+        let (watch, poll) = (self.number, flaw.poll);
+        let is_new = self
+            .anomalies
+            .add(flaw.kind, Focus::on(flaw.revision, None), || Claim::Watch {
+                watch,
+                poll,
+                claim: claim(),
             });
-            let from = match (watch.revision, watch.created) {
-                (Some(revision), _) => format!("from revision {revision}"),
-                (None, Some((_, Some(revision)))) => format!("created at revision {revision}"),
-                _ => "from the present".to_owned(),
-            };
-            (
-                operations,
-                format!(
-                    "watch {} of {}, {from}, {story}",
-                    words.value(Some(watch.id)),
-                    printable(&who)
-                ),
-            )
-        });
         self.flaws.extend(is_new.then_some(flaw));
     }
 
@@ -195,63 +173,46 @@ impl Check<'_, '_> {
                 at,
             };
             let Some((entry, id)) = arrival.event.zip(self.change(arrival)) else {
-                match event.into_iter().chain(progress).find(|it| it.revision > revision) {
-                    Some(ahead) => self.report(flaw(Kind::ProgressWentBack), |words| {
-                        let story = format!("had reached revision {}. Then, {}, a progress notification told it revision {revision}.", ahead.revision, words.when(poll));
-                        (vec![ahead.poll], story)
+                match event
+                    .into_iter()
+                    .chain(progress)
+                    .find(|it| it.revision > revision)
+                {
+                    Some(ahead) => self.report(flaw(Kind::ProgressWentBack), || OfWatch::ProgressWentBack {
+                        ahead: (ahead.revision, ahead.poll),
+                        revision,
                     }),
                     None => progress = Some(*arrival),
                 }
                 continue;
             };
             let (seen, change) = (&self.index.entries[entry], &self.log.changes[id]);
-            let got = |words: Words<'_>| format!("got {} {}", change.describe(words), words.when(poll));
             let (last_watch, first_poll) = std::mem::replace(&mut self.delivered[id], (self.number, poll));
             if !watch.wants(seen.key, seen.source == Source::DeleteEvent) {
-                self.report(flaw(Kind::UnwantedEvent), |words| {
-                    (
-                        vec![],
-                        format!("{}. Its keys or its filter exclude that.", got(words)),
-                    )
-                });
+                self.report(flaw(Kind::UnwantedEvent), || OfWatch::Unwanted(change.event()));
                 continue;
             } else if last_watch == self.number {
-                self.report(flaw(Kind::DuplicateEvent), |words| {
-                    let (first, reached) = (words.when(first_poll), event.map_or(revision, |it| it.revision));
-                    (vec![first_poll], format!("{}, after events up to revision {reached}. It had got the same event {first}. Events must be unique.", got(words)))
+                self.report(flaw(Kind::DuplicateEvent), || OfWatch::Duplicate {
+                    change: change.event(),
+                    first: first_poll,
+                    reached: event.map_or(revision, |it| it.revision),
                 });
             } else if revision < start {
-                self.report(flaw(Kind::BeforeStart), |words| {
-                    let why = match (watch.revision, watch.created) {
-                        (None, _) => format!("Its stream had told revision {} before the watch was requested.", watch.stream_revision),
-                        (_, Some((_, Some(created)))) if created < start => format!("That is before its start, which was a future revision: its member was at {created}."),
-                        _ => "That is before its start.".to_owned(),
-                    };
-                    (vec![], format!("{}. {why}", got(words)))
-                });
+                self.report(flaw(Kind::BeforeStart), || OfWatch::BeforeStart(change.event()));
             } else if let Some(ahead) = event.filter(|it| it.revision > revision) {
-                self.report(flaw(Kind::UnorderedEvent), |words| {
-                    (
-                        vec![ahead.poll],
-                        format!(
-                            "{}, after an event of revision {}. Events must be ordered.",
-                            got(words),
-                            ahead.revision
-                        ),
-                    )
+                self.report(flaw(Kind::UnorderedEvent), || OfWatch::Unordered {
+                    change: change.event(),
+                    ahead: (ahead.revision, ahead.poll),
                 });
             } else if let Some(ahead) = progress.filter(|it| it.revision >= revision) {
-                self.report(flaw(Kind::EarlyProgress), |words| {
-                    let story = format!(
-                        "was told {} that it had all events up to revision {}. After that it {}. The progress notification overtook events, \
-                         so a client that resumes from it loses them: the watch is not bookmarkable.",
-                        words.when(ahead.poll), ahead.revision, got(words)
-                    );
-                    (vec![ahead.poll, change.witness()], story)
+                self.report(flaw(Kind::EarlyProgress), || OfWatch::Overtaken {
+                    change: change.event(),
+                    ahead: (ahead.revision, ahead.poll),
                 });
             } else if let Some(part) = event.filter(|it| it.revision == revision && arrival.begins_response) {
-                self.report(flaw(Kind::SplitRevision), |words| {
-                    (vec![part.poll, change.witness()], format!("{}, but another event of that revision in an earlier response. Revisions must be atomic.", got(words)))
+                self.report(flaw(Kind::SplitRevision), || OfWatch::Split {
+                    change: change.event(),
+                    part: part.poll,
                 });
             }
             if event.is_none_or(|it| it.revision <= revision) {
@@ -270,9 +231,10 @@ impl Check<'_, '_> {
                 poll,
                 at: watch.arrivals.len(),
             };
-            self.report(flaw, |words| {
-                let story = format!("was cancelled {} for a compaction at revision {revision}. But it needed nothing below revision {wanted}, which that compaction keeps.", words.when(poll));
-                (event.map(|it| it.poll).into_iter().collect(), story)
+            self.report(flaw, || OfWatch::Cancelled {
+                compaction: revision,
+                wanted,
+                last_event: event.map(|it| it.poll),
             });
         }
     }
@@ -293,26 +255,14 @@ impl Check<'_, '_> {
             (None, _) => !is_certain,
         };
         if !is_right {
-            self.report(flaw, |words| {
-                let (proof, truth) = match before {
-                    Content::Put(id) => (
-                        log.changes[id].proof(words.history),
-                        format!("the change before it was {}", log.changes[id].describe(words)),
-                    ),
-                    _ => (Vec::new(), "the key did not hold that just before".to_owned()),
-                };
-                let of = entry
-                    .modified
-                    .map(|it| format!(" of revision {it}"))
-                    .unwrap_or_default();
-                (
-                    proof,
-                    format!(
-                        "got {} with the previous value {}{of}. But {truth}.",
-                        change.describe(words),
-                        words.value(entry.value)
-                    ),
-                )
+            self.report(flaw, || OfWatch::WrongPrevious {
+                change: change.event(),
+                value: entry.value.cloned(),
+                modified: entry.modified,
+                before: match before {
+                    Content::Put(id) => Some(log.changes[id].event()),
+                    _ => None,
+                },
             });
         }
     }
@@ -376,32 +326,23 @@ impl Check<'_, '_> {
         if self.anomalies.is_forked(first.revision) {
             return;
         }
-        self.report(Flaw { kind, revision: first.revision, poll: next.poll, at }, |words| {
-            let mut story = format!("never got {}", first.describe(words));
-            if hole.len() > 1 {
-                story += &format!(", nor {} up to revision {}", counted(hole.len() as u64 - 1, "further event"), last.revision);
-            }
-            let (when, revision) = (words.when(next.poll), next.revision);
-            story += &match next.event {
-                Some(_) => format!(". Yet it got an event of revision {revision} {when}"),
-                None => format!(". Yet a progress notification told it {when} that it had all events up to revision {revision}"),
-            };
-            story += match kind {
-                Kind::EarlyProgress => ", so it is not bookmarkable.",
-                Kind::SplitRevision => ", so that revision was not atomic.",
-                Kind::MissingFirstEvent => ", so it is not resumable.",
-                _ => ", so it is not reliable.",
-            };
-            let compaction = exact.or(above.filter(|_| next.event.is_some()));
-            story += &match compaction {
-                Some((at, op)) if exact.is_some() => format!(" The store was compacted at exactly revision {at} (see {}), and only the delete there is missing.", words.op(op)),
-                Some((at, op)) => format!(" The store was compacted at revision {at} (see {}): a watch that is behind that must be cancelled, not moved on.", words.op(op)),
-                None if only_deletes && is_ever_compacted => " Only a delete is missing. The history shows no compaction at that revision, but a fault or the store itself may have made one.".to_owned(),
-                None => String::new(),
-            };
-            let mut operations = first.proof(words.history);
-            operations.extend(compaction.map(|it| it.1));
-            (operations, story)
+        let compaction = match (exact, above.filter(|_| next.event.is_some())) {
+            (Some(exact), _) => Some(Compaction::Exact(exact)),
+            (_, Some(above)) => Some(Compaction::Above(above)),
+            _ => (only_deletes && is_ever_compacted).then_some(Compaction::Suspected),
+        };
+        let flaw = Flaw {
+            kind,
+            revision: first.revision,
+            poll: next.poll,
+            at,
+        };
+        self.report(flaw, || OfWatch::Hole {
+            first: first.event(),
+            more: (hole.len() as u64 - 1, last.revision),
+            next: next.revision,
+            is_event: next.event.is_some(),
+            compaction,
         });
     }
 
@@ -440,12 +381,18 @@ impl Check<'_, '_> {
         let later = self
             .change(&watch.arrivals[at])
             .map(|it| self.log.changes[it].witness());
-        self.report(Flaw { kind: Kind::MissingEvent, revision, poll, at }, |words| {
-            let story = format!(
-                "never got an event for {}{} from {}, which began after the watch had. Yet it got revision {revision}, whose write began later still, so it is not reliable.",
-                if keys.len() > 1 { "the range that begins at " } else { "" }, words.key(keys.start), words.op(request.op)
-            );
-            (later.into_iter().chain([request.op]).collect(), story)
+        let flaw = Flaw {
+            kind: Kind::MissingEvent,
+            revision,
+            poll,
+            at,
+        };
+        self.report(flaw, || OfWatch::UnseenWrite {
+            write: request.op,
+            key: keys.start,
+            is_range: keys.len() > 1,
+            revision,
+            later,
         });
     }
 }

@@ -7,6 +7,7 @@ use rustc_hash::FxHashSet;
 
 use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::{Change, ChangeLog};
+use super::claim::Claim;
 use super::index::{Index, Key, ObservedRevision, Request, Revision, Step};
 use super::real_time::HighWater;
 
@@ -42,24 +43,17 @@ pub(super) fn check_order(history: &History, log: &ChangeLog<'_>, anomalies: &mu
         let focus = Focus::on(change.revision, change.key);
         let is_early = |&op: &_| history.operation(op).deadline().is_some_and(|it| it < began);
         if let Some(early) = change.seen_by.filter(is_early) {
-            anomalies.add(Kind::FromTheFuture, focus, |words| {
-                let (early_op, description, writer) =
-                    (words.op(early), change.describe(words), words.op(author));
-                (
-                    vec![early, author],
-                    format!(
-                        "{early_op} shows {description}. But {writer}, which made that change, began later."
-                    ),
-                )
+            anomalies.add(Kind::FromTheFuture, focus, || Claim::SeenBeforeWrite {
+                earlier: early,
+                op: author,
+                change: change.event(),
             });
         }
-        if let Some((revision, earlier)) = ended.before(began).filter(|it| it.0 > change.revision) {
-            anomalies.add(Kind::UnorderedEvent, focus, |words| {
-                let story = format!(
-                    "the value of {} was seen at revision {revision}. Yet {}, which began after that had ended, was seen earlier in the order: it is {}.",
-                    words.op(earlier), words.op(author), change.describe(words)
-                );
-                ([earlier, author].into_iter().chain(change.seen_by).collect(), story)
+        if let Some(earlier) = ended.before(began).filter(|it| it.0 > change.revision) {
+            anomalies.add(Kind::UnorderedEvent, focus, || Claim::Reordered {
+                earlier,
+                op: author,
+                change: change.event(),
             });
         }
     }

@@ -7,9 +7,12 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::Anomaly;
-use crate::kafka_log::analyse;
+use crate::interruption::Interruption;
+use crate::kafka_log::claim::{Claim, Handled, Link};
+use crate::kafka_log::index::Index;
+use crate::kafka_log::{analyse, find};
 use crate::tests::claims::mentions;
-use crate::verdict::Verdict;
+use crate::verdict::{EdgeKind, Verdict};
 
 const KEYS: i64 = 2;
 
@@ -273,6 +276,114 @@ fn naive(ops: &[Op]) -> BTreeMap<&'static str, usize> {
     found
 }
 
+/// Whether a claim is true. The index only says which message a number stands for.
+fn holds(ops: &[Op], index: &Index<'_>, claim: &Claim) -> bool {
+    let number = |value: &Value| value.to_string().parse::<i64>().unwrap();
+    let named = |message| {
+        (
+            number(index.keys[index.message(message).key as usize]),
+            number(index.message(message).value),
+        )
+    };
+    let has = |records: &[Record], message| records.iter().any(|it| (it.0, it.2) == named(message));
+    let record = |it: Handled| {
+        (
+            named(it.message).0,
+            it.offset.map(|offset| offset as i64),
+            named(it.message).1,
+        )
+    };
+    let shows =
+        |it: Handled| ops[it.by].sent.contains(&record(it)) || ops[it.by].polled.contains(&record(it));
+    let is_placed = |it: Handled| it.offset.is_none() || (0..ops.len()).any(|by| shows(Handled { by, ..it }));
+    let did = |it: Handled, is_sent: bool| {
+        has(
+            if is_sent {
+                &ops[it.by].sent
+            } else {
+                &ops[it.by].polled
+            },
+            it.message,
+        ) && is_placed(it)
+    };
+    let ok_polled = || {
+        ops.iter()
+            .filter(|op| op.outcome == Outcome::Ok)
+            .flat_map(|op| &op.polled)
+    };
+    let is_unread = |it: Handled| did(it, true) && !ok_polled().any(|other| has(&[*other], it.message));
+    let same_key = |a: Handled, b: Handled| record(a).0 == record(b).0;
+    match *claim {
+        Claim::Lost {
+            sent,
+            polled,
+            is_in_its_place,
+        } => {
+            let is_read = |it: &Record| ok_polled().any(|other| (other.0, other.2) == (it.0, it.2));
+            (ops[sent.by].outcome == Outcome::Ok || ops[sent.by].sent.iter().any(is_read))
+                && is_unread(sent)
+                && did(polled, false)
+                && same_key(sent, polled)
+                && polled.offset >= sent.offset
+                && (polled.offset == sent.offset) == is_in_its_place
+        }
+        Claim::Unseen { sent, poll } => {
+            is_unread(sent)
+                && [sent.by, poll].iter().all(|&it| ops[it].outcome == Outcome::Ok)
+                && ops[sent.by].ended < ops[poll].began
+        }
+        Claim::TwoPlaces(places @ [(a, _), (b, _)]) => {
+            places
+                .iter()
+                .all(|&(it, is_sender)| shows(it) && did(it, is_sender))
+                && same_key(a, b)
+                && (a.message == b.message) != (a.offset == b.offset)
+        }
+        Claim::Uncommitted { polled, send } => {
+            did(polled, false)
+                && ops.iter().position(|op| has(&op.sent, polled.message)) == send
+                && send.is_none_or(|send| send == polled.by || ops[send].outcome == Outcome::Fail)
+        }
+        Claim::Succession {
+            are_sent,
+            first,
+            second,
+            between,
+        } => {
+            let is_between = |(it, _): (Handled, u32)| {
+                shows(it) && same_key(it, first) && first.offset < it.offset && it.offset < second.offset
+            };
+            did(first, are_sent)
+                && did(second, are_sent)
+                && same_key(first, second)
+                && (first.by <= second.by && ops[first.by].process == ops[second.by].process)
+                && between.map_or(second.offset <= first.offset, is_between)
+        }
+        Claim::CommittedAhead { .. } => unreachable!("these clients commit no offsets"),
+        Claim::Cycle(ref links) => links
+            .iter()
+            .zip(links.iter().cycle().skip(1))
+            .all(|(link, next)| {
+                let Link {
+                    before,
+                    after,
+                    kind,
+                    message,
+                } = *link;
+                let is_sent = message.is_none_or(|it| has(&ops[before].sent, it));
+                let is_before = match kind {
+                    EdgeKind::WriteRead => message.is_some_and(|it| has(&ops[after].polled, it)),
+                    EdgeKind::WriteWrite => ops[before]
+                        .sent
+                        .iter()
+                        .any(|a| ops[after].sent.iter().any(|b| a.0 == b.0)),
+                    _ => ops[before].ended < ops[after].began,
+                };
+                is_sent && is_before && after == next.before
+            }),
+    }
+}
+
 #[test]
 fn the_check_agrees_with_its_definitions() {
     let mut kinds = BTreeSet::new();
@@ -283,6 +394,10 @@ fn the_check_agrees_with_its_definitions() {
         let analysis = analyse(&history).unwrap();
         for Anomaly { story, .. } in analysis.errors.iter().flat_map(|it| &it.examples) {
             assert_eq!(mentions::verify(&history, story), Ok(()), "seed {seed}: {story}");
+        }
+        let index = Index::new(&history, &Interruption::never()).unwrap();
+        for claim in find(&index, &Interruption::never()).unwrap().0.examples(|_| true) {
+            assert!(holds(&ops, &index, claim), "seed {seed}: {claim:?}");
         }
         let found = analysis.errors.iter().filter_map(|it| match it.name.get(..3) {
             Some("G0-") | None => None,

@@ -14,20 +14,18 @@ use rustc_hash::FxHashMap;
 
 use self::observations::Observations;
 use self::store::{Store, VISITED_MAX};
-use super::anomalies::{Anomalies, Focus, Kind, Words};
+use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::ChangeLog;
+use super::claim::Claim;
 use super::index::{Index, Lease, Read, Request, Revision, Step};
 use super::leases;
 use super::real_time::HighWater;
 use super::replay::{Task, agenda};
-use crate::prose::list_first;
 
 /// How many keys may be copied or visited in one go, which bounds the memory; and how many more for each request, which keeps
 /// the time linear.
 const BUDGET_MAX: usize = 1 << 18;
 const BUDGET_A_REQUEST: usize = 32;
-/// How many writes a story names.
-const NAMED_MAX: usize = 3;
 
 struct Search<'r, 'a> {
     seen: Observations<'r, 'a>,
@@ -72,9 +70,7 @@ pub(super) fn check<'a>(
     let mut search = Search::new(history, index, log);
     if let Err(end) = search.follow(history, highest) {
         let focus = Focus::on(search.seen.revision, None);
-        anomalies.add(Kind::UnexplainedRevision, focus, |words| {
-            search.explain(words, &end)
-        });
+        anomalies.add(Kind::UnexplainedRevision, focus, || search.claim(&end));
     }
 }
 
@@ -275,28 +271,20 @@ impl<'r, 'a> Search<'r, 'a> {
         }
     }
 
-    fn explain(&self, words: Words<'_>, end: &DeadEnd) -> (Vec<OpId>, String) {
-        let (index, revision, open) = (self.seen.index, self.seen.revision, self.last_open);
-        let tried = end.tried.iter().rev().map(|&it| index.requests[it].op);
-        let mut causes: Vec<String> = tried.clone().map(|it| words.op(it)).collect();
-        causes.extend((!self.has_one_life.is_empty()).then(|| "the end of a lease".to_owned()));
-        causes.extend(index.is_shared.then(|| "writes in other namespaces".to_owned()));
-        let mut story = format!("no write was told revision {open}.");
-        if !causes.is_empty() {
-            let causes = list_first(causes.into_iter(), NAMED_MAX);
-            story += &format!(" Only this can have made it, and any earlier such revision: {causes}.");
+    fn claim(&self, end: &DeadEnd) -> Claim {
+        let (index, revision) = (self.seen.index, self.seen.revision);
+        Claim::Unexplained {
+            open: self.last_open,
+            revision,
+            tried: end.tried.iter().rev().map(|&it| index.requests[it].op).collect(),
+            has_leases: !self.has_one_life.is_empty(),
+            response: end.response,
+            reached: index
+                .reached
+                .iter()
+                .filter(|it| it.0 >= revision)
+                .min()
+                .map(|it| it.1),
         }
-        let reached = index.reached.iter().filter(|it| it.0 >= revision).min();
-        let witness = end.response.or(reached.map(|it| it.1));
-        story += &match end.response {
-            Some(op) => format!(
-                " But {}, at revision {revision}, contradicts every way in which that can have happened.",
-                words.op(op)
-            ),
-            None => " But whatever had not happened before would have changed nothing there, or something else than reads \
-                     and watches show."
-                .to_owned(),
-        };
-        (tried.take(NAMED_MAX).chain(witness).collect(), story)
     }
 }

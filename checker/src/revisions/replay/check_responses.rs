@@ -2,11 +2,12 @@
 
 use std::ops::Range;
 
-use partita_history::{OpId, Outcome, counted};
+use partita_history::{OpId, Outcome};
 
 use super::Replay;
-use crate::revisions::anomalies::{Focus, Kind, Words};
+use crate::revisions::anomalies::{Focus, Kind};
 use crate::revisions::change_log::{Content, differ};
+use crate::revisions::claim::{Claim, Malformed, Said};
 use crate::revisions::index::{Condition, Entry, Key, Read, Request, Selection, Step};
 
 /// Up to so many keys of a selection are visited though a response does not name them. It keeps the time near-linear.
@@ -14,17 +15,17 @@ const VISITED_MAX: usize = 256;
 
 /// What is wrong with the result of a read, whatever the store held: it is the sorted beginning of its selection, as long as
 /// its count and its limit allow.
-fn malformed(read: &Read, entries: &[Entry<'_>]) -> Option<&'static str> {
+fn malformed(read: &Read, entries: &[Entry<'_>]) -> Option<Malformed> {
     let length = entries.len() as i64;
     if !entries.iter().all(|it| read.selection.keys().contains(&it.key)) {
-        Some("a key that it did not ask for")
+        Some(Malformed::OtherKey)
     } else if !entries.is_sorted_by(|a, b| a.key < b.key) {
-        Some("keys twice or out of order")
+        Some(Malformed::Unsorted)
     } else if read.limit.is_some_and(|it| length > it) {
-        Some("more keys than its limit")
+        Some(Malformed::OverLimit)
     } else {
         let due = read.count.map(|it| it.min(read.limit.unwrap_or(it)));
-        differ(due, Some(length)).then_some("a number of keys that does not agree with its count")
+        differ(due, Some(length)).then_some(Malformed::Miscounted)
     }
 }
 
@@ -66,12 +67,16 @@ impl Replay<'_, '_> {
         else {
             return;
         };
-        let revision = self.revision;
-        self.contradict(Kind::WrongBranch, request.op, key, |words| {
-            let (outcome, branch) = if succeeded { ("true", "then") } else { ("false", "else") };
-            let (member, key) = (if is_version { "version" } else { "mod revision" }, words.key(key));
-            format!("took `{branch}` at revision {revision}, as if it were {outcome} that the {member} of {key} is {equals}")
-        });
+        self.contradict(
+            Kind::WrongBranch,
+            request.op,
+            key,
+            Said::Branch {
+                succeeded,
+                is_version,
+                equals,
+            },
+        );
     }
 
     /// The keys to visit, and whether those are all. Of many keys they are the present ones, so many at most.
@@ -115,30 +120,25 @@ impl Replay<'_, '_> {
         if fewest <= count && most.is_none_or(|most| count <= most) {
             return true;
         }
-        let (verb, found) = (
-            if kind == Kind::WrongDelete {
-                "deleted"
-            } else {
-                "counted"
-            },
-            counted(count.max(0) as u64, "key"),
-        );
-        let claim = format!("{verb} {found} at revision {revision}, where its range held");
+        let is_delete = kind == Kind::WrongDelete;
+        let said = |fewest| Said::Count {
+            is_delete,
+            count,
+            fewest,
+        };
         match (selection.end, existing.first().filter(|_| count < fewest)) {
-            (None, _) => self.contradict(kind, op, selection.key, |words| {
-                format!(
-                    "{verb} {found} for {} at revision {revision}",
-                    words.key(selection.key)
-                )
-            }),
-            (_, Some(&key)) => self.contradict(kind, op, key, |words| {
-                format!("{claim} at least {fewest}. It includes {}", words.key(key))
-            }),
+            (None, _) => self.contradict(kind, op, selection.key, said(None)),
+            (_, Some(&key)) => self.contradict(kind, op, key, said(Some(fewest))),
             // No one key is to blame for too many.
             (_, None) => {
-                let held = most.map_or("none or more".to_owned(), |it| format!("at most {it}"));
-                let explain = |words: Words<'_>| (vec![op], format!("{} {claim} {held}.", words.op(op)));
-                self.anomalies.add(kind, Focus::on(revision, None), explain);
+                self.anomalies
+                    .add(kind, Focus::on(revision, None), || Claim::TooMany {
+                        op,
+                        revision,
+                        is_delete,
+                        count,
+                        most,
+                    });
             }
         }
         false
@@ -209,10 +209,12 @@ impl Replay<'_, '_> {
         let mut is_complete = false;
         if let Some(numbers) = read.entries.clone() {
             let entries = &index.entries[numbers.clone()];
-            if let Some(flaw) = malformed(read, entries) {
-                let explain = |words: Words<'_>| (vec![op], format!("{} returned {flaw}.", words.op(op)));
+            if let Some(how) = malformed(read, entries) {
                 self.anomalies
-                    .add(Kind::WrongRead, Focus::on(revision, None), explain);
+                    .add(Kind::WrongRead, Focus::on(revision, None), || Claim::Malformed {
+                        op,
+                        how,
+                    });
                 return;
             }
             is_complete = read.is_complete(entries);
@@ -235,7 +237,7 @@ impl Replay<'_, '_> {
         for key in self.visited(read.covered(entries), usize::MAX).0 {
             match entries.binary_search_by_key(&key, |it| it.key) {
                 Ok(_) => {}
-                Err(_) if self.exists(key) == Some(true) => self.misread(op, read, key, "no".to_owned()),
+                Err(_) if self.exists(key) == Some(true) => self.misread(op, read, key, Said::Absent),
                 Err(_) => self.set(key, Content::Absent, op),
             }
         }
@@ -245,7 +247,7 @@ impl Replay<'_, '_> {
     fn value_is_current(&mut self, op: OpId, read: &Read, entry: &Entry<'_>) {
         match self.certain(entry.key) {
             Some(Content::Put(id)) if !differ(entry.value, self.log.changes[id].value) => {}
-            Some(_) => self.misread(op, read, entry.key, "another value for".to_owned()),
+            Some(_) => self.misread(op, read, entry.key, Said::OtherValue),
             None => self.set(entry.key, Content::Unknown, op),
         }
     }
@@ -263,28 +265,22 @@ impl Replay<'_, '_> {
             // That has been reported.
         } else if change.revision > revision {
             self.anomalies
-                .add(Kind::FromTheFuture, Focus::on(change.revision, key), |words| {
-                    let story = format!(
-                        "{} read revision {revision}, but returned {}.",
-                        words.op(op),
-                        change.describe(words)
-                    );
-                    (vec![op, change.witness()], story)
+                .add(Kind::FromTheFuture, Focus::on(change.revision, key), || {
+                    Claim::ReturnedNewer {
+                        op,
+                        revision,
+                        change: change.event(),
+                    }
                 });
         } else if content == Content::Put(id) {
             self.set(key, content, op);
         } else if content != Content::Unknown {
-            self.misread(
-                op,
-                read,
-                key,
-                format!("the value of revision {} for", change.revision),
-            );
+            self.misread(op, read, key, Said::ValueOf(change.revision));
         }
     }
 
     /// It is a lost write if a read of the present contradicts an acknowledged write, and otherwise only a wrong read.
-    fn misread(&mut self, op: OpId, read: &Read, key: Key, found: String) {
+    fn misread(&mut self, op: OpId, read: &Read, key: Key, said: Said) {
         let cause = self.states[key as usize]
             .cause
             .filter(|&it| it != op)
@@ -296,9 +292,6 @@ impl Replay<'_, '_> {
         } else {
             Kind::WrongRead
         };
-        let revision = self.revision;
-        self.contradict(kind, op, key, |words| {
-            format!("read revision {revision}, and found {found} {}", words.key(key))
-        });
+        self.contradict(kind, op, key, said);
     }
 }

@@ -10,8 +10,9 @@ use std::collections::BTreeSet;
 use partita_history::{History, OpId};
 use rustc_hash::FxHashMap;
 
-use super::anomalies::{Anomalies, Focus, Kind, Words};
+use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::{Change, ChangeId, ChangeLog, Content};
+use super::claim::{Claim, Held, Member, Said};
 use super::index::{Index, Key, Lease, NEVER, Read, Revision, Step};
 use super::real_time::HighWater;
 
@@ -229,35 +230,28 @@ impl<'a> Replay<'_, 'a> {
     }
 
     /// Reports that an operation contradicts what a key holds, and forgets that, so that it is reported once.
-    fn contradict(&mut self, kind: Kind, op: OpId, key: Key, claim: impl FnOnce(Words<'_>) -> String) {
+    fn contradict(&mut self, kind: Kind, op: OpId, key: Key, said: Said) {
         let (state, log) = (self.states[key as usize], &*self.log);
-        self.anomalies.add(kind, Focus::on(self.revision, key), |words| {
+        let revision = self.revision;
+        self.anomalies.add(kind, Focus::on(revision, key), || {
             let last = log
                 .changes
                 .iter()
                 .filter(|it| it.key == key && it.before.is_some())
                 .max_by_key(|it| it.revision);
             let last = last.filter(|it| it.is_delete == (state.content == Content::Absent));
-            let (mut operations, truth) = match (last, state.cause) {
-                (Some(last), _) => (
-                    last.proof(words.history),
-                    format!(
-                        "the last change of that key was {}, from {}",
-                        last.describe(words),
-                        words.op(last.witness())
-                    ),
-                ),
-                (_, Some(cause)) => (
-                    vec![cause],
-                    format!("that key was absent, as {} shows", words.op(cause)),
-                ),
-                _ => (Vec::new(), "nobody had written that key".to_owned()),
+            let held = match (last, state.cause) {
+                (Some(last), _) => Held::After(last.event()),
+                (_, Some(cause)) => Held::Nothing(cause),
+                _ => Held::NeverWritten,
             };
-            operations.push(op);
-            (
-                operations,
-                format!("{} {}. But {truth}.", words.op(op), claim(words)),
-            )
+            Claim::Contradicts {
+                op,
+                revision,
+                key,
+                said,
+                held,
+            }
         });
         self.set(key, Content::Unknown, op);
     }
@@ -286,29 +280,21 @@ impl<'a> Replay<'_, 'a> {
             }
             None => (None, None),
         };
-        for (name, reported, due) in [
-            ("version", change.version, version),
-            ("create revision", change.create, create),
+        for (member, reported, due) in [
+            (Member::Version, change.version, version),
+            (Member::Create, change.create, create),
         ] {
             if let Some((reported, due)) = reported.zip(due).filter(|(reported, due)| reported != due) {
                 self.anomalies
-                    .add(Kind::WrongVersion, Focus::on(revision, key), |words| {
-                        let by = change.seen_by.unwrap_or(change.witness());
-                        let why = previous.map_or("it created the key".to_owned(), |it| {
-                            format!("it follows {}", it.describe(words))
-                        });
-                        let story = format!(
-                            "{} shows {} with {name} {reported}. That should be {due}: {why}.",
-                            words.op(by),
-                            change.describe(words)
-                        );
-                        (
-                            [by, change.witness()]
-                                .into_iter()
-                                .chain(previous.map(|it| it.witness()))
-                                .collect(),
-                            story,
-                        )
+                    .add(Kind::WrongVersion, Focus::on(revision, key), || {
+                        Claim::WrongMember {
+                            op: change.seen_by.unwrap_or(change.witness()),
+                            change: change.event(),
+                            member,
+                            found: reported,
+                            due,
+                            previous: previous.map(|it| it.event()),
+                        }
                     });
                 break;
             }
@@ -341,35 +327,16 @@ impl<'a> Replay<'_, 'a> {
         if is_delete && self.exists(key) == Some(false) {
             self.log.changes[id].is_doubtful = true;
             let by = self.log.changes[id].witness();
-            self.contradict(Kind::WrongEvent, by, key, |words| {
-                format!("shows a delete of {} at revision {revision}", words.key(key))
-            });
+            self.contradict(Kind::WrongEvent, by, key, Said::DeleteEvent);
         } else if is_delete && !has_author {
             self.log.changes[id].is_doubtful = true;
             let change = self.log.changes[id];
             self.anomalies
-                .add(Kind::WrongEvent, Focus::on(revision, key), |words| {
-                    let why = match owner {
-                        Some(owner) => format!(
-                            "that revision belongs to {}, which does not delete it",
-                            words.op(owner.op)
-                        ),
-                        None => "the key had no lease, and every delete of it failed or has another revision"
-                            .to_owned(),
-                    };
-                    let story = format!(
-                        "{} shows {}. But {why}.",
-                        words.op(change.witness()),
-                        change.describe(words)
-                    );
-                    (
-                        owner
-                            .map(|it| it.op)
-                            .into_iter()
-                            .chain([change.witness()])
-                            .collect(),
-                        story,
-                    )
+                .add(Kind::WrongEvent, Focus::on(revision, key), || {
+                    Claim::UnmadeDelete {
+                        change: change.event(),
+                        owner: owner.map(|it| it.op),
+                    }
                 });
         }
         self.apply(id);
@@ -395,11 +362,11 @@ impl<'a> Replay<'_, 'a> {
             }
             let may_be_gone = state.since < self.unknown_until
                 || state.since < self.open && state.deleted_above < self.open;
-            let (at, is_taken) = (self.revision, self.log.owners.contains_key(&self.revision));
+            let is_taken = self.log.owners.contains_key(&self.revision);
             match may_be_gone || is_taken {
-                true if is_taken && self.exists(key) == Some(true) => self.contradict(Kind::WrongDelete, op, key, |words| {
-                    format!("ended the lease of {}, and was told revision {at}, which leaves no revision to delete that key at", words.key(key))
-                }),
+                true if is_taken && self.exists(key) == Some(true) => {
+                    self.contradict(Kind::WrongDelete, op, key, Said::LeaseEnded)
+                }
                 true => self.set(key, Content::Absent, op),
                 false => self.remove(key, op),
             }

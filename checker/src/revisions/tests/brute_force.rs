@@ -138,7 +138,6 @@ fn random_history(seed: u64) -> (Script, bool) {
         ..Store::default()
     };
     let (mut script, mut possible) = (new().lease("grant", 1).list(1, &[]), vec![store.clone()]);
-    let mut is_revoked = false;
     for step in 1..=STEPS {
         let name = ["a", "b", "c"][random.random_range(0..3)];
         if !store.pending.is_empty() && random.random_bool(0.35) {
@@ -162,8 +161,7 @@ fn random_history(seed: u64) -> (Script, bool) {
             3..6 => Request::Put(name, value, 7),
             6..8 => Request::Delete(only),
             8..10 => Request::Txn(name, value, random.random_range(0..2)),
-            // To acknowledge a second revocation does no harm, and is not checked.
-            10 if !is_revoked => Request::Revoke,
+            10 => Request::Revoke,
             _ => Request::Range(only),
         };
         let (f, input) = request.call();
@@ -174,7 +172,6 @@ fn random_history(seed: u64) -> (Script, bool) {
                 .chain([&mut store])
                 .for_each(|it| it.pending.push(request));
         } else if let Some(result) = store.perform(request) {
-            is_revoked |= request == Request::Revoke;
             possible = answering(possible, request, &result);
             script = script.ok(f, input, result);
         }

@@ -1,6 +1,7 @@
 //! Small histories at the edges of what is allowed. Each is valid, or has exactly the anomalies named.
 
 mod brute_force;
+mod claims;
 mod partial_knowledge;
 mod unknown_outcomes;
 
@@ -91,6 +92,7 @@ impl Script {
     }
 
     fn by(&self, model: &str) -> Analysis {
+        claims::verify(&self.history(), model == "watch");
         check(
             &self.history(),
             Model::by_name(model).unwrap(),

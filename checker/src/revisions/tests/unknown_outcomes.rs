@@ -58,7 +58,13 @@ fn a_lease_ends_for_all_its_keys_and_for_good() {
         .in_namespace()
         .has(&["put with revoked lease"]);
     revoked().lease("grant", 4).leased("c", 5).is_valid();
+    revoked().lease("revoke", 4).has(&["lease revoked twice"]);
+    revoked().lease("grant", 4).lease("revoke", 4).is_valid();
     let lease = json!({"lease": 7});
+    revoked()
+        .info("grant", lease.clone())
+        .lease("revoke", 4)
+        .is_valid();
     let late = revoked().info("put", with(write("c", 50), lease.clone()));
     late.list(5, &[at("c", 5)]).has(&["put with revoked lease"]);
     leased().info("revoke", lease.clone()).leased("c", 4).is_valid();

@@ -15,7 +15,7 @@ const CLIENTS: usize = 3;
 const TRIES: usize = 60;
 
 /// The history of a seed. An operation overlaps with its neighbours only, so a client's next one never with its last.
-pub(super) fn history(seed: u64, model: &str, specification: &dyn Specification) -> History {
+pub(crate) fn history(seed: u64, model: &str, specification: &dyn Specification) -> History {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed);
     let (count, nodes) = (rng.random_range(3..=11), *[0, 1, 3, 3].choose(rng).unwrap());
     let (is_unique, final_reads) = (rng.random_bool(0.6), rng.random_range(0..4));

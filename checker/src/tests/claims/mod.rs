@@ -2,13 +2,13 @@
 //! code that shares nothing with the explainer, and no two things that a result says may contradict each other.
 
 mod evidence;
-mod faulty_store;
+pub(crate) mod faulty_store;
 pub(crate) mod mentions;
 mod verify;
 
 use std::mem::discriminant;
 
-use partita_history::{History, Outcome, Value};
+use partita_history::{History, Value};
 use rustc_hash::FxHashSet;
 
 use self::evidence::Evidence;
@@ -53,7 +53,7 @@ fn told(history: &History, specification: &dyn Specification) -> Option<(Anomaly
 }
 
 /// All that `partita check` says.
-fn whole_result(history: &History, model: &Model, options: &Options) -> (Analysis, Findings) {
+pub(crate) fn whole_result(history: &History, model: &Model, options: &Options) -> (Analysis, Findings) {
     let check = Check {
         wants_permanent_loss: true,
         ..Check::new(history, model, options)
@@ -62,7 +62,7 @@ fn whole_result(history: &History, model: &Model, options: &Options) -> (Analysi
     (analysis, findings)
 }
 
-fn options(model: &str, seed: u64) -> Options {
+pub(crate) fn options(model: &str, seed: u64) -> Options {
     let initial = match model {
         "set" | "list" | "fifo-queue" | "stack" | "priority-queue" | "bag" if seed.is_multiple_of(5) => {
             Value::List(vec![2.into()])
@@ -135,73 +135,22 @@ fn agrees(
     Ok(())
 }
 
-/// The stories of the checks of final reads, by what their words say.
-fn verify_final_reads(history: &History, anomaly: &Anomaly) -> Result<(), String> {
-    let (first, read) = (
-        history.operation(anomaly.operations[0]),
-        history.operation(anomaly.culprit),
-    );
-    let has_it = |it: &partita_history::Operation<'_>| {
-        it.outcome == Outcome::Ok && it.output.items().contains(first.input)
-    };
-    let reads = || history.operations().filter(|it| it.f == "read");
-    let is_added = anomaly.operations.len() > 1 && ["add", "append"].contains(&first.f);
-    let says = [
-        (
-            "acknowledged it",
-            anomaly
-                .operations
-                .iter()
-                .any(|&id| id != anomaly.culprit && history.operation(id).outcome == Outcome::Ok),
-        ),
-        ("no read ever had it", !is_added || !reads().any(|it| has_it(&it))),
-        (
-            "it was last read from",
-            !is_added || reads().any(|it| has_it(&it)),
-        ),
-        ("lacks it", !is_added || !has_it(&read)),
-        (
-            "No dequeue returned it",
-            !history
-                .operations()
-                .any(|it| it.f == "dequeue" && it.outcome == Outcome::Ok && it.output == first.input)
-                || first.f != "enqueue",
-        ),
-        (
-            "had failed.",
-            history.operations().any(|it| it.outcome == Outcome::Fail) || anomaly.name == "read from nowhere",
-        ),
-    ];
-    match says
-        .iter()
-        .find(|(words, is_true)| anomaly.story.contains(words) && !is_true)
-    {
-        Some((words, _)) => Err(format!("`{words}` is false")),
-        None => Ok(()),
-    }
-}
-
 fn verify_all(
     history: &History,
     model: &Model,
     options: &Options,
-    story: Option<(&Anomaly, &Story)>,
+    (anomaly, story): (&Anomaly, &Story),
 ) -> Result<(), String> {
     let specification = specification(history, model, options);
     let result = whole_result(history, model, options);
     for anomaly in &result.0.anomalies {
-        let verified =
-            mentions::verify(history, &anomaly.story).and_then(|()| verify_final_reads(history, anomaly));
-        verified.map_err(|why| format!("{why} in: {}", anomaly.story))?;
+        mentions::verify(history, &anomaly.story).map_err(|why| format!("{why} in: {}", anomaly.story))?;
         let mut levels = anomaly.severity.iter().flat_map(|it| &it.levels);
         let is_regular = levels.any(|it| it.consistency == Consistency::Regular && it.holds == Holds::Yes);
         if is_regular && matches!(anomaly.kind(), AnomalyKind::StaleRead | AnomalyKind::LostWrite) {
             return Err(format!("a regular register has no {}", anomaly.name));
         }
     }
-    let Some((anomaly, story)) = story else {
-        return Ok(());
-    };
     let evidence = Evidence::new(history, model.name, &*specification);
     if let Some(claim) = story.claims.iter().find(|claim| !evidence.holds(claim)) {
         return Err(format!("false: {claim:?}"));
@@ -218,7 +167,7 @@ fn verify_all(
     Ok(agrees(story, history, &result)?)
 }
 
-fn listing(history: &History) -> String {
+pub(crate) fn listing(history: &History) -> String {
     let line = |(id, it): (usize, partita_history::Operation<'_>)| {
         let (begun, ended) = (it.invoked.position, it.completed.map(|it| it.position));
         format!(
@@ -238,7 +187,7 @@ fn every_claim_is_true_and_none_contradicts_another() {
             let history = faulty_store::history(seed, model.name, &*(model.specification)(&options));
             let (anomaly, story) = told(&history, &*specification(&history, model, &options))?;
             kinds.extend(story.claims.iter().map(discriminant));
-            let why = verify_all(&history, model, &options, Some((&anomaly, &story))).err()?;
+            let why = verify_all(&history, model, &options, (&anomaly, &story)).err()?;
             Some(format!(
                 "{}, seed {seed}: {why}\n{}: {}\n{}",
                 model.name,
@@ -251,26 +200,6 @@ fn every_claim_is_true_and_none_contradicts_another() {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert_eq!(kinds.len(), KINDS, "each kind of claim is made");
-}
-
-#[test]
-fn what_the_final_reads_are_said_to_show_is_true() {
-    for (strong, weak) in [
-        ("set", "eventual-set"),
-        ("list", "eventual-list"),
-        ("counter", "eventual-counter"),
-        ("fifo-queue", "eventual-queue"),
-        ("cas-register", "eventual-register"),
-    ] {
-        let [strong, weak] = [strong, weak].map(|name| Model::by_name(name).unwrap());
-        for seed in 0..histories(2_000) {
-            let options = options(strong.name, seed);
-            let history = faulty_store::history(seed, strong.name, &*(strong.specification)(&options));
-            if let Err(why) = verify_all(&history, weak, &options, None) {
-                panic!("{}, seed {seed}: {why}\n{}", weak.name, listing(&history));
-            }
-        }
-    }
 }
 
 /// The verifier can fail: it rejects the sentence that a sighting *before* the read once led to.
@@ -293,10 +222,7 @@ fn a_sighting_before_the_read_does_not_show_that_nothing_was_lost() {
         "At 7.010 s client 2 was told that 2 was not in the list. But the append of 2 had been acknowledged to client 0 at \
          0.110 s, 6.89 s before this read began. Client 1 saw 2 at 0.160 s, but no operation that began after this read did."
     );
-    assert_eq!(
-        verify_all(&history, model, &options, Some((&anomaly, &story))),
-        Ok(())
-    );
+    assert_eq!(verify_all(&history, model, &options, (&anomaly, &story)), Ok(()));
     story.claims.push(Claim::SeenAfter {
         datum: Datum::Item(2.into()),
         read: 2,
@@ -304,7 +230,7 @@ fn a_sighting_before_the_read_does_not_show_that_nothing_was_lost() {
         is_only_late: true,
     });
     assert!(
-        verify_all(&history, model, &options, Some((&anomaly, &story)))
+        verify_all(&history, model, &options, (&anomaly, &story))
             .is_err_and(|why| why.starts_with("false: SeenAfter"))
     );
     assert!(mentions::verify(&history, "Client 1 saw 2 at 0.110 s.").is_err());
@@ -327,10 +253,7 @@ fn a_count_that_never_recovers_is_not_called_stale() {
         "{}",
         anomaly.story
     );
-    assert_eq!(
-        verify_all(&history, model, &options, Some((&anomaly, &story))),
-        Ok(())
-    );
+    assert_eq!(verify_all(&history, model, &options, (&anomaly, &story)), Ok(()));
 }
 
 #[test]

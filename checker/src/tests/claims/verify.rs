@@ -122,7 +122,7 @@ impl Evidence<'_> {
                     .filter(|id| id != of && id != change)
                     .collect();
                 let initial = self.specification.initial();
-                // Every order of the changes leaves a state that rules it out, and that is no fault of the changes.
+                // Without the change some state allows it, and with the change no order does.
                 let with_it = [&others[..], &[*change, *of]].concat();
                 self.can_enable(&initial, &others, *of)
                     && precedes(*change, *of)
