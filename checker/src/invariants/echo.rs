@@ -6,14 +6,14 @@
 
 use partita_history::{History, Operation, Outcome, Value, counted};
 
+use super::Found;
+use super::claim::{Claim, Wrong};
 use crate::findings::{Fate, Findings, Item};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
-use crate::prose::{Clock, client_via, sentence};
 use crate::specification::Model;
-use crate::specification::description_phrases::Quoted;
-use crate::verdict::{Anomaly, AnomalyKind, Verdict};
+use crate::verdict::Verdict;
 
 pub(crate) const MODEL: Model = unspecified("echo", "echo: every payload comes back unchanged");
 
@@ -39,56 +39,54 @@ impl HistoryChecker for EchoChecker {
     }
 
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
-        let clock = Clock::new(history);
-        let (mut replies, mut changed, mut anomalies) = (0, 0, Vec::new());
-        let mut findings = Findings::default();
-        let interruption = Interruption::new(context.stop);
-        for (id, operation) in history.operations().enumerate() {
-            match interruption.before(1) {
-                Err(_) if changed > 0 => break,
-                go_on => go_on?,
-            }
-            if operation.f != "echo" {
-                let message = format!("the model `echo` has no function `{}`, only `echo`", operation.f);
-                return Err(InputError::new(id, &operation, message));
-            }
-            if operation.outcome != Outcome::Ok {
-                continue;
-            }
-            replies += 1;
-            if !is_changed(&operation) {
-                continue;
-            }
-            changed += 1;
-            if context.wants_findings {
-                findings.items.push(Item {
-                    seen: Some(id),
-                    ..Item::new(operation.key, operation.output.clone(), Fate::Unexpected)
-                });
-            }
-            if anomalies.len() < super::ANOMALIES_MAX {
-                let story = format!(
-                    "{} {} got {} back, but it had sent {}.",
-                    sentence(&clock.ended(operation)),
-                    client_via(operation),
-                    Quoted(operation.output),
-                    Quoted(operation.input)
-                );
-                anomalies.push(Anomaly::new(
-                    history,
-                    AnomalyKind::ChangedPayload.name(),
-                    vec![id],
-                    story,
-                ));
-            }
-        }
-        let payloads = counted(replies, "payload");
-        let result = match changed {
-            0 => CheckResult::new(Verdict::Valid, format!("{payloads} came back unchanged.")),
-            _ => CheckResult::invalid(format!("Of {payloads}, {changed} came back changed."), anomalies),
-        };
-        Ok(CheckResult { findings, ..result })
+        find(history, context).map(|found| super::told(history, found))
     }
+}
+
+pub(super) fn find(history: &History, context: &CheckContext<'_>) -> Result<Found, InputError> {
+    let (mut replies, mut changed, mut claims) = (0, 0, Vec::new());
+    let mut findings = Findings::default();
+    let interruption = Interruption::new(context.stop);
+    for (id, operation) in history.operations().enumerate() {
+        match interruption.before(1) {
+            Err(_) if changed > 0 => break,
+            go_on => go_on?,
+        }
+        if operation.f != "echo" {
+            let message = format!("the model `echo` has no function `{}`, only `echo`", operation.f);
+            return Err(InputError::new(id, &operation, message));
+        }
+        if operation.outcome != Outcome::Ok {
+            continue;
+        }
+        replies += 1;
+        if !is_changed(&operation) {
+            continue;
+        }
+        changed += 1;
+        if context.wants_findings {
+            findings.items.push(Item {
+                seen: Some(id),
+                ..Item::new(operation.key, operation.output.clone(), Fate::Unexpected)
+            });
+        }
+        if claims.len() < super::ANOMALIES_MAX {
+            claims.push(Claim {
+                of: id,
+                first: None,
+                wrong: Wrong::ChangedPayload,
+            });
+        }
+    }
+    let payloads = counted(replies, "payload");
+    let result = match changed {
+        0 => CheckResult::new(Verdict::Valid, format!("{payloads} came back unchanged.")),
+        _ => CheckResult::new(
+            Verdict::Invalid,
+            format!("Of {payloads}, {changed} came back changed."),
+        ),
+    };
+    Ok((CheckResult { findings, ..result }, claims))
 }
 
 #[cfg(test)]

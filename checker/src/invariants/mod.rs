@@ -1,24 +1,33 @@
 //! Checks invariants that need one pass over the results, in the order of their completions.
 
 pub(crate) mod bank;
+mod claim;
 pub(crate) mod echo;
+#[cfg(test)]
+mod tests;
 pub(crate) mod unique_ids;
 
 use partita_history::{History, OpId};
 use rustc_hash::FxHashMap;
 
+use self::claim::Claim;
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
 use crate::specification::{Model, OpClass, Options, Specification};
-use crate::verdict::{Anomaly, AnomalyKind, Verdict};
+use crate::verdict::Verdict;
 use crate::witness::{WitnessError, verify_key};
 
 /// How many violations are explained: more would show nothing new.
 const ANOMALIES_MAX: usize = 10;
 
-/// What is wrong with an answer: its kind, the operations that show it, and the story.
-type Wrong = (AnomalyKind, Vec<OpId>, String);
+/// A result that has no anomalies yet, and the claims from which they are made.
+type Found = (CheckResult, Vec<Claim>);
+
+fn told(history: &History, (result, claims): Found) -> CheckResult {
+    let anomalies = claims.iter().map(|claim| claim.anomaly(history)).collect();
+    CheckResult { anomalies, ..result }
+}
 
 /// Looks at each answer that says something, in the order in which they came: so the first violation is found where it became
 /// certain. `reason` makes a sentence of the number of answers, that of the wrong ones, and the name of the first violation.
@@ -26,9 +35,9 @@ fn judge(
     history: &History,
     specification: &dyn Specification,
     stop: &(dyn Fn() -> bool + Sync),
-    mut look: impl FnMut(OpId, OpClass) -> Option<Wrong>,
+    mut look: impl FnMut(OpId, OpClass) -> Option<Claim>,
     reason: impl Fn(usize, usize, Option<&str>) -> String,
-) -> Result<CheckResult, InputError> {
+) -> Result<Found, InputError> {
     let (mut answers, interruption) = (Vec::new(), Interruption::new(stop));
     for (id, operation) in history.operations().enumerate() {
         interruption.before_operation(&operation)?;
@@ -42,24 +51,20 @@ fn judge(
     answers.sort_unstable_by_key(|&(position, ..)| position);
     let mut found = CheckResult::default();
     let mut order = Vec::with_capacity(answers.len());
-    let mut wrong = 0;
+    let (mut wrong, mut claims) = (0, Vec::new());
     for (_, id, class) in answers {
         if interruption.before(1).is_err() {
             found.verdict = Verdict::Unknown;
             break;
         }
         order.push(id);
-        let Some((kind, operations, story)) = look(id, class) else {
+        let Some(claim) = look(id, class) else {
             continue;
         };
         wrong += 1;
-        if found.anomalies.len() < ANOMALIES_MAX {
-            let mut anomaly = Anomaly::new(history, kind.name(), operations, story);
-            anomaly.key = history.operation(id).key.cloned();
-            found.anomalies.push(anomaly);
-        }
+        claims.extend((claims.len() < ANOMALIES_MAX).then_some(claim));
     }
-    let first = found.anomalies.first().map(|anomaly| anomaly.name.as_str());
+    let first = claims.first().map(|claim| claim.kind().name());
     found.reason = reason(order.len(), wrong, first);
     found.operations = Some(order.len());
     if wrong > 0 {
@@ -73,7 +78,7 @@ fn judge(
         found.verdict = Verdict::Valid;
         found.order = Some(order);
     }
-    Ok(found)
+    Ok((found, claims))
 }
 
 /// Replays an order, key by key.

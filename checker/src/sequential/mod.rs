@@ -21,6 +21,7 @@ mod counterexample;
 mod group;
 mod grow_only_pruning;
 mod search;
+mod story;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -134,7 +135,10 @@ impl<'a> Objects<'a> {
     /// are linearizable, in the order `linearized`.
     pub(crate) fn decide(&self, suspects: &[usize], linearized: &[OpId], budget: Budget<'_>) -> Decision {
         let violation = |ops: &[Op], hint: &[OpId]| {
-            Decision::Violation(Box::new(counterexample::explain(self, ops, hint, budget)))
+            Decision::Violation(Box::new(story::anomaly(
+                self,
+                &counterexample::explain(self, ops, hint, budget),
+            )))
         };
         let mut by_key = vec![Vec::new(); self.keys.len()];
         self.ops.iter().for_each(|op| by_key[op.key].push(*op));

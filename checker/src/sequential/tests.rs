@@ -6,8 +6,9 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::search::{Found, Keeps, search};
+use super::story::Story;
 use super::timeline::Timeline;
-use super::{Objects, unique_registers};
+use super::{Objects, Op, unique_registers};
 use crate::interruption::Interruption;
 use crate::per_key_specification::KeySpecifications;
 use crate::search::Budget;
@@ -82,6 +83,47 @@ fn has_order(history: &History, model: &Model, left: &[OpId], states: &[(Option<
                     )
                 })
         })
+}
+
+/// The states after one more of these operations, and the rest. None if it can't come next.
+fn after(
+    objects: &Objects<'_>,
+    (states, left): (&[Value], &[Op]),
+    op: &Op,
+    in_any_order: bool,
+) -> Option<(Vec<Value>, Vec<Op>)> {
+    let is_earlier = |it: &Op| it.process == op.process && it.id < op.id && it.deadline.is_some();
+    let next = objects.keys[op.key]
+        .specification
+        .step(&states[op.key], objects.class(op));
+    let mut states = states.to_vec();
+    states[op.key] = next.filter(|_| in_any_order || !left.iter().any(is_earlier))?;
+    Some((states, left.iter().filter(|it| it.id != op.id).copied().collect()))
+}
+
+/// The most completed operations in any beginning of an order.
+fn furthest(objects: &Objects<'_>, states: &[Value], left: &[Op], in_any_order: bool) -> usize {
+    let from = |op: &Op| {
+        let (states, left) = after(objects, (states, left), op, in_any_order)?;
+        Some(usize::from(op.deadline.is_some()) + furthest(objects, &states, &left, in_any_order))
+    };
+    left.iter().filter_map(from).max().unwrap_or(0)
+}
+
+fn false_part(objects: &Objects<'_>, story: &Story) -> Option<&'static str> {
+    let initial = Vec::from_iter(objects.keys.iter().map(|key| key.specification.initial()));
+    let completed = |ops: &[Op]| ops.iter().filter(|op| op.deadline.is_some()).count();
+    let most = furthest(objects, &initial, &story.core, story.is_impossible);
+    if most == completed(&story.core) {
+        return Some("they have an order");
+    }
+    let steps = Vec::from_iter(story.longest.as_ref()?.iter().map(|&at| story.core[at]));
+    let step =
+        |(states, left): (Vec<Value>, Vec<Op>), op| after(objects, (&states, &left), op, story.is_impossible);
+    match steps.iter().try_fold((initial, story.core.clone()), step) {
+        None => Some("the order that is shown is impossible"),
+        Some(_) => (completed(&steps) < most).then_some("another order gets further"),
+    }
 }
 
 /// The operations of each key as those of three clients that take turns at random, which mostly spoils real time.
@@ -197,6 +239,10 @@ fn compare(name: &str, count: u64, key: impl Fn(&mut ChaCha8Rng, usize) -> Histo
         if let Some(order) = timeline.and_then(|mut it| it.repair(1_000, &|| false)) {
             let verified = super::verify(&history, model, &Options::default(), &order);
             assert_eq!(verified, Ok(()), "{context}");
+        }
+        if !searched {
+            let story = super::counterexample::explain(&objects, &objects.ops, &[], budget);
+            assert_eq!(false_part(&objects, &story), None, "{context}");
         }
         for anomaly in &analysis.anomalies {
             assert!(!has_order(&history, model, &anomaly.operations, &[]), "{context}");

@@ -2,15 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use partita_history::{Call, Event, EventType, History, OpId, Operation, Value, jsonl};
+use partita_history::{Call, Event, EventType, History, OpId, Operation, Outcome, Value, jsonl};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use super::claims::{self, faulty_store};
 use super::model_generator::{self, Shape};
+use crate::ObjectLevel;
 use crate::interpret::interpret;
 use crate::per_key_specification::KeySpecifications;
 use crate::specification::{FailMeaning, Model, Options};
-use crate::verdict::Anomaly;
+use crate::verdict::{Anomaly, Verdict};
 
 /// The states after an operation.
 pub(crate) type Next<'a> = &'a dyn Fn(&Value, &Operation<'_>) -> Vec<Value>;
@@ -107,6 +109,55 @@ fn no_counterexample_of_any_model_has_an_excuse() {
         flaws.extend(flawed.first().map(|first| (model.name, flawed.len(), *first)));
     }
     assert_eq!(flaws, [], "the model, how many, and the first seed");
+}
+
+/// The history without the observers that an anomaly does not name. Changes stay: without them a value would come from nowhere.
+fn without_other_observers(history: &History, named: &[OpId]) -> History {
+    let is_kept = |(id, it): &(OpId, Operation<'_>)| {
+        named.contains(id) || !["read", "contains", "peek"].contains(&it.f)
+    };
+    let calls = history.operations().enumerate().filter(is_kept).map(|(_, it)| {
+        let times = it.invoked.time..it.completed.expect("it has ended").time;
+        let call = Call::new(it.process, times, it.f, it.input.clone());
+        let call = it.node.into_iter().fold(call, Call::via);
+        match it.outcome {
+            Outcome::Ok => call.returned(it.output.clone()),
+            Outcome::Fail => call.failed(),
+            Outcome::Info => call.unknown(),
+        }
+    });
+    History::from_calls(Vec::from_iter(calls)).unwrap()
+}
+
+/// Transactions have such a test in their own crate.
+#[test]
+fn at_every_level_of_every_model_an_anomaly_needs_no_observer_that_it_does_not_name() {
+    let mut flaws = Vec::new();
+    for strong in
+        super::without_levels().filter(|it| it.level().is_none_or(|it| it == ObjectLevel::Linearizable))
+    {
+        let mut told = 0;
+        let weaker = [ObjectLevel::Sequential, ObjectLevel::Eventual].map(|level| strong.at(level));
+        for model in [strong].into_iter().chain(weaker.into_iter().flatten()) {
+            flaws.extend((0..super::histories(200)).find_map(|seed| {
+                let options = claims::options(strong.name, seed);
+                let history = faulty_store::history(seed, strong.name, &*(strong.specification)(&options));
+                let check = |history: &History| crate::check(history, model, &options, &|| false).unwrap();
+                let needs_more = |it: &Anomaly| {
+                    told += 1;
+                    check(&without_other_observers(&history, &it.operations)).verdict != Verdict::Invalid
+                };
+                let anomaly = check(&history).anomalies.into_iter().find(needs_more)?;
+                Some(format!(
+                    "{}, seed {seed}: {anomaly}\n{}",
+                    model.name,
+                    claims::listing(&history)
+                ))
+            }));
+        }
+        assert!(told > 0, "{}", strong.name);
+    }
+    assert!(flaws.is_empty(), "{}", flaws.join("\n"));
 }
 
 fn interpreted(events: impl IntoIterator<Item = Event>, model: &'static Model, options: &Options) -> History {
