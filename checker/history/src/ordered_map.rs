@@ -16,6 +16,34 @@ pub const MAINTAIN: &str = "maintain";
 /// The parameter that a store without spaces lacks.
 pub const SPACE: &str = "space";
 
+/// The functions that change the map.
+#[doc(hidden)]
+pub const WRITES: [&str; 9] = [
+    "put",
+    "delete",
+    "batch",
+    "load",
+    "delete-range",
+    "clear",
+    "create-space",
+    "drop-space",
+    "multi-batch",
+];
+
+/// The member of a restart's argument that lists the writes which may bypass the store's log.
+#[doc(hidden)]
+pub const BYPASS_LOG: &str = "bypass_log";
+
+/// Whether a write may survive the restart with this argument, though earlier writes are lost. Unless the argument says otherwise,
+/// those may that engines commonly keep in files of their own.
+#[doc(hidden)]
+pub fn may_bypass_log(restart: &Value, f: &str) -> bool {
+    match restart.member(BYPASS_LOG) {
+        Value::List(calls) => calls.iter().any(|it| matches!(it, Value::Str(it) if it == f)),
+        _ => matches!(f, "load" | "create-space" | "drop-space"),
+    }
+}
+
 /// The parameters of a function, in their order; `None` if there is no such function.
 pub fn parameters(f: &str) -> Option<&'static [&'static str]> {
     Some(match f {

@@ -152,6 +152,75 @@ fn json_records_may_be_written_in_many_ways() {
 }
 
 #[test]
+fn a_first_record_may_describe_the_run() {
+    let operation = r#"{"client":1,"op":"put","value":3,"start":1,"end":2}"#;
+    let title = r#"{"suite":"nightly","nodes":["a","b"]}"#;
+    for text in [
+        format!("{title}\n{operation}\n"),
+        format!("[{title},\n{operation}]"),
+    ] {
+        let history = read(&text);
+        assert_eq!(told(&history), told(&read(operation)));
+        assert!(
+            notes(&history).contains("ignored 1 record without a client"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn an_ignored_index_or_time_may_hold_anything() {
+    for text in [
+        r#"{"index":-1,"time":"noon","process":0,"type":"invoke","f":"read"}"#,
+        r#"{:index -1 :time "noon" :process 0 :type :invoke :f :read}"#,
+    ] {
+        assert!(read_with(text, &options("ignore=time", "")).is_err());
+        assert_eq!(
+            read_with(text, &options("ignore=index,ignore=time", ""))
+                .unwrap()
+                .len(),
+            1
+        );
+    }
+}
+
+#[test]
+fn events_are_passed_over_only_if_they_can_be_no_call_of_a_client() {
+    let edn = |events: &str| {
+        let event = |it: &str| {
+            let words = Vec::from_iter(it.split(' '));
+            format!("{{:process {} :type :{} :f :{}}}\n", words[0], words[1], words[2])
+        };
+        read_with(
+            &String::from_iter(events.split(", ").map(event)),
+            &Options::default(),
+        )
+    };
+    let history = edn("1 info trace, 1 info trace, 1 invoke read, 1 ok read").unwrap();
+    assert!(history.len() == 1 && notes(&history).contains("ignored `trace`"));
+    for lost_call in [
+        "1 info trace",
+        "1 info write, 1 info write",
+        "1 info bump, 1 info bump, 2 invoke bump",
+    ] {
+        assert!(edn(lost_call).unwrap_err().contains("not invoked"), "{lost_call}");
+    }
+    assert_eq!(
+        edn(":nemesis-fan invoke write, :nemesis-fan ok write, :nemesis invoke write")
+            .unwrap()
+            .len(),
+        1
+    );
+    let json = r#"{"process":"nemesis7","type":"invoke","f":"get"}"#;
+    assert_eq!(read(json).len(), 1);
+    assert!(notes(&edn(":nemesis-2 invoke kill").unwrap()).contains("`nemesis-2` is taken for a nemesis"));
+    assert_eq!(
+        edn(":nemesis-2 invoke bump, 1 invoke bump").unwrap().doubts.len(),
+        1
+    );
+}
+
+#[test]
 fn columns_of_any_name_can_be_given() {
     let text = "who,verb,what,t_a,t_b\nalice,w,1,5,9\nbob,r,1,7,11\n";
     let error = refusal(text);

@@ -7,6 +7,8 @@ use std::str::FromStr;
 pub struct Functions {
     renamed: Vec<(String, String)>,
     pub(super) are_opaque: bool,
+    pub(super) may_be_of_map: bool,
+    pub(super) have_whole_values: bool,
 }
 
 impl Functions {
@@ -16,6 +18,27 @@ impl Functions {
     pub fn opaque(self) -> Functions {
         Functions {
             are_opaque: true,
+            ..self
+        }
+    }
+
+    /// As [`Functions::opaque`], and no member of an argument or a result is taken for a column.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_whole_values(self) -> Functions {
+        Functions {
+            have_whole_values: true,
+            ..self.opaque()
+        }
+    }
+
+    /// The same, but records that have the functions of an ordered map are read as its calls. Another model may mean other things
+    /// by those names.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn or_of_map(self) -> Functions {
+        Functions {
+            may_be_of_map: true,
             ..self
         }
     }
@@ -40,7 +63,7 @@ impl FromStr for Functions {
         });
         Ok(Functions {
             renamed: named.collect::<Result<_, _>>()?,
-            are_opaque: false,
+            ..Functions::default()
         })
     }
 }

@@ -1,7 +1,10 @@
 //! Builds a history from the events that a reader parses.
 
+use std::collections::BTreeMap;
+
 use rustc_hash::FxHashMap;
 
+use super::canonical_functions::canonical;
 use super::columns::{Column, Name, plain};
 use super::missing_lines::{self, MissingLines};
 use super::outcome_words;
@@ -9,7 +12,7 @@ use super::unread::{Place, Unread};
 use super::{Columns, Functions, Options, ReadError, kafka_fields};
 use crate::history::final_marks::is_final_read;
 use crate::history::{Record, Storable};
-use crate::{Event, EventType, FaultEvent, History, Row, Value};
+use crate::{Event, EventType, FaultEvent, History, Row, Value, object};
 
 /// The function of an operation that names none, if its value can only be a transaction's: as Elle has it.
 pub(super) const TRANSACTION: &str = "txn";
@@ -36,7 +39,12 @@ pub(super) fn event_type(name: &str) -> Option<EventType> {
     known.map(|(_, kind)| *kind)
 }
 
-/// Whether a process of this name is not a client.
+/// Whether a process of this name is never a client.
+pub(super) fn is_the_nemesis(name: &str) -> bool {
+    name.trim_start_matches(':').eq_ignore_ascii_case("nemesis")
+}
+
+/// Whether a process of this name is no client, unless it [acts as one](Builder::acts_as_client).
 pub(super) fn is_nemesis(name: &str) -> bool {
     name.trim_start_matches(':')
         .get(..7)
@@ -72,6 +80,12 @@ pub(super) fn same_key(f: &str, called: Option<&Value>, completed: &Value) -> Re
     ))
 }
 
+/// Whether clients call a function of this name. Faults remove, compact and clear things too.
+fn is_of_clients(f: &str) -> bool {
+    let is_known = |f| object::ALL.iter().any(|it| it.functions.contains(&f));
+    is_known(canonical(f)) && !matches!(f, "remove" | "compact" | "clear" | "snapshot" | "sync")
+}
+
 /// The number that stands for the first process with a name, until all are known.
 const FIRST_NAMED: u64 = u64::MAX / 2;
 
@@ -83,7 +97,12 @@ pub(super) struct Builder {
     independent: bool,
     functions: Functions,
     last_index: Option<u64>,
-    ignores_index: bool,
+    pub(super) ignores_index: bool,
+    pub(super) ignores_time: bool,
+    /// The functions that a process invoked which was taken for a nemesis by the beginning of its name, each with such a name.
+    of_namesakes: BTreeMap<String, String>,
+    /// How many `info` events of each function and process completed nothing.
+    lone_infos: BTreeMap<(String, u64), u64>,
     /// How many records were [remarks](is_remark).
     pub(super) remarks: u64,
     pub(super) columns: Columns,
@@ -102,6 +121,9 @@ impl Builder {
             functions: options.functions.clone(),
             last_index: None,
             ignores_index: options.columns.ignores("index"),
+            ignores_time: options.columns.ignores("time"),
+            of_namesakes: BTreeMap::new(),
+            lone_infos: BTreeMap::new(),
             remarks: 0,
             columns: options.columns.clone(),
             unread: Unread::default(),
@@ -125,6 +147,7 @@ impl Builder {
             return Err(ReadError::at(1, message));
         }
         self.history.notes.extend(missing_lines::remarks(self.remarks));
+        self.judge_passed_over()?;
         self.history.name_processes(self.named);
         if self.independent {
             self.history
@@ -143,6 +166,47 @@ impl Builder {
             )
             .map_err(|(_, message)| ReadError::at(1, message))?;
         Ok(self.history)
+    }
+
+    /// Says which events were taken for no client's, now that the functions of the clients are known.
+    fn judge_passed_over(&mut self) -> Result<(), ReadError> {
+        let (functions, mut notes) = (self.history.functions(), Vec::new());
+        for (f, name) in &self.of_namesakes {
+            match functions.contains(&f.as_str()) {
+                true => self
+                    .missing
+                    .skip(|| format!("a `{f}` of `{name}`, which was taken for a nemesis")),
+                false => notes.push(format!(
+                    "`{name}` is taken for a nemesis, so its `{f}` is not checked"
+                )),
+            }
+        }
+        for ((f, process), count) in &self.lone_infos {
+            if count % 2 == 1 || functions.contains(&f.as_str()) {
+                let message = format!("process {process} completes `{f}` as `info`, but had not invoked it");
+                return Err(ReadError::at(1, message));
+            }
+            notes.push(format!(
+                "ignored `{f}`, which nobody invokes: it has only events of type `info`"
+            ));
+        }
+        notes.dedup();
+        self.history.notes.extend(notes);
+        Ok(())
+    }
+
+    /// Whether this event is a client's, though the name of its process begins with `nemesis`.
+    pub(super) fn acts_as_client(&mut self, name: &str, kind: EventType, f: &str) -> bool {
+        if is_the_nemesis(name) {
+            return false;
+        }
+        let f = self.functions.get(f).unwrap_or(f);
+        let is_call = kind == EventType::Invoke;
+        let is_client = self.named.contains_key(name) || is_call && is_of_clients(f);
+        if is_call && !is_client {
+            self.of_namesakes.insert(f.to_owned(), name.to_owned());
+        }
+        is_client
     }
 
     /// Records the unknown fields of the next event.
@@ -222,10 +286,19 @@ impl Builder {
         if let Some(f) = self.functions.get(record.f) {
             record.f = f;
         }
+        if self.ignores_time {
+            record.time = 0;
+        }
         let process = record.process;
-        // What somebody says who never began anything is a remark, as a nemesis makes them.
-        if process >= FIRST_NAMED && record.kind == EventType::Info && self.open_operation(process).is_none()
+        // What somebody says who never began anything is a remark, as a nemesis makes them. Old releases of Jepsen also let a client
+        // do such things, and write each twice.
+        if record.kind == EventType::Info
+            && self.open_operation(process).is_none()
+            && (process >= FIRST_NAMED || !is_of_clients(record.f))
         {
+            if process < FIRST_NAMED {
+                *self.lone_infos.entry((record.f.to_owned(), process)).or_default() += 1;
+            }
             self.last_index = index;
             return self.add_other();
         }

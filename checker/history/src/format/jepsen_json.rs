@@ -44,7 +44,7 @@ pub(super) fn read_objects(input: &mut dyn BufRead, options: &Options) -> Result
 
 fn read_elements(mut elements: JsonObjects<'_>, options: &Options) -> Result<History, ReadError> {
     let mut builder = Builder::new(options);
-    let mut reader = Reader::default();
+    let mut reader = Reader::of(&builder);
     let mut element = Vec::new();
     loop {
         let read = elements.seek().and_then(|place| {

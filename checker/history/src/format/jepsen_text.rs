@@ -15,7 +15,7 @@ use std::io::BufRead;
 use super::byte_reader::{ByteReader, Location, read_line};
 use super::edn::{self, Read, Reader};
 use super::fast_path_scanner::Syntax;
-use super::history_builder::{Builder, event_type, is_nemesis};
+use super::history_builder::{Builder, event_type, is_the_nemesis};
 use super::jepsen_log_prefix::{self, word};
 use super::missing_lines::cut_line;
 use super::parallel_read_ahead::Blocks;
@@ -70,7 +70,7 @@ fn has_event(line: &[u8]) -> bool {
         let name = it[0].strip_prefix(b":").filter(|_| at == 0 && it[1] != b":info");
         // Printed maps, as in Jepsen's analysis, have `:type :ok :f :read`.
         let is_client = name.map_or(!it[0].contains(&b':'), |name| {
-            name != b"type" && !is_nemesis(&String::from_utf8_lossy(name))
+            name != b"type" && !is_the_nemesis(&String::from_utf8_lossy(name))
         });
         is_client && it[1].strip_prefix(b":").is_some_and(is_event_type) && it[2].starts_with(b":")
     })

@@ -13,7 +13,7 @@ use field_visitors::{KindSeed, OptionalText, ProcessSeed, Text, Whole, Words};
 use value_buffer::Slot;
 
 use super::byte_reader::RelativeError;
-use super::history_builder::{Builder, TRANSACTION, is_remark, is_transaction};
+use super::history_builder::{Builder, TRANSACTION, is_nemesis, is_remark, is_the_nemesis, is_transaction};
 use super::kafka_fields;
 use crate::disk_loss::DiskLoss;
 use crate::history::Record;
@@ -49,6 +49,13 @@ impl Parsed<'_> {
     /// A description, if the event is invalid at this point.
     pub(super) fn add_to(self, builder: &mut Builder) -> Result<(), String> {
         match self {
+            Parsed::Op {
+                name: Some(name),
+                ref record,
+                ..
+            } if is_nemesis(name) && !builder.acts_as_client(name, record.kind, record.f) => {
+                Parsed::Other(Some(record.f)).add_to(builder)
+            }
             Parsed::Op {
                 index,
                 name,
@@ -96,6 +103,9 @@ pub(super) struct Reader {
 /// The fields of an event. The buffers keep what they held; whether it is meant is said beside them.
 #[derive(Default)]
 struct Fields {
+    /// What the user ignores may hold anything.
+    ignores_index: bool,
+    ignores_time: bool,
     seen: Seen,
     index: Option<u64>,
     time: Option<u64>,
@@ -149,6 +159,13 @@ enum Kind {
 }
 
 impl Reader {
+    pub(super) fn of(builder: &Builder) -> Reader {
+        let mut reader = Reader::default();
+        (reader.fields.ignores_index, reader.fields.ignores_time) =
+            (builder.ignores_index, builder.ignores_time);
+        reader
+    }
+
     /// Reads one event from one JSON object.
     pub(super) fn parse(&mut self, text: &[u8]) -> Result<Parsed<'_>, RelativeError> {
         self.fields.others.clear();
@@ -159,7 +176,11 @@ impl Reader {
         }
         let index = index.filter(|_| seen.index);
         let time = self.fields.time.filter(|_| seen.time).unwrap_or(0);
-        match (self.fields.process, self.fields.kind) {
+        let process = match (self.fields.process, self.fields.kind) {
+            (Process::Nemesis, Kind::Of(_)) if !is_the_nemesis(&self.fields.name) => Process::Named,
+            (process, _) => process,
+        };
+        match (process, self.fields.kind) {
             (process @ (Process::Client(_) | Process::Named), Kind::Of(kind)) => {
                 if !self.fields.are_whole {
                     self.fields.read_values(text).map_err(mistake)?;
@@ -333,6 +354,8 @@ impl<'de> Visitor<'de> for FieldsSeed<'_> {
         let mut seen = Seen::default();
         while let Some(field) = map.next_key()? {
             match field {
+                Field::Index if fields.ignores_index => drop(map.next_value::<de::IgnoredAny>()?),
+                Field::Time if fields.ignores_time => drop(map.next_value::<de::IgnoredAny>()?),
                 Field::Index => {
                     once(&mut seen.index, "index")?;
                     fields.index = map.next_value::<Option<Whole>>()?.map(|index| index.0);

@@ -68,7 +68,7 @@ pub fn read(mut input: impl BufRead, cut_short: bool) -> Result<History, ReadErr
 fn read_with(mut input: &mut dyn BufRead, options: &Options) -> Result<History, ReadError> {
     let mut input = Blocks::new(&mut input, Some(Syntax::JsonLine));
     let mut builder = Builder::new(options);
-    let mut reader = Reader::default();
+    let mut reader = Reader::of(&builder);
     let mut line = Vec::new();
     let mut number = 0;
     loop {

@@ -106,6 +106,22 @@ impl History {
         Ok(())
     }
 
+    /// Changes the key and the argument of an operation.
+    ///
+    /// # Errors
+    /// If there are more values than can be numbered.
+    #[doc(hidden)]
+    pub fn restate_call(
+        &mut self,
+        id: OpId,
+        key: Option<&Value>,
+        argument: &Value,
+    ) -> Result<(), PairingError> {
+        self.key[id] = self.value_if_present(key)?;
+        self.input[id] = self.value(argument)?;
+        Ok(())
+    }
+
     /// Says what a refused compare-and-set saw; with `None`, that it saw another value than it expected.
     ///
     /// # Errors

@@ -196,6 +196,8 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
             "observed" => &mut fields.observed,
             "node" => &mut fields.node,
             "error" => &mut fields.error,
+            "time" if builder.ignores_time => continue,
+            "index" if builder.ignores_index => continue,
             "time" => &mut fields.time,
             "index" => &mut fields.index,
             _ if kafka_fields::is_one(&name) => {
@@ -239,9 +241,15 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
 fn event(fields: Fields, begin: Location, builder: &mut Builder) -> Result<(Option<u64>, Event), ReadError> {
     let missing = |name: &str| begin.error(format!("this operation has no `:{name}`"));
     let (place, process) = fields.process.ok_or_else(|| missing("process"))?;
+    let mut is_client = |name: &str| match (&fields.kind, &fields.f) {
+        (Some((_, kind)), Some((_, f))) if is_nemesis(name) => {
+            event_type(&to_text(kind)).is_some_and(|kind| builder.acts_as_client(name, kind, &to_text(f)))
+        }
+        (kind, _) => kind.is_some() && !is_nemesis(name),
+    };
     let process = match process {
         Form::Int(process) if process >= 0 => process.unsigned_abs(),
-        Form::Name(name) | Form::Text(name) if !is_nemesis(&name) && fields.kind.is_some() => {
+        Form::Name(name) | Form::Text(name) if is_client(&name) => {
             name.parse().unwrap_or_else(|_| builder.process(&name))
         }
         Form::Name(name) | Form::Text(name) => {

@@ -119,6 +119,12 @@ impl ColumnUse {
         }
     }
 
+    /// This column is read after all.
+    pub(super) fn take_back(&mut self, name: &str) {
+        self.unread.take_back(name, |_| true);
+        self.used.insert((Column::Input, name.to_owned()));
+    }
+
     /// All that was not read, under names that `--columns ignore` can take. The marks of the status have been applied.
     pub(super) fn into_unread(mut self, marks: &mut Vec<Mark>) -> Unread {
         for (_, name) in self.used.iter().filter(|(column, _)| *column == Column::Status) {

@@ -14,6 +14,7 @@ use std::collections::BinaryHeap;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::column_use::ColumnUse;
+use super::map_calls::MapCalls;
 use super::unordered_operations::{Row, Rows, Timestamp};
 use crate::format::canonical_functions::{self, Evidence};
 use crate::format::columns::Column;
@@ -30,7 +31,12 @@ impl Rows {
     ///
     /// # Errors
     /// If the meaning of numeric functions is unclear, or the result of a compare-and-set is.
-    pub(super) fn finish(mut self, options: &Options, mut columns: ColumnUse) -> Result<History, ReadError> {
+    pub(super) fn finish(
+        mut self,
+        options: &Options,
+        mut columns: ColumnUse,
+        map_calls: MapCalls,
+    ) -> Result<History, ReadError> {
         let (functions, doubts) = match options.functions.are_opaque {
             true => {
                 let name = |given: &String| options.functions.get(given).unwrap_or(given).to_owned();
@@ -40,7 +46,23 @@ impl Rows {
                     Vec::from_iter(columns.doubt.take()),
                 )
             }
-            false => self.interpret(options, &mut columns)?,
+            false => match map_calls.functions() {
+                Some(functions) => {
+                    // A `get` and a `put` end as those of a register do.
+                    let as_register = functions.iter().map(|f| match f.as_str() {
+                        "get" | "put" => canonical_functions::canonical(f).to_owned(),
+                        _ => f.clone(),
+                    });
+                    map_calls.used.iter().for_each(|name| columns.take_back(name));
+                    let (_, doubts) = self.interpret(as_register.collect(), options, &mut columns)?;
+                    map_calls.apply(&mut self);
+                    (functions, doubts)
+                }
+                None => {
+                    let functions = self.name_functions(options)?;
+                    self.interpret(functions, options, &mut columns)?
+                }
+            },
         };
         let in_order = self.put_in_order();
         let first = self.rows.iter().map(|row| row.start.time).min().unwrap_or(0);
@@ -131,10 +153,10 @@ impl Rows {
     /// Applies what we know of functions by their names. Returns those names, and the doubts that arose.
     fn interpret(
         &mut self,
+        mut functions: Vec<String>,
         options: &Options,
         columns: &mut ColumnUse,
     ) -> Result<(Vec<String>, Vec<String>), ReadError> {
-        let mut functions = self.name_functions(options)?;
         columns.unwrap_objects(self, &functions);
         self.take_words_for_values(&functions);
         columns.use_conditions(self, &mut functions, options.columns.names(Column::Expected));

@@ -11,7 +11,7 @@ use super::{Records, etcd_robustness};
 use crate::format::byte_reader::ByteReader;
 use crate::format::columns::{Assignment, Column, Columns, Name, Rows, plain};
 use crate::format::json::mistake;
-use crate::format::json_splitter::{JsonObjects, first_members};
+use crate::format::json_splitter::{JsonObjects, first_members, without_comments};
 use crate::format::{Format, Options, ReadError};
 
 pub(in crate::format) const FORMAT: Format = Format {
@@ -53,7 +53,7 @@ pub(in crate::format) fn read(
         let members: Members<'_> =
             serde_json::from_slice(&element).map_err(|error| place.plus(mistake(error)))?;
         let (mut names, mut cells) = (Vec::new(), Vec::new());
-        members.flatten(None, &mut names, &mut cells);
+        members.flatten(None, !options.functions.have_whole_values, &mut names, &mut cells);
         records.add(&names, &cells, place)?;
     }
 }
@@ -92,7 +92,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for Members<'a> {
 
 impl Members<'_> {
     /// The cells of the object; those of objects in it too, if their names mean anything to us.
-    fn flatten(self, around: Option<&str>, names: &mut Vec<Name>, cells: &mut Vec<Cell>) {
+    fn flatten(self, around: Option<&str>, descends: bool, names: &mut Vec<Name>, cells: &mut Vec<Cell>) {
         let has = |members: &Members<'_>, column: Column| {
             members.0.iter().any(|(name, _)| column.is_called(&plain(name)))
         };
@@ -104,7 +104,7 @@ impl Members<'_> {
                     && (has(&self, Column::Key) || !has(inner, Column::Key))
                     && !inner.0.iter().any(|(name, _)| name.eq_ignore_ascii_case("value"))
             };
-            let inner: Option<Members<'_>> = match value.get().starts_with('{') && around.is_none() {
+            let inner: Option<Members<'_>> = match value.get().starts_with('{') && descends {
                 true => serde_json::from_str(value.get()).ok(),
                 false => None,
             };
@@ -117,7 +117,7 @@ impl Members<'_> {
                     if inner.0.iter().any(|member| in_it(member).meaning().is_some())
                         && !is_opaque(&inner) =>
                 {
-                    inner.flatten(Some(name), names, cells);
+                    inner.flatten(Some(name), false, names, cells);
                 }
                 _ => {
                     names.push(Name {
@@ -138,7 +138,7 @@ impl Members<'_> {
 /// Whether the first object has the fields of an operation's call and return, or of an event in another format than
 /// ours.
 pub(in crate::format) fn sniff(first_bytes: &[u8]) -> bool {
-    let Some(members) = first_members(first_bytes) else {
+    let Some(members) = first_members(without_titles(first_bytes)) else {
         return false;
     };
     let names: Vec<Name> = members
@@ -158,6 +158,28 @@ pub(in crate::format) fn sniff(first_bytes: &[u8]) -> bool {
         Some(Rows::Events) => !(has("process") && has("type")),
         // The first operation may be one that never ended.
         None => assignment.has(Column::Start) && assignment.has(Column::Function),
+    }
+}
+
+/// What comes after the first objects that have no member of an operation, as one that describes the run.
+fn without_titles(text: &[u8]) -> &[u8] {
+    use Column::{Function, Id, Input, Key, Output, Process, Start, Value};
+    let mut rest = without_comments(text);
+    rest = rest.strip_prefix(b"[").unwrap_or(rest);
+    loop {
+        let (object, assignment) = (
+            without_comments(rest),
+            first_assignment(rest, &Columns::default()),
+        );
+        let mut objects = serde_json::Deserializer::from_slice(object).into_iter::<Members<'_>>();
+        let is_title = ![Process, Function, Key, Value, Input, Output, Id, Start]
+            .into_iter()
+            .any(|it| assignment.has(it));
+        if !is_title || objects.next().is_none_or(|it| it.is_err()) {
+            return rest;
+        }
+        rest = object[objects.byte_offset()..].trim_ascii_start();
+        rest = rest.strip_prefix(b",").unwrap_or(rest);
     }
 }
 

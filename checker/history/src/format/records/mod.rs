@@ -19,6 +19,7 @@ pub(super) mod csv;
 pub(super) mod etcd_robustness;
 mod event_order;
 pub(super) mod json;
+mod map_calls;
 mod operation_fields;
 mod table_value;
 mod unordered_operations;
@@ -29,6 +30,7 @@ use super::columns::{Assignment, Column, Name};
 use super::time::{Time, Unit};
 use cell::Cell;
 use column_use::ColumnUse;
+use map_calls::MapCalls;
 use operation_fields::Record;
 use unordered_operations::{Details, Row, Rows, Timestamp};
 
@@ -58,6 +60,9 @@ pub(super) struct Records<'o> {
     endless: Option<ReadError>,
     has_end: bool,
     remarks: u64,
+    /// The error for a file that has only remarks. They may as well be operations whose names we don't know.
+    only_remarks: Option<ReadError>,
+    map_calls: MapCalls,
     columns: ColumnUse,
     /// What may be missing from the files.
     doubts: Vec<String>,
@@ -86,6 +91,8 @@ impl<'o> Records<'o> {
             endless: None,
             has_end: false,
             remarks: 0,
+            only_remarks: None,
+            map_calls: MapCalls::default(),
             columns: ColumnUse::default(),
             doubts: Vec::new(),
         }
@@ -93,6 +100,9 @@ impl<'o> Records<'o> {
 
     /// The history of all records.
     pub(super) fn finish(mut self) -> Result<History, ReadError> {
+        if let Some(error) = self.only_remarks.take().filter(|_| self.rows.rows.is_empty()) {
+            return Err(error);
+        }
         if let Some(theirs) = self.missing.first() {
             return Err(ReadError::at(
                 1,
@@ -127,7 +137,7 @@ impl<'o> Records<'o> {
             );
             self.rows.notes.push(note);
         }
-        let mut history = self.rows.finish(self.options, self.columns)?;
+        let mut history = self.rows.finish(self.options, self.columns, self.map_calls)?;
         history.doubts.extend(self.doubts);
         Ok(history)
     }
@@ -153,11 +163,13 @@ impl<'o> Records<'o> {
                 }
                 self.columns.begin(names, &assignment);
                 let missing = assignment.missing(&options.columns);
-                if before.is_none() {
+                if self.rows.rows.is_empty() {
                     // Go's JSON has the names of exported fields.
                     let is_exported =
                         |name: &Name| name.is_inner() && name.name.starts_with(char::is_uppercase);
                     self.rows.dialect.has_zero_values = names.iter().any(is_exported);
+                }
+                if before.is_none() {
                     self.missing = missing;
                 } else {
                     self.missing.retain(|it| missing.contains(it));
@@ -173,8 +185,9 @@ impl<'o> Records<'o> {
             is_result_opaque: self.options.functions.are_opaque,
         };
         let added = match assignment.rows() {
-            // Before the first operation, it may as well be one whose names we don't know.
-            _ if !self.rows.rows.is_empty() && record.is_remark() => {
+            rows if (rows.is_none() || !self.rows.rows.is_empty()) && record.is_remark() => {
+                self.only_remarks
+                    .get_or_insert_with(|| place.error(unclear(names)));
                 self.remarks += 1;
                 Ok(None)
             }
@@ -259,7 +272,12 @@ impl<'o> Records<'o> {
             error: None,
             details: record.details()?,
         };
-        self.rows.push(row).map_err(|message| record.place.error(message))
+        let id = self
+            .rows
+            .push(row)
+            .map_err(|message| record.place.error(message))?;
+        self.map_calls.add(record, &self.rows, &self.options.functions)?;
+        Ok(id)
     }
 
     /// When an operation ended, if anybody saw that.
