@@ -61,8 +61,9 @@ use crate::witness::WitnessError;
 /// `my-program list models` then shows it, and `my-program check history.jsonl --model never-read` runs it. A run uses it if
 /// the workload names it in `Workload::model` or `Workload::extra_checks`; it is called once the history is complete.
 ///
-/// Two rules hold for every check. A pass becomes [`Verdict::NotExercised`] if no operation completed ok. A result that the
-/// client could not decode is a violation, and the check sees that operation as `info`.
+/// Two rules hold for every check. A pass becomes [`Verdict::NotExercised`] if no operation completed ok, or if
+/// [`CheckResult::operations`] is 0. A result that the client could not decode is a violation, and the check sees that operation
+/// as `info`.
 pub trait HistoryChecker: Sync {
     /// Its name in results and after `--model`, in kebab case.
     fn name(&self) -> &str;

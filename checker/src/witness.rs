@@ -15,7 +15,8 @@ pub struct Witness {
     /// The key; none for operations without one.
     pub key: Option<Value>,
     /// The operations, in the order in which they took effect: all completed ones that say something about the
-    /// object, and those of unknown outcome that must have happened.
+    /// object, and those of unknown outcome that must have happened. In an ordered map, the writes that a restart has undone
+    /// come once more, right after it.
     pub order: Vec<OpId>,
 }
 
@@ -26,7 +27,7 @@ pub struct DescribedStep {
     pub operation: OpId,
     /// Who did what: `client 3 (via n1): write x = 1`.
     pub what: String,
-    /// The model's state after it.
+    /// The model's state after it; empty for a model without a specification.
     pub state: String,
     /// Why it is at this place, if that is not obvious; otherwise empty.
     pub why: String,
@@ -50,9 +51,14 @@ impl Witness {
         ) else {
             return Vec::new();
         };
+        let has_states = model.has_specification();
         let from = |origin| {
             let specification = |(place, (key, _)): (usize, &(_, _))| (*key, origins.nth(place, origin));
-            self.describe_from(&keys.iter().enumerate().map(specification).collect(), history)
+            self.describe_from(
+                &keys.iter().enumerate().map(specification).collect(),
+                history,
+                has_states,
+            )
         };
         let steps = (0..origins.of(0).count()).map(from);
         steps.max_by_key(Vec::len).unwrap_or_default()
@@ -63,9 +69,10 @@ impl Witness {
         &self,
         specifications: &BTreeMap<Option<&Value>, &dyn Specification>,
         history: &History,
+        has_states: bool,
     ) -> Vec<DescribedStep> {
         let clock = Clock::new(history);
-        let mut states = BTreeMap::new();
+        let (mut states, mut taken) = (BTreeMap::new(), BTreeSet::new());
         // What took effect already, and began last.
         let mut latest: Option<(u32, OpId)> = None;
         let mut steps = Vec::with_capacity(self.order.len());
@@ -75,14 +82,17 @@ impl Witness {
             let state = states
                 .entry(operation.key)
                 .or_insert_with(|| specification.initial());
-            let Ok(Some(class)) = specification.classify(&operation) else {
-                break;
-            };
-            let Some(next) = specification.step(state, &class) else {
-                break;
-            };
+            if has_states {
+                let class = specification.classify(&operation).ok().flatten();
+                let Some(next) = class.and_then(|class| specification.step(state, &class)) else {
+                    break;
+                };
+                *state = next;
+            }
             let invoked = operation.invoked.position;
+            let is_again = !has_states && !taken.insert(id);
             let why = match latest.filter(|&(began, _)| began > invoked) {
+                _ if is_again => "the restart has undone it".to_owned(),
                 _ if operation.deadline().is_none() => {
                     "its outcome is unknown, and here it is taken to have happened".to_owned()
                 }
@@ -101,7 +111,6 @@ impl Witness {
                 None => String::new(),
             };
             latest = latest.max(Some((invoked, id)));
-            *state = next;
             steps.push(DescribedStep {
                 operation: id,
                 what: format!(
@@ -109,7 +118,10 @@ impl Witness {
                     client_via(operation),
                     specification.describe(&operation)
                 ),
-                state: specification.describe_state(operation.key, state),
+                state: match has_states {
+                    true => specification.describe_state(operation.key, state),
+                    false => String::new(),
+                },
                 why,
             });
         }

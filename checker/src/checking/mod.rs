@@ -175,11 +175,12 @@ fn judge_understood<'h>(
         verified_events: if is_valid { history.events() } else { 0 },
         configurations: 0,
     };
-    let (verdict, reason) =
-        match verdict_sentence::unexercised(history, &*(model.specification)(context.options)) {
-            Some(why) if is_valid => (Verdict::NotExercised, why.to_owned()),
-            _ => (found.verdict, found.reason),
-        };
+    let unexercised = verdict_sentence::unexercised(history, &*(model.specification)(context.options))
+        .or((found.operations == Some(0)).then_some(verdict_sentence::NOTHING_OBSERVED));
+    let (verdict, reason) = match unexercised {
+        Some(why) if is_valid => (Verdict::NotExercised, why.to_owned()),
+        _ => (found.verdict, found.reason),
+    };
     let analysis = Analysis {
         checker: checker.name().to_owned(),
         model: model.name.to_owned(),

@@ -4,6 +4,7 @@ use partita_history::{History, Operation, Outcome, Value, counted, printable};
 
 use crate::engine::one_key::{Judgement, KeyOutcome};
 use crate::history_checker::UNSPECIFIED;
+use crate::models::unique_ids;
 use crate::prose::list;
 use crate::specification::Specification;
 use crate::verdict::{Anomaly, AnomalyKind, KeyResult, Verdict};
@@ -146,6 +147,10 @@ fn names(keys: &[&KeyResult]) -> String {
     list(&names)
 }
 
+/// Why a check that observed nothing is no pass.
+pub(crate) const NOTHING_OBSERVED: &str =
+    "No operation succeeded with a result that could be wrong, so no violation could have shown.";
+
 /// Why nothing in a history could have failed; none if something could.
 pub(crate) fn unexercised(history: &History, specification: &dyn Specification) -> Option<&'static str> {
     if !history.rows().any(|row| row.outcome() == Outcome::Ok) {
@@ -155,7 +160,14 @@ pub(crate) fn unexercised(history: &History, specification: &dyn Specification) 
         operation.deadline().is_some()
             && matches!(specification.classify(&operation), Ok(Some(class)) if specification.can_be_wrong(&class))
     };
-    let why = "No operation succeeded with a result that could be wrong, so no violation could have shown.";
+    // An id is wrong only beside another.
+    let is_of_ids = specification.facts().model == unique_ids::MODEL.name;
+    if is_of_ids
+        && specification.initial().items().is_empty()
+        && history.operations().filter(|it| could_fail(*it)).count() == 1
+    {
+        return Some("Only one id was given, so none could have been given twice.");
+    }
     let is_specified = specification.facts().model != UNSPECIFIED;
-    (is_specified && !history.operations().any(could_fail)).then_some(why)
+    (is_specified && !history.operations().any(could_fail)).then_some(NOTHING_OBSERVED)
 }

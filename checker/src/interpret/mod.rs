@@ -9,6 +9,7 @@ mod batched_removals;
 mod call_mismatch;
 mod conditional_writes;
 mod etcd_robustness_to_registers;
+mod map_calls;
 mod model_choice;
 mod model_mismatch;
 mod nested_type_coercion;
@@ -27,7 +28,7 @@ use partita_history::{EventType, History, Operation, Outcome, PairingError, Row,
 use crate::registry::DEFAULT;
 use crate::revisions::{REVISIONS, WATCH};
 use crate::specification::{Function, Model, Options};
-use crate::{kafka_log, ordered_map, revisions};
+use crate::{kafka_log, revisions};
 
 pub use self::model_choice::fitting;
 pub use self::model_mismatch::ModelMismatch;
@@ -152,10 +153,6 @@ fn normalise(
             .into_iter()
             .find(|&it| it == bare)
     })?;
-    // Its histories have one form, and its check refuses any other.
-    if let Some(found) = model.filter(|model| ordered_map::is_model(model)) {
-        return Ok(interpreted(history, found, notes));
-    }
     // Logs have one shape in all tools, and offsets must not be mistaken for keys or values.
     if model.map_or_else(
         || kafka_log::fits(&history),
@@ -173,6 +170,18 @@ fn normalise(
         unread_parts::members(&mut history, found)?;
         if converts_types {
             notes.extend(nested_type_coercion::of_revisions(&mut history)?);
+        }
+        return Ok(interpreted(history, found, notes));
+    }
+    if let Some(found) = map_calls::model_for(&history, model) {
+        notes.extend(model.is_none().then_some(Note::Model(found.name)));
+        let specification = (found.specification)(options);
+        rename(&mut history, specification.functions(), &mut notes)?;
+        map_calls::name_arguments(&mut history)?;
+        map_calls::deletes_of_missing_keys(&mut history)?;
+        not_found_results::settle(&mut history, &*specification, options)?;
+        if converts_types {
+            notes.extend(nested_type_coercion::of_map(&mut history)?);
         }
         return Ok(interpreted(history, found, notes));
     }

@@ -10,7 +10,8 @@ use crate::input_error::InputError;
 use crate::models::tagged_register;
 use crate::models::transaction::TXN;
 use crate::models::txn_rw_register::WRITES_FOLLOW_READS;
-use crate::models::{fenced_lock, grow_only_set};
+use crate::models::{append_log, fenced_lock, grow_only_set};
+use crate::ordered_map::{self, DURABLE_MAP};
 use crate::registry::{ALL, DEFAULT};
 use crate::specification::{Function, Model, Options};
 use crate::unreadable_results;
@@ -31,6 +32,7 @@ pub fn fitting(history: &History, options: &Options) -> Vec<&'static Model> {
     let is_plain = |model: &&Model| {
         eventual::named(model.name).is_none()
             && ![WRITES_FOLLOW_READS.name, tagged_register::MODEL.name].contains(&model.name)
+            && (model.name == DURABLE_MAP.model.name || !ordered_map::is_model(model))
     };
     for model in ALL.iter().filter(is_plain) {
         let functions = (model.specification)(options).functions();
@@ -103,8 +105,19 @@ pub(super) fn choose(
     let fenced = fitting
         .iter()
         .find(|model| model.name == fenced_lock::MODEL.name && has_fencing_tokens(history, functions(model)));
+    // The other models with these functions would pass over the offsets.
+    let has_offsets = || {
+        let mut ended = history.operations().filter(|it| it.outcome == Outcome::Ok);
+        history
+            .rows()
+            .any(|it| it.f() == "read" && matches!(it.input(), Value::Int(1..)))
+            && ended.all(|it| matches!(if it.f == "read" { it.input } else { it.output }, Value::Int(_)))
+    };
+    let log = fitting
+        .iter()
+        .find(|model| model.name == append_log::MODEL.name && has_offsets());
     if named.is_none()
-        && let Some(best) = set.or(fenced).or(fitting.first())
+        && let Some(best) = set.or(fenced).or(log).or(fitting.first())
     {
         return Ok(best);
     }
@@ -122,6 +135,7 @@ pub(super) fn choose(
     let mut knowing = ALL.iter().filter(|model| {
         eventual::named(model.name).is_none()
             && model.name != tagged_register::MODEL.name
+            && !ordered_map::is_model(model)
             && names.iter().all(|f| knows(functions(model), f))
     });
     Err(ModelMismatch::None {

@@ -1,5 +1,5 @@
-//! Applies the rule of [`type_coercion`](super::type_coercion) to logs and to stores with revisions. Their results hold what was
-//! written among keys, offsets and revisions, which keep their types.
+//! Applies the rule of [`type_coercion`](super::type_coercion) to logs, ordered maps and stores with revisions. Their results
+//! hold what was written among keys, offsets and revisions, which keep their types.
 
 use partita_history::{History, PairingError, Value};
 use rustc_hash::FxHashSet;
@@ -18,6 +18,10 @@ pub(super) fn of_log(history: &mut History) -> Result<Option<Note>, PairingError
 
 pub(super) fn of_revisions(history: &mut History) -> Result<Option<Note>, PairingError> {
     settle(history, value_members, value_members)
+}
+
+pub(super) fn of_map(history: &mut History) -> Result<Option<Note>, PairingError> {
+    settle(history, stored_values, entry_values)
 }
 
 fn settle(history: &mut History, inputs: Places, results: Places) -> Result<Option<Note>, PairingError> {
@@ -57,6 +61,22 @@ fn returned_messages(steps: &Value, replace: Replace<'_>) -> Option<Value> {
         in_items(step, |place, part| match place {
             2 => in_pair(part),
             _ => in_members(part, |_, pairs| in_items(pairs, |_, pair| in_pair(pair))),
+        })
+    })
+}
+
+/// The value of a `put`, or those of a batch.
+fn stored_values(argument: &Value, replace: Replace<'_>) -> Option<Value> {
+    entry_values(argument.get("value")?, replace)
+}
+
+/// A value, or the last part of each of `[[key, value], ...]`.
+fn entry_values(of: &Value, replace: Replace<'_>) -> Option<Value> {
+    let Value::List(_) = of else { return replace(of) };
+    in_items(of, |_, entry| {
+        let last = entry.items().len().checked_sub(1)?;
+        in_items(entry, |place, part| {
+            Some(part).filter(|_| place == last).and_then(&mut *replace)
         })
     })
 }

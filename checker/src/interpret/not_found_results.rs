@@ -5,11 +5,11 @@ use partita_history::{EventType, History, Operation, Outcome, PairingError, Row,
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::Note;
-use crate::ObjectLevel;
 use crate::models::{cas_register, register};
 use crate::registry::DEFAULT;
 use crate::specification::function_names::DELETE;
 use crate::specification::{InitialState, Model, Options, Specification};
+use crate::{ObjectLevel, ordered_map};
 
 /// Takes reads that ended in such an error, or returned such words, for reads of null, and says so.
 pub(super) fn settle(
@@ -21,7 +21,12 @@ pub(super) fn settle(
     let mut is_missing: FxHashMap<&str, bool> = FxHashMap::default();
     let mut found = Vec::new();
     let is_suspect = |it: &Row<'_>| it.outcome() != Outcome::Ok || matches!(it.output(), Value::Str(_));
-    for row in history.rows().filter(|it| it.f() == "read" && is_suspect(it)) {
+    let is_map = specification.functions() == ordered_map::calls::FUNCTIONS;
+    let is_read = |it: &Row<'_>| match is_map {
+        true => matches!(it.f(), "get" | "snapshot-get"),
+        false => it.f() == "read",
+    };
+    for row in history.rows().filter(|it| is_read(it) && is_suspect(it)) {
         let (id, operation) = (row.id(), row.operation());
         let words = match (operation.outcome, operation.output, operation.error) {
             (Outcome::Ok, Value::Str(text), _) => {
@@ -34,8 +39,14 @@ pub(super) fn settle(
                 (is_nothing(text) || *is_missing.entry(text).or_insert_with(says_so)).then_some(text.as_str())
             }
             (Outcome::Fail | Outcome::Info, _, Some(error)) => {
-                let key = operation.key.map_or(String::new(), Value::to_string);
-                is_no_such_key(error, &key).then_some(error)
+                let key = if is_map {
+                    operation.input.get("key")
+                } else {
+                    operation.key
+                };
+                let says_so = is_no_such_key(error, &key.map_or(String::new(), Value::to_string));
+                let is_of_key = || operation.f != "snapshot-get" || holds_snapshot(history, row);
+                (says_so && is_of_key()).then_some(error)
             }
             _ => None,
         };
@@ -53,9 +64,17 @@ pub(super) fn settle(
     }
     let given = history.operations().flat_map(|it| match it.input {
         Value::List(items) => items.as_slice(),
+        input if is_map => std::slice::from_ref(input.member("value")),
         input => std::slice::from_ref(input),
     });
-    let written: FxHashSet<&Value> = given.collect();
+    let mut written: FxHashSet<&Value> = given.collect();
+    if is_map {
+        let in_batches = written
+            .iter()
+            .flat_map(|it| it.items())
+            .filter_map(|write| write.items().last());
+        written.extend(Vec::from_iter(in_batches));
+    }
     found.retain(|&(id, _)| {
         let read = history.operation(id);
         read.outcome != Outcome::Ok || !written.contains(read.output)
@@ -88,12 +107,29 @@ pub(super) fn settle(
     Ok(())
 }
 
+/// Whether the snapshot of a read was there for sure. If not, that may be what was "not found".
+fn holds_snapshot(history: &History, read: Row<'_>) -> bool {
+    let end = read.completed().map_or(u32::MAX, |it| it.position);
+    let later = history
+        .rows()
+        .skip(read.id())
+        .take_while(|it| it.invoked().position < end);
+    let mut calls = later.chain(history.rows().take(read.id()).rev()).filter(|it| {
+        let is_same = it.key() == read.key() && it.input().get("snapshot") == read.input().get("snapshot");
+        matches!(it.f(), "snapshot" | "release") && is_same
+    });
+    calls.next().is_some_and(|it| {
+        let is_taken = it.deadline().is_some_and(|taken| taken < read.invoked().position);
+        it.f() == "snapshot" && it.outcome() == Outcome::Ok && is_taken
+    })
+}
+
 /// The errors of writes that would have created their key. If one says "not found" without naming a key, what was not found
 /// is the service.
 pub(super) fn errors_of_the_service(history: &History) -> FxHashSet<&str> {
     let creating = history
         .rows()
-        .filter(|it| it.outcome() != Outcome::Ok && matches!(it.f(), "write" | "add" | "append"));
+        .filter(|it| it.outcome() != Outcome::Ok && matches!(it.f(), "write" | "put" | "add" | "append"));
     creating
         .filter_map(Row::error)
         .filter(|it| !it.to_lowercase().contains("key") && is_no_such_key(it, ""))

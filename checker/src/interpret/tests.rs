@@ -55,6 +55,58 @@ fn judge_plainly(history: History) -> (Verdict, &'static str, Vec<Note>) {
 }
 
 #[test]
+fn a_table_of_an_ordered_map_has_a_column_for_each_argument() {
+    let table = |range: &str, error: &str| {
+        let rows = [
+            "create-space,s,,,,,,",
+            "put,s,a,1,,,,",
+            r#"load,s,,"[[""b"",2],[""c"",3]]",,,,"#,
+            "snapshot,,,,,,7,",
+            "delete,s,b,,,,,",
+            &format!(r#"range,s,,"{range}",a,c,,"#),
+            "snapshot-get,s,b,2,,,7,",
+            "get,s,c,3,,,,",
+            "release,,,,,,7,",
+            "snapshot-get,s,b,,,,7,not found",
+            error,
+        ];
+        let rows = (0..)
+            .zip(rows)
+            .map(|(at, row)| format!("{},{},{row}\n", 2 * at, 2 * at + 1));
+        let text =
+            "start,end,op,space,key,value,from,to,snapshot,error\n".to_owned() + &String::from_iter(rows);
+        let options = format::Options {
+            functions: format::Functions::default().or_of_map(),
+            ..format::Options::default()
+        };
+        let history = format::read(text.as_bytes(), None, &options).unwrap();
+        assert_eq!(history.not_read(), [""; 0]);
+        let (verdict, model, _) = judge_plainly(history);
+        assert_eq!(model, "ordered-map");
+        verdict
+    };
+    let right = r#"[[""a"",""1""]]"#;
+    assert_eq!(table(right, "get,s,b,,,,,key b not found"), Verdict::Valid);
+    assert_eq!(table("[]", "get,s,b,,,,,key b not found"), Verdict::Invalid);
+    assert_eq!(table(right, "get,s,a,,,,,key a not found"), Verdict::Invalid);
+    assert_eq!(table(right, "delete,s,a,,,,,not found"), Verdict::Invalid);
+}
+
+#[test]
+fn a_counter_that_only_grows_is_not_said_to_have_begun_below_zero() {
+    let counter = Model::by_name("counter").unwrap();
+    for (amount, count, is_advised) in [("2", "0", false), ("2", "9", true), ("-2", "-5", true)] {
+        let history = one_by_one(&[("add", amount, amount), ("read", "null", count)]);
+        let found = alternatives(&history, counter, &Options::default(), &|| false);
+        assert_eq!(
+            found.contains(&Alternative::Before),
+            is_advised,
+            "{amount}, {count}"
+        );
+    }
+}
+
+#[test]
 fn a_level_in_the_name_of_a_model_does_not_change_what_operations_mean() {
     let (empty, a) = ("\"\"", "\"a\"");
     let options = Options::default();

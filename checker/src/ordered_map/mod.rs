@@ -3,28 +3,40 @@
 //! A scan or a batch spans keys, so the history is not split by the map's keys. It is split by the keys of its operations, each of
 //! which names one life of the store.
 //!
+//! - [`calls`]: the functions, and the forms of their arguments and results.
 //! - [`steps`]: reduces the calls to changes and observations of spans of keys.
-//! - [`state`]: the content of the map.
-//! - [`search`]: looks for an order of the steps.
-//! - [`story`]: explains a read for which there is none.
+//! - [`state`]: the content of the map. [`log`]: what a crash may undo. [`lookahead`]: what it can't have undone.
+//! - [`search`]: looks for an order of the steps. [`verify`]: replays one.
+//! - [`story`]: explains a read for which there is none, by [`claim`]s, which [`words`] makes sentences of. [`minimise`]: finds the
+//!   results that contradict each other.
 
+pub(crate) mod calls;
+mod claim;
+mod log;
+mod lookahead;
+mod minimise;
 mod search;
 mod state;
 mod steps;
 mod story;
 #[cfg(test)]
 mod tests;
+mod verify;
+mod words;
 
-use partita_history::{History, counted};
+use partita_history::{History, OpId, counted};
 
+use self::calls::Calls;
+use self::claim::Story;
 use self::search::Found;
 use self::steps::Durability;
-use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
+use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
 use crate::prose::Clock;
-use crate::specification::{InitialState, Model};
+use crate::specification::{InitialState, Model, Options, Specification};
 use crate::verdict::{KeyResult, Verdict};
+use crate::witness::WitnessError;
 
 /// About what a configuration of the search takes, in bytes. It shares most of its state with others.
 const CONFIGURATION_BYTES: u64 = 2048;
@@ -35,33 +47,95 @@ pub(crate) struct OrderedMapChecker {
 }
 
 pub(crate) const DURABLE_MAP: OrderedMapChecker = OrderedMapChecker {
-    model: unspecified(
-        "ordered-map",
-        "a whole store with sorted keys, batches, scans, spaces and snapshots; no restart loses anything",
-    ),
+    model: Model {
+        name: "ordered-map",
+        summary: "a whole store with sorted keys, batches, scans, spaces and snapshots; no restart loses anything",
+        specification: |options| specification(&["acknowledged-ordered-map", "prefix-ordered-map"], options),
+    },
     durability: Durability::Full,
 };
 
 pub(crate) const ACKNOWLEDGED_MAP: OrderedMapChecker = OrderedMapChecker {
-    model: unspecified(
-        "acknowledged-ordered-map",
-        "the same, but a crash may undo writes that were read and not acknowledged",
-    ),
+    model: Model {
+        name: "acknowledged-ordered-map",
+        summary: "the same, but a crash may undo writes that were read and not acknowledged",
+        specification: |options| specification(&["prefix-ordered-map"], options),
+    },
     durability: Durability::Acknowledged,
 };
 
 pub(crate) const PREFIX_MAP: OrderedMapChecker = OrderedMapChecker {
-    model: unspecified(
-        "prefix-ordered-map",
-        "the same, but a crash may undo the latest writes, back to the last sync",
-    ),
+    model: Model {
+        name: "prefix-ordered-map",
+        summary: "the same, but a crash may undo the latest writes, back to the last sync",
+        specification: |options| specification(&[], options),
+    },
     durability: Durability::Prefix,
 };
+
+fn specification(looser: &'static [&'static str], options: &Options) -> Box<dyn Specification> {
+    let nil_reads = options.nil_reads;
+    Box::new(Calls { looser, nil_reads })
+}
 
 pub(crate) fn is_model(model: &Model) -> bool {
     [DURABLE_MAP, ACKNOWLEDGED_MAP, PREFIX_MAP]
         .iter()
         .any(|it| it.model.name == model.name)
+}
+
+/// The result for one life.
+enum Judged<'h> {
+    /// With an order of its calls, and the number of results that could have been wrong.
+    Valid(Vec<OpId>, usize),
+    Invalid(Option<Story<'h>>),
+    Unknown,
+}
+
+impl OrderedMapChecker {
+    /// Judges the calls of one life. A violation gets its story only if it `is_told`.
+    fn judge<'h>(
+        &self,
+        history: &'h History,
+        calls: &[OpId],
+        context: &CheckContext<'_>,
+        is_told: bool,
+        interruption: &Interruption<'_>,
+    ) -> Result<Judged<'h>, InputError> {
+        let life = steps::of(
+            history,
+            calls,
+            self.durability,
+            context.options.nil_reads,
+            interruption,
+        )?;
+        let teller = story::Teller {
+            history,
+            calls,
+            life: &life,
+            durability: self.durability,
+            stop: context.stop,
+        };
+        if let Some(flaw) = life.flaw {
+            return Ok(Judged::Invalid(is_told.then(|| teller.of_flaw(flaw))));
+        }
+        let room =
+            usize::try_from(context.options.memory_bytes_max / CONFIGURATION_BYTES).unwrap_or(usize::MAX);
+        Ok(
+            match search::search(&life.steps, self.durability, true, room, interruption)? {
+                Found::Order(order) => {
+                    let calls = order.into_iter().map(|step| life.steps[step].call);
+                    Judged::Valid(calls.collect(), life.observed())
+                }
+                Found::TooMany => Judged::Unknown,
+                Found::Stuck { read, states } => Judged::Invalid(is_told.then(|| {
+                    let first = minimise::first_wrong_read(&life.steps, self.durability, context.stop);
+                    let (read, states) = first.unwrap_or((read, states));
+                    teller.of_read(read, &states)
+                })),
+            },
+        )
+    }
 }
 
 impl HistoryChecker for OrderedMapChecker {
@@ -82,32 +156,24 @@ impl HistoryChecker for OrderedMapChecker {
             return Err(InputError::of_check(message));
         }
         let (interruption, clock) = (Interruption::new(context.stop), Clock::new(history));
-        let room = usize::try_from(options.memory_bytes_max / CONFIGURATION_BYTES).unwrap_or(usize::MAX);
-        let (mut keys, mut anomalies) = (Vec::new(), Vec::new());
+        let (mut keys, mut anomalies, mut order, mut observed) = (Vec::new(), Vec::new(), Vec::new(), 0);
         for (key, operations) in history.key_groups().iter() {
-            let judged = steps::of(history, operations, &interruption).and_then(|life| {
-                let teller = story::Teller {
-                    history,
-                    clock,
-                    steps: &life.steps,
-                    durability: self.durability,
-                };
-                if let Some(flaw) = &life.flaw {
-                    return Ok((Verdict::Invalid, Some(teller.of_flaw(flaw))));
+            let is_told = anomalies.len() < options.explained_max.max(1);
+            let verdict = match self.judge(history, operations, context, is_told, &interruption) {
+                Ok(Judged::Valid(of_life, reads)) => {
+                    order.extend(of_life);
+                    observed += reads;
+                    Verdict::Valid
                 }
-                let found = search::search(&life.steps, self.durability, room, &interruption)?;
-                Ok(match found {
-                    Found::Order => (Verdict::Valid, None),
-                    Found::TooMany => (Verdict::Unknown, None),
-                    Found::Stuck { read, states } => (Verdict::Invalid, Some(teller.of_read(read, &states))),
-                })
-            });
-            let (verdict, anomaly) = match judged {
+                Ok(Judged::Invalid(story)) => {
+                    anomalies.extend(story.map(|story| words::anomaly(history, clock, story)));
+                    Verdict::Invalid
+                }
+                Ok(Judged::Unknown) => Verdict::Unknown,
                 // A violation in an earlier life stands.
-                Err(error) if error.is_interrupted() => (Verdict::Unknown, None),
-                judged => judged?,
+                Err(error) if error.is_interrupted() => Verdict::Unknown,
+                Err(error) => return Err(error),
             };
-            anomalies.extend(anomaly.filter(|_| anomalies.len() < options.explained_max.max(1)));
             keys.push(KeyResult {
                 key: key.cloned(),
                 verdict,
@@ -134,8 +200,14 @@ impl HistoryChecker for OrderedMapChecker {
         Ok(CheckResult {
             anomalies,
             keys: Some(keys),
+            operations: Some(observed),
+            order: (verdict == Verdict::Valid).then_some(order),
             assumptions: vec!["a call with an unknown outcome takes no effect after the next restart".into()],
             ..CheckResult::new(verdict, reason)
         })
+    }
+
+    fn verify(&self, history: &History, options: &Options, order: &[OpId]) -> Result<(), WitnessError> {
+        verify::verify(history, self.durability, options.nil_reads, order)
     }
 }

@@ -9,49 +9,37 @@
 //! The scan differs from the state at `a`, so `put(a)` is tried. Then the scan agrees, and takes effect. The other two stay pending.
 //! With one client and no unknown outcome there is a single configuration, which changes in place.
 //!
-//! If a crash may undo the latest writes, a configuration also has the earlier states to which it may fall back. There are then
-//! two kinds of store. In one, a `load` is a write like any other. The other ingests a file past its log, so the load is durable at
-//! once and earlier writes are not. A history is valid if either kind explains it.
+//! If a crash may undo the latest writes, a configuration also has a [log](super::log) of them. Most histories need no write to bypass
+//! that log, so that is allowed only in a second search.
 //!
 //! A call of unknown outcome must take effect before the end of the next restart, or never. States that
 //! differ only in values which nobody read count as one.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
+use super::log::{Log, NodeId, Survival, Version};
+use super::lookahead::{Aftermath, Lookahead};
 use super::state::State;
-use super::steps::{Action, Durability, NEVER, Place, Step};
+use super::steps::{Action, Durability, NEVER, Place, Step, StepId};
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
 
-/// The index of a step.
-type StepId = usize;
-
 pub(super) enum Found<'h> {
-    Order,
+    /// The writes that a crash has undone come once more after it.
+    Order(Vec<StepId>),
     /// This read has no place in any order. These are the states that were possible without the steps that were still pending.
-    Stuck {
-        read: StepId,
-        states: Vec<State<'h>>,
-    },
+    Stuck { read: StepId, states: Vec<State<'h>> },
     /// There are more configurations than there is room for.
     TooMany,
 }
 
 #[derive(Clone, Default)]
 struct Configuration<'h> {
-    state: State<'h>,
+    version: Version<'h>,
     /// The pending steps that have taken effect, in ascending order.
     applied: Vec<StepId>,
-    /// The earlier states that a crash may leave, as an index into [`Search::fallbacks`].
-    fallback: Option<usize>,
-}
-
-enum Fallback<'h> {
-    /// This state, or one before it.
-    To(State<'h>, Option<usize>),
-    /// Two orders of writes have led to the same configuration.
-    Either(usize, usize),
 }
 
 /// Configurations, of which those with fewer steps come first. So all ways to one are known before it is taken out.
@@ -60,53 +48,70 @@ type Configurations<'h> = BTreeMap<(usize, Vec<StepId>, u128), Configuration<'h>
 struct Search<'a, 'h> {
     steps: &'a [Step<'h>],
     durability: Durability,
-    /// Whether a crash may undo writes. Then the order of any two matters.
+    /// Whether a crash may undo writes. Then the order of any two matters, unless one is safe from it.
     falls_back: bool,
-    loads_bypass_log: bool,
-    fallbacks: Vec<Fallback<'h>>,
+    /// For each step, if it falls back.
+    ahead: &'a [Lookahead],
+    /// Whether writes may bypass the log in this search.
+    may_bypass: bool,
+    prunes: bool,
+    /// Of the crashes that are pending.
+    aftermaths: BTreeMap<StepId, Aftermath<'a, 'h>>,
+    log: Log<'h>,
     /// The steps that were invoked, and that some configuration has yet to take or to leave out.
     pending: Vec<StepId>,
     frontier: Vec<Configuration<'h>>,
 }
 
-/// Searches with at most `room` configurations.
+/// Searches with at most `room` configurations. If it `prunes`, later reads rule out what a crash may have left. That is much faster,
+/// but the search may then be stuck at a read before the one that is wrong.
 pub(super) fn search<'h>(
     steps: &[Step<'h>],
     durability: Durability,
+    prunes: bool,
     room: usize,
     interruption: &Interruption<'_>,
 ) -> Result<Found<'h>, InputError> {
-    let logged = search_as(steps, durability, false, room, interruption)?;
-    let has_other_kind = falls_back(steps, durability) && steps.iter().any(|it| it.is_load);
-    let (Found::Stuck { read: first, .. }, true) = (&logged, has_other_kind) else {
+    let ahead = match falls_back(steps, durability) {
+        true => Lookahead::of(steps, durability),
+        false => Vec::new(),
+    };
+    let search_as = |may_bypass| {
+        let search = Search {
+            steps,
+            durability,
+            falls_back: !ahead.is_empty(),
+            ahead: &ahead,
+            may_bypass,
+            prunes,
+            aftermaths: BTreeMap::new(),
+            log: Log::default(),
+            pending: Vec::new(),
+            frontier: vec![Configuration::default()],
+        };
+        run(search, room, interruption)
+    };
+    let logged = search_as(false)?;
+    let may_bypass = !ahead.is_empty() && steps.iter().any(|it| it.may_bypass_log);
+    let (Found::Stuck { read: first, .. }, true) = (&logged, may_bypass) else {
         return Ok(logged);
     };
-    Ok(match search_as(steps, durability, true, room, interruption)? {
+    Ok(match search_as(true)? {
         Found::Stuck { read, .. } if steps[read].deadline <= steps[*first].deadline => logged,
         other => other,
     })
 }
 
-fn falls_back(steps: &[Step<'_>], durability: Durability) -> bool {
+pub(super) fn falls_back(steps: &[Step<'_>], durability: Durability) -> bool {
     durability != Durability::Full && steps.iter().any(Step::is_crash)
 }
 
-fn search_as<'h>(
-    steps: &[Step<'h>],
-    durability: Durability,
-    loads_bypass_log: bool,
+fn run<'h>(
+    mut search: Search<'_, 'h>,
     room: usize,
     interruption: &Interruption<'_>,
 ) -> Result<Found<'h>, InputError> {
-    let mut search = Search {
-        steps,
-        durability,
-        falls_back: falls_back(steps, durability),
-        loads_bypass_log,
-        fallbacks: Vec::new(),
-        pending: Vec::new(),
-        frontier: vec![Configuration::default()],
-    };
+    let steps = search.steps;
     let mut deadlines = Vec::from_iter((0..steps.len()).filter(|&id| steps[id].deadline != NEVER));
     deadlines.sort_by_key(|&id| (steps[id].deadline, steps[id].is_certain));
     let mut invoked = 0;
@@ -121,22 +126,19 @@ fn search_as<'h>(
             invoked += 1;
         }
         interruption.before(1)?;
-        if loads_bypass_log && search.fallbacks.len() > room {
-            return Ok(Found::TooMany);
-        }
         if !search.pending.contains(&due) || search.takes_alone(due) {
             continue;
         }
         match search.after_deadline(due, room, interruption)? {
             None => return Ok(Found::TooMany),
             Some(next) if next.is_empty() => {
-                let states = search.frontier.into_iter().map(|it| it.state).collect();
+                let states = search.frontier.into_iter().map(|it| it.version.state).collect();
                 return Ok(Found::Stuck { read: due, states });
             }
             Some(next) => search.advance(due, next),
         }
     }
-    Ok(Found::Order)
+    Ok(Found::Order(search.log.order(&search.frontier[0].version)))
 }
 
 impl<'h> Search<'_, 'h> {
@@ -145,11 +147,12 @@ impl<'h> Search<'_, 'h> {
         let step = &self.steps[due];
         let is_alone =
             self.pending.len() == 1 && self.frontier.len() == 1 && step.is_certain && !step.is_crash();
-        if !is_alone || obstacle(&self.frontier[0].state, step).is_some() {
+        if !is_alone || obstacle(&self.frontier[0].version.state, step).is_some() {
             return false;
         }
-        let only = std::mem::take(&mut self.frontier[0]);
-        self.frontier[0] = self.take(only, step);
+        let mut only = std::mem::take(&mut self.frontier[0].version);
+        self.take(&mut only, due);
+        self.frontier[0].version = only;
         self.pending.clear();
         true
     }
@@ -180,7 +183,10 @@ impl<'h> Search<'_, 'h> {
                 self.insert(&mut next, configuration);
             } else if expanded.admits(self.steps, &configuration) {
                 for id in self.worth_trying(&configuration, due) {
-                    for successor in self.successors(&configuration, id) {
+                    let Some(successors) = self.successors(&configuration, id, room, interruption)? else {
+                        return Ok(None);
+                    };
+                    for successor in successors {
                         self.insert(&mut open, successor);
                     }
                 }
@@ -191,6 +197,8 @@ impl<'h> Search<'_, 'h> {
 
     fn advance(&mut self, due: StepId, next: Configurations<'h>) {
         let mut kept = Dominance::default();
+        self.log.forget_crashes();
+        self.aftermaths.remove(&due);
         self.frontier = next.into_values().collect();
         self.frontier.sort_by_cached_key(|it| {
             let progress = Progress::of(self.steps, it);
@@ -214,18 +222,15 @@ impl<'h> Search<'_, 'h> {
         others.retain(|&id| id != due);
         while let Some(id) = stubborn.pop() {
             let step = &self.steps[id];
-            let obstacle = obstacle(&configuration.state, step);
+            let obstacle = obstacle(&configuration.version.state, step);
             if obstacle.is_none() && matches!(step.action, Action::Read(_)) {
                 // It changes nothing, so nothing is gained by putting it off.
                 return vec![id];
             }
             possible.extend(obstacle.is_none().then_some(id));
-            stubborn.extend(others.extract_if(.., |other| {
-                let other = &self.steps[*other];
-                match obstacle {
-                    Some(place) => other.is_crash() || other.leaves(place).is_some(),
-                    None => self.interferes(step, other),
-                }
+            stubborn.extend(others.extract_if(.., |other| match obstacle {
+                Some(place) => self.steps[*other].is_crash() || self.steps[*other].leaves(place).is_some(),
+                None => self.interferes(id, *other),
             }));
         }
         // Of equal writes, the one whose time is up first is used first.
@@ -233,7 +238,7 @@ impl<'h> Search<'_, 'h> {
             let step = &self.steps[id];
             left.iter().any(|&other| {
                 let it = &self.steps[other];
-                (it.is_certain, it.is_load) == (step.is_certain, step.is_load)
+                (it.is_certain, it.may_bypass_log) == (step.is_certain, step.may_bypass_log)
                     && (it.deadline, other) < (step.deadline, id)
                     && it.action == step.action
             })
@@ -243,104 +248,96 @@ impl<'h> Search<'_, 'h> {
     }
 
     /// Whether it can matter if `other` comes before or after `step`, which is no read.
-    fn interferes(&self, step: &Step<'h>, other: &Step<'h>) -> bool {
+    fn interferes(&self, step: StepId, other: StepId) -> bool {
+        let may_be_undone = !self.is_safe(step) && !self.is_safe(other);
+        let (step, other) = (&self.steps[step], &self.steps[other]);
         let is_read = matches!(other.action, Action::Read(_));
         let read = other.observations().iter().map(|it| it.span);
         let mut spans = read.chain(other.changes().iter().map(|it| it.span));
-        (self.falls_back && (!is_read || step.is_crash()))
+        (may_be_undone && !is_read || step.is_crash())
             || spans.any(|span| step.changes().iter().any(|change| change.span.overlaps(&span)))
     }
 
-    fn successors(&mut self, before: &Configuration<'h>, id: StepId) -> Vec<Configuration<'h>> {
-        let step = &self.steps[id];
-        let mut after = self.take(before.clone(), step);
+    fn is_safe(&self, step: StepId) -> bool {
+        !self.falls_back || self.ahead[step].is_safe
+    }
+
+    /// `None` if there is no room for them.
+    fn successors(
+        &mut self,
+        before: &Configuration<'h>,
+        id: StepId,
+        room: usize,
+        interruption: &Interruption<'_>,
+    ) -> Result<Option<Vec<Configuration<'h>>>, InputError> {
+        let (step, mut after) = (&self.steps[id], before.clone());
+        self.take(&mut after.version, id);
         after
             .applied
             .insert(after.applied.partition_point(|&it| it < id), id);
-        let mut open = Vec::from_iter(after.fallback.filter(|_| step.is_crash()));
-        let (mut seen, mut all) = (BTreeSet::new(), vec![after]);
-        while let Some(at) = open.pop() {
-            match &self.fallbacks[at] {
-                _ if !seen.insert(at) => {}
-                Fallback::Either(one, other) => open.extend([one, other]),
-                Fallback::To(state, earlier) => {
-                    open.extend(earlier);
-                    all.push(Configuration {
-                        state: state.clone(),
-                        applied: all[0].applied.clone(),
-                        fallback: *earlier,
-                    });
-                }
-            }
+        if !step.is_crash() {
+            return Ok(Some(vec![after]));
         }
-        all
+        let survival = |write: StepId| match self.ahead[write]
+            .survival(step, self.may_bypass && self.steps[write].may_bypass_log)
+        {
+            Survival::OutOfReach if !self.prunes => Survival::Lost,
+            survival => survival,
+        };
+        let mut left =
+            (self.log).after_crash(&after.version, (id, self.steps), &survival, room, interruption)?;
+        if let Some(left) = left.as_mut().filter(|left| self.prunes && !left.is_empty()) {
+            let steps = self.steps;
+            let aftermath = self
+                .aftermaths
+                .entry(id)
+                .or_insert_with(|| Aftermath::of(steps, id));
+            left.retain(|it| aftermath.allows(&it.state));
+        }
+        let applied = after.applied.clone();
+        let configuration = |version| Configuration {
+            version,
+            applied: applied.clone(),
+        };
+        Ok(left.map(|left| {
+            [after]
+                .into_iter()
+                .chain(left.into_iter().map(configuration))
+                .collect()
+        }))
     }
 
-    /// The configuration after a step. A crash loses nothing here.
-    fn take(&mut self, mut configuration: Configuration<'h>, step: &Step<'h>) -> Configuration<'h> {
+    /// Lets a step take effect. A crash loses nothing here.
+    fn take(&mut self, version: &mut Version<'h>, id: StepId) {
+        let step = &self.steps[id];
         match step.action {
-            Action::Sync => configuration.fallback = None,
-            Action::Write(_) if step.is_load && self.loads_bypass_log => {
-                configuration.fallback = configuration.fallback.map(|it| self.with_load(it, step));
-            }
+            Action::Write(_) if self.is_safe(id) => version.log = None,
+            Action::Sync => version.log = None,
             Action::Write(_) if self.durability == Durability::Acknowledged && step.is_certain => {
-                let has_written = step
-                    .changes()
-                    .iter()
-                    .any(|it| configuration.state.is_changed_by(it));
-                configuration.fallback.take_if(|_| has_written);
+                let has_written = step.changes().iter().any(|it| version.state.is_changed_by(it));
+                match self.may_bypass && step.may_bypass_log {
+                    _ if !has_written || version.log.is_none() => {}
+                    true => self.log.append(version, id, true),
+                    false => version.log = None,
+                }
             }
-            Action::Write(_) if self.falls_back => {
-                let before = Fallback::To(configuration.state.clone(), configuration.fallback);
-                configuration.fallback = Some(self.fallbacks.len());
-                self.fallbacks.push(before);
-            }
+            Action::Write(_) => self.log.append(version, id, false),
             _ => {}
         }
-        step.changes().iter().for_each(|it| configuration.state.apply(it));
-        configuration
+        step.changes().iter().for_each(|it| version.state.apply(it));
+        version.took(id);
     }
 
-    /// A copy of a fallback in which each state has this load.
-    fn with_load(&mut self, fallback: usize, load: &Step<'h>) -> usize {
-        let (mut open, mut copies) = (vec![fallback], BTreeMap::new());
-        while let Some(at) = open.pop() {
-            match &self.fallbacks[at] {
-                _ if copies.insert(at, 0).is_some() => {}
-                Fallback::Either(one, other) => open.extend([one, other]),
-                Fallback::To(_, earlier) => open.extend(earlier),
-            }
-        }
-        // A fallback refers only to those before it, whose copies are thus known.
-        for at in Vec::from_iter(copies.keys().copied()) {
-            let copy = match &self.fallbacks[at] {
-                Fallback::Either(one, other) => Fallback::Either(copies[one], copies[other]),
-                Fallback::To(state, earlier) => {
-                    let mut state = state.clone();
-                    load.changes().iter().for_each(|it| state.apply(it));
-                    Fallback::To(state, earlier.map(|it| copies[&it]))
-                }
-            };
-            copies.insert(at, self.fallbacks.len());
-            self.fallbacks.push(copy);
-        }
-        copies[&fallback]
-    }
-
-    /// Adds a configuration. If it is there already, that one gains its fallbacks.
+    /// Adds a configuration. If it is there already, that one gains its log.
     fn insert(&mut self, all: &mut Configurations<'h>, new: Configuration<'h>) {
-        let (key, fallback) = (
-            (new.applied.len(), new.applied.clone(), new.state.fingerprint),
-            new.fallback,
-        );
-        let known = all.entry(key).or_insert(new);
-        known.fallback = match (known.fallback, fallback) {
-            (Some(one), Some(other)) if one != other => {
-                self.fallbacks.push(Fallback::Either(one, other));
-                Some(self.fallbacks.len() - 1)
-            }
-            (one, other) => one.or(other),
-        };
+        match all.entry((
+            new.applied.len(),
+            new.applied.clone(),
+            new.version.state.fingerprint,
+        )) {
+            Entry::Vacant(place) => drop(place.insert(new)),
+            Entry::Occupied(known) => self.log.merge(&mut known.into_mut().version, new.version),
+        }
     }
 }
 
@@ -353,7 +350,7 @@ fn obstacle<'h>(state: &State<'h>, step: &Step<'h>) -> Option<Place<'h>> {
 /// Of two configurations with the same state, one can do all that the other can if it has used up no other writes with unknown
 /// outcomes, and has no other reads left to explain. This has those steps of each configuration so far, by all else about it.
 #[derive(Default)]
-struct Dominance(BTreeMap<(u128, Vec<StepId>, Option<usize>), Vec<Progress>>);
+struct Dominance(BTreeMap<(u128, Vec<StepId>, Option<NodeId>), Vec<Progress>>);
 
 #[derive(Default)]
 struct Progress {
@@ -381,9 +378,11 @@ impl Dominance {
     fn admits(&mut self, steps: &[Step<'_>], configuration: &Configuration<'_>) -> bool {
         let mut new = Progress::of(steps, configuration);
         let others = std::mem::take(&mut new.others);
-        let alike = self
-            .0
-            .entry((configuration.state.fingerprint, others, configuration.fallback));
+        let alike = self.0.entry((
+            configuration.version.state.fingerprint,
+            others,
+            configuration.version.log,
+        ));
         let alike = alike.or_default();
         let is_within = |some: &[StepId], all: &[StepId]| some.iter().all(|id| all.binary_search(id).is_ok());
         let is_new = !alike

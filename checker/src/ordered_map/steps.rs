@@ -5,12 +5,17 @@
 
 use std::ops::Bound;
 
-use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART, SPACE, parameters};
+use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART, SPACE, WRITES, may_bypass_log};
 use partita_history::{History, OpId, Operation, Outcome, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::calls;
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
+use crate::specification::NilReads;
+
+/// The index of a step.
+pub(super) type StepId = usize;
 
 /// The space whose keys are the names of the spaces. It is also the value of each.
 pub(super) const SPACES: &Value = &Value::Bool(true);
@@ -39,7 +44,7 @@ pub(super) struct Span<'h> {
 }
 
 impl<'h> Span<'h> {
-    fn key(space: &'h Value, key: &'h Value) -> Span<'h> {
+    pub(super) fn key(space: &'h Value, key: &'h Value) -> Span<'h> {
         Span {
             space,
             from: key,
@@ -95,7 +100,7 @@ impl<'h> Change<'h> {
 }
 
 /// All entries of a span, as a call returned them.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct Observation<'h> {
     pub(super) call: OpId,
     pub(super) span: Span<'h>,
@@ -111,7 +116,7 @@ impl<'h> Observation<'h> {
     }
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) enum Action<'h> {
     Write(Vec<Change<'h>>),
     Read(Vec<Observation<'h>>),
@@ -123,7 +128,7 @@ pub(super) enum Action<'h> {
 }
 
 /// What takes effect at one moment between two positions of the history.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Step<'h> {
     pub(super) call: OpId,
     pub(super) action: Action<'h>,
@@ -132,7 +137,8 @@ pub(super) struct Step<'h> {
     pub(super) deadline: u32,
     /// If not, its outcome is unknown, and it may never take effect.
     pub(super) is_certain: bool,
-    pub(super) is_load: bool,
+    /// It is a write that may survive a crash which undoes earlier ones.
+    pub(super) may_bypass_log: bool,
 }
 
 pub(super) const NEVER: u32 = u32::MAX;
@@ -164,7 +170,7 @@ impl<'h> Step<'h> {
 }
 
 /// A result that is wrong whatever the store holds.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flaw<'h> {
     Twice(OpId, &'h Value),
     OutOfBounds(OpId, &'h Value),
@@ -176,7 +182,11 @@ pub(super) enum Flaw<'h> {
 pub(super) struct Life<'h> {
     /// In the order of their invocations.
     pub(super) steps: Vec<Step<'h>>,
+    /// The writes that certainly had no effect. They only explain what was read.
+    pub(super) failed: Vec<Step<'h>>,
     pub(super) flaw: Option<Flaw<'h>>,
+    /// The functions that may bypass the log.
+    bypassing: FxHashSet<&'static str>,
     /// The step that last took each snapshot.
     snapshots: FxHashMap<&'h Value, usize>,
     /// A store may have spaces that no call made, such as `default`.
@@ -189,6 +199,8 @@ pub(super) struct Life<'h> {
 pub(super) fn of<'h>(
     history: &'h History,
     operations: &[OpId],
+    durability: Durability,
+    nil_reads: NilReads,
     interruption: &Interruption<'_>,
 ) -> Result<Life<'h>, InputError> {
     let mut life = Life::default();
@@ -199,26 +211,46 @@ pub(super) fn of<'h>(
             RESTART | REOPEN => life.restarts.push(row.invoked().position),
             _ => {}
         }
+        if row.f() == RESTART && row.outcome() != Outcome::Fail {
+            (life.bypassing).extend(WRITES.into_iter().filter(|f| may_bypass_log(row.input(), f)));
+        }
     }
     for &id in operations {
         let call = history.operation(id);
         interruption.before_operation(&call)?;
-        life.add(id, &call)
+        life.add(id, &call, nil_reads)
             .map_err(|message| InputError::new(id, &call, message))?;
     }
     life.steps.retain(|step| step.action != Action::Read(Vec::new()));
+    // Every client creates the spaces again after a restart. Unless somebody lists them, the orders of those calls are all alike.
+    if !operations
+        .iter()
+        .any(|&id| matches!(history.row(id).f(), "spaces" | "drop-space"))
+    {
+        let may_sync = |step: &Step<'_>| durability == Durability::Acknowledged && !step.may_bypass_log;
+        life.steps
+            .retain(|step| may_sync(step) || history.row(step.call).f() != "create-space");
+    }
     let overlap = |pair: &[Step<'_>]| pair[1].invoked < pair[0].deadline;
     if life.steps.iter().any(|step| !step.is_certain) || life.steps.windows(2).any(overlap) {
-        life.note_unseen_values();
+        note_unseen_values(&mut life.steps);
         life.end_unknown_calls_at_restarts(history);
     }
     Ok(life)
 }
 
 impl<'h> Life<'h> {
-    fn add(&mut self, id: OpId, call: &Operation<'h>) -> Result<(), String> {
+    /// How many results could have been wrong. A list of spaces can't be, if no call creates one.
+    pub(super) fn observed(&self) -> usize {
+        let observations = self.steps.iter().flat_map(Step::observations);
+        observations
+            .filter(|it| it.span.space != SPACES || !self.created.is_empty())
+            .count()
+    }
+
+    fn add(&mut self, id: OpId, call: &Operation<'h>, nil_reads: NilReads) -> Result<(), String> {
         let (f, input, is_ok) = (call.f, call.input, call.outcome == Outcome::Ok);
-        check_argument(f, input)?;
+        calls::check(call)?;
         let space = input.member(SPACE);
         let key = || Span::key(space, input.member("key"));
         let range = || Span {
@@ -228,10 +260,10 @@ impl<'h> Life<'h> {
         };
         let change = Change::new;
         let action = match f {
-            _ if call.outcome == Outcome::Fail => return Ok(()),
+            _ if call.outcome == Outcome::Fail && !WRITES.contains(&f) => return Ok(()),
             "put" => Action::Write(vec![change(key(), Some(input.member("value")))]),
             "delete" => Action::Write(vec![change(key(), None)]),
-            "batch" | "load" | "multi-batch" => Action::Write(batch(f, input)?),
+            "batch" | "load" | "multi-batch" => Action::Write(batch(input)),
             "delete-range" => Action::Write(vec![change(range(), None)]),
             "clear" => Action::Write(vec![change(Span::all(space), None)]),
             "create-space" => Action::Write(vec![change(Span::key(SPACES, space), Some(SPACES))]),
@@ -249,6 +281,7 @@ impl<'h> Life<'h> {
             "release" | MAINTAIN => return Ok(()),
             REOPEN => Action::Restart { is_clean: true },
             "sync" => Action::Sync,
+            _ if !calls::has_seen(call, nil_reads) => return Ok(()),
             _ => {
                 let span = match f {
                     "get" | "snapshot-get" => key(),
@@ -256,20 +289,24 @@ impl<'h> Life<'h> {
                     "spaces" => Span::all(SPACES),
                     _ => Span::all(space),
                 };
-                let observation = self.observation(id, call, span)?;
+                let observation = self.observation(id, call, span);
                 if let Some(snapshot) = input.get("snapshot") {
                     return self.add_to_snapshot(snapshot, observation, call);
                 }
                 Action::Read(vec![observation])
             }
         };
-        self.steps.push(Step {
+        let steps = match call.outcome {
+            Outcome::Fail => &mut self.failed,
+            _ => &mut self.steps,
+        };
+        steps.push(Step {
             call: id,
             action,
             invoked: call.invoked.position,
             deadline: call.deadline().unwrap_or(NEVER),
             is_certain: is_ok,
-            is_load: f == "load",
+            may_bypass_log: self.bypassing.contains(f),
         });
         Ok(())
     }
@@ -300,12 +337,7 @@ impl<'h> Life<'h> {
         Ok(())
     }
 
-    fn observation(
-        &mut self,
-        id: OpId,
-        call: &Operation<'h>,
-        span: Span<'h>,
-    ) -> Result<Observation<'h>, String> {
+    fn observation(&mut self, id: OpId, call: &Operation<'h>, span: Span<'h>) -> Observation<'h> {
         let mut entries = match (call.f, call.output) {
             ("get" | "snapshot-get", Value::Null) => Vec::new(),
             ("get" | "snapshot-get", value) => vec![(span.from, value)],
@@ -313,11 +345,7 @@ impl<'h> Life<'h> {
                 let ours = names.iter().filter(|name| self.created.contains(name));
                 ours.map(|name| (name, SPACES)).collect()
             }
-            (_, Value::List(entries)) => {
-                let entries: Option<Vec<_>> = entries.iter().map(Value::as_pair).collect();
-                entries.ok_or("expected entries such as [\"a\", 1] in its result")?
-            }
-            (_, other) => return Err(format!("expected a list as its result, and not {}", other.kind())),
+            (_, entries) => entries.items().iter().filter_map(Value::as_pair).collect(),
         };
         let is_reversed = call.f == "reverse-range";
         let disorder = entries
@@ -332,33 +360,11 @@ impl<'h> Life<'h> {
             .or(outside.map(|entry| Flaw::OutOfBounds(id, entry.0)))
             .or(disorder);
         self.flaw = self.flaw.take().or(flaw);
-        Ok(Observation {
+        Observation {
             call: id,
             span,
             entries,
-        })
-    }
-
-    /// Marks the values that no call returned. A write with an unknown outcome that stores only such values may as well not have
-    /// happened.
-    fn note_unseen_values(&mut self) {
-        let entries = self
-            .steps
-            .iter()
-            .flat_map(Step::observations)
-            .flat_map(|it| &it.entries);
-        let seen: FxHashSet<&Value> = entries.map(|&(_, value)| value).collect();
-        for step in &mut self.steps {
-            let Action::Write(changes) = &mut step.action else {
-                continue;
-            };
-            for change in changes {
-                change.is_unseen = change.value.is_some_and(|value| !seen.contains(value));
-            }
         }
-        self.steps.retain(|step| {
-            step.is_certain || step.is_crash() || !step.changes().iter().all(|it| it.is_unseen)
-        });
     }
 
     /// Once its client has given up, and the process that may have had the request is gone, only the recovery can finish a call.
@@ -379,48 +385,41 @@ impl<'h> Life<'h> {
     }
 }
 
-/// A member that is passed over could be a bound or a limit, and the verdict would be wrong.
-fn check_argument(f: &str, argument: &Value) -> Result<(), String> {
-    let names = parameters(f).ok_or_else(|| format!("an ordered map has no function `{f}`"))?;
-    let (members, is_map) = match argument {
-        Value::Map(map) => (map.entries(), true),
-        _ => (&[][..], false),
-    };
-    let (mut given, mut has_space, mut has_other) = (0, false, !is_map && !argument.is_null());
-    for (name, _) in members.iter().filter(|(_, value)| !value.is_null()) {
-        match name {
-            Value::Str(name) if names.contains(&name.as_str()) => {
-                (given, has_space) = (given + 1, has_space || name == SPACE)
-            }
-            _ => has_other = true,
+/// Marks the values that no call returned. A write with an unknown outcome that stores only such values may as well not have
+/// happened.
+pub(super) fn note_unseen_values(steps: &mut Vec<Step<'_>>) {
+    let entries = steps
+        .iter()
+        .flat_map(Step::observations)
+        .flat_map(|it| &it.entries);
+    let seen: FxHashSet<&Value> = entries.map(|&(_, value)| value).collect();
+    for step in &mut *steps {
+        let Action::Write(changes) = &mut step.action else {
+            continue;
+        };
+        for change in changes {
+            change.is_unseen = change.value.is_some_and(|value| !seen.contains(value));
         }
     }
-    let lacks_only_space = !has_space && names.first() == Some(&SPACE) && !f.ends_with(SPACE);
-    match !has_other && given + usize::from(lacks_only_space) == names.len() {
-        true => Ok(()),
-        false if names.is_empty() => Err(format!("`{f}` takes no argument")),
-        false => Err(format!(
-            "the argument of `{f}` is a map with the members {}",
-            names.join(", ")
-        )),
-    }
+    steps.retain(|step| step.is_certain || step.is_crash() || !step.changes().iter().all(|it| it.is_unseen));
 }
 
-fn batch<'h>(f: &str, argument: &'h Value) -> Result<Vec<Change<'h>>, String> {
-    let Value::List(writes) = argument.member("value") else {
-        return Err(format!("the `value` of `{f}` is a list of writes"));
-    };
+fn batch<'h>(argument: &'h Value) -> Vec<Change<'h>> {
     let change = |write: &'h Value| {
-        let (space, key, value) = match (f, write.items()) {
-            ("multi-batch", [space, key, value]) => (space, key, value),
-            ("multi-batch", _) => return Err("expected writes such as [\"s1\", \"a\", 1]".to_owned()),
-            (_, [key, value]) => (argument.member(SPACE), key, value),
-            _ => return Err("expected writes such as [\"a\", 1]".to_owned()),
+        let (space, key, value) = match write.items() {
+            [space, key, value] => (space, key, value),
+            [key, value] => (argument.member(SPACE), key, value),
+            _ => return None,
         };
-        Ok(Change::new(
+        Some(Change::new(
             Span::key(space, key),
             Some(value).filter(|value| !value.is_null()),
         ))
     };
-    writes.iter().map(change).collect()
+    argument
+        .member("value")
+        .items()
+        .iter()
+        .filter_map(change)
+        .collect()
 }

@@ -1,31 +1,35 @@
-//! Explains a read that has no place in any order.
+//! Chooses the claims that explain a read which has no place in any order.
 //!
 //! The search only says which read that is, and at which keys to look. Each reason here rests on the times of a few calls, and holds
-//! whatever the other calls did. If none applies, the story says no more than the search has shown.
+//! whatever the other calls did. If none applies, [`minimise`] finds the results that contradict each other.
 
-use partita_history::ordered_map::written;
-use partita_history::{History, OpId, Value};
+use std::collections::{BTreeMap, BTreeSet};
 
+use partita_history::ordered_map::{MAINTAIN, SPACE};
+use partita_history::{History, OpId, Outcome, Value};
+
+use super::claim::{Claim, Entry, Instead, Story};
+use super::minimise::minimise;
 use super::state::State;
-use super::steps::{Action, Durability, Flaw, Observation, Place, SPACES, Step};
-use crate::prose::{Clock, list_first, sentence};
-use crate::verdict::{Anomaly, AnomalyKind};
+use super::steps::{Action, Durability, Flaw, Life, NEVER, Observation, Place, SPACES, Step};
+use crate::verdict::AnomalyKind as Kind;
 
 /// At so many differences from a possible state a reason is looked for. Each costs a pass over the steps.
 const PLACES_MAX: usize = 50;
 /// So many calls of one kind are named.
 const NAMED_MAX: usize = 4;
-/// A longer call is cut short, in characters.
-const CALL_MAX: usize = 120;
 
 pub(super) struct Teller<'a, 'h> {
     pub(super) history: &'h History,
-    pub(super) clock: Clock,
-    pub(super) steps: &'a [Step<'h>],
+    /// All calls of the life, also those that are no steps.
+    pub(super) calls: &'a [OpId],
+    pub(super) life: &'a Life<'h>,
     pub(super) durability: Durability,
+    pub(super) stop: &'a (dyn Fn() -> bool + Sync),
 }
 
 /// What a read returned for one place.
+#[derive(Clone, Copy)]
 struct Sighting<'a, 'h> {
     read: &'a Step<'h>,
     observation: &'a Observation<'h>,
@@ -35,31 +39,79 @@ struct Sighting<'a, 'h> {
     source: Option<&'a Step<'h>>,
 }
 
-impl Sighting<'_, '_> {
+impl<'h> Sighting<'_, 'h> {
+    fn call(&self) -> OpId {
+        self.observation.call
+    }
+
+    fn entry(&self) -> Entry<'h> {
+        (self.place, self.got)
+    }
+
+    fn is_in_snapshot(&self) -> bool {
+        self.call() != self.read.call
+    }
+
     /// Whether a step began when nothing could bring about what was read any more.
     fn is_superseded_by(&self, step: &Step<'_>) -> bool {
         self.source.is_none_or(|source| source.deadline < step.invoked)
     }
-}
 
-/// The name of an anomaly, its other calls, and the sentences after the first.
-type Reason = (&'static str, Vec<OpId>, String);
-
-impl<'a, 'h> Teller<'a, 'h> {
-    pub(super) fn of_flaw(&self, flaw: &Flaw<'_>) -> Anomaly {
-        let (call, what) = match *flaw {
-            Flaw::Twice(call, key) => (call, format!("{} twice", json(key))),
-            Flaw::OutOfBounds(call, key) => (call, format!("{}, which is outside its bounds", json(key))),
-            Flaw::OutOfOrder(call, first, second) => {
-                (call, format!("{} before {}", json(first), json(second)))
-            }
-        };
-        let story = format!("{}, {} returned {what}.", self.when(call), self.call(call));
-        self.anomaly("wrong scan", vec![call], story)
+    fn is_missing(&self, write: &Step<'_>) -> bool {
+        write.leaves(self.place).is_some_and(|left| left != self.got) && self.is_superseded_by(write)
     }
 
-    pub(super) fn of_read(&self, read: usize, states: &[State<'h>]) -> Anomaly {
-        let read = &self.steps[read];
+    fn claim(&self, objects: bool) -> Claim<'h> {
+        Claim::Returned {
+            read: self.call(),
+            entries: vec![self.entry()],
+            objects,
+        }
+    }
+
+    fn left_by(&self) -> Option<Claim<'h>> {
+        self.source.map(|source| Claim::LeftBy {
+            entry: self.entry(),
+            write: source.call,
+            is_certain: source.is_certain,
+        })
+    }
+}
+
+/// The kind of an anomaly, and the claims after the wrong result.
+type Reason<'h> = (Kind, Vec<Claim<'h>>);
+
+impl<'a, 'h> Teller<'a, 'h> {
+    fn steps(&self) -> std::slice::Iter<'a, Step<'h>> {
+        self.life.steps.iter()
+    }
+
+    pub(super) fn of_flaw(&self, flaw: Flaw<'h>) -> Story<'h> {
+        let claim = Claim::Flawed(flaw);
+        let read = claim.calls()[0];
+        // The step of a snapshot lacks the reads that a restart may have ended.
+        let snapshot = self.history.row(read).input().get("snapshot");
+        let is_taken = |id: &&OpId| {
+            let row = self.history.row(**id);
+            **id < read
+                && row.f() == "snapshot"
+                && row.outcome() != Outcome::Fail
+                && row.input().get("snapshot") == snapshot
+        };
+        let mut story = self.story(Kind::WrongScan, read, vec![claim]);
+        story.calls = self
+            .calls
+            .iter()
+            .rfind(is_taken)
+            .into_iter()
+            .copied()
+            .chain([read])
+            .collect();
+        story
+    }
+
+    pub(super) fn of_read(&self, read: usize, states: &[State<'h>]) -> Story<'h> {
+        let read = &self.life.steps[read];
         let differences = |state: &State<'h>| {
             let of = |seen: &'a Observation<'h>| state.differences(seen).map(move |place| (seen, place));
             Vec::from_iter(read.observations().iter().flat_map(of))
@@ -76,33 +128,84 @@ impl<'a, 'h> Teller<'a, 'h> {
             places.map(|place| self.sighting(read, it.observation, place))
         });
         sightings.extend(Vec::from_iter(others.take(PLACES_MAX)));
-        let reasons = [Self::invented, Self::partial, Self::superseded, Self::gap];
+        if let Some(story) = sightings.iter().find_map(|it| self.changed_snapshot(it)) {
+            return story;
+        }
+        let reasons = [
+            Self::invented,
+            Self::vanished,
+            Self::partial,
+            Self::superseded,
+            Self::gap,
+        ];
         let proven = reasons
             .iter()
             .find_map(|reason| sightings.iter().find_map(|it| Some((it, reason(self, it)?))));
-        let is_proven = proven.is_some();
-        let told = proven.or_else(|| sightings.first().map(|it| (it, self.no_order(it))));
-        let Some((sighting, (name, mut calls, why))) = told else {
-            let story = format!("No order of the calls explains {}.", self.call(read.call));
-            return self.anomaly("no order", vec![read.call], story);
+        let Some((it, (kind, why))) = proven else {
+            return self.no_order(read);
         };
-        let call = sighting.observation.call;
-        let mut story = format!(
-            "{}, {} {}. ",
-            self.when(call),
-            self.call(call),
-            returned(sighting)
-        );
-        let is_in_snapshot = call != read.call;
-        if is_in_snapshot {
-            story += &format!("That snapshot was asked for {}. ", self.began(read.call));
+        let snapshot = it.is_in_snapshot().then_some(Claim::InSnapshot {
+            read: it.call(),
+            snapshot: read.call,
+        });
+        let kind = if snapshot.is_some() {
+            Kind::WrongSnapshot
+        } else {
+            kind
+        };
+        let claims = [it.claim(false)].into_iter().chain(snapshot).chain(why);
+        self.story(kind, it.call(), claims.collect())
+    }
+
+    /// Adds the calls without which those of the claims would mean something else: the writes that were read, the snapshots, and
+    /// what ends a call of unknown outcome.
+    fn story(&self, kind: Kind, culprit: OpId, claims: Vec<Claim<'h>>) -> Story<'h> {
+        let mut calls = BTreeSet::from_iter(claims.iter().flat_map(Claim::calls));
+        let reads = self.reads();
+        for claim in &claims {
+            if let Claim::Returned { read, entries, .. } = claim
+                && let Some(&(step, seen)) = reads.get(read)
+            {
+                let sources = entries
+                    .iter()
+                    .filter_map(|entry| self.sighting(step, seen, entry.0).source);
+                calls.extend(sources.map(|it| it.call));
+            }
         }
-        calls.extend([read.call, call]);
-        let name = if is_in_snapshot { "wrong snapshot" } else { name };
-        Anomaly {
-            minimal: is_proven,
-            ..self.anomaly(name, calls, story + &why)
+        for (step, _) in Vec::from_iter(calls.iter().filter_map(|call| reads.get(call))) {
+            calls.extend([step.call, self.ended_by(step)]);
         }
+        let unknown = self
+            .steps()
+            .filter(|it| !it.is_certain && calls.contains(&it.call));
+        let deadlines = BTreeSet::from_iter(unknown.map(|it| it.deadline).filter(|&it| it != NEVER));
+        let restarts = self
+            .steps()
+            .filter(|it| it.is_certain && deadlines.contains(&it.deadline));
+        calls.extend(restarts.map(|it| it.call));
+        Story {
+            kind,
+            claims,
+            culprit,
+            calls: calls.into_iter().collect(),
+            is_minimal: true,
+        }
+    }
+
+    /// By their calls.
+    fn reads(&self) -> BTreeMap<OpId, (&'a Step<'h>, &'a Observation<'h>)> {
+        let of = |step: &'a Step<'h>| {
+            step.observations()
+                .iter()
+                .map(move |seen| (seen.call, (step, seen)))
+        };
+        self.steps().flat_map(of).collect()
+    }
+
+    /// The call at whose end a read had taken effect, or a snapshot had been taken.
+    fn ended_by(&self, read: &Step<'h>) -> OpId {
+        let mut calls = read.observations().iter().map(|it| it.call);
+        (calls.find(|&it| self.history.row(it).deadline() == Some(read.deadline))).unwrap_or(read.call)
     }
 
     fn sighting(
@@ -112,7 +215,7 @@ impl<'a, 'h> Teller<'a, 'h> {
         place: Place<'h>,
     ) -> Sighting<'a, 'h> {
         let got = observation.at(place).flatten();
-        let earlier = self.steps.iter().take_while(|it| it.invoked < read.deadline);
+        let earlier = self.steps().take_while(|it| it.invoked < read.deadline);
         let sources = earlier.filter(|it| it.leaves(place) == Some(got));
         Sighting {
             read,
@@ -123,262 +226,321 @@ impl<'a, 'h> Teller<'a, 'h> {
         }
     }
 
+    /// What a step saw at the place of a sighting, if that was something else.
+    fn other(
+        &self,
+        it: &Sighting<'a, 'h>,
+        step: &'a Step<'h>,
+    ) -> Option<(&'a Step<'h>, &'a Observation<'h>)> {
+        let mut observations = step.observations().iter();
+        let other = observations.find(|seen| seen.at(it.place).is_some_and(|seen| seen != it.got))?;
+        Some((step, other))
+    }
+
+    /// Two reads in one snapshot differ.
+    fn changed_snapshot(&self, it: &Sighting<'a, 'h>) -> Option<Story<'h>> {
+        let (read, other) = self.other(it, it.read)?;
+        let mut both = [*it, self.sighting(read, other, it.place)];
+        both.sort_by_key(|it| self.history.row(it.call()).deadline());
+        let same = Claim::SameSnapshot {
+            reads: both.map(|it| it.call()),
+            snapshot: read.call,
+        };
+        let claims = vec![both[1].claim(false), both[0].claim(true), same];
+        Some(self.story(Kind::WrongSnapshot, both[1].call(), claims))
+    }
+
     /// A value that no write had stored by then.
-    fn invented(&self, it: &Sighting<'a, 'h>) -> Option<Reason> {
+    fn invented(&self, it: &Sighting<'a, 'h>) -> Option<Reason<'h>> {
         if it.got.is_none() || it.source.is_some() {
             return None;
         }
         let wrote = |step: &&Step<'h>| step.leaves(it.place) == Some(it.got);
-        let (calls, why) = match self.steps.iter().find(wrote) {
-            Some(later) => (
-                vec![later.call],
-                format!(
-                    "But {} began only {}.",
-                    self.call(later.call),
-                    self.began(later.call)
-                ),
-            ),
-            None => (
-                Vec::new(),
-                "No call that may have taken effect leaves that there.".to_owned(),
-            ),
+        let failed = self
+            .life
+            .failed
+            .iter()
+            .take_while(|step| step.invoked < it.read.deadline);
+        let (kind, instead) = match (failed.filter(wrote).last(), self.steps().find(wrote)) {
+            (Some(failed), _) => (Kind::ReadOfAFailedWrite, Instead::Failed(failed.call)),
+            (None, Some(later)) => (Kind::ReadFromNowhere, Instead::Later(later.call)),
+            (None, None) => (Kind::ReadFromNowhere, Instead::Nobody),
         };
-        Some(("read from nowhere", calls, why))
+        let claim = Claim::NoSource {
+            read: it.call(),
+            entry: it.entry(),
+            instead,
+        };
+        Some((kind, vec![claim]))
+    }
+
+    /// A write is gone without a restart, after it was seen or after a suspect call. If it is of a batch, that was not torn.
+    fn vanished(&self, it: &Sighting<'a, 'h>) -> Option<Reason<'h>> {
+        self.superseded(it).filter(|(_, claims)| {
+            let is_sign = |it: &Claim<'_>| matches!(it, Claim::Returned { .. } | Claim::Bystanders { .. });
+            claims.iter().any(is_sign) && !claims.iter().any(|it| matches!(it, Claim::Restarted { .. }))
+        })
     }
 
     /// The read has one write of a call, and lacks another.
-    fn partial(&self, it: &Sighting<'a, 'h>) -> Option<Reason> {
-        let others = self
-            .steps
-            .iter()
-            .filter(|step| step.leaves(it.place).is_some_and(|left| left != it.got));
-        let mut others = others.filter(|step| it.is_superseded_by(step));
-        let (batch, shown) = others.find_map(|step| Some((step, self.shown_by(it, step)?)))?;
-        let why = format!(
-            "It also has {shown}, which only {} wrote, {}. So that call is there in part.",
-            self.call(batch.call),
-            self.began(batch.call)
-        );
-        let calls = it.source.into_iter().chain([batch]).map(|step| step.call);
-        Some(("partial batch", calls.collect(), why))
+    fn partial(&self, it: &Sighting<'a, 'h>) -> Option<Reason<'h>> {
+        let mut missing = self.steps().filter(|step| it.is_missing(step));
+        let (batch, shown) = missing.find_map(|step| Some((step, self.shown_by(it, step)?)))?;
+        let in_part = Claim::InPart {
+            read: it.call(),
+            place: it.place,
+            write: batch.call,
+        };
+        Some((Kind::PartialBatch, vec![shown, in_part]))
     }
 
     /// A write or a read had shown something newer before the read began.
-    fn superseded(&self, it: &Sighting<'a, 'h>) -> Option<Reason> {
+    fn superseded(&self, it: &Sighting<'a, 'h>) -> Option<Reason<'h>> {
         let is_between = |step: &&Step<'h>| {
             step.is_certain && it.is_superseded_by(step) && step.deadline < it.read.invoked
         };
-        let between = Vec::from_iter(self.steps.iter().filter(is_between));
-        let wrote = |step: &&&Step<'h>| step.leaves(it.place).is_some_and(|left| left != it.got);
-        let saw = |step: &&'a Step<'h>| {
-            let mut observations = step.observations().iter();
-            let other = observations.find(|seen| seen.at(it.place).is_some_and(|seen| seen != it.got))?;
-            Some((*step, other))
-        };
-        let latest_saw = between.iter().rev().find_map(saw);
-        let (witness, protection) = (between.iter().rev().find(wrote).into_iter().copied())
-            .chain(latest_saw.map(|(step, _)| step))
-            .find_map(|step| Some((step, self.protection(step, it.read)?)))?;
-        let mut calls = Vec::from_iter(it.source.into_iter().chain([witness]).map(|step| step.call));
-        let mut why = match it.source {
-            Some(source) => format!("That is as {} left it. ", self.call(source.call)),
-            None => String::new(),
-        };
-        let is_write = !witness.changes().is_empty();
-        let mut last = witness;
-        if is_write {
-            why += &format!(
-                "But {} was acknowledged {}. ",
-                self.call(witness.call),
-                self.ended(witness.call)
-            );
+        let between = || self.steps().rev().filter(is_between);
+        let saw = between().find_map(|step| self.other(it, step));
+        let (witness, sync) = (between().find(|step| it.is_missing(step)).into_iter())
+            .chain(saw.map(|(step, _)| step))
+            .find_map(|step| Some((step, self.protection(step, it)?)))?;
+        let (read, left) = (it.call(), witness.leaves(it.place));
+        let mut claims = Vec::from_iter(it.left_by());
+        claims.extend(left.map(|_| Claim::Missed {
+            read,
+            place: it.place,
+            write: witness.call,
+        }));
+        let saw = saw.filter(|(step, _)| step.invoked >= witness.invoked);
+        if let Some(seen) = saw.map(|(step, observation)| self.sighting(step, observation, it.place)) {
+            claims.push(seen.claim(left.is_none()));
+            let is_unknown = left.is_none() && seen.source.is_some_and(|it| !it.is_certain);
+            claims.extend(seen.left_by().filter(|_| is_unknown));
+            claims.extend(seen.is_in_snapshot().then(|| Claim::TakenBefore {
+                read: seen.call(),
+                by: self.ended_by(seen.read),
+                before: it.read.call,
+            }));
         }
-        if let Some((step, observation)) = latest_saw.filter(|(step, _)| step.invoked >= witness.invoked) {
-            let (got, call) = (observation.at(it.place).flatten(), observation.call);
-            let seen = returned(&Sighting {
-                got,
-                observation,
-                ..*it
-            });
-            let when = self.ended(call);
-            why += &match is_write {
-                true => format!("{}, {} {seen}. ", sentence(&when), self.call(call)),
-                false => format!("But {when}, {} {seen}. ", self.call(call)),
-            };
-            if !is_write {
-                let unknown = |step: &&Step<'h>| !step.is_certain && step.leaves(it.place) == Some(got);
-                if let Some(write) = self
-                    .steps
-                    .iter()
-                    .rfind(|it| unknown(it) && it.invoked < step.deadline)
-                {
-                    why += &format!(
-                        "That is as {} leaves it, which was never acknowledged. ",
-                        self.call(write.call)
-                    );
-                    calls.push(write.call);
-                }
+        claims.extend(sync.map(|sync| Claim::Synced {
+            sync: sync.call,
+            after: if left.is_some() {
+                witness.call
+            } else {
+                self.ended_by(witness)
+            },
+            read,
+        }));
+        let last = saw.map_or(witness, |(step, _)| step);
+        let (bystanders, restarted) = (
+            self.bystanders(it, last),
+            self.restarted(last, last.deadline, it.read, read),
+        );
+        let is_gone = it.got.is_none() && (saw.is_some() || bystanders.is_some());
+        let never_again = left
+            .flatten()
+            .and_then(|value| self.never_again(it, witness, value));
+        let kind = match (it.place.0 == SPACES, left, it.got) {
+            (true, _, None) => Kind::LostSpace,
+            (true, _, Some(_)) => Kind::DroppedSpaceReturned,
+            (_, Some(None), _) => Kind::DeletedValueReturned,
+            (_, None, _) if restarted.is_some() => Kind::SeenWriteUndone,
+            _ if restarted.is_some() => Kind::LostWrite,
+            _ if never_again
+                .as_ref()
+                .is_some_and(|claim| claim.is_some() || is_gone) =>
+            {
+                Kind::LostWrite
             }
-            calls.extend([step.call, call]);
-            last = step;
-        }
-        if let Some(sync) = protection {
-            why += &format!("A sync was acknowledged {}. ", self.ended(sync.call));
-            calls.push(sync.call);
-        }
-        // A restart is recorded with the first answer after it, which may be that of this read.
-        let is_restart = |step: &&Step<'h>| {
-            matches!(step.action, Action::Restart { .. })
-                && step.is_certain
-                && step.invoked > last.deadline
-                && step.deadline < it.read.deadline
+            _ => Kind::StaleRead,
         };
-        let restarts = Vec::from_iter(self.steps.iter().filter(is_restart));
-        if !restarts.is_empty() {
-            // The history has one restart for several that no call was answered between, so there is no count.
-            why += match restarts.iter().any(|step| step.is_crash()) {
-                true => "In between, the store was restarted.",
-                false => "In between, the store was closed cleanly and opened again.",
-            };
-            calls.extend(restarts.iter().take(NAMED_MAX).map(|step| step.call));
-        }
-        let name = match (it.place.0 == SPACES, witness.leaves(it.place), it.got) {
-            (true, _, None) => "lost space",
-            (true, _, Some(_)) => "dropped space returned",
-            (_, Some(None), _) => "deleted value returned",
-            _ if restarts.is_empty() => "stale read",
-            (_, None, _) => "seen write undone",
-            _ => AnomalyKind::LostWrite.name(),
-        };
-        Some((name, calls, why.trim_end().to_owned()))
+        let never_again = never_again.flatten().filter(|_| restarted.is_none());
+        claims.extend([bystanders, restarted, never_again].into_iter().flatten());
+        Some((kind, claims))
     }
 
-    /// `None` if a crash may have undone `step` before `read`. Otherwise the sync that rules that out, if one is needed.
-    fn protection(&self, step: &Step<'h>, read: &Step<'h>) -> Option<Option<&'a Step<'h>>> {
-        let is_durable = self.durability == Durability::Acknowledged && !step.changes().is_empty();
-        let Some(crash) = self
-            .crashes(step.invoked, read.deadline)
-            .next()
-            .filter(|_| !is_durable)
-        else {
+    /// `None` if the read may only have lagged: the value came back, or another node had it. Otherwise the claim, if a later read
+    /// has missed the write too.
+    fn never_again(
+        &self,
+        it: &Sighting<'a, 'h>,
+        write: &Step<'h>,
+        value: &'h Value,
+    ) -> Option<Option<Claim<'h>>> {
+        let node = |id| self.history.row(id).node();
+        let others = self
+            .reads()
+            .into_values()
+            .filter(|(_, seen)| seen.call != it.call());
+        let mut later = Vec::from_iter(others.filter(|(step, _)| step.deadline > it.read.invoked));
+        if node(write.call) != node(it.call())
+            || later
+                .iter()
+                .any(|(_, seen)| seen.at(it.place) == Some(Some(value)))
+        {
+            return None;
+        }
+        later.retain(|(step, seen)| step.invoked > it.read.deadline && seen.span.has(it.place));
+        let is_missed = later
+            .first()
+            .is_some_and(|&(step, seen)| self.sighting(step, seen, it.place).is_missing(write));
+        Some(is_missed.then_some(Claim::NotSeenAgain {
+            read: it.call(),
+            entry: (it.place, Some(value)),
+        }))
+    }
+
+    /// The calls after `last` that must leave the place alone, and may not have: those that must change nothing, and removals of
+    /// other keys.
+    fn bystanders(&self, it: &Sighting<'a, 'h>, last: &Step<'h>) -> Option<Claim<'h>> {
+        let rows = self.calls.iter().map(|&id| self.history.row(id));
+        let between = rows.filter(|row| (last.deadline..it.read.invoked).contains(&row.invoked().position));
+        let (space, key) = it.place;
+        let mut suspects = Vec::from_iter(between.filter(|row| {
+            let [of, from, to] = [SPACE, "from", "to"].map(|name| row.input().member(name));
+            let removes = it.got.is_none() && space != SPACES;
+            row.outcome() != Outcome::Fail
+                && match row.f() {
+                    MAINTAIN => true,
+                    "delete-range" => removes && !(of == space && from <= key && key < to),
+                    "clear" | "drop-space" => removes && of != space,
+                    _ => false,
+                }
+        }));
+        // The likeliest last: a range that ends at the key.
+        suspects.sort_by_key(|row| row.input().member("to") == key);
+        let mut calls = Vec::from_iter(suspects.iter().rev().take(NAMED_MAX).map(|row| row.id()));
+        calls.sort_unstable();
+        (!calls.is_empty()).then_some(Claim::Bystanders {
+            calls,
+            place: it.place,
+            after: last.call,
+            read: it.call(),
+        })
+    }
+
+    /// The restarts from a position on. One is recorded with the first answer after it, which may be that of the read.
+    fn restarted(&self, after: &Step<'h>, from: u32, until: &Step<'h>, read: OpId) -> Option<Claim<'h>> {
+        let restarts = self
+            .steps()
+            .filter(|it| matches!(it.action, Action::Restart { .. }) && it.is_certain);
+        let mut restarts =
+            Vec::from_iter(restarts.filter(|it| it.invoked > from && it.deadline < until.deadline));
+        restarts.sort_by_key(|it| !it.is_crash());
+        Some(Claim::Restarted {
+            is_clean: !restarts.first()?.is_crash(),
+            calls: restarts.iter().take(NAMED_MAX).map(|it| it.call).collect(),
+            after: after.call,
+            read,
+        })
+    }
+
+    /// `None` if a crash may have undone `step` before the read. Otherwise the sync that rules that out, if one is needed.
+    fn protection(&self, step: &Step<'h>, it: &Sighting<'a, 'h>) -> Option<Option<&'a Step<'h>>> {
+        // A write that had nothing to do need not have synced the one that did it.
+        let is_durable = step.leaves(it.place).is_some_and(|left| {
+            let did_it = |other: &Step<'h>| {
+                !other.is_certain && other.invoked < step.deadline && other.leaves(it.place) == Some(left)
+            };
+            self.durability == Durability::Acknowledged
+                && (left.is_some() && it.place.0 != SPACES || !self.steps().any(did_it))
+        });
+        let crash = self.crashes(step.invoked, it.read.deadline).next();
+        let Some(crash) = crash.filter(|_| !is_durable) else {
             return Some(None);
         };
         let is_sync = |it: &&Step<'h>| {
             it.action == Action::Sync && it.invoked > step.deadline && it.deadline < crash.invoked
         };
-        self.steps.iter().find(is_sync).map(Some)
+        self.steps().find(is_sync).map(Some)
     }
 
     /// The crashes between two positions that may undo writes, the earliest first.
     fn crashes(&self, from: u32, to: u32) -> impl Iterator<Item = &'a Step<'h>> {
         let may_undo = self.durability != Durability::Full;
-        let steps = self.steps.iter().take_while(move |it| it.invoked < to);
+        let steps = self.steps().take_while(move |it| it.invoked < to);
         steps.filter(move |it| may_undo && it.is_crash() && it.deadline > from)
     }
 
     /// The read has a write, and lacks an earlier one.
-    fn gap(&self, it: &Sighting<'a, 'h>) -> Option<Reason> {
-        let is_missed = |step: &&Step<'h>| {
-            step.is_certain
-                && it.is_superseded_by(step)
-                && step.leaves(it.place).is_some_and(|left| left != it.got)
-        };
-        let missed = self.steps.iter().find(is_missed)?;
+    fn gap(&self, it: &Sighting<'a, 'h>) -> Option<Reason<'h>> {
+        let missed = self.steps().find(|step| step.is_certain && it.is_missing(step))?;
         let crash = self.crashes(missed.invoked, it.read.deadline).next();
-        let may_pass = |step: &Step<'h>| step.is_load && crash.is_some();
-        let later = (self.steps.iter()).filter(|step| step.invoked > missed.deadline && !may_pass(step));
-        let mut later = later.take_while(|step| crash.is_none_or(|crash| step.invoked < crash.invoked));
+        let is_logged =
+            |step: &Step<'h>| crash.is_none_or(|crash| step.deadline < crash.invoked && !step.may_bypass_log);
+        let mut later = self
+            .steps()
+            .filter(|step| step.invoked > missed.deadline && is_logged(step));
         let (later, shown) = later.find_map(|step| Some((step, self.shown_by(it, step)?)))?;
-        let why = format!(
-            "It also has {shown}, which only {} wrote. But {} was acknowledged {}, before that call began. So the store has a \
-             write without an earlier one.",
-            self.call(later.call),
-            self.call(missed.call),
-            self.ended(missed.call),
-        );
-        let calls = it.source.into_iter().chain([missed, later]).chain(crash);
-        Some(("gap in the writes", calls.map(|step| step.call).collect(), why))
+        let gap = Claim::Gap {
+            read: it.call(),
+            place: it.place,
+            write: missed.call,
+            later: later.call,
+        };
+        let restarted = self.restarted(later, later.deadline, it.read, it.call());
+        Some((
+            Kind::GapInTheWrites,
+            [shown, gap].into_iter().chain(restarted).collect(),
+        ))
     }
 
     /// An entry in the result that proves that this write has taken effect.
-    fn shown_by(&self, it: &Sighting<'a, 'h>, write: &Step<'h>) -> Option<String> {
+    fn shown_by(&self, it: &Sighting<'a, 'h>, write: &Step<'h>) -> Option<Claim<'h>> {
         write.changes().iter().find_map(|change| {
             let (place, value) = ((change.span.space, change.span.from), change.value?);
-            let wrote = |step: &&Step<'h>| step.leaves(place) == Some(Some(value));
-            let is_proof = it.observation.at(place) == Some(Some(value))
-                && self
-                    .steps
-                    .iter()
-                    .filter(wrote)
-                    .map(|step| step.call)
-                    .eq([write.call]);
-            is_proof.then(|| format!("{} = {}", json(place.1), json(value)))
+            let writers = self
+                .steps()
+                .filter(|step| step.leaves(place) == Some(Some(value)));
+            let is_proof =
+                it.observation.at(place) == Some(Some(value)) && writers.map(|it| it.call).eq([write.call]);
+            is_proof.then_some(Claim::OnlySource {
+                read: it.call(),
+                entry: (place, Some(value)),
+                write: write.call,
+            })
         })
     }
 
-    fn no_order(&self, it: &Sighting<'a, 'h>) -> Reason {
-        let earlier = self.steps.iter().filter(|step| step.invoked < it.read.deadline);
-        let writes = earlier.filter(|step| step.leaves(it.place).is_some());
-        let mut writes = Vec::from_iter(writes.rev().take(NAMED_MAX));
-        writes.reverse();
-        let named = writes.iter().map(|step| match step.is_certain {
-            true => self.call(step.call),
-            false => format!("{} with an unknown outcome", self.call(step.call)),
+    fn no_order(&self, stuck: &'a Step<'h>) -> Story<'h> {
+        let core = minimise(&self.life.steps, stuck.deadline, self.durability, self.stop);
+        let reads = self.reads();
+        let mut places: BTreeMap<OpId, Vec<Place<'h>>> = BTreeMap::new();
+        for &(read, place) in &core.sightings {
+            places.entry(read).or_default().push(place);
+        }
+        let mut latest_first = Vec::from_iter(places.keys().copied());
+        latest_first.sort_by_key(|&read| std::cmp::Reverse(self.history.row(read).deadline()));
+        let more = latest_first.split_off(latest_first.len().min(NAMED_MAX));
+        let (mut claims, mut calls) = (Vec::new(), BTreeSet::from_iter(core.certain));
+        for read in &latest_first {
+            let (step, seen) = reads[read];
+            let told = places[read].iter().take(PLACES_MAX);
+            let sightings = Vec::from_iter(told.map(|&place| self.sighting(step, seen, place)));
+            calls.extend(sightings.iter().filter_map(|it| Some(it.source?.call)));
+            claims.push(Claim::Returned {
+                read: *read,
+                entries: sightings.iter().map(Sighting::entry).collect(),
+                objects: false,
+            });
+            claims.extend((step.call != *read).then_some(Claim::InSnapshot {
+                read: *read,
+                snapshot: step.call,
+            }));
+        }
+        claims.extend((!more.is_empty()).then_some(Claim::MoreReads(more)));
+        let culprit = latest_first.first().copied().unwrap_or(stuck.call);
+        let until = reads.get(&culprit).map_or(stuck, |it| it.0);
+        let first = self
+            .steps()
+            .find(|it| calls.contains(&it.call) || places.contains_key(&it.call));
+        claims.push(Claim::NoOrder {
+            calls: calls.into_iter().collect(),
         });
-        let mut why = "No order of the calls, each taking effect whole or not at all, explains its whole result together with \
-                       the earlier ones."
-            .to_owned();
-        if !writes.is_empty() {
-            why += &format!(
-                " The latest calls that may have changed this were {}.",
-                list_first(named, NAMED_MAX)
-            );
-        }
-        ("no order", writes.iter().map(|step| step.call).collect(), why)
-    }
-
-    fn anomaly(&self, name: &str, mut calls: Vec<OpId>, story: String) -> Anomaly {
-        calls.sort_unstable();
-        calls.dedup();
-        Anomaly {
-            key: self.history.row(calls[0]).key().cloned(),
-            ..Anomaly::new(self.history, name, calls, story)
+        claims.extend(first.and_then(|first| self.restarted(first, first.invoked, until, culprit)));
+        Story {
+            is_minimal: core.is_minimal,
+            ..self.story(Kind::NoOrder, culprit, claims)
         }
     }
-
-    fn call(&self, id: OpId) -> String {
-        let row = self.history.row(id);
-        let text = written(row.f(), row.input());
-        match text.char_indices().nth(CALL_MAX) {
-            Some((end, _)) => format!("{}...)", &text[..end]),
-            None => text,
-        }
-    }
-
-    fn began(&self, id: OpId) -> String {
-        self.clock.at(self.history.row(id).invoked())
-    }
-
-    fn ended(&self, id: OpId) -> String {
-        self.clock.ended(self.history.operation(id))
-    }
-
-    fn when(&self, id: OpId) -> String {
-        sentence(&self.ended(id))
-    }
-}
-
-/// As in `returned 7 for "a"`.
-fn returned(it: &Sighting<'_, '_>) -> String {
-    let (space, key) = (it.place.0, json(it.place.1));
-    match (space == SPACES, it.got) {
-        (true, Some(_)) => format!("listed {key}"),
-        (true, None) => format!("did not list {key}"),
-        (false, Some(value)) => format!("returned {} for {key}", json(value)),
-        (false, None) => format!("returned nothing for {key}"),
-    }
-}
-
-fn json(value: &Value) -> String {
-    serde_json::to_string(value).unwrap_or_default()
 }

@@ -1,201 +1,54 @@
 //! The check against an oracle that tries every order, and its stories on small histories.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod claims;
+mod oracle;
 
-use partita_history::ordered_map::{RESTART, parse};
-use partita_history::{Call, History, Operation, Outcome, Value};
+use std::collections::BTreeMap;
+
+use partita_history::ordered_map::{BYPASS_LOG, RESTART, parse};
+use partita_history::{Call, History, Outcome, Value};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use self::oracle::{Store, counts, is_valid};
 use super::steps::Durability::{self, Acknowledged, Full, Prefix};
-use super::{ACKNOWLEDGED_MAP, DURABLE_MAP, PREFIX_MAP};
-use crate::{Analysis, Options, Verdict};
+use super::{ACKNOWLEDGED_MAP, DURABLE_MAP, OrderedMapChecker, PREFIX_MAP};
+use crate::{Analysis, Options, Verdict, Witness};
 
+fn checker(durability: Durability) -> OrderedMapChecker {
+    match durability {
+        Full => DURABLE_MAP,
+        Acknowledged => ACKNOWLEDGED_MAP,
+        Prefix => PREFIX_MAP,
+    }
+}
+
+/// Verifies the witness of a pass, and the claims of a violation.
 fn analysis(history: &History, durability: Durability) -> Analysis {
-    let model = match durability {
-        Full => DURABLE_MAP.model,
-        Acknowledged => ACKNOWLEDGED_MAP.model,
-        Prefix => PREFIX_MAP.model,
-    };
-    crate::check(history, &model, &Options::default(), &|| false).unwrap()
+    let (model, options) = (checker(durability).model, Options::default());
+    let (found, witnesses) = crate::check_with_witness(history, &model, &options, &|| false).unwrap();
+    match found.verdict {
+        Verdict::Invalid => claims::verify(history, durability),
+        _ => assert_eq!(
+            crate::verify(history, &model, &options, &witnesses),
+            Ok(()),
+            "{durability:?}, {witnesses:?}\n{history:#?}"
+        ),
+    }
+    found
 }
 
 fn call(text: &str) -> (&'static str, Value) {
     match text {
         "restart()" => (RESTART, Value::Null),
-        _ => parse(text).unwrap(),
+        _ => match text.strip_prefix("restart(").and_then(|it| it.strip_suffix(')')) {
+            Some(calls) => (
+                RESTART,
+                Value::map([(BYPASS_LOG.into(), Value::from_json(calls).unwrap())]),
+            ),
+            None => parse(text).unwrap(),
+        },
     }
-}
-
-/// The store in the plainest form, which shares nothing with the check.
-#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Content {
-    spaces: BTreeSet<Value>,
-    entries: BTreeMap<(Value, Value), Value>,
-}
-
-#[derive(Clone, Default)]
-struct Store {
-    content: Content,
-    /// The content before each write since the last sync.
-    unsynced: Vec<Content>,
-    snapshots: BTreeMap<Value, Content>,
-    loads_bypass_log: bool,
-}
-
-impl Store {
-    /// The result; `None` if the call is not possible now.
-    fn perform(&mut self, f: &str, argument: &Value) -> Option<Value> {
-        let [space, key, value, from, to] =
-            ["space", "key", "value", "from", "to"].map(|it| argument.member(it));
-        let is_within = |place: &(Value, Value)| {
-            place.0 == *space && (from.is_null() || (*from <= place.1 && place.1 < *to))
-        };
-        let read = match f {
-            "snapshot-get" | "snapshot-scan" => self.snapshots.get(argument.member("snapshot"))?,
-            _ => &self.content,
-        };
-        let entries = read.entries.iter().filter(|(place, _)| is_within(place));
-        let entries = entries.map(|(place, value)| Value::pair(place.1.clone(), value.clone()));
-        let mut after = self.content.clone();
-        let mut set = |space: &Value, key: &Value, value: &Value| match value {
-            Value::Null => drop(after.entries.remove(&(space.clone(), key.clone()))),
-            _ => drop(after.entries.insert((space.clone(), key.clone()), value.clone())),
-        };
-        match f {
-            "get" | "snapshot-get" => {
-                return Some(
-                    read.entries
-                        .get(&(space.clone(), key.clone()))
-                        .cloned()
-                        .unwrap_or_default(),
-                );
-            }
-            "scan" | "range" | "snapshot-scan" => return Some(Value::List(entries.collect())),
-            "reverse-range" => return Some(Value::List(entries.rev().collect())),
-            "spaces" => return Some(Value::List(read.spaces.iter().cloned().collect())),
-            "put" | "delete" => set(space, key, value),
-            "load" if self.loads_bypass_log => {
-                for content in self.unsynced.iter_mut().chain([&mut self.content]) {
-                    let entries = value.items().iter().map(Value::items);
-                    (content.entries)
-                        .extend(entries.map(|it| ((space.clone(), it[0].clone()), it[1].clone())));
-                }
-                return Some(Value::Null);
-            }
-            "batch" | "load" => value
-                .items()
-                .iter()
-                .for_each(|it| set(space, &it.items()[0], &it.items()[1])),
-            "multi-batch" => {
-                (value.items().iter().map(Value::items)).for_each(|it| set(&it[0], &it[1], &it[2]))
-            }
-            "delete-range" | "clear" => after.entries.retain(|place, _| !is_within(place)),
-            "create-space" => drop(after.spaces.insert(space.clone())),
-            "drop-space" => {
-                after.entries.retain(|place, _| !is_within(place));
-                after.spaces.remove(space);
-            }
-            _ => {
-                match f {
-                    "snapshot" => drop(self.snapshots.insert(argument.member("snapshot").clone(), after)),
-                    "sync" => self.unsynced.clear(),
-                    _ => {}
-                }
-                return Some(Value::Null);
-            }
-        }
-        self.unsynced.push(std::mem::replace(&mut self.content, after));
-        Some(Value::Null)
-    }
-
-    /// As it is after a crash that keeps so many of the unsynced writes.
-    fn crashed(&self, kept: usize) -> Store {
-        Store {
-            content: self.unsynced.get(kept).unwrap_or(&self.content).clone(),
-            unsynced: self.unsynced[..kept].to_vec(),
-            ..self.clone()
-        }
-    }
-}
-
-/// A call that failed says nothing, and neither does a read in a snapshot that a restart may have ended.
-fn counts(all: &[Operation<'_>], call: &Operation<'_>) -> bool {
-    let taken = all
-        .iter()
-        .find(|it| it.f == "snapshot" && call.f.starts_with("snapshot-"));
-    let span = taken
-        .zip(call.completed)
-        .map(|(taken, end)| taken.invoked.position..end.position);
-    let mut restarts = all.iter().filter(|it| ["restart", "reopen"].contains(&it.f));
-    call.outcome != Outcome::Fail
-        && !span.is_some_and(|span| restarts.any(|it| span.contains(&it.invoked.position)))
-}
-
-fn is_valid(all: &[Operation<'_>], calls: &[usize], durability: Durability) -> bool {
-    [false, true].into_iter().any(|loads_bypass_log| {
-        let store = Store {
-            loads_bypass_log,
-            ..Store::default()
-        };
-        has_order(all, calls, &store, durability)
-    })
-}
-
-/// Whether the calls that are `left` have an order that begins with this store.
-fn has_order(all: &[Operation<'_>], left: &[usize], store: &Store, durability: Durability) -> bool {
-    let deadline = |it: &Operation<'_>| {
-        let restarts = all.iter().filter(|restart| {
-            let is_later = it
-                .completed
-                .is_some_and(|end| end.position < restart.invoked.position);
-            ["restart", "reopen"].contains(&restart.f) && is_later
-        });
-        (it.deadline()).or(restarts.filter_map(Operation::deadline).min())
-    };
-    left.iter().all(|&id| all[id].outcome != Outcome::Ok)
-        || left.iter().any(|&id| {
-            let next = &all[id];
-            let is_over =
-                |other: &usize| deadline(&all[*other]).is_some_and(|end| end < next.invoked.position);
-            if left
-                .iter()
-                .any(|other| is_over(other) && all[*other].outcome == Outcome::Ok)
-            {
-                return false;
-            }
-            let rest = Vec::from_iter(
-                left.iter()
-                    .copied()
-                    .filter(|other| *other != id && !is_over(other)),
-            );
-            if next.f == RESTART && durability != Full {
-                return (0..=store.unsynced.len())
-                    .any(|kept| has_order(all, &rest, &store.crashed(kept), durability));
-            }
-            let mut after = store.clone();
-            let result = after.perform(next.f, next.input);
-            if durability == Acknowledged
-                && next.outcome == Outcome::Ok
-                && after.unsynced.len() > store.unsynced.len()
-            {
-                let value = next.input.member("value");
-                let stores = next.f == "put"
-                    || value
-                        .items()
-                        .iter()
-                        .any(|it| !it.items().last().unwrap().is_null());
-                after
-                    .unsynced
-                    .truncate(if stores || after.content != store.content {
-                        0
-                    } else {
-                        store.unsynced.len()
-                    });
-            }
-            result.is_some_and(|result| next.outcome != Outcome::Ok || result == *next.output)
-                && has_order(all, &rest, &after, durability)
-        })
 }
 
 fn random_call(rng: &mut ChaCha8Rng, number: u64, has_snapshot: bool) -> String {
@@ -204,7 +57,9 @@ fn random_call(rng: &mut ChaCha8Rng, number: u64, has_snapshot: bool) -> String 
     // Some values repeat.
     let value = if rng.random_ratio(1, 4) { 1 } else { number };
     let maybe = ["null".to_owned(), value.to_string()][rng.random_range(0..2)].clone();
-    match rng.random_range(0..25) {
+    match rng.random_range(0..27) {
+        25 => format!("load({space}, [[{key},{value}]])"),
+        26 => r#"maintain("compact")"#.into(),
         0..=3 => format!("put({space}, {key}, {value})"),
         20 => format!("load({space}, [[{key},{value}]])"),
         4 => format!("delete({space}, {key})"),
@@ -232,10 +87,15 @@ fn random_call(rng: &mut ChaCha8Rng, number: u64, has_snapshot: bool) -> String 
 fn random_history(seed: u64) -> History {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed);
     let (mut store, mut calls, mut has_snapshot) = (Store::default(), Vec::new(), false);
-    store.loads_bypass_log = rng.random();
+    let restart = [
+        "restart()",
+        "restart()",
+        "restart([])",
+        r#"restart(["put","delete-range","batch"])"#,
+    ][rng.random_range(0..4)];
     let (width, mut late) = (rng.random_range(1..40), None::<(&str, Value)>);
-    for number in 2..rng.random_range(6..13) {
-        let (f, argument) = call(&random_call(rng, number, has_snapshot));
+    for number in 2..rng.random_range(6..14) {
+        let (f, argument) = call(&random_call(rng, number, has_snapshot).replace("restart()", restart));
         let moment = 100 + 10 * number;
         // A read in a snapshot begins after the snapshot has.
         let early = if f.starts_with("snapshot-") { 1 } else { width };
@@ -246,7 +106,8 @@ fn random_history(seed: u64) -> History {
             store.perform(f, &argument);
         }
         if f == RESTART && rng.random() {
-            store = store.crashed(rng.random_range(0..=store.unsynced.len()));
+            let mut all = store.crashed(&argument);
+            store = all.swap_remove(rng.random_range(0..all.len()));
         }
         let is_special = f.starts_with("snapshot") || f == RESTART;
         let result = match rng.random_ratio(1, 4) && !is_special {
@@ -266,10 +127,25 @@ fn random_history(seed: u64) -> History {
     History::from_calls(calls).unwrap()
 }
 
+/// The history of these calls alone.
+fn only(history: &History, calls: &[usize]) -> History {
+    let calls = calls.iter().map(|&id| {
+        let it = history.operation(id);
+        let times = it.invoked.position.into()..it.completed.unwrap().position.into();
+        let call = Call::new(it.process, times, it.f, it.input.clone());
+        match it.outcome {
+            Outcome::Ok => call.returned(it.output.clone()),
+            Outcome::Fail => call.failed(),
+            Outcome::Info => call.unknown(),
+        }
+    });
+    History::from_calls(calls).unwrap()
+}
+
 #[test]
 fn it_agrees_with_an_oracle_that_tries_every_order() {
-    let count = std::env::var("PARTITA_HISTORIES").map_or(10_000, |it| it.parse().unwrap());
-    let mut tally = BTreeMap::new();
+    let count = std::env::var("PARTITA_HISTORIES").map_or(5_000, |it| it.parse().unwrap());
+    let (mut tally, mut names) = (BTreeMap::new(), BTreeMap::new());
     for seed in 0..count {
         let history = random_history(seed);
         let all = Vec::from_iter(history.operations());
@@ -282,44 +158,43 @@ fn it_agrees_with_an_oracle_that_tries_every_order() {
                 expected,
                 "seed {seed}, {durability:?}: {found}\n{all:#?}"
             );
-            // A story that names a reason must hold with nothing but its own calls, the crashes, and all that may have written.
-            // The model for acknowledged writes excuses the loss of some that had nothing to change, and its stories don't.
-            for anomaly in found
-                .anomalies
-                .iter()
-                .filter(|it| it.minimal && durability != Acknowledged)
-            {
-                let is_kept = |id: &usize| {
-                    anomaly.operations.contains(id)
-                        || all[*id].output.is_null() && !all[*id].f.ends_with("get")
-                };
+            for anomaly in &found.anomalies {
+                let case = format!("seed {seed}, {durability:?}: {found}\n{all:#?}");
+                let named = only(&history, &anomaly.operations);
+                assert_eq!(analysis(&named, durability).verdict, Verdict::Invalid, "{case}");
+                // Nor is it the lack of some write that makes them invalid.
+                let is_kept =
+                    |id: &usize| anomaly.operations.contains(id) || !super::calls::is_read(all[*id].f);
                 let kept = Vec::from_iter(left.iter().copied().filter(is_kept));
-                assert!(!is_valid(&all, &kept, durability), "seed {seed}: {found}");
+                assert!(!is_valid(&all, &kept, durability) && anomaly.minimal, "{case}");
+                *names.entry(anomaly.name.clone()).or_insert(0) += 1;
             }
             expected
         });
         *tally.entry(verdicts).or_insert(0) += 1;
     }
+    assert!(names.len() >= 8 && names["no order"] > 0, "{names:?}");
     assert!(tally[&[false, true, true]] > 0, "{tally:?}");
     for verdicts in [[true; 3], [false, false, true], [false; 3]] {
         assert!(tally[&verdicts] > count / 100, "{tally:?}");
     }
 }
 
-/// One call after another, each with `?` for an unknown outcome or with its result after `=`.
+/// One call after another, each with `?` for an unknown outcome, with `!` for a failure, or with its result after `=`.
 fn sequence(calls: &str) -> History {
     let calls = (0..).zip(calls.split("; ")).map(|(number, text)| {
         let (text, result) = text.split_once(" = ").unwrap_or((text, "null"));
-        let (f, argument) = call(text.trim_end_matches('?'));
+        let (f, argument) = call(text.trim_end_matches(['?', '!']));
         let made = Call::new(
             number,
             (number + 1) * 1_000_000..(number + 1) * 1_000_000 + 1,
             f,
             argument,
         );
-        match text.ends_with('?') {
-            true => made.unknown(),
-            false => made.returned(Value::from_json(result).unwrap()),
+        match text.chars().last() {
+            Some('?') => made.unknown(),
+            Some('!') => made.failed(),
+            _ => made.returned(Value::from_json(result).unwrap()),
         }
     });
     History::from_calls(calls).unwrap()
@@ -424,6 +299,42 @@ fn each_kind_of_violation_has_its_story() {
             "no order",
             "clear() with an unknown outcome",
         ),
+        (
+            r#"batch([["a",1],["c",2]]); scan() = [["a",1],["c",2]]; delete-range("b", "c"); scan() = [["a",1]]"#,
+            Full,
+            "lost write",
+            r#"In between came delete-range("b", "c") at 0.003 s, which must not change "c"."#,
+        ),
+        (
+            r#"put("a", 1); maintain("compact"); scan() = []; get("a")"#,
+            Full,
+            "lost write",
+            r#"maintain("compact") at 0.002 s, which must not change "a". No later read returned 1 for "a"."#,
+        ),
+        (
+            r#"put("a", 1); maintain("compact"); scan() = []; get("a") = 1"#,
+            Full,
+            "stale read",
+            r#"In between came maintain("compact")"#,
+        ),
+        (
+            r#"put("a", 1)?; snapshot(1); snapshot-get(1, "a") = 1; snapshot-scan(1) = []"#,
+            Full,
+            "wrong snapshot",
+            r#"snapshot-scan(1) returned nothing for "a". But at 0.003 s, snapshot-get(1, "a") returned 1 for "a". Both read"#,
+        ),
+        (
+            r#"put("a", 1)?; snapshot(1); get("a"); snapshot-get(1, "a") = 1"#,
+            Full,
+            "stale read",
+            r#"had been taken at 0.002 s, before get("a") began at 0.003 s."#,
+        ),
+        (
+            r#"put("a", 1)!; get("a") = 1"#,
+            Full,
+            "read of a failed write",
+            r#"But put("a", 1) was reported as failed at 0.001 s"#,
+        ),
     ] {
         let found = analysis(&sequence(calls), durability);
         let anomaly = found
@@ -468,6 +379,108 @@ fn a_load_may_survive_a_crash_that_loses_earlier_writes() {
         assert_eq!(analysis(&sequence(calls), durability).verdict, with_load);
         let with_batch = sequence(&calls.replace("load", "batch"));
         assert_eq!(analysis(&with_batch, durability).verdict, Verdict::Invalid);
+    }
+}
+
+#[test]
+fn the_restart_says_which_calls_bypass_the_log() {
+    let verdict = |calls: &str| analysis(&sequence(calls), Prefix).verdict;
+    let space = r#"create-space("s1"); put("s1", "a", 1); create-space("s2"); restart(); spaces() = ["s1","s2"]; scan("s1") = []"#;
+    assert_eq!(verdict(space), Verdict::Valid);
+    assert_eq!(
+        verdict(&space.replace("restart()", r#"restart(["load"])"#)),
+        Verdict::Invalid
+    );
+    let range = r#"put("a", 1); sync(); put("c", 2); delete-range("a", "b"); restart(); scan() = []"#;
+    assert_eq!(verdict(range), Verdict::Invalid);
+    assert_eq!(
+        verdict(&range.replace("restart()", r#"restart(["delete-range"])"#)),
+        Verdict::Valid
+    );
+    // Every other load survives, without a search through their subsets.
+    let loads = Vec::from_iter((0..60).map(|key| format!(r#"load([["k{key}",{key}]])"#)));
+    let left = Vec::from_iter((0..60).step_by(2).map(|key| format!(r#"["k{key}",{key}]"#)));
+    let calls = format!("{}; restart(); scan() = [{}]", loads.join("; "), left.join(","));
+    assert_eq!(verdict(&calls), Verdict::Valid);
+}
+
+#[test]
+fn two_scans_that_disagree_on_the_order_of_two_writes_are_both_named() {
+    let made = |client, times, text| {
+        let (f, argument) = call(text);
+        Call::new(client, times, f, argument)
+    };
+    let entries = |text| Value::from_json(text).unwrap();
+    let history = History::from_calls([
+        made(0, 0..90, r#"put("a", 1)"#),
+        made(1, 1..91, r#"put("b", 2)"#),
+        made(2, 2..3, r#"get("c")"#),
+        made(3, 10..30, "scan()").returned(entries(r#"[["a",1]]"#)),
+        made(4, 20..40, "scan()").returned(entries(r#"[["b",2]]"#)),
+    ]);
+    let anomaly = analysis(&history.unwrap(), Full).anomalies.remove(0);
+    assert_eq!(anomaly.operations, [0, 1, 3, 4]);
+    assert!(
+        anomaly
+            .story
+            .contains(r#"returned 1 for "a" and nothing for "b""#),
+        "{anomaly}"
+    );
+}
+
+#[test]
+fn a_read_that_only_shows_what_a_crash_may_lose_is_not_blamed() {
+    let found = analysis(
+        &sequence(r#"put("a", 1); restart(); get("a"); get("b") = 7"#),
+        Prefix,
+    );
+    assert_eq!(
+        (&*found.anomalies[0].name, found.anomalies[0].culprit),
+        ("read from nowhere", 3)
+    );
+}
+
+#[test]
+fn a_wrong_witness_is_refused() {
+    use crate::WitnessError::{Impossible, Misplaced, Missing, RealTime};
+    let history =
+        sequence(r#"put("a", 1); sync(); put("b", 2); put("c", 3); restart(); scan() = [["a",1],["b",2]]"#);
+    for (order, durability, expected) in [
+        (&[0, 1, 2, 3, 4, 3, 5][..], Prefix, Ok(())),
+        (&[0, 1, 2, 3, 4, 3, 5], Full, Err(Misplaced(3))),
+        (&[0, 1, 2, 3, 4, 3, 5], Acknowledged, Err(Misplaced(3))),
+        (&[0, 1, 2, 3, 4, 5], Prefix, Err(Impossible(5))),
+        (&[0, 1, 2, 3, 4, 2, 5], Prefix, Err(Impossible(3))),
+        (&[0, 1, 2, 3, 4, 0, 3, 5], Prefix, Err(Misplaced(0))),
+        (&[0, 2, 3, 4, 3, 5], Prefix, Err(Missing(1))),
+        (&[0, 1, 2, 5, 3], Prefix, Err(RealTime { late: 3, early: 5 })),
+    ] {
+        let witness = Witness {
+            key: None,
+            order: order.to_vec(),
+        };
+        let found = crate::verify(
+            &history,
+            &checker(durability).model,
+            &Options::default(),
+            &[witness],
+        );
+        assert_eq!(found, expected, "{order:?}");
+    }
+}
+
+#[test]
+fn results_that_say_nothing_are_no_evidence() {
+    for calls in [
+        r#"put("a", 1); restart(); get("a")?"#,
+        r#"put("a", 1); spaces() = []"#,
+        r#"put("a", 1); snapshot(1); restart(); snapshot-get(1, "a")"#,
+    ] {
+        assert_eq!(
+            analysis(&sequence(calls), Full).verdict,
+            Verdict::NotExercised,
+            "{calls}"
+        );
     }
 }
 

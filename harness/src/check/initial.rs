@@ -68,7 +68,7 @@ impl Initial {
         model: &Model,
         options: &mut Options,
     ) -> anyhow::Result<()> {
-        let is_stateless = WITHOUT_INITIAL_STATE.contains(&model.name);
+        let is_stateless = WITHOUT_INITIAL_STATE.contains(&model.name) || model.name.ends_with("ordered-map");
         ensure!(
             !is_stateless || self.value.as_ref().is_some_and(Value::is_null),
             "the model `{}` has no initial state: leave out --initial",

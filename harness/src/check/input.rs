@@ -233,9 +233,13 @@ impl InputOptions {
             // Whether values hold keys is decided later, from the whole history.
             independent: false,
             columns: Columns::joined(&self.columns),
-            functions: match self.model.as_deref().is_some_and(script::is_path) {
-                true => self.functions.clone().opaque(),
-                false => self.functions.clone(),
+            functions: match self.model.as_deref() {
+                Some(model) if script::is_path(model) => self.functions.clone().opaque(),
+                // Their calls have the names of a register's, and other arguments.
+                Some("append-log") => self.functions.clone().opaque(),
+                Some("revisions" | "watch") => self.functions.clone().with_whole_values(),
+                Some(model) if !model.ends_with("ordered-map") => self.functions.clone(),
+                _ => self.functions.clone().or_of_map(),
             },
         };
         if path == Path::new(STDIN) {

@@ -1,5 +1,6 @@
 //! `partita check FILE...`: checks recorded histories, and reports weaknesses of the tests that recorded them.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use partita_checker::linter;
@@ -51,9 +52,16 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     let (mut verdict, mut checked) = (Verdict::Valid, Vec::new());
     for file in &arguments.files {
         let mut input = arguments.input.load(file, say)?;
-        let (result, witnesses) = check(file, &mut input, &arguments.limits, arguments.html.is_some())?;
+        let (mut result, witnesses) = check(file, &mut input, &arguments.limits, arguments.html.is_some())?;
         if let (Some(path), Verdict::Valid) = (&arguments.witness, result.analysis.verdict) {
             files::save(path, in_json(&witnesses).to_string())?;
+        }
+        let is_asked = arguments.witness.is_some() || arguments.order;
+        if is_asked && result.analysis.verdict == Verdict::Valid && witnesses.is_empty() {
+            let model = &result.analysis.model;
+            (result.notes).push(format!(
+                "the check of `{model}` kept no order, so there is no witness to verify"
+            ));
         }
         if !arguments.json {
             print_painted(&fitted(&result.line(is_single)));
@@ -200,7 +208,13 @@ impl CheckedFile<'_> {
             && !Model::by_name(&self.analysis.model).is_some_and(is_sequential)
         {
             let drawn = |it: &Witness| partita_reports::order(&run.history, it.key.as_ref(), &it.order);
-            run.orders = witnesses.iter().filter_map(drawn).take(DRAWN_MAX).collect();
+            let undoes_nothing = |it: &&Witness| BTreeSet::from_iter(&it.order).len() == it.order.len();
+            run.orders = witnesses
+                .iter()
+                .filter(undoes_nothing)
+                .filter_map(drawn)
+                .take(DRAWN_MAX)
+                .collect();
         }
         partita_reports::Report::new(&run, &self.findings).html()
     }
@@ -236,7 +250,7 @@ fn order_in_words(witness: &Witness, steps: &[DescribedStep]) -> String {
     let mut before = None;
     for (number, step) in (1..).zip(steps.iter().take(PRINTED_MAX)) {
         let mut line = format!("    {number}. {}", step.what);
-        if before != Some(&step.state) {
+        if before != Some(&step.state) && !step.state.is_empty() {
             line.push_str(&format!("; then {}", step.state));
         }
         if !step.why.is_empty() {
@@ -313,6 +327,7 @@ fn json(verdict: Verdict, checked: &[CheckedFile<'_>]) -> serde_json::Value {
 #[cfg(test)]
 pub(super) mod tests {
     mod agreement;
+    mod every_model;
 
     use std::path::Path;
 

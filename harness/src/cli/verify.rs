@@ -1,6 +1,7 @@
 //! `partita verify HISTORY WITNESS`: checks a linearization that `check --witness` wrote. The verifier shares no code with
 //! the engines that found it.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::Context;
@@ -39,7 +40,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         .map_err(Failure::Usage)?;
     match partita_checker::verify(&input.history, input.model, &input.options, &witnesses) {
         Ok(()) => {
-            let operations: usize = witnesses.iter().map(|witness| witness.order.len()).sum();
+            let operations = BTreeSet::from_iter(witnesses.iter().flat_map(|it| &it.order)).len();
             print(&format!(
                 "valid: the witness orders {} on {}\n",
                 units::counted(operations as u64, "operation"),

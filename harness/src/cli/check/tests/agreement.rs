@@ -22,19 +22,20 @@ const SECOND: u64 = 1_000_000_000;
 
 /// One round of a correct system, as `function argument result; ...`, and the state after it, if the model can start from
 /// that. `N` is the number of the round, `P` that of the one before, and `ALL` the list from 1 to `N`. `FIRST` is 1 and `REST` is
-/// 100 - `N`, except in invented results, whose rounds are above 100. `!` marks what only the first round does.
+/// 100 - `N`, except in invented results, whose rounds are above 100. `!` marks what only the first round does. `K` is
+/// `N` where no client wrote it, as in a version or a count.
 #[rustfmt::skip]
-fn round(model: &str) -> (&'static str, Option<&'static str>) {
+pub(super) fn round(model: &str) -> (&'static str, Option<&'static str>) {
     match model {
         "register" | "cas-register" | "eventual-register" => ("write N N; read null N", Some("N")),
-        "versioned-register" => ("write N N; read null [N,N]", None),
+        "versioned-register" => ("write N K; read null [K,N]", None),
         "tagged-register" => (r#"write N "tN"; read null ["tN",N]"#, None),
         "write-once-register" => ("propose N FIRST; read null FIRST", Some("1")),
         "multi-register" => ("write [[0,N]] null; read null [[0,N]]", None),
         "list-append" => (r#"txn [["append",0,N]] [["append",0,N]]; txn [["r",0,null]] [["r",0,ALL]]"#, Some("ALL")),
         "rw-register" | "rw-register-wfr" | "strong-session-causal" => (r#"txn [["w",0,N]] [["w",0,N]]; txn [["r",0,null]] [["r",0,N]]"#, Some("N")),
         "kv" => (r#"write "N" null; read null "N""#, Some(r#""N""#)),
-        "counter" | "eventual-counter" => ("add 1 null; read null N", Some("N")),
+        "counter" | "eventual-counter" => ("add 1 null; read null K", Some("N")),
         "set" | "grow-only-set" | "eventual-set" => ("add N null; read null ALL", Some("ALL")),
         "list" | "eventual-list" => ("append N null; read null ALL", Some("ALL")),
         "append-log" => ("append N P; read P N", Some("ALL")),
@@ -43,22 +44,23 @@ fn round(model: &str) -> (&'static str, Option<&'static str>) {
         "priority-queue" => ("insert N null; poll null N", Some("ALL")),
         "mutex" | "semaphore" => ("acquire null null; release null null", None),
         "owned-mutex" | "reentrant-mutex" => ("acquire N null; release N null", None),
-        "fenced-lock" => ("acquire null N; release N null", None),
-        "bank" => ("transfer [0,1,1] null; read null [[0,REST],[1,N]]", None),
+        "fenced-lock" => ("acquire null K; release K null", None),
+        "bank" => ("transfer [0,1,1] null; read null [[0,REST],[1,K]]", None),
         "echo" => ("echo N N", None),
-        "unique-ids" => ("generate null N; generate null -N", Some("ALL")),
-        "kafka-log" => (r#"!assign ["k"] ["k"]; send [["send","k",N]] [["send","k",[N,N]]]; poll [["poll"]] [["poll",{"k":[[N,N]]}]]"#, None),
+        "unique-ids" => ("generate null K; generate null -K", Some("ALL")),
+        "kafka-log" => (r#"!assign ["k"] ["k"]; send [["send","k",N]] [["send","k",[K,N]]]; poll [["poll"]] [["poll",{"k":[[K,N]]}]]"#, None),
         "revisions" | "watch" => (concat!(
-            r#"!watch {"watch":1,"key":"a","revision":11} null; put {"key":"a","value":N} {"revision":1N}; "#,
-            r#"poll null [{"watch":1,"events":[{"type":"put","key":"a","value":N,"mod":1N}]}]"#,
+            r#"!watch {"watch":1,"key":"a","revision":11} null; put {"key":"a","value":N} {"revision":1K}; "#,
+            r#"poll null [{"watch":1,"events":[{"type":"put","key":"a","value":N,"mod":1K}]}]"#,
         ), None),
-        "ordered-map" | "acknowledged-ordered-map" | "prefix-ordered-map" => (r#"put {"key":"a","value":N} null; get {"key":"a"} N"#, None),
+        "ordered-map" | "acknowledged-ordered-map" | "prefix-ordered-map" => (r#"put {"key":"a","value":N} null; scan null [["a",N]]; get {"key":"a"} N"#, None),
         other => panic!("add a round of `{other}` here, so that its outputs are tested"),
     }
 }
 
 fn value(template: &str, round: i64) -> Value {
     let text = template
+        .replace('K', "N")
         .replace("ALL", &json!(Vec::from_iter(1..=round)).to_string())
         .replace("FIRST", if round < 100 { "1" } else { "N" })
         .replace("REST", &(100 - round).max(0).to_string())
