@@ -115,6 +115,87 @@ fn a_life_that_goes_wrong_shrinks_to_its_calls_and_the_variable_that_matters() {
     assert!(page.contains("\n3. reopen"), "{page}\n{}", printed(&written));
 }
 
+/// Adds calls to `[maintenance]`, and then tables.
+fn extend(target: &str, more: &str) {
+    fs::write(target, fs::read_to_string(target).unwrap() + more).unwrap();
+}
+
+#[test]
+fn a_verify_that_keeps_failing_is_a_violation() {
+    let _turn = turn();
+    let Some((home, target)) = store("['none', 'damages']") else {
+        return;
+    };
+    extend(
+        &target,
+        "verify = { post = '/verify' }\n[cluster]\nrecovery_limit = '1s'\n",
+    );
+    let steps = r#"['put("a", 1)', 'maintain("verify")']"#;
+    let told = |mistake| live(home.path(), &target, &format!("['mistake={mistake}']"), steps);
+    assert_eq!(told("none")["verdict"], "valid");
+    let damaged = told("damages");
+    let reason = damaged["reason"].as_str().unwrap();
+    assert!(
+        damaged["verdict"] == "invalid"
+            && reason.contains("`verify` failed")
+            && reason.contains("wrong checksum"),
+        "{damaged:#}"
+    );
+
+    let options = "--workload ordered-map --nemesis none --variable mistake=damages --min-ok 1 --seed 1";
+    until_enough(|factor| {
+        let mut run = partita(&[
+            "run",
+            &target,
+            "--json",
+            "--time-limit",
+            &format!("{}s", 2 * factor),
+        ]);
+        let told = json(&run.args(options.split(' ')).current_dir(&home).output().unwrap()).to_string();
+        told.contains("its last `verify` failed with")
+            .then_some(())
+            .ok_or(told)
+    });
+}
+
+#[test]
+fn the_history_of_a_run_says_which_calls_bypass_the_log() {
+    let _turn = turn();
+    let Some((home, target)) = store("'none'") else {
+        return;
+    };
+    let usual = fs::read_to_string(&target).unwrap();
+    let steps = r#"['put("a", 1)', { fault = "kill" }]"#;
+    fs::write(&target, format!("run.bypass_log = ['scan']\n{usual}")).unwrap();
+    let refused = partita(&["run", &target]).current_dir(&home).output().unwrap();
+    assert!(
+        printed(&refused).contains("`scan` is no write"),
+        "{}",
+        printed(&refused)
+    );
+    fs::write(
+        &target,
+        format!("run.durability = 'prefix'\nrun.bypass_log = ['batch']\n{usual}"),
+    )
+    .unwrap();
+    let run = home
+        .path()
+        .join(directory(&live(home.path(), &target, "[]", steps)));
+    let order = printed(&partita(&["check", "--order"]).arg(&run).output().unwrap());
+    assert!(
+        order.contains(": valid") && order.contains("restart()"),
+        "{order}"
+    );
+    let mut files = fs::read_dir(&run).unwrap().map(|it| it.unwrap().path());
+    let file = files
+        .find(|it| it.to_string_lossy().contains("history.jsonl"))
+        .unwrap();
+    let history =
+        partita_history::format::read(&fs::read(file).unwrap()[..], None, &Default::default()).unwrap();
+    let restart = history.rows().find(|it| it.f() == "restart").unwrap();
+    assert_eq!(object!(restart.input()), object!({"bypass_log": ["batch"]}));
+}
+
 #[test]
 fn a_store_may_exit_at_a_failed_call_but_not_acknowledge_what_it_loses() {
     let _turn = turn();

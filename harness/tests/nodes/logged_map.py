@@ -1,6 +1,7 @@
 """An ordered map in one log: logged_map.py ADDRESS DIRECTORY MISTAKE CACHE
 
-MISTAKE is `none`, `skips-deletes` (a restart does) or `believes-retry` (of a failed fsync). CACHE is only printed.
+MISTAKE is `none`, `skips-deletes` (a restart does), `believes-retry` (of a failed fsync) or `damages` (`verify` finds any entry
+damaged). CACHE is only printed.
 """
 
 import json
@@ -54,6 +55,9 @@ def answer(path, body):
                 commit(json.loads(body))
             case ["compact"]:
                 compact()
+            case ["verify"]:
+                if MISTAKE == "damages" and entries:
+                    return 500, b"wrong checksum"
             case ["scan"]:
                 return 200, json.dumps(list(entries.items())).encode()
             case _:

@@ -390,6 +390,9 @@ pub struct RunDefaults {
     /// The model for its ordered map, if it promises less than the usual one checks.
     #[doc(hidden)]
     pub map_model: Option<&'static str>,
+    /// The writes to its ordered map that may bypass its log, if they are not the usual ones.
+    #[doc(hidden)]
+    pub bypass_log: Option<&'static [String]>,
 }
 
 /// How a process is run: its directory, environment and stop signal.

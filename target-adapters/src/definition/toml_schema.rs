@@ -215,6 +215,8 @@ pub(super) struct Run {
     pub(super) workload: Option<String>,
     pub(super) model: Option<String>,
     pub(super) durability: Option<Durability>,
+    #[serde(alias = "bypass-log")]
+    pub(super) bypass_log: Option<Spanned<Vec<String>>>,
     #[serde(default, alias = "without-faults")]
     pub(super) without_faults: Vec<String>,
 }

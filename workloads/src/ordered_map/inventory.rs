@@ -47,9 +47,18 @@ impl Inventory {
         }
         // Stores differ in what a snapshot shows after these.
         let ends_snapshots = matches!(step.f, "clear" | "create-space" | "drop-space");
-        let held = self.snapshots.iter().filter(|_| ends_snapshots);
-        let releases = held.map(|snapshot| call("release", [snapshot.clone()]));
+        let releases = self.releases().into_iter().filter(|_| ends_snapshots);
         releases.chain([step.clone()]).collect()
+    }
+
+    /// The calls that release all snapshots.
+    #[doc(hidden)]
+    pub fn releases(&self) -> Vec<Op> {
+        Vec::from_iter(
+            self.snapshots
+                .iter()
+                .map(|snapshot| call("release", [snapshot.clone()])),
+        )
     }
 
     /// A call has ended, with this result if it succeeded.

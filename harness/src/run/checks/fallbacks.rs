@@ -42,5 +42,12 @@ pub(super) fn functions(
     );
     let never = has_succeeded.into_iter().filter(|(_, has)| !has);
     let never = Vec::from_iter(never.map(|(f, _)| format!("`{f}`")));
-    (!never.is_empty()).then(|| Skipped(format!("no call of {} succeeded", never.join(" or "))))
+    let never = (!never.is_empty()).then(|| format!("no call of {} succeeded", never.join(" or ")));
+    // A fault or a snapshot may be the reason, which only a life rules out.
+    let unverified = observed.failed_verifies.iter().map(|(node, error)| {
+        let error = partita_history::printable(error);
+        format!("the files of {node} may be damaged, since its last `verify` failed with: {error}")
+    });
+    let gaps = Vec::from_iter(never.into_iter().chain(unverified));
+    (!gaps.is_empty()).then(|| Skipped(gaps.join("; ")))
 }

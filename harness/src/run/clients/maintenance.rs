@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use partita_generator::random;
-use partita_history::{Outcome, Value, object};
+use partita_history::{Cause, Outcome, Value, object};
 use partita_targets::{Client, ClientOptions, Completion, Request};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -22,6 +22,9 @@ use crate::plan::Plan;
 use crate::run::observe::recorder::Recorder;
 
 pub(crate) const FILE: &str = "maintenance.jsonl";
+
+/// The call that checks the store's own files. Unlike the others, it has no reason to fail in a sound store.
+pub(crate) const VERIFY: &str = "verify";
 
 /// A run takes one of these for the longest pause between two calls. If all had many flushes, no log would grow long.
 const PAUSES_MS: [u64; 3] = [400, 400, 4_000];
@@ -113,6 +116,27 @@ pub(crate) async fn work(
         idle.extend((outcome != Outcome::Info).then_some((node, client)));
     }
     Ok(counts)
+}
+
+/// The nodes whose last answer to a `verify` was an error, each with that error. A call that got no answer says nothing of the files.
+pub(crate) fn failed_verifies(run: &Path) -> Vec<(String, String)> {
+    let is_answered = |it: &Made| match it.error.as_deref().and_then(Cause::of) {
+        Some(cause) => matches!(cause, Cause::Status(_)),
+        None => it.outcome != Outcome::Info,
+    };
+    let answered = read(run)
+        .into_iter()
+        .filter(|it| it.call == VERIFY && is_answered(it));
+    let mut last = BTreeMap::new();
+    for it in answered {
+        last.insert(
+            it.node,
+            (it.outcome != Outcome::Ok).then(|| it.error.unwrap_or_default()),
+        );
+    }
+    last.into_iter()
+        .filter_map(|(node, error)| Some((node, error?)))
+        .collect()
 }
 
 /// The calls that a run has made.

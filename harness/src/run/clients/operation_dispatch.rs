@@ -8,7 +8,7 @@ use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_generator::{Client, Generator, Op, Poll, Random, Turn, UntilOk, random};
 use partita_history::ordered_map::RESTART;
-use partita_history::{EventType, OpEvent, Outcome};
+use partita_history::{EventType, OpEvent, Outcome, Value};
 use partita_targets::Completion;
 use tokio::time::Instant;
 
@@ -47,6 +47,7 @@ struct Inner {
     began: u64,
     /// If the history has them.
     restarts: Option<Restarts>,
+    restart_argument: Value,
 }
 
 impl Operations {
@@ -70,6 +71,7 @@ impl Operations {
             failed_reads: None,
             began: 0,
             restarts,
+            restart_argument: restarts::argument(plan),
         };
         let service = ServiceRecord::new(
             &plan.home_names(),
@@ -164,7 +166,7 @@ impl Operations {
             .as_mut()
             .is_some_and(|it| it.is_due(kind == EventType::Ok))
         {
-            for event in restarts::events(RESTART, None) {
+            for event in restarts::events(RESTART, None, &inner.restart_argument) {
                 inner.record(&self.recorder, event)?;
             }
         }

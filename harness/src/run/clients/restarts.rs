@@ -5,8 +5,11 @@
 
 use std::sync::Arc;
 
+use partita_history::ordered_map::{BYPASS_LOG, RESTART};
 use partita_history::{EventType, OpEvent, Value};
 use partita_nemesis::Cluster;
+
+use crate::plan::Plan;
 
 /// The process number under which restarts are recorded. No client gets that far.
 const RESTARTER: u64 = 1_000_000_000;
@@ -41,10 +44,23 @@ impl Restarts {
     }
 }
 
-/// The events that record a restart or a reopen.
-pub(crate) fn events(f: &str, key: Option<&Value>) -> [OpEvent; 2] {
+/// The argument of a restart. It says which writes bypass the store's log, so that a later check needs only the history.
+pub(crate) fn argument(plan: &Plan) -> Value {
+    plan.target
+        .facts()
+        .run_defaults
+        .bypass_log
+        .map_or(Value::Null, |calls| {
+            let calls = calls.iter().map(|f| f.as_str().into());
+            Value::map([(BYPASS_LOG.into(), Value::List(calls.collect()))])
+        })
+}
+
+/// The events that record a reopen, or a restart with this [`argument`].
+pub(crate) fn events(f: &str, key: Option<&Value>, argument: &Value) -> [OpEvent; 2] {
+    let argument = if f == RESTART { argument } else { &Value::Null };
     [EventType::Invoke, EventType::Ok].map(|kind| OpEvent {
         key: key.cloned(),
-        ..OpEvent::new(RESTARTER, kind, f, Value::Null)
+        ..OpEvent::new(RESTARTER, kind, f, argument.clone())
     })
 }

@@ -8,6 +8,7 @@ use partita_history::ordered_map::{MAINTAIN, RESTART};
 use partita_history::{Event, EventType, OpEvent, Outcome, Value};
 use partita_targets::{Client, Completion, Request};
 
+use crate::plan::Plan;
 use crate::run::clients::restarts::{self, Restarts};
 use crate::run::clients::{CANNOT_RECORD, maintenance};
 use crate::run::cluster::startup::LiveCluster;
@@ -22,14 +23,23 @@ pub(super) struct Caller<'a> {
     /// The client for the map, and that for the calls that must change nothing. A restart has closed their connections.
     idle: [Option<Box<dyn Client>>; 2],
     restarts: Restarts,
+    restart_argument: Value,
     /// Those of this life.
     events: Vec<OpEvent>,
     /// The functions that have succeeded in any life.
     pub(super) worked: BTreeSet<&'static str>,
 }
 
+/// The function of a call, but for a `verify`: its failure says more than that of other calls which must change nothing.
+pub(super) fn name(op: &Op) -> &'static str {
+    match op.value.get("call") {
+        Some(Value::Str(call)) if call == maintenance::VERIFY => maintenance::VERIFY,
+        _ => op.f,
+    }
+}
+
 impl<'a> Caller<'a> {
-    pub(super) fn new(live: &'a LiveCluster) -> Caller<'a> {
+    pub(super) fn new(plan: &Plan, live: &'a LiveCluster) -> Caller<'a> {
         Caller {
             live,
             key: Value::Null,
@@ -37,6 +47,7 @@ impl<'a> Caller<'a> {
             clients: 0,
             idle: [None, None],
             restarts: Restarts::new(&live.faults.cluster),
+            restart_argument: restarts::argument(plan),
             events: Vec::new(),
             worked: BTreeSet::new(),
         }
@@ -65,7 +76,7 @@ impl<'a> Caller<'a> {
     pub(super) fn restarted(&mut self, f: &str) -> anyhow::Result<()> {
         self.knows_the_process();
         self.idle = [None, None];
-        restarts::events(f, Some(&self.key))
+        restarts::events(f, Some(&self.key), &self.restart_argument)
             .into_iter()
             .try_for_each(|it| self.record(it))
     }
@@ -116,7 +127,7 @@ impl<'a> Caller<'a> {
             _ => self.idle[slot] = Some(client),
         }
         if completion.outcome == Outcome::Ok && completion.value.as_unreadable().is_none() {
-            self.worked.insert(op.f);
+            self.worked.insert(name(op));
         }
         Ok(completion)
     }

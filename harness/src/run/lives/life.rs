@@ -12,14 +12,17 @@ use partita_history::{Cause, Outcome, Value, object};
 use partita_workloads::ordered_map::inventory::Inventory;
 use tokio::time::Instant;
 
-use super::caller::Caller;
+use super::caller::{self, Caller};
 use super::faults::{self, Running};
 use crate::plan::{FaultStep, Step, failpoints};
+use crate::run::clients::maintenance::VERIFY;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 
-/// A store that keeps one of these failing without a fault has stopped serving. It may have its reasons to refuse any other call.
-const MUST_WORK: [&str; 6] = ["put", "get", "scan", "range", "reverse-range", "spaces"];
+/// The calls that read entries.
+const READS: [&str; 4] = ["get", "scan", "range", "reverse-range"];
+/// A store that keeps a read or one of these failing without a fault is broken. It may have its reasons to refuse any other call.
+const MUST_WORK: [&str; 3] = ["put", "spaces", VERIFY];
 /// After a failed call to its disk, a store that answers so many calls with errors is restarted.
 const ERRORS_MAX: u32 = 3;
 /// A life ends early after so many other calls have failed. Each may still take effect, and the check must follow all that.
@@ -77,7 +80,7 @@ impl<'a> Life<'a> {
         Life {
             run,
             live,
-            caller: Caller::new(live),
+            caller: Caller::new(run.plan, live),
             inventory: Inventory::new(&[]),
             left: VecDeque::new(),
             taken: Vec::new(),
@@ -125,6 +128,15 @@ impl<'a> Life<'a> {
     }
 
     async fn take_steps(&mut self) -> Result<(), End> {
+        // Only a `verify` that accepts the empty store can show that a later one is damaged.
+        let verify = self
+            .left
+            .iter()
+            .filter_map(Step::call)
+            .find(|op| caller::name(op) == VERIFY);
+        if let Some(verify) = verify.filter(|_| !self.caller.worked.contains(VERIFY)) {
+            self.call(verify).await?;
+        }
         loop {
             while !self.is_late()
                 && self.errors < UNKNOWN_MAX
@@ -157,7 +169,7 @@ impl<'a> Life<'a> {
             return Ok(());
         }
         // Only reads that have worked before can show that a restart has broken the store.
-        if !MUST_WORK[1..5].iter().any(|f| self.caller.worked.contains(f)) {
+        if !READS.iter().any(|f| self.caller.worked.contains(f)) {
             self.read_all(false).await?;
         }
         // A fault that still waits may strike in the close or the recovery, but a new fault takes its place.
@@ -273,7 +285,8 @@ impl<'a> Life<'a> {
             let completion = self.caller.call(&op).await?;
             let result = (completion.outcome == Outcome::Ok).then_some(&completion.value);
             self.inventory.note(&op, result);
-            let must_work = MUST_WORK.contains(&op.f);
+            let f = caller::name(&op);
+            let must_work = READS.contains(&f) || MUST_WORK.contains(&f);
             self.errors +=
                 u32::from(result.is_none() && (self.has_struck() || !must_work && op.f != MAINTAIN));
             self.follow_fault().await?;
@@ -285,7 +298,7 @@ impl<'a> Life<'a> {
                 .as_deref()
                 .and_then(Cause::of)
                 .is_some_and(Cause::lacks_result);
-            let has_worked = self.caller.worked.contains(op.f) && !lacks_result;
+            let has_worked = self.caller.worked.contains(f) && !lacks_result;
             // The first life must also wait for a store that opens its port before it serves.
             if first_failure.get_or_insert_with(Instant::now).elapsed()
                 >= self.run.target.facts().recovery_limit
@@ -295,7 +308,12 @@ impl<'a> Life<'a> {
                 } else {
                     Trouble::NeverWorked
                 };
-                return Err(End::Trouble(trouble(op.f, completion.error)));
+                return Err(End::Trouble(trouble(f, completion.error)));
+            }
+            // Some stores can't verify while a snapshot is held.
+            for release in self.inventory.releases().into_iter().filter(|_| f == VERIFY) {
+                self.caller.call(&release).await?;
+                self.inventory.note(&release, None);
             }
             tokio::time::sleep(pause).await;
             pause = (2 * pause).min(PAUSES[1]);

@@ -100,6 +100,7 @@ pub(super) async fn apply(
         observed.list("calls that must change nothing", &Vec::from_iter(lines));
         let failed = counts.iter().filter(|(_, (_, ok))| *ok == 0);
         observed.failed_maintenance = failed.map(|(call, _)| (*call).to_owned()).collect();
+        observed.failed_verifies = maintenance::failed_verifies(&run.directory);
     }
     driver?;
     saved?;

@@ -34,6 +34,8 @@ pub(crate) struct Observations {
     pub(crate) without_position: Vec<String>,
     /// The maintenance calls that never succeeded.
     pub(crate) failed_maintenance: Vec<String>,
+    /// The nodes that answered their last `verify` with an error, each with that error.
+    pub(crate) failed_verifies: Vec<(String, String)>,
     /// What became of the nodes' messages, if Partita carried them.
     #[serde(skip)]
     pub(crate) messages: Option<MessageStats>,

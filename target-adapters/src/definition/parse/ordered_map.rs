@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use partita_history::ordered_map::{SPACE, parameters};
+use partita_history::ordered_map::{SPACE, WRITES, parameters};
+use toml::Spanned;
 
 use super::Source;
 use crate::definition::http_client::Call;
@@ -35,6 +36,19 @@ impl Source<'_> {
             }
         }
         Ok(())
+    }
+
+    pub(super) fn bypass_log(&self, calls: &Spanned<Vec<String>>) -> Result<&'static [String], String> {
+        match calls.get_ref().iter().find(|f| !WRITES.contains(&f.as_str())) {
+            Some(other) => {
+                let message = format!(
+                    "`{other}` is no write to an ordered map; there are: {}",
+                    WRITES.join(", ")
+                );
+                Err(self.wrong(calls.span(), &message))
+            }
+            None => Ok(calls.get_ref().clone().leak()),
+        }
     }
 
     pub(super) fn check_map_call(

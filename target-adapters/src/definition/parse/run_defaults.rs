@@ -50,6 +50,11 @@ impl Source<'_> {
             toml_schema::Durability::Acknowledged => Some("acknowledged-ordered-map"),
             toml_schema::Durability::Prefix => Some("prefix-ordered-map"),
         });
+        defaults.bypass_log = table
+            .bypass_log
+            .as_ref()
+            .map(|it| self.bypass_log(it))
+            .transpose()?;
         Ok(defaults)
     }
 
