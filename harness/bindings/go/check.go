@@ -63,7 +63,7 @@ func Check(model porcupine.Model, history []porcupine.Operation, limit time.Dura
 	return Result{Verdict: "not-exercised", Story: "Every outcome is unknown, so nothing could be judged."}, nil
 }
 
-// CheckOperations takes the place of porcupine.CheckOperations. It prints the story of a violation on standard error, and
+// CheckOperations takes the place of porcupine.CheckOperations. It prints why on standard error if it returns false, and
 // panics if the model panics or the history is malformed.
 func CheckOperations(model porcupine.Model, history []porcupine.Operation) bool {
 	return CheckOperationsTimeout(model, history, 0) == porcupine.Ok
@@ -109,6 +109,7 @@ func asPorcupine(model porcupine.Model, parts []part, limit time.Duration, isVer
 		fmt.Fprintln(os.Stderr, "partita:", result)
 		return porcupine.Illegal, info
 	}
+	fmt.Fprintln(os.Stderr, "partita:", result)
 	return porcupine.Unknown, info
 }
 

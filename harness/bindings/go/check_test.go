@@ -191,7 +191,7 @@ func check(t *testing.T, model porcupine.Model, history []porcupine.Operation, v
 	return result
 }
 
-func TestACoarseEqualGivesPorcupinesVerdict(t *testing.T) {
+func TestACoarseEqualRaisesNoFalseAlarm(t *testing.T) {
 	model := registers()
 	model.Equal, model.Hash = func(a, b any) bool { return true }, func(any) uint64 { return 0 }
 	one, two, read := [2]any{call{Value: 1}, 0}, [2]any{call{Value: 2}, 0}, call{}
@@ -201,21 +201,39 @@ func TestACoarseEqualGivesPorcupinesVerdict(t *testing.T) {
 	// Here it makes Porcupine miss the order 2, 1.
 	concurrent := inTurn(one, two, [2]any{read, 1})
 	concurrent[0].Return = concurrent[1].Return
-	check(t, model, concurrent, "invalid", "false alarm", "Equal")
+	check(t, model, concurrent, "unknown", "an order that Step accepts", "Equal")
 }
 
-func TestAStepThatChangesItsStateGivesPorcupinesVerdictAndIsNamed(t *testing.T) {
+func TestAStepThatChangesItsStateProvesNoViolation(t *testing.T) {
 	step := func(state, input, output any) (bool, any) {
 		*state.(*int) += input.(int)
 		return output == *state.(*int), state
 	}
 	fresh := porcupine.Model{Init: func() any { return new(int) }, Step: step}
 	check(t, fresh, inTurn([2]any{1, 1}, [2]any{1, 2}, [2]any{0, 2}), "valid")
-	check(t, fresh, inTurn([2]any{1, 1}, [2]any{1, 1}, [2]any{0, 1}), "invalid", "changes a state")
+	check(t, fresh, inTurn([2]any{1, 1}, [2]any{1, 1}, [2]any{0, 1}), "unknown", "changes a state")
 
 	var count int
 	shared := porcupine.Model{Init: func() any { return &count }, Step: step}
-	check(t, shared, inTurn([2]any{0, 0}, [2]any{1, 1}, [2]any{0, 0}), "invalid", "changes a state")
+	check(t, shared, inTurn([2]any{0, 0}, [2]any{1, 1}, [2]any{0, 0}), "unknown", "changes a state")
+}
+
+func TestASliceInAnInterfaceFieldNeedsNoEqual(t *testing.T) {
+	type box struct{ held any }
+	model := porcupine.Model{
+		Init: func() any { return box{[]int{0}} },
+		Step: func(state, input, output any) (bool, any) {
+			if input == 0 {
+				return output == state.(box).held.([]int)[0], state
+			}
+			return true, box{[]int{input.(int)}}
+		},
+	}
+	for read, verdict := range map[int]string{1: "valid", 3: "invalid"} {
+		history := inTurn([2]any{1, 0}, [2]any{2, 0}, [2]any{0, read})
+		history[0].Return = history[1].Return
+		check(t, model, history, verdict)
+	}
 }
 
 func TestSlicesNeedNoEqual(t *testing.T) {

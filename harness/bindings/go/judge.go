@@ -261,9 +261,9 @@ func newCheckedModel(given porcupine.Model) (model *checkedModel, err error) {
 	return model, nil
 }
 
-// isEqual is Porcupine's ==, but does not panic on slices and maps.
+// isEqual is Porcupine's ==, but does not panic on slices and maps, even inside an interface.
 func isEqual(a, b any) bool {
-	if a == nil || reflect.TypeOf(a).Comparable() {
+	if isComparable(a) {
 		return a == b
 	}
 	return reflect.DeepEqual(a, b)

@@ -21,7 +21,8 @@ const (
 	toldMax = 3
 )
 
-// explain tells of a group that is invalid. Whatever it finds, the verdict stays: it must not depend on the time for a story.
+// explain tells of a group in which Porcupine found no order. That is a violation, unless the search for the story shows that
+// the model has misled Porcupine. Then nothing is known, since the other groups were cut short.
 func (g *group) explain(model *checkedModel, all []part, taken time.Duration) Result {
 	found := g.found(model, storyTime+taken/20)
 	s := found.guilty
@@ -29,8 +30,8 @@ func (g *group) explain(model *checkedModel, all []part, taken time.Duration) Re
 	for _, other := range found.all {
 		switch {
 		case other.outcome == impure:
-			return g.withoutStory(all, "But the model changes a state that it was given, or is not a pure function otherwise, "+
-				"so this may be a false alarm. Let Step change a copy.")
+			return g.misled(all, "But the model changes a state that it was given, or is not a pure function otherwise, "+
+				"so that proves nothing. Let Step change a copy.")
 		case found.guilty != nil || other.outcome == valid:
 		case s == nil || other.outcome == broken:
 			s, suspects = other, suspects+1
@@ -40,7 +41,7 @@ func (g *group) explain(model *checkedModel, all []part, taken time.Duration) Re
 	}
 	switch {
 	case s == nil:
-		return g.withoutStory(all, "But this is a false alarm: there is an order that Step accepts. "+
+		return g.misled(all, "But there is an order that Step accepts. "+
 			"See whether the model's Equal takes different states for the same.")
 	case s.outcome == broken:
 		return g.withoutStory(all, fmt.Sprintf("There is no story, as the model broke in the search for one: %v.", s.failure))
@@ -92,6 +93,10 @@ func (g *group) withoutStory(all []part, why string) Result {
 		of = "t" + subject(g.parts[0], all)[1:]
 	}
 	return Result{Verdict: "invalid", Story: fmt.Sprintf("No order of %s was found.\n%s", of, why)}
+}
+
+func (g *group) misled(all []part, why string) Result {
+	return Result{Verdict: "unknown", Story: g.withoutStory(all, why).Story}
 }
 
 // attempt tells how the order ends, if the model refuses the culprit there.
