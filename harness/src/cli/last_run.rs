@@ -39,8 +39,8 @@ fn write(folder: &Path, last: &Last) -> std::io::Result<()> {
     fs::rename(new, folder.join(FILE))
 }
 
-/// The last run that was started from this folder; if there is none, `latest` in the folder of runs; if that is not there
-/// either, the last run of all.
+/// The last run, if it was started from this folder, or else `latest` in the folder of runs. A run that was started elsewhere
+/// may be of another project.
 pub(super) fn find(runs: &Path) -> PathBuf {
     let last = folder().and_then(|folder| serde_json::from_slice(&fs::read(folder.join(FILE)).ok()?).ok());
     let here = std::env::current_dir().ok();
@@ -49,16 +49,9 @@ pub(super) fn find(runs: &Path) -> PathBuf {
 
 fn choose(last: Option<Last>, here: Option<&Path>, latest: PathBuf) -> PathBuf {
     let there = latest.canonicalize().ok();
-    match last {
-        Some(last) if last.run.is_dir() && there.as_ref() != Some(&last.run) => {
-            if there.is_none() || here == Some(&last.from) {
-                last.run
-            } else {
-                latest
-            }
-        }
-        _ => latest,
-    }
+    let is_ours =
+        |last: &Last| here == Some(&last.from) && last.run.is_dir() && there.as_ref() != Some(&last.run);
+    last.filter(is_ours).map_or(latest, |last| last.run)
 }
 
 fn folder() -> Option<PathBuf> {
@@ -90,7 +83,8 @@ mod tests {
             choose(Some(last), Some(Path::new("/here")), latest.clone())
         };
         // There is no `runs/latest`.
-        assert_eq!(chosen(&new, "/there"), new);
+        assert_eq!(chosen(&new, "/there"), latest);
+        assert_eq!(chosen(&new, "/here"), new);
         std::os::unix::fs::symlink("old", &latest).unwrap();
         assert_eq!(chosen(&new, "/here"), new);
         assert_eq!(chosen(&new, "/there"), latest);

@@ -42,7 +42,7 @@ fn line(output: &Output) -> String {
 }
 
 #[test]
-fn the_last_run_is_found_from_everywhere() {
+fn the_last_run_is_found_only_from_its_own_folder() {
     let user = User::new();
     let nothing = user.says("b", &["report"]);
     assert_eq!(nothing.status.code(), Some(254), "{}", printed(&nothing));
@@ -50,22 +50,20 @@ fn the_last_run_is_found_from_everywhere() {
     assert!(simulated.status.success(), "{}", printed(&simulated));
 
     assert_eq!(line(&user.says("a", &["report"])), "runs/latest/report.html");
+    for arguments in [&["report"][..], &["check", "runs/latest/history.jsonl.gz"]] {
+        let elsewhere = user.says("b", arguments);
+        assert_eq!(elsewhere.status.code(), Some(254), "{}", printed(&elsewhere));
+    }
+    let latest = user.0.path().join("a/runs/latest");
+    let link = std::fs::read_link(&latest).unwrap();
+    std::fs::remove_file(&latest).unwrap();
     let runs = user.0.path().canonicalize().unwrap().join("a/runs");
     for arguments in [&["report"][..], &["report", "runs/latest"]] {
-        let report = line(&user.says("b", arguments));
-        assert!(
-            Path::new(&report).starts_with(&runs) && !report.contains("latest"),
-            "{report}"
-        );
+        let report = line(&user.says("a", arguments));
+        assert!(Path::new(&report).starts_with(&runs), "{report}");
     }
-    let report = user.says("b", &["report"]);
-    assert!(
-        printed(&report).contains("the last run is "),
-        "{}",
-        printed(&report)
-    );
-    let checked = user.says("b", &["check", "runs/latest/history.jsonl.gz"]);
-    assert!(checked.status.success(), "{}", printed(&checked));
+    assert!(printed(&user.says("a", &["report"])).contains("the last run is "));
+    std::os::unix::fs::symlink(link, latest).unwrap();
 
     // Without that record, the folder is known from the environment, which beats the file.
     std::fs::remove_dir_all(user.0.path().join("state")).unwrap();
