@@ -116,7 +116,8 @@ impl Findings {
     }
 
     /// Takes back all that claims a violation, for a verdict that claims none.
-    pub(crate) fn withdraw_violations(&mut self) {
+    #[doc(hidden)]
+    pub fn withdraw_violations(&mut self) {
         self.kinds.retain(|kind| kind.is_allowed);
         let listed = self.items.iter_mut().map(|it| &mut it.fate);
         let fates = listed.chain(self.unlisted.iter_mut().map(|it| &mut it.fate));

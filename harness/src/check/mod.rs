@@ -4,12 +4,14 @@
 //! - [`choose_model`]: chooses the model and what to assume. [`run_settings`]: a run's history is checked as the run did.
 //!   [`detect_jepsen_workload`]: one in a store of Jepsen or Maelstrom is checked for what its workload promises.
 //! - [`initial`]: applies `--initial`. [`unread_columns`]: tries whether what was not read explains a violation.
+//! - [`late_work`]: takes back the violations that work in flight may explain, here and in a run.
 
 pub(crate) mod choose_model;
 mod detect_jepsen_workload;
 mod find_history;
 mod initial;
 pub(crate) mod input;
+pub(crate) mod late_work;
 mod restore_maelstrom_polls;
 mod run_settings;
 mod unread_columns;
@@ -25,6 +27,7 @@ use crate::os::checker_budget::CheckerBudget;
 use crate::text::units;
 use crate::verdict::failure::Failure;
 use choose_model::Interpretation;
+use late_work::Correction;
 
 /// How long to look for options that would make an invalid history valid.
 const ALTERNATIVES_MAX: Duration = Duration::from_secs(2);
@@ -80,18 +83,22 @@ pub(crate) fn check<'a>(
     let budget = CheckerBudget::begin(limits.time, limits.memory);
     let stop = || budget.is_spent();
     let refused = |error| Failure::Usage(input.explain(error).context(format!("`{}`", file.display())));
+    let doubtful_reads = run_settings::doubtful_final_reads(file);
     let judge = |model, wants_permanent_loss| {
         let check = Check {
             wants_findings,
             wants_permanent_loss,
             ..Check::new(history, model, options)
         };
-        check.judge(&stop)
+        let judged = check.judge(&stop)?;
+        let correct = |it: &late_work::FinalReads| it.correction(check, judged.analysis().verdict, &stop);
+        let correction = doubtful_reads.as_ref().map_or(Correction::Nothing, correct);
+        Ok((judged, correction))
     };
     // All that decides the exit code comes first: explanations and tables may use up the time.
     let began = Instant::now();
     let judged = judge(model, true).map_err(refused)?;
-    let valid_if = match judged.analysis().verdict {
+    let valid_if = match judged.0.analysis().verdict {
         Verdict::Invalid => unread_columns::try_meanings(input, &stop, began.elapsed()),
         _ => Ok(Vec::new()),
     };
@@ -103,10 +110,10 @@ pub(crate) fn check<'a>(
         .map(|&model| judge(model, false))
         .collect();
     let mut findings = Vec::new();
-    let mut explain = |judged: partita_checker::JudgedCheck<'_>| {
+    let mut explain = |(judged, correction): (partita_checker::JudgedCheck<'_>, Correction)| {
         let (analysis, witnesses, found) = judged.explain(&stop);
-        findings.extend(wants_findings.then_some(found));
-        (budget.with_cause(analysis), witnesses)
+        findings.extend(wants_findings.then(|| correction.applied_to_findings(found)));
+        (budget.with_cause(correction.applied(analysis)), witnesses)
     };
     let (mut analysis, witnesses) = explain(judged);
     let mut lints = match budget.is_out_of_memory() {

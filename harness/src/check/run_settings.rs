@@ -1,5 +1,6 @@
 //! Reads how a run checked its history, so that checking it again defaults to the same model and isolation level.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -8,6 +9,7 @@ use partita_checker::transactions::Level;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use super::late_work::{FinalReads, NOT_SETTLED, Work};
 use crate::os::own_executable;
 use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup;
@@ -42,6 +44,7 @@ struct PlanFile {
 #[serde(default)]
 struct Summary {
     checks: Vec<Check>,
+    facts: BTreeMap<String, String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -55,6 +58,24 @@ struct Check {
 #[derive(Deserialize)]
 struct Isolation {
     consistency: Level,
+}
+
+/// The final reads of a run, given by its directory or its history, if work may still have been in flight.
+pub(super) fn doubtful_final_reads(path: &Path) -> Option<FinalReads> {
+    let is_history = path
+        .file_name()
+        .is_some_and(|it| it.to_string_lossy().starts_with("history.jsonl"));
+    let run = path.parent().filter(|_| is_history).unwrap_or(path);
+    let Summary { mut facts, .. } = serde_json::from_slice(&fs::read(run.join("verdict.json")).ok()?).ok()?;
+    let began_ms: u64 = facts
+        .get(partita_reports::FINAL_READS_BEGAN)?
+        .strip_suffix(" ms")?
+        .parse()
+        .ok()?;
+    Some(FinalReads {
+        began_ns: began_ms.saturating_mul(1_000_000),
+        work: Work::InDoubt(facts.remove(NOT_SETTLED)?),
+    })
 }
 
 impl RunSettings {

@@ -93,7 +93,7 @@ pub(crate) async fn execute(
             verdict::decide(summary, &History::default(), results);
             return Ok(None);
         };
-        let offline = offline.map_or_else(|| OfflineChecker::begin(run, observed.unsettled.clone()), Ok)?;
+        let offline = offline.map_or_else(|| OfflineChecker::begin(run, &observed), Ok)?;
         judge(run, offline, online, tap, &mut observed, summary)
             .await
             .map(Some)
@@ -169,6 +169,9 @@ impl Watchers {
     async fn finish(self, observed: &mut Observations) -> anyhow::Result<OnlineChecker> {
         let invariants = OptionFuture::from(self.invariants.map(InvariantChecker::finish)).await;
         observed.invariants = invariants.transpose()?;
+        let failed = self.assertions.failed_at().zip(observed.began);
+        observed.assertion_failed_ns =
+            failed.and_then(|(at, began)| at.saturating_duration_since(began).as_nanos().try_into().ok());
         observed.assertions = self.assertions.finish().await?;
         Ok(self.online)
     }
@@ -258,7 +261,7 @@ async fn test(
     // 6. The history is complete, so it is checked while the nodes are compared.
     let tap = live.clients.operations.untap();
     let offline = (!run.is_supervised)
-        .then(|| OfflineChecker::begin(run, observed.unsettled.clone()))
+        .then(|| OfflineChecker::begin(run, observed))
         .transpose()?;
     if observed.ended != EndReason::Violation {
         let _lap = run.times.lap("comparison of the nodes");

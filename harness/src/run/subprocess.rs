@@ -20,6 +20,7 @@ use serde::de::DeserializeOwned;
 
 use crate::os::own_executable;
 use crate::plan::{LONGEST_MS, Plan, RunRequest};
+use crate::run::recovery::settling;
 use crate::text::console::STEP_SUMMARY;
 use crate::verdict::{CheckKind, EndReason};
 
@@ -160,6 +161,7 @@ pub(crate) fn run_timeout(plan: &Plan) -> Duration {
     Duration::from_millis(plan.longest_ms())
         .saturating_mul(slowest)
         .saturating_add(OVERHEAD)
+        .saturating_add(settling::longest(plan))
         .saturating_add(Duration::from_millis(its_own))
 }
 

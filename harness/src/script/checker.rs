@@ -8,7 +8,7 @@ use partita_checker::findings::{AnomalyCount, Findings};
 use partita_checker::{
     Anomaly, CheckContext, CheckResult, ExternalModel, HistoryChecker, InputError, Verdict, check_external,
 };
-use partita_history::{History, OpId, Operation, Value, counted, printable};
+use partita_history::{History, OpId, Operation, Outcome, Value, counted, printable};
 use serde::Deserialize;
 
 use super::connection::{ANSWER_LIMIT, Answer, Connection, NoAnswer};
@@ -200,6 +200,13 @@ impl Checked {
             found.operations.dedup();
             Anomaly::new(history, &name, found.operations, found.story)
         });
+        if let Some(f) = unanswered_at_end(history).filter(|_| self.verdict == Verdict::Valid) {
+            self.verdict = Verdict::NotExercised;
+            self.reason = format!(
+                "The history ends with `{}`, which never succeeded, so the check saw no final read.",
+                printable(f)
+            );
+        }
         let reason = match (self.reason.is_empty(), self.verdict) {
             (false, _) => self.reason,
             (true, Verdict::Invalid) => {
@@ -224,6 +231,15 @@ impl Checked {
         (result.anomalies, result.findings) = (anomalies.collect(), self.findings);
         Ok(result)
     }
+}
+
+/// A function that was called only after all others, as final reads are, and never succeeded.
+fn unanswered_at_end(history: &History) -> Option<&str> {
+    let last = history.operation(history.len().checked_sub(1)?).f;
+    let mut from_first = history.operations().skip_while(|it| it.f != last);
+    from_first
+        .all(|it| it.f == last && it.outcome != Outcome::Ok)
+        .then_some(last)
 }
 
 /// The processes of a model during one check: one for each thread that asks.

@@ -72,6 +72,8 @@ pub(crate) enum CheckKind {
     Processes,
     /// The cluster recovered after all faults were healed.
     Recovery,
+    /// The work in flight got done without help.
+    Settle,
     /// Nodes at the same log position have the same state.
     Replicas,
     /// No term had two leaders.
@@ -90,7 +92,7 @@ pub(crate) enum CheckKind {
 }
 
 impl CheckKind {
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 18] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,
@@ -98,6 +100,7 @@ impl CheckKind {
         Self::Assertions,
         Self::Processes,
         Self::Recovery,
+        Self::Settle,
         Self::Replicas,
         Self::Leaders,
         Self::Availability,
@@ -120,6 +123,7 @@ impl CheckKind {
             Self::Assertions => "assertions",
             Self::Processes => "processes",
             Self::Recovery => "recovery",
+            Self::Settle => "settle",
             Self::Replicas => "replicas",
             Self::Leaders => "leaders",
             Self::Availability => "availability",
@@ -171,7 +175,7 @@ mod tests {
     fn the_stored_names_stay_and_are_read_back() {
         let ends = ["time limit", "interrupted", "violation", "all was done"];
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
-        let checks = "linearizability answers values invariants assertions processes recovery replicas leaders availability \
+        let checks = "linearizability answers values invariants assertions processes recovery settle replicas leaders availability \
                       max-msgs-per-op max-median-latency max-stable-latency exercised faults rate functions";
         let checks: Vec<CheckKind> = checks.split(' ').map(|name| name.to_owned().into()).collect();
         assert_eq!(checks, CheckKind::ALL);

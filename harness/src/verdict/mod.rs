@@ -26,8 +26,6 @@ use crate::os::files;
 
 /// The fact that a node broke its protocol with Partita. It is the reason of a run that is not exercised.
 pub(crate) const BREACH: &str = "against the protocol";
-/// The fact that the final reads began although an application had not finished its work.
-pub(crate) const UNSETTLED: &str = "not settled";
 
 /// Decides the verdict of a run whose other files are in `directory`, and writes it and the reports. Returns the path of
 /// the HTML report.
@@ -135,13 +133,7 @@ pub(crate) fn reason(summary: &Summary) -> String {
         && summary.verdict != Verdict::Valid
         && !was_interrupted
     {
-        return match summary.facts.contains_key(UNSETTLED) && summary.verdict == Verdict::Invalid {
-            true => format!(
-                "{}. The work had not settled before the final reads, so what they miss may only be late.",
-                check.reason.trim_end_matches('.')
-            ),
-            false => check.reason.clone(),
-        };
+        return check.reason.clone();
     }
     match summary.not_exercised.first() {
         Some(first) => format!("nothing was violated, but too little was done: {first}"),

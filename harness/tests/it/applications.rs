@@ -8,7 +8,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::longer_runs::LongerRuns;
-use crate::support::{has_netns, json, partita, printed, skip_without, turn};
+use crate::support::{has_netns, json, partita, printed, root, skip_without, turn};
 
 /// A folder with the sample in `shop`.
 fn sample() -> Option<TempDir> {
@@ -94,7 +94,7 @@ fn work_that_never_settles_is_named_and_a_worker_that_cannot_start_fails_the_sta
         home.path().join("shop/shop.toml"),
         home.path().join("shop/worker.py"),
     );
-    replace(&definition, "settle =", "recovery_limit = \"4s\"\nsettle =");
+    replace(&definition, "settle =", "recovery_limit = \"3s\"\nsettle =");
     fs::write(&worker, "import time; time.sleep(1000)").unwrap();
     // The load has its whole time, although the script needs longer than that to start.
     let script = home.path().join("shop/promise.py");
@@ -103,14 +103,16 @@ fn work_that_never_settles_is_named_and_a_worker_that_cannot_start_fails_the_sta
     let told = json(&run(&home, line));
     let note = told["facts"]["not settled"].as_str().unwrap_or_default();
     assert!(
-        told["verdict"] == "invalid" && note.contains("`/orders = 0` does not hold"),
+        told["verdict"] == "unknown"
+            && note.contains("restart of api-1, api-2, worker")
+            && note.contains("`/orders = 0` does not hold"),
         "{told}"
     );
-
-    assert!(
-        told["reason"].as_str().unwrap().ends_with("may only be late."),
-        "{told}"
-    );
+    let run_dir = told["run_dir"].as_str().unwrap();
+    let page = fs::read_to_string(home.path().join(run_dir).join("report.html")).unwrap();
+    assert!(page.contains("may be late or lost") && !page.contains("never charged"));
+    let checked = run(&home, &format!("check {run_dir} --model shop/promise.py"));
+    assert_eq!(checked.status.code(), Some(2), "{}", printed(&checked));
 
     replace(&definition, "python3 worker.py", "ls no-such-worker");
     let output = run(&home, line);
@@ -121,6 +123,57 @@ fn work_that_never_settles_is_named_and_a_worker_that_cannot_start_fails_the_sta
             && said.contains("no-such-worker"),
         "{said}"
     );
+}
+
+/// Runs `job_queue.py` with this flaw and these lines under `[cluster]`, and asserts the exit code and a part of what is printed.
+#[track_caller]
+fn queue(flaw: &str, cluster: &str, code: i32, part: &str) {
+    let has_python = Command::new("python3").arg("--version").output().is_ok();
+    if skip_without("namespaces and python3", has_netns() && has_python) {
+        return;
+    }
+    let home = tempfile::tempdir().unwrap();
+    fs::copy(
+        root().join("harness/tests/nodes/job_queue.py"),
+        home.path().join("jobs.py"),
+    )
+    .unwrap();
+    let definition = r#"
+        role.api.command = "python3 -BS jobs.py serve {address} {shared}"
+        role.worker = { command = "python3 -BS jobs.py work FLAW {shared}", port = false, restart = "on-failure", ready.log = "working" }
+        object.jobs = { job = { post = "/{key}" }, done = { get = "/done" } }
+        run.workload = "jobs.py"
+        [cluster]
+    "#;
+    fs::write(
+        home.path().join("jobs.toml"),
+        definition.replace("FLAW", flaw) + cluster,
+    )
+    .unwrap();
+    let _turn = turn();
+    let line = "run jobs.toml --nemesis none --time-limit 1s --rate 20 --min-ok 6";
+    let output = partita(&Vec::from_iter(line.split(' ')))
+        .current_dir(&home)
+        .output_for(code);
+    let said = Vec::from_iter(printed(&output).split_whitespace()).join(" ");
+    assert!(
+        output.status.code() == Some(code) && said.contains(part),
+        "{said}"
+    );
+}
+
+const SETTLE: &str = "recovery_limit = '3s'\nsettle = [{ get = '/backlog', until = '/jobs = 0' }]";
+
+#[test]
+fn late_work_is_no_violation_and_lost_work_is() {
+    queue("slow", SETTLE, 0, "The work was late by ");
+    queue("slow", "", 2, "the reads came too early");
+    queue("loses", SETTLE, 1, "What the final reads miss is lost");
+}
+
+#[test]
+fn a_worker_that_exits_with_0_stays_down_with_its_children_and_its_work_is_stuck() {
+    queue("quits", SETTLE, 1, "Work was stuck until a restart");
 }
 
 #[test]

@@ -106,7 +106,14 @@ fn calls_that_the_disk_refuses_are_named_and_not_held_against_the_node() {
     let Some((code, text)) = mapped(255, "needs-xattr") else {
         return;
     };
-    assert!(code == 255 && text.contains("were refused setxattr"), "{text}");
+    assert!(code == 255 && text.contains("ended at setxattr"), "{text}");
+    for (quirk, expected, said) in [
+        ("needs-fallocate", 255, "fallocate"),
+        ("tries-xattr-and-crashes", 1, "ended by itself"),
+    ] {
+        let (code, text) = mapped(expected, quirk).unwrap();
+        assert!(code == expected && text.contains(said), "{text}");
+    }
 }
 
 #[test]

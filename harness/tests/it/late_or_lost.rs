@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::{partita, printed};
+use crate::scripts::{self, lacks};
+use crate::support::{partita, printed, root};
 
 /// Jepsen's lines for operations that follow each other and end ok. Each is a process, a function, and what follows `:value` in
 /// its invocation and in its completion.
@@ -171,4 +172,36 @@ fn a_store_of_jepsen_is_judged_by_its_checker() {
     // That test asked for linearizability.
     save(test, &[("results.edn", &set_full(false))]);
     expect(test, &[], 1, &["stale read"]);
+}
+
+#[test]
+fn a_check_that_saw_no_final_read_makes_no_pass() {
+    if lacks("python3") {
+        return;
+    }
+    let home = tempfile::tempdir().unwrap();
+    fs::copy(
+        root().join("harness/tests/nodes/job_queue.py"),
+        home.path().join("jobs.py"),
+    )
+    .unwrap();
+    for (f, outcome, code, said) in [
+        ("done", "ok", 0, "found nothing"),
+        ("done", "info", 3, "not exercised"),
+        ("finished", "ok", 3, "looked at no result"),
+    ] {
+        let events = [("job", "invoke"), ("job", "ok"), (f, "invoke"), (f, outcome)];
+        let line =
+            |(f, kind)| format!(r#"{{"process":0,"f":"{f}","type":"{kind}","key":"j1","value":["j1"]}}"#);
+        fs::write(home.path().join("h.jsonl"), events.map(line).join("\n")).unwrap();
+        scripts::expect(home.path(), "check h.jsonl --model jobs.py", code, said);
+    }
+    // It has no workload, so only the history shows what is missing.
+    let script = "import partita\nclass C(partita.Check):\n def check(self, history, report): pass\npartita.serve(C())";
+    fs::write(home.path().join("c.py"), script).unwrap();
+    scripts::expect(home.path(), "check h.jsonl --model c.py", 0, "found nothing");
+    let history = fs::read_to_string(home.path().join("h.jsonl")).unwrap();
+    let unread = history.replace(r#""finished","type":"ok""#, r#""finished","type":"fail""#);
+    fs::write(home.path().join("h.jsonl"), unread).unwrap();
+    scripts::expect(home.path(), "check h.jsonl --model c.py", 3, "saw no final read");
 }

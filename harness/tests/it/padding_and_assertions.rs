@@ -192,12 +192,38 @@ fn declarations_and_torn_lines_pass_and_coverage_is_counted_over_restarts() {
     assert!(latest(home.path(), "nodes/n1/assertions/2.jsonl").exists());
 }
 
+fn promise_no_kills(home: &Path) {
+    let file = home.join("store.toml");
+    let definition = fs::read_to_string(&file).unwrap();
+    fs::write(
+        file,
+        definition.replace("[run]", "[run]\nwithout_faults = ['kill']"),
+    )
+    .unwrap();
+}
+
+#[test]
+fn an_assertion_that_fails_only_after_an_unpromised_fault_proves_nothing() {
+    let Some(home) = store("fails-at-restart") else {
+        return;
+    };
+    promise_no_kills(home.path());
+    run(home.path(), KILLS, 2);
+    let reason = asserted(home.path()).unwrap();
+    assert!(
+        reason.starts_with("after `kill`, which the system does not promise"),
+        "{reason}"
+    );
+}
+
 #[test]
 fn a_failed_assertion_outlives_restarts_and_can_stop_the_run() {
     let Some(home) = store("fails-at-first-start") else {
         return;
     };
     let home = home.path();
+    // It fails before the first kill, so that is no excuse.
+    promise_no_kills(home);
     let expected = "`always: there is a <b>key</b>` on n1 at `store.py:7 (start)`, with `{\"keys\": 0}`";
     let output = run(home, KILLS, 1);
     assert!(

@@ -12,7 +12,7 @@ use crate::support::{
 
 const VALID: &str = "stock/valid.jsonl";
 
-fn lacks(program: &str) -> bool {
+pub(crate) fn lacks(program: &str) -> bool {
     skip_without(program, which::which(program).is_ok())
 }
 
@@ -24,7 +24,7 @@ fn command(folder: &Path, line: &str) -> Command {
 
 /// Runs a command, and asserts its exit code and a part of what it prints.
 #[track_caller]
-fn expect(folder: &Path, line: &str, code: i32, part: &str) -> Output {
+pub(crate) fn expect(folder: &Path, line: &str, code: i32, part: &str) -> Output {
     let output = command(folder, line).output_for(code);
     let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(

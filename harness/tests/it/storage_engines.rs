@@ -227,6 +227,32 @@ fn a_store_may_exit_at_a_failed_call_but_not_acknowledge_what_it_loses() {
 }
 
 #[test]
+fn a_failed_fsync_is_not_held_against_a_process_that_another_crash_has_started() {
+    let _turn = turn();
+    let Some((home, target)) = store("'hangs'") else {
+        return;
+    };
+    if skip_optional("root and /dev/fuse", disks_can_fail()) {
+        return;
+    }
+    let schedule = r#"schedule = [
+        { faults = ["failed-call:all"], at_ms = 500, for_ms = 4000, when = "before fsync of log", settings.how = "error" },
+        { faults = ["kill:all"], at_ms = 1200, for_ms = 100 },
+        { faults = ["power-cut:all"], at_ms = 3000, for_ms = 100 },
+    ]"#;
+    let file = home.path().join("overlap.toml");
+    fs::write(&file, schedule).unwrap();
+    let options =
+        "--workload ordered-map --rate 100 --min-ok 1 --value-size 3KB --seed 1 --time-limit 5s --schedule";
+    let arguments = [&*target]
+        .into_iter()
+        .chain(options.split(' '))
+        .chain(file.to_str());
+    let told = json(&run_for(0, home.path(), &Vec::from_iter(arguments)));
+    assert_eq!(told["verdict"], "valid", "{told:#}");
+}
+
+#[test]
 fn several_clients_see_one_map_across_kills_while_it_is_compacted() {
     let _turn = turn();
     let Some((home, target)) = store("'none'") else {

@@ -1,7 +1,8 @@
 """An ordered map in one log: logged_map.py ADDRESS DIRECTORY MISTAKE CACHE
 
 MISTAKE is `none`, `skips-deletes` (a restart does), `believes-retry` (of a failed fsync) or `damages` (`verify` finds any entry
-damaged). CACHE is only printed.
+damaged). With `hangs`, it is correct, but hangs after a failed fsync, and goes on with the same log after a restart.
+CACHE is only printed.
 """
 
 import json
@@ -38,6 +39,8 @@ def commit(writes):
         try:
             os.fsync(log.fileno())
         except OSError:
+            while MISTAKE == "hangs":
+                signal.pause()
             if MISTAKE != "believes-retry":
                 raise
             os.fsync(log.fileno())
@@ -69,9 +72,12 @@ os.chdir(DIRECTORY)
 os.write(2, f"cache {CACHE}\n".encode())
 lock, entries = Lock(), {}
 signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+is_torn = False
 for line in read("log").splitlines(keepends=True):
     if (text := unseal(line)) is None:
+        is_torn = True
         break
     apply(it for it in json.loads(text) if it[1] is not None or MISTAKE != "skips-deletes")
-compact()
+if MISTAKE != "hangs" or is_torn or not entries:
+    compact()
 serve(ADDRESS, answer)

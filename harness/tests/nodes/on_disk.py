@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The node with one copy, which it keeps in a mapped file. It ends if its disk does not behave as a real one would."""
 
+import contextlib
 import ctypes
 import mmap
 import os
@@ -49,4 +50,12 @@ if QUIRK == "tries-xattr":
         pass
 if QUIRK == "needs-xattr" and os.path.exists("kept"):
     os.setxattr("kept", "user.restarted", b"1")
+if QUIRK == "needs-fallocate" and os.path.exists("kept"):
+    libc, collapse_range = ctypes.CDLL(None, use_errno=True), 8
+    if libc.fallocate(os.open("kept", os.O_RDWR), collapse_range, ctypes.c_long(0), ctypes.c_long(4096)):
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+if QUIRK == "tries-xattr-and-crashes":
+    with contextlib.suppress(OSError):
+        os.setxattr(".", "user.mark", b"1")
+    assert not os.path.exists("kept"), "this version of the file is not supported"
 Mapped().run()

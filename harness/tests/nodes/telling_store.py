@@ -39,13 +39,13 @@ def assertion(kind: str, message: str, *, must_hit: bool, condition: bool | None
     return json.dumps({"antithesis_assert": fields}) + "\n"
 
 
-if MODE in ("asserts", "fails-at-first-start"):
+if MODE in ("asserts", "fails-at-first-start", "fails-at-restart"):
     # It truncates the file, as older SDKs do.
     with open(os.environ["ANTITHESIS_SDK_LOCAL_OUTPUT"], "w") as output:
         output.write(assertion("reachability", "the log is damaged", must_hit=False, condition=None))
         output.write(assertion("reachability", "the disk is full", must_hit=True, condition=None))
         output.write(assertion("sometimes", "it starts anew", must_hit=True, condition=is_first_start))
-        has_failed = MODE == "fails-at-first-start" and is_first_start
+        has_failed = MODE == ("fails-at-first-start" if is_first_start else "fails-at-restart")
         output.write(assertion("always", "there is a <b>key</b>", must_hit=True, condition=not has_failed))
         output.write(assertion("always", "torn", must_hit=True, condition=False)[:60])
 

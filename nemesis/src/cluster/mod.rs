@@ -6,6 +6,7 @@ pub mod diagnostics;
 mod lives;
 mod node_names;
 mod node_setup;
+mod restarts;
 mod stdio_cluster;
 mod supervisor_channel;
 mod through_agents;
@@ -105,6 +106,8 @@ pub struct Cluster {
     /// The faults that the user's commands injected.
     commands: InForce,
     pub(crate) corrupted: CorruptedNodes,
+    /// The nodes that stay down after an exit with 0.
+    may_finish: Mutex<BTreeSet<usize>>,
     /// The nodes that the latest fault hit.
     last_hit: Mutex<Option<Vec<usize>>>,
     /// When each fault last began to interfere with links, or struck at its failpoint.
@@ -195,6 +198,7 @@ impl Cluster {
             has_own_mounts: sandbox.has_own_mounts(),
             commands: InForce::default(),
             corrupted: CorruptedNodes::default(),
+            may_finish: Mutex::default(),
             last_hit: Mutex::default(),
             imposed: Mutex::default(),
             disk_losses: Mutex::default(),
@@ -315,13 +319,13 @@ impl Cluster {
     /// Starts a node; does nothing if it runs. Returns its pid if it was started.
     pub fn start(&self, node: usize, spec: CommandSpec) -> Result<Option<i32>, ClusterError> {
         let program = spec.program.display().to_string();
-        let started = self.nodes[node].start(spec);
+        let started = self.marking_log(node, || self.nodes[node].start(spec));
         started.map_err(|source| self.start_error(node, program, source))
     }
 
     /// Starts a node with its last command; does nothing if it runs or never did. Returns its pid if it was started.
     pub fn restart(&self, node: usize) -> Result<Option<i32>, ClusterError> {
-        let started = self.nodes[node].restart();
+        let started = self.marking_log(node, || self.nodes[node].restart());
         started.map_err(|source| self.start_error(node, "as before".into(), source))
     }
 
@@ -416,12 +420,6 @@ impl Cluster {
         /// In place of a fault's number; no schedule gets this far.
         const OPERATOR: u64 = u64::MAX;
         self.nodes[node].expect_exit(OPERATOR, why.map(str::to_owned));
-    }
-
-    /// Restarts the nodes that exited because of a fault. That can still happen shortly after everything was healed.
-    pub fn restart_excused(&self) -> Result<(), ClusterError> {
-        let mut down = (0..self.len()).filter(|&node| self.nodes[node].exits().is_down_as_expected);
-        down.try_for_each(|node| self.restart(node).map(drop))
     }
 
     /// Describes each exit that a fault explains.
@@ -546,6 +544,7 @@ impl Cluster {
         let stays_down = self.relay().is_some() && !self.nodes[node].exits().unexpected.is_empty();
         if let ProcessState::Killed(exit) | ProcessState::Exited(exit) = self.status(node)
             && !stays_down
+            && !self.has_finished(node)
             && self.restart(node)?.is_some()
         {
             done.push(format!("restarted {} ({exit})", self.name(node)));

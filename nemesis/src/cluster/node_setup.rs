@@ -60,6 +60,12 @@ impl Cluster {
         disk::UNSUPPORTED_CALLS.into_iter().filter(was_made).collect()
     }
 
+    /// The processes of a node that ended at a call which its disk or virtual time had refused: the pid, and the call.
+    #[doc(hidden)]
+    pub fn exits_at_refused_calls(&self, node: usize) -> Vec<(i32, String)> {
+        self.nodes[node].exits().at_refused_calls
+    }
+
     /// Prepares the nodes for [clock faults](crate::fault::FaultFacts::changes_clocks), on machines where the clocks of a running
     /// program can't be changed. Call it before the first node is started. Returns how clocks are changed; `None` if they
     /// can't be.

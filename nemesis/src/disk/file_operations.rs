@@ -1,6 +1,6 @@
 //! The operations of the file system: each is passed on to the directory beneath, and leaves an undo record.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
@@ -9,17 +9,20 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::fcntl::{AtFlags, FallocateFlags, OFlag, fallocate, openat};
 use nix::sys::stat::{Mode, SFlag, mkdirat, mknodat};
 use nix::unistd::{linkat, symlinkat};
 use parking_lot::Mutex;
+use partita_virtual_time::Refusal;
 use rustix::fs::RenameFlags;
 
 use super::Options;
 use super::dir_entry::DirEntry;
 use super::failed_pages::FailedPages;
+use super::fuse::{FALLOCATE, MKNOD};
 use super::inode::Inode;
 use super::io_faults::{Call, IoFaults, Path as PathOf};
 use super::power_switch::{Power, PowerSwitch};
@@ -50,7 +53,10 @@ pub(super) struct Volume {
     next_handle: AtomicU64,
     pub(super) gate: PowerSwitch,
     pub(super) io_faults: IoFaults,
-    refused: Mutex<BTreeSet<&'static str>>,
+    /// The calls that it lacks and that were made, each with its error and its latest time.
+    refused: Mutex<BTreeMap<&'static str, (Errno, Duration)>>,
+    /// Whether nothing has changed since one of them was made for the first time.
+    has_new_refusal: AtomicBool,
     /// Whether the next write that can be torn cuts the power.
     pub(super) is_armed: AtomicBool,
 }
@@ -63,6 +69,7 @@ impl Volume {
             root,
             unlinked: UnlinkedFiles::new(unlinked),
             refused: Mutex::default(),
+            has_new_refusal: AtomicBool::new(false),
             log: Mutex::new(UndoLog::new(options)),
             failed: Mutex::default(),
             late_pages: Mutex::default(),
@@ -101,18 +108,29 @@ impl Volume {
     }
 
     /// Records a call that this file system does not support.
-    pub(super) fn refuse(&self, call: &'static str) {
-        let mut refused = self.refused.lock();
-        refused.insert(call);
+    pub(super) fn refuse(&self, call: &'static str, error: Errno) -> io::Error {
+        let is_new = self
+            .refused
+            .lock()
+            .insert(call, (error, self.gate.now()))
+            .is_none();
+        self.has_new_refusal.fetch_or(is_new, Relaxed);
+        error.into()
     }
 
     /// The unsupported calls that were made.
-    pub(super) fn refused(&self) -> BTreeSet<&'static str> {
-        let refused = self.refused.lock();
-        refused.clone()
+    pub(super) fn refused(&self) -> Vec<Refusal> {
+        let refusal = |(&call, &(error, at))| Refusal {
+            call,
+            error,
+            age: self.gate.now().saturating_sub(at),
+            was_survived: !self.has_new_refusal.load(Relaxed),
+        };
+        self.refused.lock().iter().map(refusal).collect()
     }
 
     fn note(&self, bytes: usize, change: Change<OldData, OldName>) {
+        self.has_new_refusal.store(false, Relaxed);
         let settled = self.log.lock().push(self.now_ms(), bytes, change);
         self.forget(settled);
     }
@@ -199,10 +217,11 @@ impl Volume {
 
     pub(super) fn allocate(&self, inode: &Arc<Inode>, offset: u64, length: u64, mode: i32) -> io::Result<()> {
         self.admit_call(Call::Allocate, &|| inode.path())?;
-        let mode = FallocateFlags::from_bits(mode).ok_or(Errno::EOPNOTSUPP)?;
+        let refused = || self.refuse(FALLOCATE, Errno::EOPNOTSUPP);
+        let mode = FallocateFlags::from_bits(mode).ok_or_else(refused)?;
         let moves = FallocateFlags::FALLOC_FL_COLLAPSE_RANGE | FallocateFlags::FALLOC_FL_INSERT_RANGE;
         if mode.intersects(moves) {
-            return Err(Errno::EOPNOTSUPP.into());
+            return Err(refused());
         }
         let clears = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_ZERO_RANGE;
         let _change = inode.begin_change();
@@ -365,7 +384,7 @@ impl Volume {
         self.admit_name(directory, name)?;
         let kind = SFlag::from_bits_truncate(mode & SFlag::S_IFMT.bits());
         if !matches!(kind, SFlag::S_IFREG | SFlag::S_IFIFO | SFlag::S_IFSOCK) {
-            return Err(Errno::EPERM.into());
+            return Err(self.refuse(MKNOD, Errno::EPERM));
         }
         mknodat(directory.handle()?, name, kind, Mode::from_bits_truncate(mode), 0)?;
         self.note_name(OldName::Free(DirEntry::new(directory, name)));
@@ -476,6 +495,7 @@ impl Volume {
 
     /// All that was done until now is durable.
     pub(super) fn settle(&self) {
+        self.has_new_refusal.store(false, Relaxed);
         let settled = self.log.lock().take();
         *self.failed.lock() = FailedPages::default();
         self.forget(settled);

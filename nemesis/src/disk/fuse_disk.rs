@@ -1,6 +1,5 @@
 //! The FUSE disk backend: mounts a volume over a node's data directory.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
@@ -225,7 +224,7 @@ impl FuseDisk {
     }
 
     /// The calls that were made and that it does not have.
-    pub(crate) fn refused(&self) -> BTreeSet<&'static str> {
+    pub(crate) fn refused(&self) -> Vec<partita_virtual_time::Refusal> {
         self.volume.refused()
     }
 

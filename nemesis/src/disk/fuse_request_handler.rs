@@ -170,10 +170,8 @@ impl Passthrough {
                     whence,
                 )?))
             }
-            Operation::Unsupported(call) => {
-                volume.refuse(call);
-                Err(Errno::ENOSYS.into())
-            }
+            // After ENOSYS the kernel would refuse later calls by itself, and we would not know when they come.
+            Operation::Unsupported(call, error) => Err(volume.refuse(call, error)),
             // The first four are answered elsewhere. The kernel does without the others.
             Operation::Write { .. }
             | Operation::Fsync { .. }

@@ -26,9 +26,8 @@
 //!
 //! While an fsync is under way the kernel lets nobody write to the same file (`fuse_fsync` holds the lock of the inode).
 //! Modes, owners and times are not rolled back. Extended attributes, `O_TMPFILE` and ioctls are refused, as on file systems
-//! without them. The run notes a refused `setxattr`, `removexattr` or ioctl for file flags, and on Linux 6.1
-//! or later a refused `O_TMPFILE`. It does not note reads of attributes, or the refusals of `fallocate`,
-//! `FIEMAP`, `FICLONE`, `RWF_NOWAIT` and `mknod`.
+//! without them. The run notes each refusal that it sees. It does not see reads of attributes, `FIEMAP`, `FICLONE`,
+//! `RWF_NOWAIT` and most modes of `fallocate`, which the kernel refuses by itself.
 //!
 //! No fault makes a read short, because the page cache would take a short read for the end of the file.
 

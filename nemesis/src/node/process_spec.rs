@@ -160,4 +160,6 @@ pub(crate) struct Exits {
     pub(crate) expected: Vec<String>,
     /// Whether the node is down now after one of those.
     pub(crate) is_down_as_expected: bool,
+    /// Those of either kind that came at a call which we had refused: the pid, and the call.
+    pub(crate) at_refused_calls: Vec<(i32, String)>,
 }

@@ -343,7 +343,8 @@ pub async fn verify_healed(cluster: &Cluster) -> Result<(), Vec<String>> {
         leftovers.push(format!("links are cut: {}", names.join(", ")));
     }
     leftovers.extend(cluster.network().leftovers().await);
-    leftovers.extend((0..cluster.len()).flat_map(|node| cluster.node(node).leftovers()));
+    let unfinished = (0..cluster.len()).filter(|&node| !cluster.has_finished(node));
+    leftovers.extend(unfinished.flat_map(|node| cluster.node(node).leftovers()));
     if leftovers.is_empty() {
         Ok(())
     } else {

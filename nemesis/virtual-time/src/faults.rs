@@ -53,3 +53,16 @@ pub trait Stalls: Debug + Send + Sync {
     /// For how long, if at all.
     fn choose(&self, call: &Entry, thread: Tracee) -> Option<Duration>;
 }
+
+/// The latest time that a node was refused a call which a real machine has.
+#[derive(Clone, Copy, Debug)]
+pub struct Refusal {
+    /// Its name, for people.
+    pub call: &'static str,
+    /// What the node was told.
+    pub error: nix::errno::Errno,
+    /// How long ago that was.
+    pub age: std::time::Duration,
+    /// Whether the node is known to do without the call.
+    pub was_survived: bool,
+}

@@ -82,7 +82,7 @@ mod watchdog;
 mod world;
 
 #[doc(hidden)]
-pub use self::faults::{Cut, Disk, Links, Stalls, SyncDelay};
+pub use self::faults::{Cut, Disk, Links, Refusal, Stalls, SyncDelay};
 #[doc(hidden)]
 pub use self::launch::{Launch, Pipes};
 #[doc(hidden)]

@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::choices::Choices;
+use super::faults::Refusal;
 use super::network::Network;
 use super::node_clocks::{self, NodeClocks};
 use super::traced::Traced;
@@ -90,6 +91,8 @@ struct Host {
     due: Option<Time>,
     /// The pid and the status (wait(2)) of its last life, until [`Supervisor::take_exit`] has returned them.
     exit: Option<(i32, i32)>,
+    /// The calls that its last life was refused, if that ended by itself.
+    refused: Vec<Refusal>,
     log: Option<LogTimes>,
 }
 
@@ -100,6 +103,7 @@ impl Supervisor {
             clocks: NodeClocks::new(seed),
             traced: None,
             lives: 0,
+            refused: Vec::new(),
             is_paused: false,
             is_killed: false,
             disk: None,
@@ -208,6 +212,11 @@ impl Supervisor {
         host.lives += 1;
         self.stir(node);
         Ok((pid, pipes))
+    }
+
+    /// The calls that a node was refused before it ended by itself.
+    pub fn take_refusals(&mut self, node: usize) -> Vec<Refusal> {
+        std::mem::take(&mut self.hosts[node].refused)
     }
 
     /// The pid of a node that runs or is paused.
@@ -392,6 +401,7 @@ impl Supervisor {
             active.extend(has_run.then_some(node));
             host.due = due;
             if exit.is_some() {
+                host.refused = host.traced.iter().flat_map(Traced::refusals).collect();
                 (host.traced, host.due, host.exit) = (None, None, exit);
             }
             if let Some(servers) = self.servers.as_mut().filter(|_| has_run) {

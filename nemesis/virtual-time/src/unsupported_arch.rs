@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 
 use super::choices::Choices;
 use super::world::World;
-use super::{Launch, Pipes, Stuck, Time};
+use super::{Launch, Pipes, Refusal, Stuck, Time};
 
 #[derive(Debug)]
 pub(crate) enum Traced {}
@@ -31,6 +31,7 @@ impl Traced {
         follow_disk(&World<'_>) -> Result<(), Stuck>;
         next_due() -> Option<Time>;
         exit() -> Option<i32>;
+        refusals() -> Vec<Refusal>;
         is_frozen() -> bool;
         begin_catch(Time) -> ();
         end_catch(Time) -> ();

@@ -149,7 +149,7 @@ pub use node_role::Restart;
 pub use node_role::Role;
 pub use partita_history::{Outcome, Value};
 pub use recorded_message::{
-    ASSERTIONS_VARIABLE, CLIENT_NAMES, LOG_TIMES, LOST_MESSAGES, MESSAGES, RecordedMessage,
+    ASSERTIONS_VARIABLE, CLIENT_NAMES, LOG_START_FILE, LOG_TIMES, LOST_MESSAGES, MESSAGES, RecordedMessage,
 };
 pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay, TwinStatus};
 #[doc(hidden)]

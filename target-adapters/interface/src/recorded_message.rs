@@ -13,6 +13,10 @@ pub const LOST_MESSAGES: &str = "lost-messages.jsonl";
 #[doc(hidden)]
 pub const LOG_TIMES: &str = "log-times.jsonl";
 
+/// The file beside it that says how long the node's log was before its latest start, in bytes. Without it, the log was empty.
+#[doc(hidden)]
+pub const LOG_START_FILE: &str = ".log-start";
+
 /// The variable that names the file beside it to which the SDKs of Antithesis write assertions.
 #[doc(hidden)]
 pub const ASSERTIONS_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";

@@ -78,9 +78,13 @@ impl DefinedObserver {
             Ready::Log(text) => {
                 let text = fill_known(text, &|name| self.placeholder(name, node));
                 let log = self.target.data(&self.cluster[node]).with_file_name("node.log");
+                let start =
+                    tokio::fs::read_to_string(log.with_file_name(partita_target::LOG_START_FILE)).await;
+                let start = start.ok().and_then(|it| it.parse().ok()).unwrap_or(0);
                 let log = tokio::fs::read(log).await.unwrap_or_default();
-                if !http_client::contains(&log, text.as_bytes()) {
-                    return Err(format!("`{text}` is not in its log"));
+                if !http_client::contains(log.get(start..).unwrap_or(&log), text.as_bytes()) {
+                    let since = if start > 0 { " since its last start" } else { "" };
+                    return Err(format!("`{text}` is not in its log{since}"));
                 }
                 self.listens(node).await
             }

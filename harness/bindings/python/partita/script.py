@@ -28,6 +28,12 @@ class AnyOf:
         self.states = states
 
 
+class _Results:
+    """Whether a check has asked for the result of any operation."""
+
+    were_read = False
+
+
 class Op:
     """An operation. A workload makes one from the first three attributes; the others are filled in once it has ended."""
 
@@ -55,10 +61,12 @@ class Op:
         """What it returned. Only an operation that `is_ok` has a result."""
         if not self.is_ok:
             raise LookupError(f"`{self.f}` ended `{self.outcome}`, so it has no result: use `op.expect`, or test `op.is_ok`")
+        _Results.were_read = True
         return self.__dict__["result"]
 
     def expect(self, result: Any, why: str = "") -> None:
         """Refuses the operation if it returned anything else. An unknown result may have been this one."""
+        _Results.were_read |= self.is_ok
         if self.is_ok and self.__dict__["result"] != result:
             text = _json(result, "the expected result", allow_nan=True)
             # The result has been through JSON, which makes strings of the keys of dicts.
@@ -254,7 +262,7 @@ class Server:
             try:
                 state = self._model.step(request["state"], _op(request["operation"]))
             except Refused as refusal:
-                return {"refusal": str(refusal)}
+                return {"refusal": str(refusal) + (self._slips.doubt if request["state"] is None else "")}
             if state is None or isinstance(state, bool):
                 self._slips.rule_out(state, line)
             return _states(state)
@@ -262,8 +270,12 @@ class Server:
             return _states(self._model.init(request["key"]))
         if kind == "check":
             report = Report()
-            if self._check.check([_op(op) for op in request["operations"]], report) is not None:  # type: ignore[func-returns-value]
+            history = [_op(op) for op in request["operations"]]
+            _Results.were_read = False
+            if self._check.check(history, report) is not None:  # type: ignore[func-returns-value]
                 raise TypeError("`check` returns nothing: it tells `report` what it has found")
+            if report._answer["verdict"] == "valid" and not _Results.were_read and self._has_only_final_reads():
+                report.not_exercised("The check looked at no result, not even of a final read. Does it look for the right function?")
             return report._finish()
         if kind == "hello":
             return self._hello()
@@ -274,6 +286,11 @@ class Server:
         from random import Random
 
         return {"operation": _call(self._workload.generate(Random(request["seed"]), request["process"]))}
+
+    def _has_only_final_reads(self) -> bool:
+        """Whether the workload has final reads, and nothing but the check judges them."""
+        workload = self._workload
+        return self._model is None and workload is not None and workload.model is None and type(workload).final is not Workload.final
 
     def _hello(self) -> dict[str, Any]:
         model, workload = self._model, self._workload
@@ -299,6 +316,8 @@ class _Slips:
         self._model = model
         self._first: dict[str, list[Any]] = {}
         self._sources: dict[str, _Source] = {}
+        self.doubt = ""
+        """For a refusal in the state None, if a step has led there without saying so."""
 
     def rule_out(self, returned: bool | None, line: bytes) -> None:
         # The step may have changed the state that it was given.
@@ -326,6 +345,8 @@ class _Slips:
             is_read = end.has_expected and op.is_ok and state is not None and json.dumps(op.result) == json.dumps(state)
             if None not in first or end.has_changed or is_read and ... not in written:
                 raise _Slip(f"{where} returned nothing. Return the next state, also if it is the same; if that is None, write `return None`")
+            if state is not None:
+                self.doubt = f" (is a `return` missing? {path}:{end.lines[-1]} returns nothing for `{op.f}`, which makes the state None)"
             return
         is_literal, is_flag = returned in written, isinstance(state, bool)
         if source.tests_for_false or not is_literal and _holds([state, op.value, vars(op).get("result")], returned):

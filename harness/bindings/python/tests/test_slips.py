@@ -108,6 +108,12 @@ def test_none_and_false_are_states_where_they_are_meant(tmp_path: Path, first: s
         partita.check(recorded([*calls, ("get", None, 5)]), path, html=tmp_path / "report.html")
 
 
+def test_a_refusal_names_a_return_that_may_be_missing(tmp_path: Path) -> None:
+    path = script(tmp_path, "None", GET + PUT + "total = op.value")
+    with pytest.raises(partita.NotValid, match=r"is\s+a\s+`return`\s+missing"):
+        partita.check(recorded([("put", 5, None), ("add", 1, None), ("get", None, 6)]), path, html=tmp_path / "report.html")
+
+
 def test_a_flag_may_be_learnt_from_a_result(tmp_path: Path) -> None:
     for step in "return op.result == 'on'", "if op.result == 'off':\n return False\nreturn True":
         partita.check(recorded([("look", None, "off"), ("get", None, False)]), script(tmp_path, "None", GET + step))

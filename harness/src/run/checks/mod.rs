@@ -4,6 +4,7 @@
 //! result among the observations. The [`online_checker`] follows the history while it grows.
 
 pub(super) mod election_safety;
+mod failed_assertions;
 mod fallbacks;
 pub(super) mod online_checker;
 mod out_of_room;
@@ -15,6 +16,7 @@ mod thresholds;
 mod unexpected_exits;
 mod unfit_pointers;
 mod unparsed_read_responses;
+mod work_settled;
 
 use partita_checker::Analysis;
 use partita_history::History;
@@ -29,17 +31,18 @@ use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, EndReason};
 type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
-const CHECKS: [(CheckKind, Check); 17] = [
+const CHECKS: [(CheckKind, Check); 18] = [
     (CheckKind::Answers, unparsed_read_responses::check),
     (CheckKind::Values, large_values),
     (CheckKind::Invariants, |run| run.observed.invariants.clone()),
-    (CheckKind::Assertions, |run| run.observed.assertions.clone()),
+    (CheckKind::Assertions, failed_assertions::check),
     (CheckKind::Processes, unexpected_exits::check),
     (CheckKind::Recovery, |run| {
         Some(out_of_room::excuse(run, recovery::check(run)?))
     }),
     // After the recovery, which answers that were not understood excuse, and a pointer of `[status]` does not.
     (CheckKind::Answers, unfit_pointers::check),
+    (CheckKind::Settle, work_settled::check),
     (CheckKind::Replicas, replicas),
     (CheckKind::Leaders, leaders),
     (CheckKind::Availability, thresholds::availability),

@@ -1,6 +1,6 @@
 //! What a container engine does for an application: it starts a node again when that exits, and knows whether one without a port runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
@@ -14,6 +14,8 @@ use crate::run::lock;
 
 /// How soon an exit is followed by a start. Docker's first delay is the same.
 const RESTART_DELAY: Duration = Duration::from_millis(100);
+/// How long a node may take to end when it is asked to, as with `docker restart`.
+const STOP_LIMIT: Duration = Duration::from_secs(10);
 /// A process without a port is ready when it has run for so long. Most that can't work end sooner.
 const SETTLED_AFTER: Duration = Duration::from_millis(500);
 
@@ -28,6 +30,9 @@ impl Restarter {
             return;
         }
         cluster.excuse(node, Some("its role has `restart`"));
+        if policy == Restart::OnFailure {
+            cluster.let_finish(node);
+        }
         lock(&self.0).insert(node, 0);
         let (cluster, counts) = (Arc::downgrade(cluster), Arc::clone(&self.0));
         tokio::spawn(async move {
@@ -35,9 +40,7 @@ impl Restarter {
                 sleep(RESTART_DELAY).await;
                 let Some(cluster) = cluster.upgrade() else { return };
                 let mut counts = lock(&counts);
-                if let ProcessState::Exited(exit) = cluster.status(node)
-                    && (policy == Restart::Always || exit.code() != Some(0))
-                {
+                if is_due(&cluster, node) {
                     // If it stays down, the start or the recovery says so.
                     let _ = cluster.restart(node);
                     *counts.entry(node).or_default() += 1;
@@ -49,8 +52,7 @@ impl Restarter {
     /// How many restarts there were in all; `None` while one is due.
     pub(crate) fn count(&self, cluster: &Cluster) -> Option<u64> {
         let counts = lock(&self.0);
-        let is_due = |&node: &usize| matches!(cluster.status(node), ProcessState::Exited(_));
-        (!counts.keys().any(is_due)).then(|| counts.values().sum())
+        (!counts.keys().any(|&node| is_due(cluster, node))).then(|| counts.values().sum())
     }
 
     /// A sentence for each node that was restarted at least so often.
@@ -67,6 +69,32 @@ impl Restarter {
     }
 }
 
+fn is_due(cluster: &Cluster, node: usize) -> bool {
+    matches!(cluster.status(node), ProcessState::Exited(_)) && !cluster.has_finished(node)
+}
+
+/// Asks these nodes to end, kills those that don't, and starts all again.
+pub(crate) async fn restart_gracefully(cluster: &Cluster, nodes: &[usize]) -> anyhow::Result<()> {
+    let asked = nodes
+        .iter()
+        .filter_map(|&node| Some((node, cluster.terminate(node)?)));
+    let (asked, began) = (Vec::from_iter(asked), Instant::now());
+    let runs = |&(node, pid): &(usize, i32)| cluster.status(node).pid() == Some(pid);
+    while asked.iter().any(runs) && began.elapsed() < STOP_LIMIT {
+        sleep(RESTART_DELAY).await;
+    }
+    for (node, pid) in asked {
+        if runs(&(node, pid)) {
+            cluster.kill(node);
+        }
+        cluster.wait_for_exit(node, pid, STOP_LIMIT).await;
+    }
+    for &node in nodes {
+        cluster.restart(node)?;
+    }
+    Ok(())
+}
+
 /// The observer of a target, which also requires that each node without a port has been running for a while.
 pub(super) fn with_processes(
     observer: Box<dyn Observer>,
@@ -81,6 +109,7 @@ pub(super) fn with_processes(
         observer,
         cluster: Arc::downgrade(cluster),
         first_seen: Mutex::new(vec![None; has_port.len()]),
+        were_ready: Mutex::default(),
         has_port,
     })
 }
@@ -92,6 +121,7 @@ struct WithProcesses {
     has_port: Vec<bool>,
     /// For each node, its latest pid and when that was first seen.
     first_seen: Mutex<Vec<Option<(i32, Instant)>>>,
+    were_ready: Mutex<BTreeSet<usize>>,
 }
 
 impl WithProcesses {
@@ -114,9 +144,16 @@ impl Observer for WithProcesses {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
         Box::pin(async move {
             if !self.has_port[node] {
+                // Whether its work is done is for `settle` and the final reads to say.
+                let has_finished = self.cluster.upgrade().is_some_and(|it| it.has_finished(node));
+                if has_finished && lock(&self.were_ready).contains(&node) {
+                    return Ok(Status::default());
+                }
                 self.runs(node)?;
             }
-            self.observer.status(node).await
+            let status = self.observer.status(node).await?;
+            lock(&self.were_ready).insert(node);
+            Ok(status)
         })
     }
 }

@@ -14,8 +14,10 @@ use partita_history::{History, jsonl};
 use tokio::sync::oneshot;
 
 use super::explanation::Explained;
+use crate::check::late_work::{Correction, FinalReads};
 use crate::os::checker_budget::CheckerBudget;
 use crate::run::cluster::setup::RunContext;
+use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::gossip_stats::StableLatency;
 use crate::run::observe::phase_timings::PhaseTimer;
 
@@ -48,12 +50,16 @@ pub(crate) struct OfflineResult {
 }
 
 impl OfflineChecker {
-    /// Starts to judge the recorded history, which must be complete. `unsettled` is why what its last reads lack may only be
-    /// late.
+    /// Starts to judge the recorded history, which must be complete.
     ///
     /// # Errors
     /// When the thread can't be started.
-    pub(crate) fn begin(run: &RunContext<'_>, unsettled: Option<String>) -> anyhow::Result<OfflineChecker> {
+    pub(crate) fn begin(run: &RunContext<'_>, observed: &Observations) -> anyhow::Result<OfflineChecker> {
+        let unsettled = observed.unsettled.clone();
+        let final_reads = observed.settling.as_ref().map(|settling| FinalReads {
+            began_ns: observed.final_reads_began_ns,
+            work: settling.work(),
+        });
         let waiting = run.times.lap("verdict");
         let (send_judged, judged) = oneshot::channel();
         let (send_explained, explained) = oneshot::channel();
@@ -78,9 +84,16 @@ impl OfflineChecker {
                 ..Check::new(&history, models[0], &options)
             };
             let judged = check.judge(&stop);
+            let correction = |check: Check<'_>, verdict| match &final_reads {
+                Some(final_reads) => final_reads.correction(check, verdict, &stop),
+                None => Correction::Nothing,
+            };
+            let of_first = judged
+                .as_ref()
+                .map_or(Correction::Nothing, |it| correction(check, it.analysis().verdict));
             let first = judged
                 .as_ref()
-                .map(|judged| budget.with_cause(judged.analysis().clone()))
+                .map(|judged| budget.with_cause(of_first.applied(judged.analysis().clone())))
                 .map_err(Clone::clone);
             let mut findings = Vec::new();
             let extra = models[1..].iter().map(|model| {
@@ -88,8 +101,9 @@ impl OfflineChecker {
                 let budget = CheckerBudget::begin(limit, options.memory_bytes_max);
                 let (analysis, found) =
                     partita_checker::check_with_findings(&history, model, &options, &|| budget.is_spent())?;
-                findings.push(found);
-                Ok(budget.with_cause(analysis))
+                let correction = correction(Check::new(&history, model, &options), analysis.verdict);
+                findings.push(correction.applied_to_findings(found));
+                Ok(budget.with_cause(correction.applied(analysis)))
             });
             let analyses = match analyses(std::iter::once(first).chain(extra).collect(), &models) {
                 Ok(analyses) => analyses,
@@ -117,8 +131,8 @@ impl OfflineChecker {
             let stop = || !in_time() || (progress.is_interrupted() && !was_interrupted);
             let analysis = judged.map_or(unexplained, |judged| {
                 let (analysis, _, found) = judged.explain(&stop);
-                findings.insert(0, found);
-                budget.with_cause(analysis)
+                findings.insert(0, of_first.applied_to_findings(found));
+                budget.with_cause(of_first.applied(analysis))
             });
             drop(lap);
             drop(history);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use partita_nemesis::{Cluster, UnexpectedExit};
+use partita_nemesis::Cluster;
 
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::controller_observations::Observations;
@@ -15,8 +15,6 @@ pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(30);
 const KILLED: i32 = 9;
 /// With less free disk space than this, in bytes, nodes can't be expected to work.
 const FREE_BYTES_MIN: u64 = 1 << 20;
-/// How programs spell EOPNOTSUPP and ENOTTY, in lower case.
-const UNSUPPORTED: &[&str] = &["not supported", "notsup", "unsupported", "inappropriate ioctl"];
 
 /// In so many last lines of the log of a node that did not recover, a panic is looked for.
 const PANIC_LINES: usize = 500;
@@ -24,7 +22,7 @@ const PANIC_LINES: usize = 500;
 /// Records which nodes have exited or panicked. Later exits are no part of the test.
 ///
 /// # Errors
-/// When nodes exited because the machine failed them.
+/// When nodes exited because the machine failed them, or Partita refused them a call.
 pub(crate) fn record_exits(
     run: &RunContext<'_>,
     cluster: &Cluster,
@@ -35,7 +33,7 @@ pub(crate) fn record_exits(
         .sees_processes()
         .then(|| node_diagnostics::unexpected_exits(cluster));
     let first = cluster.unexpected_exits().into_iter().min_by_key(|exit| exit.at);
-    observed.first_exit = first.zip(observed.began).and_then(|(exit, began)| {
+    observed.first_exit = first.clone().zip(observed.began).and_then(|(exit, began)| {
         let time = exit.at.saturating_duration_since(began);
         Some((exit.node, time.as_nanos().try_into().ok()?))
     });
@@ -48,7 +46,12 @@ pub(crate) fn record_exits(
     let excused = cluster.excused_exits();
     observed.excused_exits = excused.len() as u64;
     observed.list("ended because of a fault", &excused);
-    match machine_failed(cluster) {
+    // Later exits may follow from the first. A node that may exit matters only if the cluster did not recover.
+    let counts = |node: &str, pid| match &first {
+        Some(first) => (first.node.as_str(), first.pid) == (node, pid),
+        None => !observed.not_recovered.is_empty(),
+    };
+    match node_diagnostics::refused_exit(cluster, counts).or_else(|| machine_failed(cluster)) {
         Some(why) => bail!("{why}"),
         None => Ok(()),
     }
@@ -75,19 +78,6 @@ fn machine_failed(cluster: &Cluster) -> Option<String> {
         return Some(format!(
             "{} was killed, but not by Partita; the machine may have run out of memory",
             killed.node
-        ));
-    }
-    // Most programs manage without what our file system refuses. One that does not names the error as it ends.
-    let was_refused = |exit: &UnexpectedExit| {
-        let words = exit.last_words.to_lowercase();
-        UNSUPPORTED.iter().any(|name| words.contains(name))
-    };
-    if exits.iter().all(was_refused)
-        && let Some(refusals) = crate::run::observe::node_diagnostics::refusals(cluster)
-    {
-        return Some(format!(
-            "{} ended, saying that something is not supported. {refusals}",
-            first.node
         ));
     }
     let free = cluster.free_bytes(cluster.find(&first.node)?)?;

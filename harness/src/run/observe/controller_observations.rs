@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::failed_final_reads::FailedReads;
 use super::gossip_stats::Figures;
 use super::recovery_failure::RecoveryFailure;
+use super::work_in_flight::Settling;
 use crate::run::progress::Counts;
 use crate::verdict::{CheckOutcome, EndReason};
 
@@ -51,6 +52,12 @@ pub(crate) struct Observations {
     pub(crate) not_recovered: Vec<RecoveryFailure>,
     /// What had not recovered when the waiting ended, but might have later.
     pub(crate) recovery_unproven: Vec<RecoveryFailure>,
+    /// What became of the work in flight, if the target can tell or the final reads were repeated.
+    pub(crate) settling: Option<Settling>,
+    /// When a failed assertion was first read, on the run's clock, if that was before the end.
+    pub(crate) assertion_failed_ns: Option<u64>,
+    /// On the run's clock.
+    pub(crate) final_reads_began_ns: u64,
     /// The nodes whose clients were served after the last fault.
     pub(crate) served_nodes: Vec<String>,
     /// Whether the last final read of every key was answered.

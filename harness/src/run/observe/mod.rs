@@ -2,7 +2,7 @@
 //!
 //! - [`recorder`] writes the history. All else that is seen goes into [`controller_observations`].
 //! - Of the clients: [`service_record`], [`failed_final_reads`], [`broken_clients`], [`recovery_failure`].
-//! - Of the nodes: [`assertions`], [`node_diagnostics`], [`gossip_stats`], [`actual_message_latency`].
+//! - Of the nodes: [`assertions`], [`node_diagnostics`], [`work_in_flight`], [`gossip_stats`], [`actual_message_latency`].
 //! - Of the run itself: [`phase_timings`].
 
 pub(crate) mod actual_message_latency;
@@ -16,3 +16,4 @@ pub(crate) mod phase_timings;
 pub(crate) mod recorder;
 pub(crate) mod recovery_failure;
 pub(crate) mod service_record;
+pub(crate) mod work_in_flight;

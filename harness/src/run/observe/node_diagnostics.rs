@@ -10,7 +10,7 @@ use partita_reports::run::Summary;
 use partita_targets::{ClusterTarget, Remark, Target};
 
 use crate::run::progress::Progress;
-use crate::verdict::{BREACH, UNSETTLED};
+use crate::verdict::BREACH;
 
 /// The fact that the clients may have made a correct system look broken.
 pub(crate) const DOUBT: &str = "look at the clients first";
@@ -76,7 +76,7 @@ pub(crate) fn of_failed_start(cluster: &Cluster, target: &dyn Target) -> String 
         .into_iter()
         .chain(unfit)
         .chain(target.advice())
-        .chain(refusals(cluster));
+        .chain(refused_exit(cluster, |_, _| true).or_else(|| refusals(cluster)));
     lines.map(|line| line + "\n").collect()
 }
 
@@ -90,6 +90,18 @@ pub(crate) fn refusals(cluster: &Cluster) -> Option<String> {
              the disk faults.",
             calls.join(", ")
         )
+    })
+}
+
+/// The first exit at a call that Partita had refused, among those of a node and a pid that `counts`.
+pub(crate) fn refused_exit(cluster: &Cluster, counts: impl Fn(&str, i32) -> bool) -> Option<String> {
+    (0..cluster.len()).find_map(|node| {
+        let (name, exits) = (cluster.name(node), cluster.exits_at_refused_calls(node));
+        let (_, call) = exits.into_iter().find(|(pid, _)| counts(name, *pid))?;
+        Some(format!(
+            "{name} ended at {call}, which Partita's disks or its virtual time do not support. If it can't do without, run it \
+             in real time and without disk faults. See nodes/{name}/node.log."
+        ))
     })
 }
 
@@ -129,7 +141,7 @@ pub(crate) fn record(summary: &mut Summary, remarks: &[Remark]) {
 
 /// The remarks to print on the terminal: those that the verdict's reason does not already contain.
 pub(crate) fn shown(summary: &Summary) -> impl Iterator<Item = (&'static str, &String)> {
-    let facts = [BREACH, UNSETTLED, HINT, NOTE, DOUBT].into_iter();
+    let facts = [BREACH, HINT, NOTE, DOUBT].into_iter();
     let facts = facts.filter_map(|name| Some((name, summary.facts.get(name)?)));
     facts.filter(|(_, text)| !summary.reason.contains(*text))
 }

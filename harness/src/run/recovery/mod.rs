@@ -1,20 +1,23 @@
 //! After the load: all faults are healed, the cluster must serve again, and everything that was used is read once more.
 //!
+//! Work in flight gets time for [`settling`] before the reads, or else a [`second_look`] after them.
 //! A system that is eventually consistent gets [`eventual_final_reads`]. At the end, [`replica_catch_up`] compares the replicas.
 
 mod eventual_final_reads;
 pub(crate) mod replica_catch_up;
+mod second_look;
+pub(crate) mod settling;
 
 use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::bail;
-use futures_util::future::OptionFuture;
 use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_history::object;
 use partita_nemesis::fault::{self, Capability};
 use partita_nemesis::schedule;
+use partita_targets::Remark;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -26,17 +29,15 @@ use super::lock;
 use super::observe::controller_observations::Observations;
 use super::observe::failed_final_reads::FailedReads;
 use super::observe::recovery_failure::RecoveryFailure;
+use super::observe::work_in_flight::{Settling, seconds};
+use crate::check::late_work::{NOT_SETTLED, Work};
 use crate::plan::OnViolation;
-use crate::verdict::{EndReason, UNSETTLED};
+use crate::verdict::EndReason;
 
 /// How often to restart nodes that exited because of what a fault left behind.
 const RESTART_EVERY: Duration = Duration::from_secs(1);
 /// How often to look whether the cluster serves again.
 const TICK: Duration = Duration::from_millis(20);
-/// How often to look whether the work in flight is done. That may be a command.
-const SETTLE_EVERY: Duration = Duration::from_millis(250);
-/// Work that shows progress may take this many times the recovery limit to settle.
-const SETTLE_FACTOR: u32 = 4;
 /// Operations per second after the load.
 const FINAL_RATE: f64 = 200.0;
 /// How long to wait for the cluster once the run is certainly invalid. A broken cluster would use up every time limit; a
@@ -63,8 +64,26 @@ pub(super) async fn heal_and_read(
         }
     }
     let next = resume_load(run, live, online, next, observed).await?;
-    settle(run, live, observed).await;
+    let has_recovered = observed.not_recovered.is_empty();
+    let is_hurried = || run.progress.is_interrupted() || is_invalid(live, online);
+    observed.settling = settling::settle(run, live, has_recovered, is_hurried).await?;
+    if let Some(Settling::InTime(took) | Settling::Late(took)) = observed.settling {
+        observed.fact("work settled after", format!("{} ms", took.as_millis()));
+    }
+    if let Some(Settling::Late(took)) = observed.settling {
+        let note = format!("The work was late by {}.", seconds(took));
+        observed.remarks.push(Remark::Note(note));
+    }
+    observed.final_reads_began_ns = live.recorder.now();
     final_reads(run, live, online, next, violated, observed).await?;
+    if observed.settling.is_none() && !is_invalid(live, online) {
+        // No run has so many processes.
+        let (began_ns, process) = (observed.final_reads_began_ns, next + u64::from(u32::MAX));
+        observed.settling = second_look::read_again(run, live, began_ns, process).await?;
+    }
+    if let Some(Work::InDoubt(why)) = observed.settling.as_ref().map(Settling::work) {
+        observed.fact(NOT_SETTLED, why);
+    }
     let operations = &live.clients.operations;
     observed.served_nodes = lock(&operations.service).served_nodes();
     observed.has_read_all = operations.failed_reads(FailedReads::is_empty) == Some(true);
@@ -205,48 +224,6 @@ async fn resume_load(
         observed.recovery_unproven = failures;
     }
     Ok(next)
-}
-
-/// Waits until the work in flight is done, if the target can tell, or until its time is up.
-async fn settle(run: &RunContext<'_>, live: &LiveCluster, observed: &mut Observations) {
-    let (launcher, source) = (&live.launcher, live.faults.cluster.control_source());
-    let look = || launcher.target.facts().stages?.settle(&launcher.nodes, source);
-    if look().is_none() {
-        return;
-    }
-    if !observed.not_recovered.is_empty() {
-        return observed.fact(UNSETTLED, "not waited for, since the nodes had not recovered");
-    }
-    run.progress.phase("settling");
-    let _lap = run.times.lap("settling");
-    let (began, limit) = (Instant::now(), run.target.facts().recovery_limit);
-    let (mut last, mut deadline) = ("waiting for an answer".to_owned(), began + limit);
-    loop {
-        // Not even Ctrl-C cuts this short, or the final reads would miss what is merely in flight.
-        let looked = tokio::select! {
-            biased;
-            () = tokio::time::sleep_until(deadline) => break,
-            looked = OptionFuture::from(look()) => looked,
-        };
-        let Some(Err(why)) = looked else {
-            return observed.fact(
-                "work settled after",
-                format!("{} ms", began.elapsed().as_millis()),
-            );
-        };
-        // A backlog that is being worked off gives another answer each time.
-        if why != last {
-            (last, deadline) = (why, (Instant::now() + limit).min(began + limit * SETTLE_FACTOR));
-        }
-        tokio::time::sleep(SETTLE_EVERY).await;
-    }
-    let seconds = began.elapsed().as_secs();
-    observed.fact(
-        UNSETTLED,
-        format!(
-            "after {seconds} s, still {last}. If that only needs more time, raise [cluster] recovery_limit"
-        ),
-    );
 }
 
 fn changes_members(fault: &str) -> bool {

@@ -18,7 +18,7 @@ use nix::errno::Errno;
 pub(crate) use reply::{
     Attributes, DirectoryEntry, Reply, directory, file_system, handle, position, written,
 };
-pub(crate) use request::{FuseRequest, Operation, SetAttributes, UNSUPPORTED_CALLS};
+pub(crate) use request::{FALLOCATE, FuseRequest, MKNOD, Operation, SetAttributes, UNSUPPORTED_CALLS};
 
 /// The version that we speak: that of Linux 5.4. Older kernels take it, if they know the long answer to INIT.
 const VERSION: (u32, u32) = (7, 31);

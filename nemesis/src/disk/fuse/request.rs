@@ -3,14 +3,17 @@
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 
+use nix::errno::Errno;
 use nix::sys::time::TimeSpec;
 
+pub(crate) const FALLOCATE: &str = "a mode of fallocate";
+pub(crate) const MKNOD: &str = "mknod of a device";
 const TMPFILE: &str = "O_TMPFILE";
 const CHATTR: &str = "ioctl (as of chattr)";
 const REMOVEXATTR: &str = "removexattr";
 const SETXATTR: &str = "setxattr";
 /// The calls that are refused and reported.
-pub(crate) const UNSUPPORTED_CALLS: [&str; 4] = [TMPFILE, CHATTR, REMOVEXATTR, SETXATTR];
+pub(crate) const UNSUPPORTED_CALLS: [&str; 6] = [TMPFILE, FALLOCATE, CHATTR, MKNOD, REMOVEXATTR, SETXATTR];
 
 /// One request.
 #[derive(Clone, Debug, PartialEq)]
@@ -110,8 +113,8 @@ pub(crate) enum Operation<'a> {
         offset: i64,
         whence: i32,
     },
-    /// A call that we refuse, by its name in the system's API.
-    Unsupported(&'static str),
+    /// A call that we refuse, by its name in the system's API, with the error that its caller gets.
+    Unsupported(&'static str, Errno),
     /// An unknown one. The kernel does without it, or returns an error to the caller.
     Other,
 }
@@ -225,8 +228,8 @@ impl<'a> Operation<'a> {
                 data_only: fields.u32()? & 1 != 0,
             },
             // Not those that read them: the kernel does so by itself, and so does `ls`.
-            21 => Operation::Unsupported(SETXATTR),
-            24 => Operation::Unsupported(REMOVEXATTR),
+            21 => Operation::Unsupported(SETXATTR, Errno::EOPNOTSUPP),
+            24 => Operation::Unsupported(REMOVEXATTR, Errno::EOPNOTSUPP),
             26 => {
                 let [major, minor, max_readahead, flags] = fields.u32s()?;
                 Operation::Init(Kernel {
@@ -257,7 +260,7 @@ impl<'a> Operation<'a> {
                 let [_, _, _, command] = fields.u32s()?;
                 // Many programs ask of every file whether it is a terminal, and ext4 refuses that, too.
                 match command.to_le_bytes()[1] {
-                    b'f' | b'X' => Operation::Unsupported(CHATTR),
+                    b'f' | b'X' => Operation::Unsupported(CHATTR, Errno::ENOTTY),
                     _ => Operation::Other,
                 }
             }
@@ -281,7 +284,7 @@ impl<'a> Operation<'a> {
                     whence: fields.u32()?.cast_signed(),
                 }
             }
-            51 => Operation::Unsupported(TMPFILE),
+            51 => Operation::Unsupported(TMPFILE, Errno::EOPNOTSUPP),
             _ => Operation::Other,
         })
     }

@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::{CommandExt, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
@@ -20,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::expected_exit::{ExpectedExit, ExpectedExits};
 use super::supervised::Supervised;
+use crate::disk::Disk;
 use crate::mark::{Mark, VARIABLE};
 use crate::namespaces::NetnsThread;
 use crate::node::process_spec::{CommandSpec, Exit, Exits, ProcessState, UnexpectedExit};
@@ -47,6 +49,7 @@ pub(super) struct Process {
     state: Mutex<ProcessState>,
     changed: Condvar,
     pub(super) supervised: Option<Supervised>,
+    pub(super) disk: OnceLock<Weak<Disk>>,
 }
 
 /// How we caused a process to end.
@@ -94,6 +97,7 @@ impl Process {
             state: Mutex::new(ProcessState::NotStarted),
             changed: Condvar::new(),
             supervised,
+            disk: OnceLock::new(),
         })
     }
 
@@ -204,6 +208,11 @@ impl Process {
         let pid = child.id().cast_signed();
         wait_for_end(pid);
         let mut inner = self.inner.lock();
+        // As when the first process of a container ends. Children that work on would hide what the exit has cost.
+        if inner.ending.is_none() {
+            signal_family(pid, Signal::SIGKILL);
+            kill_writers_of(&self.log);
+        }
         let Ok(status) = child.wait() else { return };
         reap_group(pid);
         self.record_end(&mut inner, pid, Exit(status.into_raw()));
@@ -212,7 +221,15 @@ impl Process {
     fn record_end(&self, inner: &mut Inner, pid: i32, exit: Exit) {
         let now = self.now();
         inner.ended = Some(now);
-        if inner.ending.is_some_and(|ending| ending.explains(exit)) {
+        let is_ours = inner.ending.is_some_and(|ending| ending.explains(exit));
+        if !is_ours {
+            let call = self.refused_call().filter(|_| exit.code() != Some(0));
+            inner
+                .exits
+                .at_refused_calls
+                .extend(call.map(|call| (pid, call.to_owned())));
+        }
+        if is_ours {
             self.set_state(ProcessState::Killed(exit));
         } else if let Some(reason) = inner.expected.reason(now) {
             let text = format!("pid {pid}, {exit}: {reason}");
@@ -231,6 +248,25 @@ impl Process {
             inner.exits.unexpected.push(ended);
             self.set_state(ProcessState::Exited(exit));
         }
+    }
+
+    /// The call that it has just ended at, if we refused one.
+    fn refused_call(&self) -> Option<&'static str> {
+        /// A line that is older was not said about this exit.
+        const FRESH: Duration = Duration::from_secs(2);
+        let disk = self.disk.get().and_then(Weak::upgrade);
+        let fuse = disk.as_ref().and_then(|disk| disk.mounted());
+        let mut refusals = fuse.map(|disk| disk.refused()).unwrap_or_default();
+        if let Some(it) = &self.supervised {
+            refusals.extend(it.supervisor.lock().take_refusals(it.index));
+        }
+        let age = || fs::metadata(&self.log).ok()?.modified().ok()?.elapsed().ok();
+        // Real time must decide nothing in virtual time.
+        let is_fresh = self.supervised.is_some() || age().is_none_or(|age| age <= FRESH);
+        let said = super::log_tail::last_words(&self.log, 1)
+            .ok()
+            .filter(|_| is_fresh);
+        super::refused_exit::call(&refusals, fuse.is_some(), &said.unwrap_or_default())
     }
 
     /// Sends SIGKILL to the process and its group. Returns its pid, if there was one.
@@ -347,6 +383,23 @@ fn signal_family(leader: i32, signal: Signal) {
     let outside = |pid: &i32| procfs::stat(*pid).is_some_and(|stat| stat.group != leader);
     for pid in family.into_iter().filter(outside) {
         let _ = kill(Pid::from_raw(pid), signal);
+    }
+}
+
+/// Kills the processes whose output goes to a node's log. That finds the orphans that have left its group.
+fn kill_writers_of(log: &Path) {
+    let identity = |path: &Path| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
+    let (Some(log), Ok(processes)) = (identity(log), fs::read_dir("/proc")) else {
+        return;
+    };
+    let pids = processes.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<i32>().ok());
+    // Only links are read first: asking for the status of a file on a disk without power would block.
+    let is_log = |pid: i32, descriptor: u8| {
+        let link = PathBuf::from(format!("/proc/{pid}/fd/{descriptor}"));
+        fs::read_link(&link).is_ok_and(|file| file.ends_with("node.log")) && identity(&link) == Some(log)
+    };
+    for pid in pids.filter(|&pid| is_log(pid, 1) || is_log(pid, 2)) {
+        let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
     }
 }
 

@@ -42,6 +42,7 @@ impl LocalNode {
         let [data, unlinked] = [disk::DATA, UNLINKED].map(|name| self.folder.join(name));
         let disk = Arc::new(Disk::make(support, &data, &unlinked, options)?);
         let is_mounted = |_| OsError::Errno(nix::libc::EEXIST);
+        let _ = self.process.disk.set(Arc::downgrade(&disk));
         self.disk.set(disk).map_err(is_mounted)
     }
 
@@ -67,7 +68,7 @@ impl LocalNode {
 
     pub(in crate::node) fn refused_calls(&self) -> Vec<String> {
         let calls = self.fuse_disk().into_iter().flat_map(FuseDisk::refused);
-        calls.map(str::to_owned).collect()
+        calls.map(|refusal| refusal.call.to_owned()).collect()
     }
 
     pub(in crate::node) fn begin_io_fault(
@@ -121,7 +122,9 @@ impl LocalNode {
     }
 
     pub(in crate::node) fn fail_held_call(&self, fault: u64, failure: Failure) -> Option<FileCall> {
-        self.disk.get()?.fail_held_call(fault, failure)
+        let call = self.disk.get()?.fail_held_call(fault, failure)?;
+        self.has_failed_call.store(true, Relaxed);
+        Some(call)
     }
 
     pub(in crate::node) fn disarm_failpoint(&self, fault: u64) -> Seen {

@@ -13,6 +13,7 @@ mod expected_exit;
 mod final_heal;
 mod log_tail;
 mod pause_throttle_freeze;
+mod refused_exit;
 mod rlimit;
 mod short_command;
 mod stall_requests;
@@ -63,6 +64,8 @@ pub(crate) struct LocalNode {
     clock: NodeClock,
     tracer_turn: Arc<TracerTurn>,
     disk: OnceLock<Arc<Disk>>,
+    /// Whether `failed-call` has hit its last process.
+    has_failed_call: AtomicBool,
     damage_turns: Mutex<DamageTurns>,
     crashes: Mutex<crash_copy::Crashes>,
     root: OnceLock<Root>,
@@ -108,6 +111,7 @@ impl LocalNode {
             clock: NodeClock::new(),
             tracer_turn: Arc::default(),
             disk: OnceLock::new(),
+            has_failed_call: AtomicBool::new(false),
             damage_turns: Mutex::default(),
             crashes: Mutex::new(crash_copy::Crashes::new(folder)),
             root: OnceLock::new(),
@@ -166,6 +170,10 @@ impl LocalNode {
             && let Some(disk) = self.disk.get()
         {
             disk.power_on();
+            // Whichever fault restarts it, the new process can't know of the failure. See the healing of `failed-call`.
+            if self.has_failed_call.swap(false, Relaxed) {
+                self.settle_disk();
+            }
         }
         self.keep_data_after_crash();
         self.clock.put_into(&mut command);

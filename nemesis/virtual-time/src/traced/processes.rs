@@ -41,6 +41,7 @@ impl Traced {
             catch: None,
             exit: None,
             busy: Busy::default(),
+            refused: BTreeMap::new(),
         };
         node.add_thread(first, first.0, now + choices.start_delay())?;
         node.processes.insert(first.0, Process::new(first.0, 0, 0)?);

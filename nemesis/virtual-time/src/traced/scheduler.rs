@@ -340,6 +340,10 @@ impl Traced {
         match system_calls::handle(&mut self.call(at, world), number, arguments) {
             Ok(Answer::Pass) | Err(_) => {}
             Ok(Answer::Return(result)) => _ = tracee.answer(registers, result),
+            Ok(Answer::Refused(call, error)) => {
+                self.refused.insert(call, (error, self.now));
+                _ = tracee.answer(registers, -(error as i64));
+            }
             Ok(Answer::Wait(wait)) => self.threads[at].wait = Some(wait),
             Ok(Answer::Then(instead, after)) => {
                 let _ = instead.map(|registers| tracee.set_registers(registers));

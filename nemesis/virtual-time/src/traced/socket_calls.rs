@@ -78,8 +78,10 @@ impl Call<'_, '_> {
                 self.make_unix_socket(kind & !TYPE, After::Socket)
             }
             // Programs try MPTCP and IPv6 first, and do without them.
-            (libc::AF_INET, libc::SOCK_STREAM, _) => error(libc::EPROTONOSUPPORT),
-            (libc::AF_INET6, ..) => error(libc::EAFNOSUPPORT),
+            (libc::AF_INET, libc::SOCK_STREAM, _) => {
+                Answer::Refused("a socket for MPTCP or SCTP", Errno::EPROTONOSUPPORT)
+            }
+            (libc::AF_INET6, ..) => Answer::Refused("a socket for IPv6", Errno::EAFNOSUPPORT),
             _ => Answer::Pass,
         }
     }
@@ -278,8 +280,13 @@ impl Call<'_, '_> {
     }
 
     /// For the calls with which the kernel would move bytes into a socket past us. Callers fall back to plain writes.
-    pub(super) fn refuse_on_socket(&mut self, descriptor: u64, errno: i32) -> nix::Result<Answer> {
-        self.carried(descriptor).map(|_| error(errno))
+    pub(super) fn refuse_on_socket(
+        &mut self,
+        descriptor: u64,
+        call: &'static str,
+        errno: Errno,
+    ) -> nix::Result<Answer> {
+        self.carried(descriptor).map(|_| Answer::Refused(call, errno))
     }
 
     pub(super) fn send(

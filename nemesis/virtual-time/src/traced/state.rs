@@ -17,7 +17,7 @@ use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 use super::waits::{After, Awaited, Wait};
 use crate::choices::Choices;
 use crate::world::World;
-use crate::{MICROSECOND, MILLISECOND, Time};
+use crate::{MICROSECOND, MILLISECOND, Refusal, Time, duration};
 
 /// A timer fires this much after its time, as on Linux. Programs that round their timeouts down rely on that.
 const TIMER_SLACK: Time = 50 * MICROSECOND;
@@ -65,6 +65,21 @@ pub(crate) struct Traced {
     /// The status of the first process, once that has ended.
     pub(super) exit: Option<i32>,
     pub(super) busy: Busy,
+    /// The calls that it was refused, each with the error and the latest time.
+    pub(super) refused: BTreeMap<&'static str, (nix::errno::Errno, Time)>,
+}
+
+impl Traced {
+    pub(crate) fn refusals(&self) -> Vec<Refusal> {
+        let refusal = |(&call, &(error, at)): (_, &(_, Time))| Refusal {
+            call,
+            error,
+            age: duration((self.now - at).max(0)),
+            // Runtimes try them as a matter of course, and all of a start happens in one instant.
+            was_survived: true,
+        };
+        self.refused.iter().map(refusal).collect()
+    }
 }
 
 /// A stop of the running thread, and whether a thread that it has started has stopped before it.

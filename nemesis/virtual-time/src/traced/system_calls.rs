@@ -2,6 +2,7 @@
 //!
 //! An error here means that the arguments are wrong. The kernel then gets the call, and refuses it in its own way.
 
+use nix::errno::Errno;
 use nix::libc::{self, c_long};
 use partita_kernel::clock::ClockKind;
 use partita_kernel::procfs;
@@ -151,7 +152,9 @@ calls! { OF_ALL_NODES, handle, handle_for_server, |call|
     SYS_signalfd4(file, mask, _, flags) => call.signal_file(file, mask, flags as i32)?,
     // With these, the kernel would wait or write for the program at moments that we don't control. They fail as on older kernels, and
     // programs do without them.
-    SYS_io_uring_setup | SYS_rseq | SYS_futex_waitv | SYS_futex_wake | SYS_futex_wait | SYS_futex_requeue() => error(libc::ENOSYS),
+    SYS_io_uring_setup() => Answer::Refused("io_uring_setup", Errno::ENOSYS),
+    SYS_futex_waitv | SYS_futex_wake | SYS_futex_wait | SYS_futex_requeue() => Answer::Refused("a call of futex2", Errno::ENOSYS),
+    SYS_rseq() => error(libc::ENOSYS),
 }
 
 calls! { OF_SERVERS, handle_for_server, |_, _, _| nix::Result::Ok(Answer::Pass), |call|
@@ -166,9 +169,9 @@ calls! { OF_SERVERS, handle_for_server, |_, _, _| nix::Result::Ok(Answer::Pass),
     SYS_shutdown(socket, how) => call.shut_down(socket, how as i32)?,
     SYS_sendto(socket, buffer, length, flags, address) => call.send_to(socket, &[[buffer, length]], flags as i32, address)?,
     SYS_sendmsg(socket, header, flags) => call.send_message(socket, header, flags as i32)?,
-    SYS_sendmmsg(socket) => call.refuse_on_socket(socket, libc::ENOSYS)?,
-    SYS_sendfile(socket) => call.refuse_on_socket(socket, libc::EINVAL)?,
-    SYS_splice(from, _, to) => call.refuse_on_socket(from, libc::EINVAL).or_else(|_| call.refuse_on_socket(to, libc::EINVAL))?,
+    SYS_sendmmsg(socket) => call.refuse_on_socket(socket, "sendmmsg", Errno::ENOSYS)?,
+    SYS_sendfile(socket) => call.refuse_on_socket(socket, "sendfile", Errno::EINVAL)?,
+    SYS_splice(from, _, to) => call.refuse_on_socket(from, "splice", Errno::EINVAL).or_else(|_| call.refuse_on_socket(to, "splice", Errno::EINVAL))?,
 
     SYS_stat | SYS_lstat | SYS_fstat(_, result) => Answer::Then(None, After::FileStatus(result, FileTimes::STAT)),
     SYS_newfstatat(_, _, result) => Answer::Then(None, After::FileStatus(result, FileTimes::STAT)),
@@ -180,7 +183,7 @@ calls! { OF_SERVERS, handle_for_server, |_, _, _| nix::Result::Ok(Answer::Pass),
         Answer::Return(0)
     },
     // Asynchronous I/O would end at moments that we don't control.
-    SYS_io_setup() => error(libc::ENOSYS),
+    SYS_io_setup() => Answer::Refused("io_setup", Errno::ENOSYS),
 }
 
 /// A timeout of `poll`.
@@ -258,7 +261,7 @@ impl Call<'_, '_> {
     }
 
     fn sleep(&mut self, clock: Option<ClockKind>, time: u64, left: u64) -> nix::Result<Answer> {
-        let length = self.timeout(time, clock)?.ok_or(nix::errno::Errno::EFAULT)?;
+        let length = self.timeout(time, clock)?.ok_or(Errno::EFAULT)?;
         let left = if clock.is_some() { 0 } else { left };
         Ok(Answer::Wait(Wait::on(
             Awaited::Sleep(left),

@@ -42,6 +42,8 @@ pub(super) enum Answer {
     Wait(Wait),
     /// It would wait in a way that we don't know.
     Unknown(&'static str),
+    /// It fails with this error, though a real machine has it.
+    Refused(&'static str, nix::errno::Errno),
     Udp,
     /// The kernel carries it out, or the call in these registers in its place. The thread stops again at its end.
     Then(Option<Registers>, After),

@@ -55,7 +55,7 @@ pub(crate) fn read(run: &Path, nodes: &[String]) -> io::Result<Tally> {
 
 /// Follows the nodes' files.
 pub(crate) struct AssertionWatcher {
-    has_failed: watch::Receiver<bool>,
+    failed_at: watch::Receiver<Option<Instant>>,
     /// The thread, and the pipe that ends it; none if assertions are not collected.
     running: Option<(JoinHandle<io::Result<Tally>>, PipeWriter)>,
 }
@@ -66,7 +66,7 @@ impl AssertionWatcher {
     /// # Errors
     /// When the thread can't be started.
     pub(crate) fn start(plan: &Plan, run: &Path) -> anyhow::Result<AssertionWatcher> {
-        let (alarm, has_failed) = watch::channel(false);
+        let (alarm, failed_at) = watch::channel(None);
         let mut running = None;
         if are_collected(plan) {
             let nodes = Vec::from_iter(plan.nodes.iter().map(|node| NodeFiles::new(run, node)));
@@ -80,12 +80,17 @@ impl AssertionWatcher {
                 sender,
             ));
         }
-        Ok(AssertionWatcher { has_failed, running })
+        Ok(AssertionWatcher { failed_at, running })
+    }
+
+    /// When a failed assertion was first read.
+    pub(crate) fn failed_at(&self) -> Option<Instant> {
+        *self.failed_at.borrow()
     }
 
     /// Ends when an assertion has failed.
     pub(crate) async fn failed(&self) {
-        if self.has_failed.clone().wait_for(|&has| has).await.is_err() {
+        if self.failed_at.clone().wait_for(Option::is_some).await.is_err() {
             std::future::pending().await
         }
     }
@@ -120,7 +125,7 @@ fn follow(
     mut nodes: Vec<NodeFiles>,
     creations: Option<&OwnedFd>,
     ended: &PipeReader,
-    alarm: &watch::Sender<bool>,
+    alarm: &watch::Sender<Option<Instant>>,
 ) -> io::Result<Tally> {
     let (mut tally, period) = (Tally::default(), Duration::from_millis(PERIOD_MS.into()));
     let mut last_read = Instant::now();
@@ -142,7 +147,9 @@ fn follow(
         nodes.iter_mut().try_for_each(NodeFiles::move_aside)?;
         if last_read.elapsed() >= period {
             nodes.iter_mut().try_for_each(|node| node.read_new(&mut tally))?;
-            alarm.send_replace(tally.has_failure());
+            if tally.has_failure() {
+                alarm.send_modify(|at| *at = at.or_else(|| Some(Instant::now())));
+            }
             last_read = Instant::now();
         }
     }

@@ -1,0 +1,49 @@
+//! Which nodes are started again after an exit, and where in a node's log its latest start begins.
+
+use std::fs;
+
+use partita_target::LOG_START_FILE;
+
+use super::{Cluster, ClusterError};
+use crate::node::{OsError, ProcessState};
+
+impl Cluster {
+    /// Declares that a node is done when it exits with 0. Healing then does not start it again.
+    #[doc(hidden)]
+    pub fn let_finish(&self, node: usize) {
+        self.may_finish.lock().insert(node);
+    }
+
+    /// Whether a node [is done](Cluster::let_finish).
+    #[doc(hidden)]
+    pub fn has_finished(&self, node: usize) -> bool {
+        let may_finish = self.may_finish.lock().contains(&node);
+        may_finish && matches!(self.status(node), ProcessState::Exited(exit) if exit.code() == Some(0))
+    }
+
+    /// Restarts the nodes that exited because of a fault. That can still happen shortly after everything was healed.
+    pub fn restart_excused(&self) -> Result<(), ClusterError> {
+        let is_down =
+            |&node: &usize| self.nodes[node].exits().is_down_as_expected && !self.has_finished(node);
+        let mut down = (0..self.len()).filter(is_down);
+        down.try_for_each(|node| self.restart(node).map(drop))
+    }
+
+    /// If `start` starts the node, notes how long its log was before.
+    pub(super) fn marking_log(
+        &self,
+        node: usize,
+        start: impl FnOnce() -> Result<Option<i32>, OsError>,
+    ) -> Result<Option<i32>, OsError> {
+        let folder = self.folder(node);
+        let length = fs::metadata(folder.join("node.log")).map_or(0, |it| it.len());
+        let started = start()?;
+        if started.is_some() && length > 0 {
+            // A reader must never find it empty. Without it, only `ready.log` is less exact.
+            let new = folder.join(format!("{LOG_START_FILE}.new"));
+            let _ = fs::write(&new, length.to_string())
+                .and_then(|()| fs::rename(new, folder.join(LOG_START_FILE)));
+        }
+        Ok(started)
+    }
+}
