@@ -40,6 +40,8 @@ pub(crate) enum Correction {
     Keep(Vec<Anomaly>),
     /// Nothing is proved, because of this.
     Withdraw(String),
+    /// The history says nothing about the system, because of this.
+    Void(String),
 }
 
 impl FinalReads {
@@ -75,6 +77,14 @@ impl FinalReads {
 }
 
 impl Correction {
+    /// The verdict of a check whose result is taken back.
+    fn what_is_left(&self) -> Verdict {
+        match self {
+            Correction::Void(_) => Verdict::NotExercised,
+            _ => Verdict::Unknown,
+        }
+    }
+
     pub(crate) fn applied(&self, mut analysis: Analysis) -> Analysis {
         let said = analysis.reason.trim_end_matches('.');
         match self {
@@ -88,13 +98,16 @@ impl Correction {
                 analysis.reason = format!("The check found what no waiting can repair: {names}.");
                 analysis.anomalies.clone_from(anomalies);
             }
-            Correction::Withdraw(why) => {
-                analysis.reason = format!("What the final reads miss may be late or lost: {why}.");
-                analysis.verdict = Verdict::Unknown;
+            Correction::Withdraw(why) | Correction::Void(why) => {
+                analysis.reason = match self {
+                    Correction::Void(_) => format!("Nothing could be judged: {why}."),
+                    _ => format!("What the final reads miss may be late or lost: {why}."),
+                };
+                analysis.verdict = self.what_is_left();
                 analysis.anomalies.clear();
                 analysis.isolation = None;
                 for key in &mut analysis.keys {
-                    key.verdict = key.verdict.min(Verdict::Unknown);
+                    key.verdict = key.verdict.min(analysis.verdict);
                 }
             }
         }
@@ -110,9 +123,9 @@ impl Correction {
                 findings.withdraw_violations();
                 findings.kinds = kinds;
             }
-            Correction::Withdraw(_) => {
+            Correction::Withdraw(_) | Correction::Void(_) => {
                 findings.withdraw_violations();
-                (findings.verdict, findings.permanent_loss) = (Verdict::Unknown, None);
+                (findings.verdict, findings.permanent_loss) = (self.what_is_left(), None);
             }
         }
         findings

@@ -4,6 +4,7 @@
 //! - [`choose_model`]: chooses the model and what to assume. [`run_settings`]: a run's history is checked as the run did.
 //!   [`detect_jepsen_workload`]: one in a store of Jepsen or Maelstrom is checked for what its workload promises.
 //! - [`initial`]: applies `--initial`. [`unread_columns`]: tries whether what was not read explains a violation.
+//! - [`likely_slips`]: signs that the history is not what its author meant.
 //! - [`late_work`]: takes back the violations that work in flight may explain, here and in a run.
 
 pub(crate) mod choose_model;
@@ -12,6 +13,7 @@ mod find_history;
 mod initial;
 pub(crate) mod input;
 pub(crate) mod late_work;
+pub(crate) mod likely_slips;
 mod restore_maelstrom_polls;
 mod run_settings;
 mod unread_columns;
@@ -28,6 +30,9 @@ use crate::text::units;
 use crate::verdict::failure::Failure;
 use choose_model::Interpretation;
 use late_work::Correction;
+
+/// The fact of a run that says why what its last reads lack may only be late.
+pub(crate) const NOT_CONVERGED: &str = "not converged";
 
 /// How long to look for options that would make an invalid history valid.
 const ALTERNATIVES_MAX: Duration = Duration::from_secs(2);
@@ -84,10 +89,12 @@ pub(crate) fn check<'a>(
     let stop = || budget.is_spent();
     let refused = |error| Failure::Usage(input.explain(error).context(format!("`{}`", file.display())));
     let doubtful_reads = run_settings::doubtful_final_reads(file);
+    let unconverged = run_settings::fact(file, NOT_CONVERGED);
     let judge = |model, wants_permanent_loss| {
         let check = Check {
             wants_findings,
             wants_permanent_loss,
+            unsettled: unconverged.as_deref(),
             ..Check::new(history, model, options)
         };
         let judged = check.judge(&stop)?;
@@ -125,6 +132,7 @@ pub(crate) fn check<'a>(
     let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
         notes.extend(valid_if);
+        notes.extend(likely_slips::keys_of_two_types(history));
         if let Some(weaker) = model.at(ObjectLevel::Eventual).filter(|it| it.name != model.name)
             && partita_checker::check(history, weaker, options, &stop)
                 .is_ok_and(|it| it.verdict == Verdict::Valid)
@@ -168,6 +176,10 @@ pub(crate) fn check<'a>(
         notes.append(&mut weaknesses);
     } else if input.nothing_succeeded_under_faults {
         weaknesses.push("no operation succeeded while a fault was in force".to_owned());
+    }
+    if analysis.verdict == Verdict::Valid {
+        weaknesses.extend(likely_slips::all_overlap(history));
+        weaknesses.extend(likely_slips::only_echoes(history));
     }
     let checked = CheckedFile {
         file,

@@ -60,21 +60,24 @@ struct Isolation {
     consistency: Level,
 }
 
-/// The final reads of a run, given by its directory or its history, if work may still have been in flight.
-pub(super) fn doubtful_final_reads(path: &Path) -> Option<FinalReads> {
+/// A fact of a run, which is given by its directory or its history.
+pub(super) fn fact(path: &Path, name: &str) -> Option<String> {
     let is_history = path
         .file_name()
         .is_some_and(|it| it.to_string_lossy().starts_with("history.jsonl"));
     let run = path.parent().filter(|_| is_history).unwrap_or(path);
     let Summary { mut facts, .. } = serde_json::from_slice(&fs::read(run.join("verdict.json")).ok()?).ok()?;
-    let began_ms: u64 = facts
-        .get(partita_reports::FINAL_READS_BEGAN)?
-        .strip_suffix(" ms")?
-        .parse()
-        .ok()?;
+    facts.remove(name)
+}
+
+/// The final reads of such a run, if work may still have been in flight.
+pub(super) fn doubtful_final_reads(path: &Path) -> Option<FinalReads> {
+    let work = Work::InDoubt(fact(path, NOT_SETTLED)?);
+    let began = fact(path, partita_reports::FINAL_READS_BEGAN)?;
+    let began_ms: u64 = began.strip_suffix(" ms")?.parse().ok()?;
     Some(FinalReads {
         began_ns: began_ms.saturating_mul(1_000_000),
-        work: Work::InDoubt(facts.remove(NOT_SETTLED)?),
+        work,
     })
 }
 

@@ -83,6 +83,8 @@ pub(crate) enum CheckKind {
     Messages,
     MedianLatency,
     StableLatency,
+    /// The faults of disks had files to hit.
+    Disks,
     /// The run did all that was planned.
     Exercised,
     /// The faults, the rate and the functions that were asked for. These have only gaps, and no verdict.
@@ -92,7 +94,7 @@ pub(crate) enum CheckKind {
 }
 
 impl CheckKind {
-    const ALL: [Self; 18] = [
+    const ALL: [Self; 19] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,
@@ -107,6 +109,7 @@ impl CheckKind {
         Self::Messages,
         Self::MedianLatency,
         Self::StableLatency,
+        Self::Disks,
         Self::Exercised,
         Self::Faults,
         Self::Rate,
@@ -130,6 +133,7 @@ impl CheckKind {
             Self::Messages => "max-msgs-per-op",
             Self::MedianLatency => "max-median-latency",
             Self::StableLatency => "max-stable-latency",
+            Self::Disks => "disks",
             Self::Exercised => "exercised",
             Self::Faults => "faults",
             Self::Rate => "rate",
@@ -176,7 +180,7 @@ mod tests {
         let ends = ["time limit", "interrupted", "violation", "all was done"];
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
         let checks = "linearizability answers values invariants assertions processes recovery settle replicas leaders availability \
-                      max-msgs-per-op max-median-latency max-stable-latency exercised faults rate functions";
+                      max-msgs-per-op max-median-latency max-stable-latency disks exercised faults rate functions";
         let checks: Vec<CheckKind> = checks.split(' ').map(|name| name.to_owned().into()).collect();
         assert_eq!(checks, CheckKind::ALL);
         let (ended, check): (EndReason, CheckKind) = serde_json::from_str(r#"["cut short","bank"]"#).unwrap();

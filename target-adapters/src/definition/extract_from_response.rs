@@ -115,6 +115,8 @@ pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, ra
     if !object::signature(request.f).has_result {
         // `add` and `remove` may also report whether the item was new, or the count after it.
         return Completion::ok(match (request.f, result) {
+            // It may be an echo, and as a count it would blame a correct counter.
+            (_, Some(result)) if object == object::COUNTER.name && result == argument => argument,
             ("add" | "remove", Some(Value::Int(result))) => Value::pair(argument, result.into()),
             ("add" | "remove", Some(Value::Bool(result))) => Value::pair(argument, i64::from(result).into()),
             _ => argument,

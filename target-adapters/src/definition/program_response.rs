@@ -60,6 +60,14 @@ impl Interpreter {
         let node = node.and_then(|node| placeholders::named(&self.cluster, node));
         let node = node.map(|node| self.cluster[node].name.clone());
         let mut completion = match (answered.outcome, answered.observed) {
+            // As in an HTTP response, `false` says that the comparison failed.
+            (Outcome::Ok, observed)
+                if request.f == "cas"
+                    && object::find(self.object).is_some()
+                    && answered.value == Some(Json::Bool(false)) =>
+            {
+                extract_from_response::refused(request, observed.as_ref(), &self.has_observed)
+            }
             (Outcome::Ok, _) => {
                 extract_from_response::done(self.object, request, answered.value.as_ref(), line.trim_ascii())
             }

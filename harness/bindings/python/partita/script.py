@@ -20,6 +20,13 @@ if TYPE_CHECKING:
 class Refused(Exception):
     """Raised by a model if an operation is impossible in a state. Its text goes into the story of the violation."""
 
+    # The last one that was made. One that was never raised has no traceback.
+    _last: Refused | None = None
+
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        Refused._last = self
+
 
 class AnyOf:
     """Returned by a model in place of a state, if any of several may follow. These states are never taken for slips."""
@@ -66,6 +73,8 @@ class Op:
 
     def expect(self, result: Any, why: str = "") -> None:
         """Refuses the operation if it returned anything else. An unknown result may have been this one."""
+        if not isinstance(why, str):
+            raise TypeError("`op.expect` takes the expected result and a text that says why; it knows the actual result itself")
         _Results.were_read |= self.is_ok
         if self.is_ok and self.__dict__["result"] != result:
             text = _json(result, "the expected result", allow_nan=True)
@@ -259,10 +268,14 @@ class Server:
     def _answer(self, request: dict[str, Any], line: bytes) -> dict[str, Any]:
         kind = request["request"]
         if kind == "step":
+            Refused._last = None
             try:
                 state = self._model.step(request["state"], _op(request["operation"]))
             except Refused as refusal:
                 return {"refusal": str(refusal) + (self._slips.doubt if request["state"] is None else "")}
+            unraised = Refused._last
+            if unraised is not None and unraised is not state and unraised.__traceback__ is None:
+                raise _Slip(f"`step` made `partita.Refused({str(unraised)!r})` and went on: write `raise` before it")
             if state is None or isinstance(state, bool):
                 self._slips.rule_out(state, line)
             return _states(state)

@@ -48,6 +48,8 @@ PUT = "if op.f == 'put':\n return op.value\n"
         ("0", PUT + "op.expect(state)", PUT_GET, "model.py:7: .* returned nothing"),
         ("0", PUT + "return op.expect(state)", PUT_GET, "model.py:7: .* returned nothing"),
         ("0", GET, PUT_GET, "returned nothing"),
+        ("0", PUT + "if op.result != state: partita.Refused('stale')\nreturn state", STALE, "write `raise` before it"),
+        ("0", PUT + "op.expect(op.result, state)\nreturn state", STALE, "knows the actual result itself"),
         ("0", "if op.f == 'get': op.expect(state); return state", PUT_GET, "returned nothing"),
         ("0", "if op.f == 'delete': return None\n" + GET + "state = op.value", PUT_GET, "returned nothing"),
         ("[]", GET + "state.append(op.value)", PUT_GET, "returned nothing"),

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use partita_history::ordered_map::{REOPEN, RESTART};
 use partita_history::{Outcome, object};
+use partita_reports::run::Outcomes;
 use partita_workloads::ordered_map::is_on_map;
 
 use super::Evidence;
@@ -19,35 +21,30 @@ pub(super) fn rate(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<Ch
     )))
 }
 
-/// `--min-ok 0` excuses these, and so do the rules for an ordered map.
-pub(super) fn functions(
-    &Evidence {
-        plan,
-        history,
-        observed,
-        ..
-    }: &Evidence<'_>,
-) -> Option<CheckOutcome> {
-    // A store offers only some calls of an ordered map.
-    let wanted = (!is_on_map(plan.workload)).then(|| plan.workload.functions());
-    let mut has_succeeded = BTreeMap::from_iter(wanted.into_iter().flatten().map(|&f| (f, false)));
-    for row in history.rows().filter(|row| row.f() != object::CRASH) {
-        *has_succeeded.entry(row.f()).or_default() |= row.outcome() == Outcome::Ok;
+/// The functions that a run hardly tested. `--min-ok` can excuse them, and an ordered map has some that are seldom called.
+pub(super) fn functions(&Evidence { plan, history, .. }: &Evidence<'_>) -> Option<CheckOutcome> {
+    let offered = match is_on_map(plan.workload) {
+        true => plan.target.functions(plan.workload.object()),
+        false => plan.workload.functions(),
+    };
+    let mut counts = BTreeMap::from_iter(offered.iter().map(|&f| (f, Outcomes::default())));
+    let is_fault = |f| [object::CRASH, RESTART, REOPEN].contains(&f);
+    for row in history.rows().filter(|row| !is_fault(row.f())) {
+        let count = counts.entry(row.f()).or_default();
+        match row.outcome() {
+            Outcome::Ok => count.ok += 1,
+            Outcome::Fail => count.fail += 1,
+            Outcome::Info => count.info += 1,
+        }
     }
-    has_succeeded.extend(
-        observed
-            .failed_maintenance
-            .iter()
-            .map(|call| (call.as_str(), false)),
-    );
-    let never = has_succeeded.into_iter().filter(|(_, has)| !has);
-    let never = Vec::from_iter(never.map(|(f, _)| format!("`{f}`")));
-    let never = (!never.is_empty()).then(|| format!("no call of {} succeeded", never.join(" or ")));
-    // A fault or a snapshot may be the reason, which only a life rules out.
-    let unverified = observed.failed_verifies.iter().map(|(node, error)| {
-        let error = partita_history::printable(error);
-        format!("the files of {node} may be damaged, since its last `verify` failed with: {error}")
-    });
-    let gaps = Vec::from_iter(never.into_iter().chain(unverified));
+    let named = |is_meant: fn(&Outcomes) -> bool| {
+        let meant = counts.iter().filter(|(_, count)| is_meant(count));
+        let names = Vec::from_iter(meant.map(|(f, _)| format!("`{f}`")));
+        (!names.is_empty()).then(|| names.join(", "))
+    };
+    let never = named(|count| count.ok == 0).map(|names| format!("no call of {names} succeeded"));
+    let unknown = named(|count| count.ok > 0 && count.info > count.ok);
+    let unknown = unknown.map(|names| format!("more calls of {names} had an unknown outcome than succeeded"));
+    let gaps = Vec::from_iter(never.into_iter().chain(unknown));
     (!gaps.is_empty()).then(|| Skipped(gaps.join("; ")))
 }

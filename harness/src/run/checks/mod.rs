@@ -16,6 +16,7 @@ mod thresholds;
 mod unexpected_exits;
 mod unfit_pointers;
 mod unparsed_read_responses;
+pub(super) mod unused_disks;
 mod work_settled;
 
 use partita_checker::Analysis;
@@ -24,6 +25,7 @@ use partita_reports::run::Summary;
 
 use super::observe::controller_observations::Observations;
 use super::observe::node_diagnostics;
+use crate::check::NOT_CONVERGED;
 use crate::plan::Plan;
 use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, EndReason};
 
@@ -31,7 +33,7 @@ use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, EndReason};
 type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
-const CHECKS: [(CheckKind, Check); 18] = [
+const CHECKS: [(CheckKind, Check); 19] = [
     (CheckKind::Answers, unparsed_read_responses::check),
     (CheckKind::Values, large_values),
     (CheckKind::Invariants, |run| run.observed.invariants.clone()),
@@ -49,6 +51,7 @@ const CHECKS: [(CheckKind, Check); 18] = [
     (CheckKind::Messages, thresholds::messages),
     (CheckKind::MedianLatency, thresholds::median_latency),
     (CheckKind::StableLatency, thresholds::stable_latency),
+    (CheckKind::Disks, unused_disks::check),
     (CheckKind::Exercised, ran_as_planned::check),
     (CheckKind::Faults, fallbacks::faults),
     (CheckKind::Rate, fallbacks::rate),
@@ -128,6 +131,10 @@ pub(super) fn judge(
     summary
         .facts
         .extend(breach.map(|text| (verdict::BREACH.to_owned(), text)));
+    let unconverged = observed.unsettled.clone();
+    summary
+        .facts
+        .extend(unconverged.map(|why| (NOT_CONVERGED.to_owned(), why)));
     verdict::decide(summary, history, results);
     node_diagnostics::record(summary, &observed.remarks);
 }

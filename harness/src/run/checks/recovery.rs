@@ -121,6 +121,11 @@ fn blame_clients(
             "not judged: some clients did not get through, with faults or without; {advice}"
         ));
     }
+    if plan.target.facts().definition.is_some() && failed.may_mean_empty(history) {
+        let advice =
+            "No `dequeue` ever found a queue empty. If that is what this error means, list it under `null`";
+        return Some(format!("not judged: {why}. {advice}"));
+    }
     let advice = "Those calls did not succeed before either, so look at the client first";
     failed
         .never_succeeded(history)

@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 
 use super::explanation::Explained;
 use crate::check::late_work::{Correction, FinalReads};
+use crate::check::likely_slips;
 use crate::os::checker_budget::CheckerBudget;
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::controller_observations::Observations;
@@ -60,6 +61,7 @@ impl OfflineChecker {
             began_ns: observed.final_reads_began_ns,
             work: settling.work(),
         });
+        let has_users_client = run.target.facts().definition.is_some() && !run.plan.has_workload_script();
         let waiting = run.times.lap("verdict");
         let (send_judged, judged) = oneshot::channel();
         let (send_explained, explained) = oneshot::channel();
@@ -84,9 +86,13 @@ impl OfflineChecker {
                 ..Check::new(&history, models[0], &options)
             };
             let judged = check.judge(&stop);
-            let correction = |check: Check<'_>, verdict| match &final_reads {
-                Some(final_reads) => final_reads.correction(check, verdict, &stop),
-                None => Correction::Nothing,
+            let echoes = has_users_client
+                .then(|| likely_slips::only_echoes(&history))
+                .flatten();
+            let correction = |check: Check<'_>, verdict| match (&echoes, &final_reads) {
+                (Some(why), _) => Correction::Void(why.clone()),
+                (None, Some(final_reads)) => final_reads.correction(check, verdict, &stop),
+                (None, None) => Correction::Nothing,
             };
             let of_first = judged
                 .as_ref()

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::bail;
 use partita_nemesis::Cluster;
 
+use crate::run::checks::unused_disks;
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::node_diagnostics;
@@ -42,6 +43,8 @@ pub(crate) fn record_exits(
             failure.add_panic(&cluster.log_tail(node, PANIC_LINES));
         }
     }
+    let is_empty = |node| unused_disks::has_no_file(&cluster.data(node));
+    observed.has_no_data = run.plan.placement.is_local() && (0..cluster.len()).all(is_empty);
     observed.facts.extend(cluster.facts().clone());
     let excused = cluster.excused_exits();
     observed.excused_exits = excused.len() as u64;

@@ -15,11 +15,12 @@ mod pace;
 
 use partita_checker::Verdict;
 use partita_generator::random;
-use partita_history::{Event, History, Value, counted, object};
+use partita_history::{Event, EventType, History, Value, counted, object};
 use partita_workloads::ordered_map::life::{self as drawn, draw};
 
 use self::life::{Life, Trouble};
 use self::pace::Pace;
+use super::checks::unused_disks;
 use super::cluster::fresh_start;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::LiveCluster;
@@ -67,6 +68,16 @@ pub(super) async fn apply(
             if trouble.is_some() || culprit.is_some() || is_over {
                 return anyhow::Ok((trouble, culprit));
             }
+            // The next life would find this one's data, and blame the store.
+            let is_write =
+                |event: &Event| matches!(event, Event::Op(it) if it.kind == EventType::Ok && it.f == "put");
+            let is_elsewhere = plan.placement.is_local()
+                && unused_disks::has_no_file(&cluster.data(0))
+                && life.caller.events().iter().any(is_write);
+            anyhow::ensure!(
+                !is_elsewhere,
+                "the store has no file in its data directory, so a life can't begin with an empty store: let it keep its files in `{{data}}`"
+            );
         }
     };
     let (trouble, culprit) = tokio::select! {

@@ -46,6 +46,8 @@ pub(crate) struct Observations {
     pub(crate) excused_exits: u64,
     /// The node that had the first of them, and when on the run's clock.
     pub(crate) first_exit: Option<(String, u64)>,
+    /// Whether the data directories of all nodes were seen to be empty in the end.
+    pub(crate) has_no_data: bool,
     /// When the last life began. Faults before that have hit other data.
     pub(crate) data_since: u64,
     /// Why the cluster did not recover after all faults were healed.

@@ -78,6 +78,14 @@ impl FailedReads {
         !self.keys.is_empty() && !succeeded.any(|operation| is_unread(&operation))
     }
 
+    /// Whether only `dequeue` fails, and has never said that a queue is empty. Its error may then mean just that.
+    pub(crate) fn may_mean_empty(&self, history: &History) -> bool {
+        let mut functions = self.keys.values().flat_map(|failures| &failures.functions);
+        let is_empty =
+            |it: Operation<'_>| it.f == "dequeue" && it.outcome == Outcome::Ok && it.output.is_null();
+        !self.keys.is_empty() && functions.all(|f| f == "dequeue") && !history.operations().any(is_empty)
+    }
+
     /// What could not be read, as a clause.
     pub(crate) fn describe(&self) -> String {
         let name = |key: &Value| match key {

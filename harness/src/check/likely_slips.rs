@@ -1,0 +1,116 @@
+//! Signs that a history was not recorded as its author meant.
+
+use std::collections::BTreeSet;
+
+use partita_history::{History, Outcome, Value};
+
+/// A history that somebody wrote by hand may well be all concurrent, or have only reads of nothing.
+const BY_HAND_MAX: usize = 40;
+
+/// Why a pass is weak, if real time hardly orders any operations.
+pub(super) fn all_overlap(history: &History) -> Option<String> {
+    let first_end = history.rows().filter_map(|row| row.deadline()).min()?;
+    let later = history.rows().filter(|row| row.invoked().position > first_end);
+    (history.len() > BY_HAND_MAX && 10 * later.count() < history.len()).then(|| {
+        "nearly all operations began before the first had ended, so almost any order was allowed: check that starts, ends and \
+         durations have one unit"
+            .to_owned()
+    })
+}
+
+/// A note for a violation, if two keys differ only in their type. They print alike.
+pub(super) fn keys_of_two_types(history: &History) -> Option<String> {
+    let keys = BTreeSet::from_iter(history.operations().filter_map(|operation| operation.key));
+    let mut numbers = keys.iter().filter(|key| matches!(key, Value::Int(_)));
+    let key = numbers.find(|key| keys.contains(&Value::Str(key.to_string())))?;
+    Some(format!(
+        "the number {key} and the text \"{key}\" count as two keys; if they are one, record it in one way"
+    ))
+}
+
+/// Why nothing can be said of transactions, if each has returned exactly what it was sent. A client that takes an echo of its request for
+/// the result is a far likelier cause than a store in which no read ever finds anything.
+pub(crate) fn only_echoes(history: &History) -> Option<String> {
+    let done = history
+        .operations()
+        .filter(|it| it.f == "txn" && it.outcome == Outcome::Ok);
+    let is_read = |part: &Value| part.items().first() == Some(&"r".into());
+    let (mut reads, mut writes) = (0, 0);
+    for transaction in done {
+        let parts = transaction.output.items();
+        if parts
+            .iter()
+            .any(|part| is_read(part) && !is_nothing(part.items().get(2)))
+        {
+            return None;
+        }
+        reads += parts.iter().filter(|part| is_read(part)).count();
+        writes += parts.iter().filter(|part| !is_read(part)).count();
+    }
+    (reads > BY_HAND_MAX && writes > 0).then(|| {
+        format!(
+            "none of {reads} reads in transactions found a value, as if the client took its own request for the result; `partita \
+             check-target` shows what is sent and answered"
+        )
+    })
+}
+
+fn is_nothing(read: Option<&Value>) -> bool {
+    read.is_none_or(|read| read.is_null() || *read == Value::List(Vec::new()))
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::Call;
+
+    use super::*;
+
+    fn history(call: impl Fn(u64) -> Call) -> History {
+        History::from_calls((0..60).map(call)).unwrap()
+    }
+
+    #[test]
+    fn durations_in_the_wrong_unit_make_a_pass_weak() {
+        let lasting = |time| history(|at| Call::new(at, at * 10..at * 10 + time, "write", 1).returned(1));
+        assert_eq!(
+            (
+                all_overlap(&lasting(25)).is_some(),
+                all_overlap(&lasting(25_000)).is_some()
+            ),
+            (false, true)
+        );
+    }
+
+    #[test]
+    fn transactions_whose_reads_never_find_anything_prove_nothing() {
+        let found = |last: Value| {
+            history(|at| {
+                let part = |f: &str, value| Value::List(vec![f.into(), 1.into(), value]);
+                let parts = |read| Value::List(vec![part("r", read), part("w", (at as i64).into())]);
+                let read = if at == 59 { last.clone() } else { Value::Null };
+                Call::new(1, at * 10..at * 10 + 5, "txn", parts(Value::Null)).returned(parts(read))
+            })
+        };
+        assert!(
+            only_echoes(&found(Value::Null))
+                .unwrap()
+                .starts_with("none of 60 reads")
+        );
+        assert_eq!(only_echoes(&found(58.into())), None);
+    }
+
+    #[test]
+    fn a_key_that_is_a_number_and_a_text_is_pointed_out() {
+        let note = |other: &str| {
+            let line = |kind, key| format!(r#"{{"process":0,"type":"{kind}","f":"read","key":{key}}}"#);
+            let lines = [
+                line("invoke", "1"),
+                line("ok", "1"),
+                line("invoke", other),
+                line("ok", other),
+            ];
+            keys_of_two_types(&partita_history::jsonl::read(lines.join("\n").as_bytes(), false).unwrap())
+        };
+        assert_eq!((note("\"1\"").is_some(), note("\"2\"").is_some()), (true, false));
+    }
+}
