@@ -30,7 +30,8 @@ const PROMPT_PART: u32 = 4;
 /// not: one that ends just after the restart would look like its effect.
 pub(super) fn patience(plan: &Plan, had_faults: bool) -> Duration {
     let tenths = match (plan.virtual_time, had_faults) {
-        (true, _) => 370,
+        // Waiting costs less, but idle programs still poll: a queue takes about a second of the processor for five of waiting.
+        (true, _) => 103,
         (false, true) => 63,
         (false, false) => 23,
     };
