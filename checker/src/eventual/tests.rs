@@ -90,7 +90,11 @@ impl Recorded<'_> {
             Said::Element { element, is_there } => output.items().contains(element) == *is_there,
             Said::Nth { index, item } => output.items().get(*index) == Some(item),
             Said::Length(length) => output.items().len() == *length,
-            Said::Count(count) => *output == Value::Int(*count),
+            // A change may return its amount and the count, and a counter that is not there has counted nothing.
+            Said::Count(count) => {
+                *output.items().last().unwrap_or(output) == Value::Int(*count)
+                    || output.is_null() && *count == 0
+            }
             Said::Value(value) => output == value,
         }
     }
@@ -263,7 +267,7 @@ impl Recorded<'_> {
                     .filter(|&id| !self.precedes(*read, id))
                     .filter_map(|id| self.amount(id));
                 let furthest = self.first_count() + begun.filter(|it| it.signum() == sign).sum::<i128>();
-                sign != 0 && furthest == *bound && self.ops[*read].output == &Value::Int(*count)
+                sign != 0 && furthest == *bound && self.says(*read, &Said::Count(*count))
             }
             Claim::WrongSum(wrong) => self.is_wrong_sum(wrong),
             Claim::LostItem {

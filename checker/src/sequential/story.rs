@@ -20,9 +20,16 @@ pub(super) struct Story {
     pub(super) listed: Vec<Op>,
     /// They have none even if the clients' orders are ignored.
     pub(super) is_impossible: bool,
-    /// The beginning of an order that has the most completed operations, as indices into `core`.
+    /// The longest beginning of an order that was found, as indices into `core`.
     pub(super) longest: Option<Vec<usize>>,
     pub(super) is_minimal: bool,
+}
+
+impl Story {
+    /// Whether no order gets further than `longest`. The search puts off operations of unknown outcome, so with them it may.
+    pub(super) fn is_furthest(&self) -> bool {
+        self.core.iter().all(|op| op.deadline.is_some())
+    }
 }
 
 pub(super) fn anomaly(objects: &Objects<'_>, story: &Story) -> Anomaly {
@@ -87,8 +94,13 @@ pub(super) fn anomaly(objects: &Objects<'_>, story: &Story) -> Anomaly {
             )
         });
         let ends = list_first(ends, STUCK_MAX);
+        let how = if story.is_furthest() {
+            "At best"
+        } else {
+            "In one attempt"
+        };
         sentences.push(format!(
-            "At best {} of the {} can be put in order, and then {ends}.",
+            "{how} {} of the {} can be put in order, and then {ends}.",
             steps.len(),
             core.len()
         ));

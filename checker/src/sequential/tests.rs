@@ -122,7 +122,7 @@ fn false_part(objects: &Objects<'_>, story: &Story) -> Option<&'static str> {
         |(states, left): (Vec<Value>, Vec<Op>), op| after(objects, (&states, &left), op, story.is_impossible);
     match steps.iter().try_fold((initial, story.core.clone()), step) {
         None => Some("the order that is shown is impossible"),
-        Some(_) => (completed(&steps) < most).then_some("another order gets further"),
+        Some(_) => (story.is_furthest() && steps.len() < most).then_some("another order gets further"),
     }
 }
 
