@@ -9,7 +9,8 @@ use partita_targets::Target;
 use super::{Failure, print};
 use crate::plan::Plan;
 use crate::registry::name_lookup;
-use crate::run::check_target::try_each_function::{Attempt, SmokeTest};
+use crate::run::check_target::caller::Attempt;
+use crate::run::check_target::try_each_function::SmokeTest;
 use crate::run::check_target::{System, check_target};
 
 pub(super) type Arguments = System;

@@ -7,7 +7,7 @@ use partita_generator::{Client, Generator, Op, random};
 use partita_history::{EventType, OpEvent, Outcome, object};
 use partita_workloads::Workload;
 
-use super::try_each_function::{Attempt, Caller};
+use super::caller::{Attempt, Caller};
 
 /// How many operations are drawn in search of a rare function.
 const DRAWN_MAX: usize = 2000;

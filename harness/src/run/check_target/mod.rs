@@ -1,5 +1,6 @@
 //! Tries out a target: starts it, calls each function once, and gives advice on answers that were not expected.
 
+pub(crate) mod caller;
 mod follow_workload;
 pub(crate) mod try_each_function;
 
@@ -10,7 +11,8 @@ use partita_checker::Verdict;
 use partita_history::{Cause, Outcome};
 use partita_targets::Completion;
 
-use self::try_each_function::{Attempt, SmokeTest};
+use self::caller::Attempt;
+use self::try_each_function::SmokeTest;
 use crate::plan::{AttachedNode, Placement, Plan, RunRequest, node_names, option_values};
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;

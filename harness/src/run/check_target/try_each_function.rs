@@ -6,13 +6,13 @@ use std::time::Duration;
 use anyhow::Context;
 use futures_util::future::OptionFuture;
 use partita_generator::Op;
-use partita_history::{Cause, Outcome, Value, object, ordered_map};
+use partita_history::{Value, object, ordered_map};
 use partita_nemesis::Cluster;
-use partita_targets::{Client, ClientOptions, Completion, Reads, Remark, Request};
+use partita_targets::Remark;
 use tokio::time::{Instant, sleep};
 
+use super::caller::{Attempt, Caller};
 use super::follow_workload;
-use crate::run::clients::prefixed;
 use crate::run::cluster::cluster_operator::Launcher;
 use crate::run::cluster::node_status::StatusPoller;
 use crate::run::cluster::setup::RunContext;
@@ -22,19 +22,6 @@ use crate::run::finish::teardown;
 /// How long the nodes may take to show in their status what was written.
 const APPLY_LIMIT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(200);
-
-/// One operation that was tried.
-pub(crate) struct Attempt {
-    pub(crate) object: &'static str,
-    /// The node of the client.
-    pub(crate) node: String,
-    pub(crate) f: &'static str,
-    pub(crate) completion: Completion,
-    /// The requests and responses, if the target records them.
-    pub(crate) exchanges: Vec<(String, String)>,
-    /// The expected result, if the actual one differs.
-    pub(crate) expected: Option<String>,
-}
 
 /// The results of a smoke test.
 pub(crate) struct SmokeTest {
@@ -66,12 +53,7 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
     let (launcher, status) = started.context("interrupted while the nodes started")?;
     let Launcher { target, nodes, .. } = &launcher;
     let homes = run.plan.homes();
-    let mut caller = Caller {
-        run,
-        launcher: &launcher,
-        prefix: run.deployment.key_prefix(),
-        clients: 0,
-    };
+    let mut caller = Caller::new(run, &launcher);
     let (mut tried, mut unconfirmed) = (Vec::new(), Vec::new());
     for (object, steps) in object::ALL.iter().map(|object| (object.name, object.example)) {
         if !target.facts().serves_all_objects && object != run.workload.object() {
@@ -201,97 +183,4 @@ async fn unfit(run: &RunContext<'_>, launcher: &Launcher, status: &StatusPoller)
         sums.find_map(|(node, sum)| Some(format!("{} gives no checksum: {}", node.name, sum.err()?))),
     );
     (!unfit.is_empty()).then_some(unfit)
-}
-
-/// Performs operations, one at a time.
-pub(super) struct Caller<'a> {
-    pub(super) run: &'a RunContext<'a>,
-    launcher: &'a Launcher,
-    prefix: String,
-    /// How many clients there have been.
-    clients: usize,
-}
-
-impl Caller<'_> {
-    /// The functions that the target has for this type of object.
-    pub(super) fn offered(&self, object: &str) -> &'static [&'static str] {
-        self.launcher.target.functions(object)
-    }
-
-    /// A new client of this node.
-    pub(super) fn client(&mut self, object: &'static str, node: usize) -> anyhow::Result<Box<dyn Client>> {
-        let options = ClientOptions {
-            object,
-            reads: Reads::Linearizable,
-            isolation: self.run.plan.isolation,
-            timeout: Duration::from_millis(self.run.plan.operation_timeout_ms),
-        };
-        // A system with sessions would take a second client of the same name for a retry of the first.
-        let name = format!("{}check-{}", self.prefix, self.clients);
-        self.clients += 1;
-        let client = self
-            .launcher
-            .target
-            .client(&self.launcher.nodes, node, &name, options);
-        client.map_err(|error| anyhow::anyhow!("can't create a client: {error}"))
-    }
-
-    /// Performs an operation with a new client.
-    async fn call(
-        &mut self,
-        object: &'static str,
-        node: usize,
-        op: &Op,
-        expected: Option<&str>,
-    ) -> anyhow::Result<Attempt> {
-        let mut client = self.client(object, node)?;
-        self.perform(&mut *client, (object, node), op, expected).await
-    }
-
-    /// `expected` is as in a [step](object::Step) of an example.
-    pub(super) async fn perform(
-        &self,
-        client: &mut dyn Client,
-        (object, node): (&'static str, usize),
-        Op { f, key, value }: &Op,
-        expected: Option<&str>,
-    ) -> anyhow::Result<Attempt> {
-        let Launcher { target, nodes, .. } = self.launcher;
-        target.exchanges();
-        let completion = client
-            .perform(Request {
-                f,
-                key: key.as_ref().map(|key| prefixed(&self.prefix, key)).as_deref(),
-                value,
-            })
-            .await;
-        let result = serde_json::to_string(&completion.value)?;
-        let cause = completion.error.as_deref().and_then(Cause::of);
-        let is_expected = match expected {
-            _ if completion.value.as_unreadable().is_some() || cause.is_some_and(Cause::lacks_result) => {
-                false
-            }
-            // The models read a list or set that doesn't exist as an empty one.
-            Some("[]") if completion.value == Value::Null => completion.outcome == Outcome::Ok,
-            Some(expected) => {
-                completion.outcome == Outcome::Ok && (expected.is_empty() || expected == result)
-            }
-            None => completion.outcome == Outcome::Fail,
-        };
-        let expected = expected.map_or_else(
-            || "a refusal (fail), with the value that it saw if it tells one".to_owned(),
-            |expected| format!("ok {expected}").trim_end().to_owned(),
-        );
-        Ok(Attempt {
-            object,
-            node: completion
-                .node
-                .clone()
-                .unwrap_or_else(|| nodes[node].name.clone()),
-            f,
-            completion,
-            exchanges: target.exchanges(),
-            expected: (!is_expected).then_some(expected),
-        })
-    }
 }
