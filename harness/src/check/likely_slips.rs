@@ -18,7 +18,7 @@ pub(super) fn all_overlap(history: &History) -> Option<String> {
     })
 }
 
-/// A note for a violation, if two keys differ only in their type. They print alike.
+/// Why a verdict is in doubt, if two keys differ only in their type. They print alike.
 pub(super) fn keys_of_two_types(history: &History) -> Option<String> {
     let keys = BTreeSet::from_iter(history.operations().filter_map(|operation| operation.key));
     let mut numbers = keys.iter().filter(|key| matches!(key, Value::Int(_)));

@@ -132,7 +132,6 @@ pub(crate) fn check<'a>(
     let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
         notes.extend(valid_if);
-        notes.extend(likely_slips::keys_of_two_types(history));
         if let Some(weaker) = model.at(ObjectLevel::Eventual).filter(|it| it.name != model.name)
             && partita_checker::check(history, weaker, options, &stop)
                 .is_ok_and(|it| it.verdict == Verdict::Valid)
@@ -172,6 +171,7 @@ pub(crate) fn check<'a>(
         notes.push(unread::how_to_ignore(history));
     }
     let mut weaknesses = history.doubts.clone();
+    weaknesses.extend(likely_slips::keys_of_two_types(history));
     if analysis.verdict != Verdict::Valid {
         notes.append(&mut weaknesses);
     } else if input.nothing_succeeded_under_faults {

@@ -168,6 +168,8 @@ const SETTLE: &str = "recovery_limit = '3s'\nsettle = [{ get = '/backlog', until
 fn late_work_is_no_violation_and_lost_work_is() {
     queue("slow", SETTLE, 0, "The work was late by ");
     queue("slow", "", 2, "the reads came too early");
+    let overlooks_work = "settle = [{ get = '/backlog' }]";
+    queue("slow", overlooks_work, 2, "the reads came too early");
     queue("loses", SETTLE, 1, "What the final reads miss is lost");
 }
 

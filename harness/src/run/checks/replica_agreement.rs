@@ -50,6 +50,28 @@ impl AppliedBlocks {
     }
 }
 
+/// Whether the checksums of a run have followed the data. A pointer may lead to a constant, or to the position.
+#[derive(Debug, Default)]
+pub(crate) struct ChecksumChanges {
+    first: Option<Checksum>,
+    has_moved: bool,
+    has_changed: bool,
+}
+
+impl ChecksumChanges {
+    pub(crate) fn note(&mut self, now: &Checksum) {
+        let first = self.first.get_or_insert_with(|| now.clone());
+        self.has_moved |= now.position != first.position;
+        self.has_changed |= now.sum != first.sum && now.sum != now.position.to_string();
+    }
+
+    /// What their agreement leaves open, as a clause.
+    pub(crate) fn gap(&self) -> Option<String> {
+        let gap = "the nodes' data may differ, since their checksum stayed the same, or was the position itself, while the position rose";
+        (self.has_moved && !self.has_changed).then(|| gap.to_owned())
+    }
+}
+
 /// Compares the checksums of the nodes that answered. `kind` says what they stand for.
 pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>], kind: &str) -> CheckOutcome {
     let (nodes, answers) = (names.len(), names.iter().zip(sums));
@@ -272,6 +294,21 @@ mod tests {
         let two = "only 2 of 3 nodes could be compared by their messages (n1 at 9, n2 could not be read: timed out, n3 at 9)";
         let alone = together(None, Some(by_contents(["a", "", "a"])));
         assert_eq!(alone, Some(CheckOutcome::Undecided(two.into())));
+    }
+
+    #[test]
+    fn a_checksum_that_does_not_follow_the_data_is_a_gap() {
+        for (sums, is_gap) in [
+            (["a", "b"], false),
+            (["crc32", "crc32"], true),
+            (["1", "2"], true),
+        ] {
+            let mut changes = ChecksumChanges::default();
+            for (position, sum) in (1..).zip(sums.map(String::from)) {
+                changes.note(&Checksum { position, sum });
+            }
+            assert_eq!(changes.gap().is_some(), is_gap, "{sums:?}");
+        }
     }
 
     #[test]

@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 
 use super::replica_progress::ReplicaProgress;
 use crate::run::checks::election_safety::Leaders;
-use crate::run::checks::replica_agreement::AppliedBlocks;
+use crate::run::checks::replica_agreement::{AppliedBlocks, ChecksumChanges};
 use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
 use crate::run::observe::recovery_failure::RecoveryFailure;
@@ -49,6 +49,7 @@ struct Seen {
     installed_in_all: Option<u64>,
     leaders: Leaders,
     applied: AppliedBlocks,
+    checksums: ChecksumChanges,
     progress: ReplicaProgress,
     /// By node: when it last answered and knew a leader, if there is to be one; and when it first did not after that.
     well_at: BTreeMap<usize, u64>,
@@ -137,7 +138,15 @@ impl StatusPoller {
 
     /// The checksum of each node's state.
     pub(crate) async fn checksums(&self) -> Vec<Result<Option<Checksum>, String>> {
-        join_all((0..self.cluster.len()).map(|node| self.observer.checksum(node))).await
+        let sums = join_all((0..self.cluster.len()).map(|node| self.observer.checksum(node))).await;
+        let changes = &mut lock(&self.seen).checksums;
+        sums.iter().flatten().flatten().for_each(|sum| changes.note(sum));
+        sums
+    }
+
+    /// What equal checksums leave open, by those so far.
+    pub(crate) fn gap_of_checksums(&self) -> Option<String> {
+        lock(&self.seen).checksums.gap()
     }
 
     /// Asks all nodes at once.

@@ -28,7 +28,7 @@ pub(crate) enum Settling {
     },
     /// The nodes had not recovered.
     NotAwaited,
-    /// There is no `settle`. When the final reads were repeated so much later, they showed work that they had missed.
+    /// When the final reads were repeated so much later, they showed work that they had missed.
     ReadTooEarly(Duration),
     /// There is no `settle`. The final reads were repeated for so long, and missed no less.
     StillMissing(Duration),

@@ -1,6 +1,6 @@
 //! After the load: all faults are healed, the cluster must serve again, and everything that was used is read once more.
 //!
-//! Work in flight gets time for [`settling`] before the reads, or else a [`second_look`] after them.
+//! Work in flight gets time for [`settling`] before the reads, and a [`second_look`] after them.
 //! A system that is eventually consistent gets [`eventual_final_reads`]. At the end, [`replica_catch_up`] compares the replicas.
 
 mod eventual_final_reads;
@@ -76,10 +76,12 @@ pub(super) async fn heal_and_read(
     }
     observed.final_reads_began_ns = live.recorder.now();
     final_reads(run, live, online, next, violated, observed).await?;
-    if observed.settling.is_none() && !is_invalid(live, online) {
+    let has_settled = matches!(observed.settling, Some(Settling::InTime(_) | Settling::Late(_)));
+    if (has_settled || observed.settling.is_none()) && !is_invalid(live, online) {
         // No run has so many processes.
         let (began_ns, process) = (observed.final_reads_began_ns, next + u64::from(u32::MAX));
-        observed.settling = second_look::read_again(run, live, began_ns, process).await?;
+        let again = second_look::read_again(run, live, began_ns, process, has_settled).await?;
+        observed.settling = again.or(observed.settling.take());
     }
     if let Some(Work::InDoubt(why)) = observed.settling.as_ref().map(Settling::work) {
         observed.fact(NOT_SETTLED, why);

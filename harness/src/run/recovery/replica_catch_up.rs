@@ -84,7 +84,13 @@ pub(crate) async fn inspect(
             Duration::ZERO
         };
         let (names, deadline) = (&run.plan.nodes, Instant::now() + limit);
-        let by_sums = compare(&live.status, names, deadline).await;
+        let by_sums = match compare(&live.status, names, deadline).await {
+            // What the checksums of a built-in target stand for is known.
+            Some(CheckOutcome::Held(held)) if run.target.facts().definition.is_some() => {
+                Some(held.skipping(live.status.gap_of_checksums()).into())
+            }
+            other => other,
+        };
         let deadline = if is_invalid { Instant::now() } else { deadline };
         let by_contents = compare_contents(&live.status, names, deadline).await;
         observed.replicas = replica_agreement::together(by_sums, by_contents);

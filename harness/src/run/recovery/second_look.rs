@@ -1,4 +1,4 @@
-//! For an application without `settle`: if its script finds fault with the final reads, they are repeated for a while.
+//! If the script of an application finds fault with the final reads, they are repeated for a while.
 //!
 //! The repeated reads stay out of the history, since a script may count on getting each final read once. So they can show that
 //! an alarm came too early, but can't make a pass.
@@ -23,19 +23,28 @@ use crate::script;
 /// How long servers without a worker get, unless their recovery limit is far shorter. Shrinking repeats this wait.
 const WITHOUT_WORKER: Duration = Duration::from_secs(30);
 
+/// How long an application gets after `settle` has succeeded. Its steps may overlook work, such as the jobs in progress.
+const AFTER_SETTLING: Duration = Duration::from_secs(3);
+
 /// Returns `None` if waiting can't change the verdict. `process` is a number that no client has had.
 pub(super) async fn read_again(
     run: &RunContext<'_>,
     live: &LiveCluster,
     began_ns: u64,
     process: u64,
+    has_settled: bool,
 ) -> anyhow::Result<Option<Settling>> {
     let (plan, factory) = (run.plan, &live.clients.factory);
     if !plan.target.facts().is_application || !script::is_path(plan.models[0].name) {
         return Ok(None);
     }
     let history = read_history(&run.directory.join("history.jsonl"))?;
-    let (options, wait) = (plan.checker_options(), how_long(run, live));
+    let wait = if has_settled {
+        AFTER_SETTLING
+    } else {
+        how_long(run, live)
+    };
+    let options = plan.checker_options();
     let in_time = until(wait.saturating_add(Duration::from_millis(plan.checker_time_ms)));
     let stop = || !in_time();
     let trial = Trial::new(Check::new(&history, plan.models[0], &options), began_ns, &stop);
@@ -82,7 +91,7 @@ pub(super) async fn read_again(
             return Ok(Some(Settling::ReadTooEarly(began.elapsed())));
         }
     }
-    Ok(Some(Settling::StillMissing(began.elapsed())))
+    Ok((!has_settled).then(|| Settling::StillMissing(began.elapsed())))
 }
 
 /// A program without a port works in the background, probably off a queue with its timers.
