@@ -22,7 +22,8 @@ pub(super) fn rate(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<Ch
 }
 
 /// The functions that a run hardly tested. `--min-ok` can excuse them, and an ordered map has some that are seldom called.
-pub(super) fn functions(&Evidence { plan, history, .. }: &Evidence<'_>) -> Option<CheckOutcome> {
+pub(super) fn functions(run: &Evidence<'_>) -> Option<CheckOutcome> {
+    let &Evidence { plan, history, .. } = run;
     let offered = match is_on_map(plan.workload) {
         true => plan.target.functions(plan.workload.object()),
         false => plan.workload.functions(),
@@ -36,6 +37,9 @@ pub(super) fn functions(&Evidence { plan, history, .. }: &Evidence<'_>) -> Optio
             Outcome::Fail => count.fail += 1,
             Outcome::Info => count.info += 1,
         }
+    }
+    for call in &run.observed.failed_maintenance {
+        counts.entry(call).or_default();
     }
     let named = |is_meant: fn(&Outcomes) -> bool| {
         let meant = counts.iter().filter(|(_, count)| is_meant(count));
