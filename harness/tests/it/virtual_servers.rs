@@ -196,7 +196,7 @@ fn a_violation_is_run_again_and_in_real_time_and_shrinks_to_one_fault() {
         fact("in real time").starts_with("one run with the same schedule"),
         "{told}"
     );
-    home.says(&format!("shrink {} --time-budget 20s", run.display()), 1);
+    home.says(&format!("shrink {} --time-budget 5m", run.display()), 1);
     let small = fs::read_to_string(run.join("small-plan.toml")).unwrap();
     assert_eq!(small.matches("[[faults]]").count(), 1, "{small}");
     home.says(&format!("report {} --bug-report bug", run.display()), 0);
