@@ -100,6 +100,18 @@ impl<'h> Log<'h> {
         }
     }
 
+    /// One version for each state.
+    fn merged(&mut self, versions: Vec<Version<'h>>) -> Vec<Version<'h>> {
+        let mut all = BTreeMap::new();
+        for new in versions {
+            match all.entry(new.state.fingerprint) {
+                Entry::Vacant(place) => drop(place.insert(new)),
+                Entry::Occupied(known) => self.merge(known.into_mut(), new),
+            }
+        }
+        all.into_values().collect()
+    }
+
     /// Frees what was worked out for the crashes so far.
     pub(super) fn forget_crashes(&mut self) {
         self.remains.clear();
@@ -129,26 +141,26 @@ impl<'h> Log<'h> {
             if fate == Survival::Lost || self.remains.contains_key(&(crash, at)) {
                 continue;
             }
-            let mut all = BTreeMap::new();
-            for lost in self.left(crash, at, survival, interruption)? {
+            // Each gets a node, which the next crash goes through. So equal states must be one, or they multiply with every crash.
+            let left = self.left(crash, at, survival, interruption)?;
+            let mut all = Vec::new();
+            for lost in self.merged(left) {
                 let mut kept = lost.clone();
                 self.append(&mut kept, step, is_durable);
                 steps[step].changes().iter().for_each(|it| kept.state.apply(it));
                 kept.trail.push_front_mut(Mark::Kept(at));
-                let lost = (fate == Survival::Either).then_some(lost);
-                for new in lost.into_iter().chain([kept]) {
-                    match all.entry(new.state.fingerprint) {
-                        Entry::Vacant(place) => drop(place.insert(new)),
-                        Entry::Occupied(known) => self.merge(known.into_mut(), new),
-                    }
-                }
+                all.extend((fate == Survival::Either).then_some(lost));
+                all.push(kept);
             }
-            self.remains.insert((crash, at), all.into_values().collect());
+            let all = self.merged(all);
+            self.remains.insert((crash, at), all);
             if self.nodes.len() > room {
                 return Ok(None);
             }
         }
         let mut all = self.left(crash, last, survival, interruption)?;
+        // If the state is the same, the whole log lets a later crash do all that a part of it does.
+        all.retain(|it| it.state.fingerprint != version.state.fingerprint);
         for it in &mut all {
             let undone = std::mem::take(&mut it.trail);
             it.trail = version.trail.push_front(Mark::Undid(last, undone));

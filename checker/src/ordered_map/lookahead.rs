@@ -64,6 +64,11 @@ impl Lookahead {
         steps.iter().zip(safe(steps, durability)).map(of).collect()
     }
 
+    /// Whether a read proves that this write took effect.
+    pub(super) fn is_shown(self) -> bool {
+        self.certainly_seen > 0
+    }
+
     /// What a crash does to this write. If no later read has its values, it may as well be lost.
     pub(super) fn survival(self, crash: &Step<'_>, bypasses_log: bool) -> Survival {
         match (bypasses_log, self.certainly_seen > crash.deadline) {

@@ -122,7 +122,7 @@ impl OrderedMapChecker {
         let room =
             usize::try_from(context.options.memory_bytes_max / CONFIGURATION_BYTES).unwrap_or(usize::MAX);
         Ok(
-            match search::search(&life.steps, self.durability, true, room, interruption)? {
+            match search::search_likeliest_first(&life.steps, self.durability, room, interruption)? {
                 Found::Order(order) => {
                     let calls = order.into_iter().map(|step| life.steps[step].call);
                     Judged::Valid(calls.collect(), life.observed())

@@ -16,8 +16,8 @@
 //! differ only in values which nobody read count as one.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::log::{Log, NodeId, Survival, Version};
 use super::lookahead::{Aftermath, Lookahead};
@@ -55,12 +55,66 @@ struct Search<'a, 'h> {
     /// Whether writes may bypass the log in this search.
     may_bypass: bool,
     prunes: bool,
+    /// Writes of unknown outcome that are taken not to have happened.
+    left_out: &'a BTreeSet<StepId>,
     /// Of the crashes that are pending.
     aftermaths: BTreeMap<StepId, Aftermath<'a, 'h>>,
     log: Log<'h>,
     /// The steps that were invoked, and that some configuration has yet to take or to leave out.
     pending: Vec<StepId>,
     frontier: Vec<Configuration<'h>>,
+}
+
+/// So often the writes that were left out are chosen anew, before all are tried.
+const ROUNDS_MAX: usize = 100;
+
+/// As [`search`], but first without the writes of unknown outcome that no read has shown. A store that fails for a while has dozens
+/// of those at its next crash, and their subsets are too many. Any order that does without them is still an order. If there is none,
+/// those come back that may help the read at which the search is stuck.
+pub(super) fn search_likeliest_first<'h>(
+    steps: &[Step<'h>],
+    durability: Durability,
+    room: usize,
+    interruption: &Interruption<'_>,
+) -> Result<Found<'h>, InputError> {
+    let ahead = lookahead(steps, durability);
+    let is_doubtful =
+        |&id: &StepId| !steps[id].is_certain && !steps[id].changes().is_empty() && !ahead[id].is_shown();
+    let mut left_out = BTreeSet::from_iter((0..ahead.len()).filter(is_doubtful));
+    for _ in 0..ROUNDS_MAX {
+        let found = search_without(steps, durability, (&ahead, true), &left_out, room, interruption)?;
+        let (Found::Stuck { read, states }, false) = (&found, left_out.is_empty()) else {
+            return Ok(found);
+        };
+        let (read, before) = (&steps[*read], left_out.len());
+        let mut wanted = BTreeSet::new();
+        for seen in read.observations() {
+            let places = states.iter().flat_map(|state| state.differences(seen));
+            wanted.extend(places.map(|place| (place, seen.at(place))));
+        }
+        left_out.retain(|&id| {
+            let it = &steps[id];
+            it.invoked > read.deadline || !wanted.iter().any(|&(place, got)| it.leaves(place) == got)
+        });
+        if left_out.len() == before {
+            // A later read may have ruled out the right state. Then what is missing is of the last crash.
+            let earlier = left_out
+                .iter()
+                .map(|&id| &steps[id])
+                .filter(|it| it.invoked < read.deadline);
+            let last = earlier.map(|it| it.deadline).max();
+            let is_stuck_for_good = last.is_none();
+            left_out.retain(|&id| !is_stuck_for_good && Some(steps[id].deadline) != last);
+        }
+    }
+    search(steps, durability, true, room, interruption)
+}
+
+fn lookahead(steps: &[Step<'_>], durability: Durability) -> Vec<Lookahead> {
+    match falls_back(steps, durability) {
+        true => Lookahead::of(steps, durability),
+        false => Vec::new(),
+    }
 }
 
 /// Searches with at most `room` configurations. If it `prunes`, later reads rule out what a crash may have left. That is much faster,
@@ -72,16 +126,32 @@ pub(super) fn search<'h>(
     room: usize,
     interruption: &Interruption<'_>,
 ) -> Result<Found<'h>, InputError> {
-    let ahead = match falls_back(steps, durability) {
-        true => Lookahead::of(steps, durability),
-        false => Vec::new(),
-    };
+    let ahead = lookahead(steps, durability);
+    search_without(
+        steps,
+        durability,
+        (&ahead, prunes),
+        &BTreeSet::new(),
+        room,
+        interruption,
+    )
+}
+
+fn search_without<'h>(
+    steps: &[Step<'h>],
+    durability: Durability,
+    (ahead, prunes): (&[Lookahead], bool),
+    left_out: &BTreeSet<StepId>,
+    room: usize,
+    interruption: &Interruption<'_>,
+) -> Result<Found<'h>, InputError> {
     let search_as = |may_bypass| {
         let search = Search {
             steps,
             durability,
             falls_back: !ahead.is_empty(),
-            ahead: &ahead,
+            ahead,
+            left_out,
             may_bypass,
             prunes,
             aftermaths: BTreeMap::new(),
@@ -120,7 +190,9 @@ fn run<'h>(
             .get(invoked)
             .is_some_and(|it| it.invoked < steps[due].deadline)
         {
-            if search.falls_back || matches!(steps[invoked].action, Action::Write(_) | Action::Read(_)) {
+            let matters =
+                search.falls_back || matches!(steps[invoked].action, Action::Write(_) | Action::Read(_));
+            if matters && !search.left_out.contains(&invoked) {
                 search.pending.push(invoked);
             }
             invoked += 1;

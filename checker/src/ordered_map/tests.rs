@@ -402,6 +402,10 @@ fn the_restart_says_which_calls_bypass_the_log() {
     let left = Vec::from_iter((0..60).step_by(2).map(|key| format!(r#"["k{key}",{key}]"#)));
     let calls = format!("{}; restart(); scan() = [{}]", loads.join("; "), left.join(","));
     assert_eq!(verdict(&calls), Verdict::Valid);
+    // Nor do the ways to one state multiply with every crash that the load survives.
+    let (idle, crash) = (r#"delete("x"); "#, r#"; restart(); scan() = [["b",2]]"#);
+    let calls = format!(r#"{}put("a", 1); load([["b",2]])"#, idle.repeat(20));
+    assert_eq!(verdict(&(calls + &crash.repeat(30))), Verdict::Valid);
 }
 
 #[test]
@@ -438,6 +442,23 @@ fn a_read_that_only_shows_what_a_crash_may_lose_is_not_blamed() {
         (&*found.anomalies[0].name, found.anomalies[0].culprit),
         ("read from nowhere", 3)
     );
+}
+
+#[test]
+fn many_deletes_of_unknown_outcome_before_a_crash_do_not_multiply() {
+    let calls = |f: &dyn Fn(u32) -> String| Vec::from_iter((0..40).map(f)).join("; ");
+    let puts = calls(&|key| format!(r#"put("k{key}", {key})"#));
+    let deletes = calls(&|key| format!(r#"delete("k{key}")?"#));
+    let left = Vec::from_iter((2..40).map(|key| format!(r#"["k{key}",{key}]"#))).join(",");
+    let history = sequence(&format!(
+        "{puts}; sync(); {deletes}; restart(); scan() = [{left}]"
+    ));
+    let options = Options {
+        memory_bytes_max: 500 * super::CONFIGURATION_BYTES,
+        ..Options::default()
+    };
+    let found = crate::check(&history, &PREFIX_MAP.model, &options, &|| false);
+    assert_eq!(found.unwrap().verdict, Verdict::Valid);
 }
 
 #[test]
