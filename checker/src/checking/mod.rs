@@ -175,7 +175,10 @@ fn judge_understood<'h>(
         verified_events: if is_valid { history.events() } else { 0 },
         configurations: 0,
     };
-    let unexercised = verdict_sentence::unexercised(history, &*(model.specification)(context.options))
+    // A lone result may be wrong only beside the initial state of its own key.
+    let first = history.rows().find(|it| it.outcome() == Outcome::Ok);
+    let options = context.options.of_key(first.and_then(|it| it.key()));
+    let unexercised = verdict_sentence::unexercised(history, &*(model.specification)(&options))
         .or((found.operations == Some(0)).then_some(verdict_sentence::NOTHING_OBSERVED));
     let (verdict, reason) = match unexercised {
         Some(why) if is_valid => (Verdict::NotExercised, why.to_owned()),
