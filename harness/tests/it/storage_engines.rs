@@ -143,7 +143,7 @@ fn a_verify_that_keeps_failing_is_a_violation() {
     );
 
     let options = "--workload ordered-map --nemesis none --variable mistake=damages --min-ok 1 --seed 1";
-    until_enough(|factor| {
+    let told = until_enough(|factor| {
         let mut run = partita(&[
             "run",
             &target,
@@ -151,11 +151,14 @@ fn a_verify_that_keeps_failing_is_a_violation() {
             "--time-limit",
             &format!("{}s", 2 * factor),
         ]);
-        let told = json(&run.args(options.split(' ')).current_dir(&home).output().unwrap()).to_string();
-        told.contains("its last `verify` failed with")
-            .then_some(())
-            .ok_or(told)
+        let told = json(&run.args(options.split(' ')).current_dir(&home).output().unwrap());
+        let made = fs::read_to_string(home.path().join(directory(&told)).join("maintenance.jsonl")).unwrap();
+        match made.lines().rfind(|it| it.contains("verify")) {
+            Some(last) if last.contains("wrong checksum") => Ok(told.to_string()),
+            _ => Err(made),
+        }
     });
+    assert!(told.contains("its last `verify` failed with"), "{told}");
 }
 
 #[test]

@@ -49,6 +49,11 @@ pub(super) fn functions(run: &Evidence<'_>) -> Option<CheckOutcome> {
     let never = named(|count| count.ok == 0).map(|names| format!("no call of {names} succeeded"));
     let unknown = named(|count| count.ok > 0 && count.info > count.ok);
     let unknown = unknown.map(|names| format!("more calls of {names} had an unknown outcome than succeeded"));
-    let gaps = Vec::from_iter(never.into_iter().chain(unknown));
+    // A fault or a snapshot may be the reason, which only a life rules out.
+    let unverified = run.observed.failed_verifies.iter().map(|(node, error)| {
+        let error = partita_history::printable(error);
+        format!("the files of {node} may be damaged, since its last `verify` failed with: {error}")
+    });
+    let gaps = Vec::from_iter(never.into_iter().chain(unknown).chain(unverified));
     (!gaps.is_empty()).then(|| Skipped(gaps.join("; ")))
 }
