@@ -19,7 +19,7 @@ mod unparsed_read_responses;
 pub(super) mod unused_disks;
 mod work_settled;
 
-use partita_checker::Analysis;
+use partita_checker::{Analysis, Verdict};
 use partita_history::History;
 use partita_reports::run::Summary;
 
@@ -88,10 +88,16 @@ fn replicas(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutc
 }
 
 fn leaders(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutcome> {
-    let why = "two leaders in one term would be missed, since only the nodes' logs show them, and those are out of reach";
-    let is_skipped = plan.target.facts().logs_one_leader_a_term() && plan.placement.is_attached();
-    let skipped = is_skipped.then(|| CheckOutcome::Skipped(why.into()));
-    observed.leaders.clone().or(skipped)
+    let facts = plan.target.facts();
+    // The leader of a cluster that already runs was elected before Partita began to read its logs.
+    let may_be_blind =
+        plan.placement.is_attached() && facts.logs_one_leader_a_term() && !facts.has_one_leader_a_term;
+    let verdict = observed.leaders.as_ref().and_then(CheckOutcome::judged);
+    if may_be_blind && verdict.is_none_or(|(verdict, _)| verdict == Verdict::NotExercised) {
+        let why = "two leaders in one term would be missed, since no log within reach names an election";
+        return Some(CheckOutcome::Skipped(why.into()));
+    }
+    observed.leaders.clone()
 }
 
 /// Adds the checks of the run to those of its history, and puts the verdict into the summary.
