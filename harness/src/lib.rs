@@ -66,7 +66,6 @@ mod reproduce;
 #[cfg(target_os = "linux")]
 mod run;
 mod script;
-#[cfg(target_os = "linux")]
 mod search;
 mod simulate;
 mod statistics;

@@ -84,6 +84,28 @@ impl Failpoint {
         self.within(WITHIN)
     }
 
+    /// The kind of call that it waits for, and the pattern of its files. `None` if the run chooses them.
+    #[doc(hidden)]
+    pub fn call_and_files(&self) -> Option<(&'static str, String)> {
+        let Place::Call(chosen) = &self.place else {
+            return None;
+        };
+        let files = match &chosen.files {
+            Files::Matching(pattern) => pattern.as_str().to_owned(),
+            Files::Nth(nth) => format!("file {nth}"),
+        };
+        Some((chosen.call.name(), files))
+    }
+
+    /// The same for the first call of its kind.
+    #[doc(hidden)]
+    pub fn at_first_call(mut self) -> Failpoint {
+        if let Place::Call(chosen) = &mut self.place {
+            chosen.number = 1;
+        }
+        self
+    }
+
     /// One for each of its crashes, in order.
     #[doc(hidden)]
     pub fn crashes(&self) -> Vec<Failpoint> {

@@ -17,6 +17,12 @@ pub enum AnomalyFamily {
     WriteSkew,
     /// The system forgot something, or answered from an old or a second state.
     Order,
+    /// A watch has skipped a change.
+    SkippedEvent,
+    /// A progress notification is out of order with the events of its watch.
+    MisplacedProgress,
+    /// Each of these breaks a guarantee of its own, and is like no other.
+    Alone,
 }
 
 /// One table gives each kind its name and its family, so that none can lack either.
@@ -160,7 +166,7 @@ kinds! {
         InternalNonmonotonicSend = "int-nonmonotonic-send",
         NonmonotonicSend = "nonmonotonic-send",
         InternalSendSkip = "int-send-skip",
-        // Revisions and watches.
+        // Revisions.
         RevisionWentBack = "revision went back",
         SharedRevision = "shared revision",
         RevisionFromTheFuture = "revision from the future",
@@ -174,14 +180,20 @@ kinds! {
         WrongVersion = "wrong version",
         CompactedRead = "compacted read",
         WrongRefusal = "wrong refusal",
+    }
+    SkippedEvent {
         MissingEvent = "missing event",
         MissingFirstEvent = "missing first event",
+    }
+    MisplacedProgress {
+        EarlyProgress = "early progress",
+        ProgressWentBack = "progress went back",
+    }
+    Alone {
         MissingDeleteAtCompaction = "missing delete at compaction",
         UnorderedEvent = "unordered event",
         EventBeforeStart = "event before start",
         SplitRevision = "split revision",
-        EarlyProgress = "early progress",
-        ProgressWentBack = "progress went back",
         UnwantedEvent = "unwanted event",
         WrongEvent = "wrong event",
         WrongPreviousValue = "wrong previous value",

@@ -23,13 +23,20 @@ use crate::plan::{Plan, RunRequest};
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::directory;
 use crate::run::progress::{self, Progress};
+use crate::search::driver::Driver;
 use crate::search::hunt::directory::HuntDir;
 use crate::search::hunt::reproduce::{Reproduction, confirm, reproduce};
-use crate::search::hunt::run_episodes::Search;
+use crate::search::hunt::run_episodes::Episodes;
 use crate::search::hunt::saved_state::Corpus;
 use crate::search::hunt::summary::HuntSummary;
 use crate::search::hunt::{self, EPISODE_SECONDS, FAULTS, Hunt};
 use crate::text::console::json_result;
+use crate::verdict::groups::known;
+
+/// Unless `--shrink-time` is given: how long the violation that ends a hunt is shrunk. One of many gets a share of the budget.
+const SHRINK_TIME: Duration = Duration::from_secs(300);
+const SORT_TIME_MIN: Duration = Duration::from_secs(30);
+const SORTS_PER_BUDGET: u32 = 10;
 
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
@@ -44,15 +51,19 @@ pub(super) struct Arguments {
     // First, because parsing a value also removes the record of its source.
     #[command(flatten)]
     given: Given,
-    /// How long to search in all; shrinking a violation takes --shrink-time more
+    /// How long to search in all; shrinking the last violation takes --shrink-time more
     #[arg(long = "time-budget", alias = "time", default_value = "30m", value_parser = units::duration)]
     time: Duration,
     /// How many clusters run at a time [default: for every two cores one, or three single nodes; for our own servers, four per core]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
-    /// How long to repeat a violation and look for a smaller plan
-    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = units::duration)]
-    shrink_time: Duration,
+    /// Use the whole budget: sort violations into groups, and steer away from what each group needs
+    #[arg(long, conflicts_with_all = ["on", "kubernetes"])]
+    keep_going: bool,
+    /// How long to repeat a violation and look for a smaller plan [default: 5m; with --keep-going, a tenth of the budget, from 30s
+    /// to 5m]
+    #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    shrink_time: Option<Duration>,
     /// The hunt's directory. If it holds a hunt with the same options, that one is resumed
     #[arg(long, default_value = "runs/hunt-TIME")]
     dir: PathBuf,
@@ -169,6 +180,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
                 let corpus = hunt::initial_state(&plan, varied).map_err(Failure::Usage)?;
                 return on_machines::main(arguments, corpus, &directory);
             }
+            known::read(&known::file(plan.target_as_named())).map_err(Failure::Usage)?;
             for (node, container) in Programs::locate(&plan)?.containers {
                 say(&format!("{node} is {container}"));
             }
@@ -182,6 +194,14 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
     };
     let mut hunt = hunt.map_err(Failure::Usage)?.with_possible_faults()?;
+    if arguments.shard.is_none() {
+        hunt.read_marks().map_err(Failure::Usage)?;
+    }
+    let keeps_going = arguments.keep_going && arguments.shard.is_none();
+    let shrink_time = arguments.shrink_time.unwrap_or(match keeps_going {
+        true => (time / SORTS_PER_BUDGET).clamp(SORT_TIME_MIN, SHRINK_TIME),
+        false => SHRINK_TIME,
+    });
     let jobs = hunt::jobs(arguments.jobs.map(usize::from), &hunt.plan).map_err(Failure::Usage)?;
     let (progress, _runtime) = Progress::on_own_thread(json, at_once(hunt.dir.runs()))?;
     let log = |text: &str| {
@@ -190,31 +210,39 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
     };
     log(&output::start(&hunt, time));
-    let search = Search {
-        time,
-        repeat_time: arguments.shrink_time,
-        jobs,
-        is_over: &|| progress.is_interrupted(),
+    let episodes = Episodes {
+        driver: Driver {
+            jobs,
+            time: Some(time),
+            keeps_going,
+            is_interrupted: &|| progress.is_interrupted(),
+        },
+        shrink_time,
         on_episode: &|corpus, episode| log(&output::line(corpus, &episode)),
     };
-    let found = search.run(&mut hunt)?.map(|finding| {
+    let found = episodes.run(&mut hunt)?.map(|finding| {
         if arguments.shard.is_some() {
             // It is reported at once: the machine may be taken away.
             return Ok((finding, Reproduction::default()));
         }
         last_run::remember(&finding.outcome.run_dir);
         let (episode, names) = (finding.episode, finding.outcome.findings().join(", "));
-        log(&format!("violation in episode {episode}: {names}"));
-        if finding.plan.has_virtual_servers() && !arguments.shrink_time.is_zero() {
+        if !keeps_going {
+            log(&format!("violation in episode {episode}: {names}"));
+        }
+        if finding.plan.has_virtual_servers() && !shrink_time.is_zero() {
             for (name, text) in confirm(&finding, &|| progress.is_interrupted())? {
                 log(&format!("{name}: {text}"));
             }
+        }
+        if keeps_going {
+            return Ok((finding, Reproduction::default()));
         }
         let status = StatusLine::new(&progress, terminal::width());
         let reproduction = reproduce(
             &finding,
             &hunt.dir.path,
-            arguments.shrink_time,
+            shrink_time,
             jobs,
             &|| progress.is_interrupted(),
             &|step| {
@@ -225,7 +253,10 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         );
         reproduction.map(|reproduction| (finding, reproduction))
     });
-    let summary = HuntSummary::new(&hunt, found.transpose()?, progress.is_interrupted());
+    let summary = HuntSummary::new(&hunt, found.transpose()?, keeps_going, progress.is_interrupted());
+    if let Err(error) = files::write(&hunt.dir.path, output::PAGE, &output::page(&summary)) {
+        say(&format!("warning: {error:#}"));
+    }
     match json {
         true => print_json(&output::json(&summary)),
         false => super::print_painted(&output::text(&summary)),

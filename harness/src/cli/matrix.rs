@@ -234,6 +234,9 @@ fn summary_text(dir: &NightDir, summary: &NightSummary) -> String {
             text += &format!("    reproduce: {}\n", attempt.command);
         }
     }
+    for (target, groups) in dir.groups() {
+        text += &format!("\nViolations of {}:\n{}\n", console::plain(target), groups.text());
+    }
     let size = files::size(&dir.directory).map_or_else(|_| "?".into(), units::size);
     text + &format!(
         "in {} ({size}); see {}\n",

@@ -106,6 +106,7 @@ impl RunRequest {
             && self.snapshot_entries != Some(0)
             && self.requests.is_none()
             && self.steps.is_none()
+            && self.without_calls.is_empty()
             && self
                 .topology
                 .as_deref()
@@ -171,6 +172,7 @@ impl RunRequest {
             seed,
             requests: _,
             steps: _,
+            without_calls: _,
             left_out: _,
             schedule: _,
             faults: _,

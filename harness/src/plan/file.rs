@@ -96,6 +96,14 @@ impl Plan {
         plan.with_context(|| format!("`{}`", path.display()))
     }
 
+    /// The plan that a run has carried out, for its `target` as the user named it. The run has only a copy of a definition.
+    pub(crate) fn of_run(run: &Path, target: &str) -> anyhow::Result<Plan> {
+        Plan::of(RunRequest {
+            target: target.into(),
+            ..Plan::read(&run.join("plan.toml"))?.to_request()
+        })
+    }
+
     /// Like [`Plan::read`], for a run in this process: it starts the agents on the hosts, if there are any.
     pub(crate) fn read_for_run(path: &Path) -> Result<Plan, Failure> {
         let read = || {

@@ -14,6 +14,7 @@
 //! - [`flip_flop`]: the tracks and shapes of `--nemesis-flip-flop`.
 //! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the calls to a disk at which faults strike.
 //! - [`variables`]: the values of a definition's variables. [`lives`]: a run whose faults are steps.
+//! - [`needs`]: the parts of a plan that a violation may need.
 //! - [`file`](mod@file): plans that are read from files. [`until`]: where a replay stops.
 
 mod attach;
@@ -28,6 +29,7 @@ mod flip_flop;
 mod hosts;
 mod left_out;
 mod lives;
+mod needs;
 mod nemesis;
 mod nemesis_syntax;
 mod nodes;
@@ -442,7 +444,7 @@ impl Plan {
     /// All that the generator of its operations is told.
     pub(crate) fn parameters(&self) -> partita_workloads::Parameters {
         let mut parameters = self.settings();
-        parameters.offered = Some(self.target.functions(self.workload.object()));
+        parameters.offered = Some(self.functions());
         parameters.sees_restarts = self.records_restarts();
         parameters
     }

@@ -3,7 +3,7 @@
 //! Each option of `partita run` is one field of [`RunRequest`]. Clap parses the field, serde stores it in `plan.toml` under the
 //! field's name, and [`RunRequest::words`] writes it as a command line.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use partita_generator::faults::PlannedFault;
@@ -251,6 +251,10 @@ pub(crate) struct RunRequest {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) steps: Option<Vec<Step>>,
+    /// The functions of an ordered map and the maintenance calls that the load does not draw. A hunt lists them.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) without_calls: BTreeSet<String>,
     /// The faults left out of a set that was asked for, and why.
     #[arg(skip)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -321,6 +325,7 @@ impl Default for RunRequest {
             seed: None,
             requests: None,
             steps: None,
+            without_calls: BTreeSet::new(),
             left_out: BTreeMap::new(),
             schedule: Vec::new(),
             faults: Vec::new(),

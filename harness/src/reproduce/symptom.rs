@@ -41,6 +41,39 @@ impl Symptom {
         told.map(|(check, anomaly)| Symptom::of(check, anomaly))
     }
 
+    /// All that a run has, that of [`Symptom::of_run`] first.
+    pub(super) fn all(run: &Summary) -> Vec<Symptom> {
+        let mut all = Vec::from_iter(Symptom::of_run(run));
+        for symptom in violations(run).map(|(check, anomaly)| Symptom::of(check, anomaly)) {
+            if !all.contains(&symptom) && !symptom.in_run(run).is_empty() {
+                all.push(symptom);
+            }
+        }
+        all
+    }
+
+    /// Whether it is chance under which of its names it shows.
+    pub(super) fn has_many_names(&self) -> bool {
+        matches!(self.family, Family::BuiltIn(_))
+    }
+
+    /// Whether few bugs have it.
+    pub(super) fn is_telling(&self) -> bool {
+        matches!(
+            self.family,
+            Family::Named(_)
+                | Family::BuiltIn(AnomalyFamily::SkippedEvent | AnomalyFamily::MisplacedProgress)
+        )
+    }
+
+    /// What a case stores of it, if it has shown under these names. One loss can fail the checks of several models.
+    pub(super) fn key(&self, names: &[String]) -> String {
+        match self.family {
+            Family::BuiltIn(family) => format!("{family:?}"),
+            _ => format!("{}: {}", self.checker, names.join("; ")),
+        }
+    }
+
     /// The violations of a run that have this symptom.
     pub(super) fn in_run<'r>(&self, run: &'r Summary) -> Vec<(&'r Analysis, Option<&'r Anomaly>)> {
         // A node that has crashed does not recover either, and that is another violation.
@@ -56,7 +89,9 @@ impl Symptom {
             CheckKind::of(check) == CheckKind::Linearizability || Model::by_name(&check.model).is_some();
         let family = match anomaly {
             None => Family::Unnamed,
-            Some(anomaly) if has_our_names => Family::BuiltIn(anomaly.kind().family()),
+            Some(anomaly) if has_our_names && anomaly.kind().family() != AnomalyFamily::Alone => {
+                Family::BuiltIn(anomaly.kind().family())
+            }
             Some(anomaly) => Family::Named(anomaly.name.clone()),
         };
         Symptom {

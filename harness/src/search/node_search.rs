@@ -2,22 +2,28 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::num::NonZeroUsize;
+use std::ops::Range;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use partita_checker::Verdict;
+use partita_history::printable;
 
+use super::driver::{Driver, Turn};
+use super::tally::{Ending, Summary, Tally};
 use crate::os::files;
 use crate::os::jobs::keep_to_processor;
 use crate::plan::Plan;
 use crate::run::observe::node_diagnostics;
 use crate::run::subprocess::{self, Outcome};
-use crate::simulate::seed_sweep::Sweep;
+use crate::text::units::counted;
 use crate::verdict::CheckKind;
 
 pub(crate) struct NodeSearch<'a> {
-    pub(crate) sweep: Sweep,
+    pub(crate) driver: Driver<'a>,
+    pub(crate) seeds: Range<u64>,
     /// The plan of each seed.
     pub(crate) plan: &'a (dyn Fn(u64) -> anyhow::Result<Plan> + Sync),
     pub(crate) is_guided: bool,
@@ -26,7 +32,6 @@ pub(crate) struct NodeSearch<'a> {
     pub(crate) name: Option<&'a str>,
     /// Whether the first seed is kept if none fails.
     pub(crate) keeps_first: bool,
-    pub(crate) is_interrupted: &'a (dyn Fn() -> bool + Sync),
 }
 
 /// The result of a seed, and its plan with the faults as they were carried out.
@@ -35,20 +40,19 @@ pub(crate) struct Tried {
     plan: String,
 }
 
+/// What the seeds have done and found.
 #[derive(Default)]
 pub(crate) struct Totals {
-    pub(crate) seeds: u64,
-    pub(crate) valid_seeds: u64,
+    pub(crate) tally: Tally,
     pub(crate) ok_operations: u64,
     pub(crate) faults: u64,
     pub(crate) virtual_ms: u64,
-    pub(crate) wall: Duration,
     /// The seeds that are invalid, and those that have the verdict unknown.
     pub(crate) found: BTreeMap<u64, Tried>,
-    pub(crate) unknown: BTreeMap<u64, Tried>,
+    unknown: BTreeMap<u64, Tried>,
     first: Option<(u64, Tried)>,
     /// Why seeds did too little for a pass.
-    pub(crate) shortfalls: Sayings,
+    shortfalls: Sayings,
     /// What runs have noticed about the nodes beside their verdicts, such as a panic.
     pub(crate) remarks: Sayings,
     /// One seed, as it went when it was run again for its report.
@@ -60,10 +64,10 @@ pub(crate) struct Totals {
 pub(crate) struct Sayings(BTreeMap<String, Said>);
 
 /// How many seeds have a sentence, and the first of them with its wording.
-pub(crate) struct Said {
-    pub(crate) seeds: u64,
-    pub(crate) seed: u64,
-    pub(crate) text: String,
+struct Said {
+    seeds: u64,
+    seed: u64,
+    text: String,
 }
 
 impl Sayings {
@@ -81,8 +85,10 @@ impl Sayings {
         }
     }
 
-    pub(crate) fn commonest(&self) -> Option<&Said> {
-        self.0.values().max_by_key(|said| said.seeds)
+    pub(crate) fn commonest(&self) -> Option<String> {
+        let Said { seeds, seed, text } = self.0.values().max_by_key(|said| said.seeds)?;
+        let seeds = counted(*seeds, "seed");
+        Some(format!("In {seeds}, such as seed {seed}: {}", printable(text)))
     }
 }
 
@@ -91,30 +97,24 @@ impl NodeSearch<'_> {
     ///
     /// # Errors
     /// When a run has no verdict, as for a node that can't run in virtual time.
-    pub(crate) fn run(&self, progress: &mut dyn FnMut(&Totals)) -> anyhow::Result<Totals> {
+    pub(crate) fn run(&self, progress: &mut dyn FnMut(&Tally)) -> anyhow::Result<Totals> {
         let scratch = self.runs.join(format!("simulating-{}", std::process::id()));
-        let (began, mut totals) = (Instant::now(), Totals::default());
-        let run = |job, seed| {
-            keep_to_processor(job, self.sweep.jobs);
-            let tried = self
-                .try_seed(seed, &scratch)
-                .with_context(|| format!("seed {seed}"));
-            // Ctrl-C reaches the runs too, which then say nothing about their seeds.
-            if (self.is_interrupted)() {
-                return Ok((false, None));
-            }
-            let tried = tried?;
-            Ok((tried.outcome.verdict == Verdict::Invalid, Some((seed, tried))))
+        let mut totals = Totals::default();
+        let run = |seed, turn: &Turn<'_>| {
+            keep_to_processor(turn.job, NonZeroUsize::new(self.driver.jobs));
+            self.try_seed(seed, &scratch)
+                .with_context(|| format!("seed {seed}"))
         };
-        let swept = self.sweep.each(&run, self.is_interrupted, &mut |tried| {
-            tried
-                .into_iter()
-                .flatten()
-                .for_each(|(seed, tried)| totals.add(seed, tried));
-            progress(&totals);
+        let take = &mut |seed, tried: anyhow::Result<Tried>| match (self.driver.is_interrupted)() {
+            // Ctrl-C reaches the runs too, which then say nothing about their seeds.
+            true => Ok(Ending::CutShort),
+            false => Ok(totals.add(seed, tried?)),
+        };
+        let tally = self.driver.each_seed(self.seeds.clone(), run, take, progress);
+        let kept = tally.and_then(|tally| {
+            totals.tally = tally;
+            self.keep(&mut totals, &scratch)
         });
-        totals.wall = began.elapsed();
-        let kept = swept.and_then(|()| self.keep(&mut totals, &scratch));
         let _ = fs::remove_dir_all(&scratch);
         kept.map(|()| totals)
     }
@@ -127,7 +127,13 @@ impl NodeSearch<'_> {
                 .into_iter()
                 .chain(["--no-report"]),
         );
-        let outcome = subprocess::run(&plan, scratch, &options, Duration::MAX, self.is_interrupted)?;
+        let outcome = subprocess::run(
+            &plan,
+            scratch,
+            &options,
+            Duration::MAX,
+            self.driver.is_interrupted,
+        )?;
         ensure!(outcome.verdict != Verdict::HarnessFailure, "{}", outcome.reason);
         let (run, plan) = (&outcome.run_dir, files::read(&outcome.run_dir.join("plan.toml"))?);
         fs::remove_dir_all(run).with_context(|| format!("can't remove `{}`", run.display()))?;
@@ -136,9 +142,7 @@ impl NodeSearch<'_> {
 
     /// Runs the first seed that has failed once more, from its plan, and keeps that run.
     fn keep(&self, totals: &mut Totals, scratch: &Path) -> anyhow::Result<()> {
-        if self.sweep.until_found {
-            // Concurrent seeds may have failed, too. All earlier seeds have run, so the first is always the same.
-            totals.seeds -= (totals.found.len() as u64).saturating_sub(1);
+        if !self.driver.keeps_going {
             totals.found = totals.found.pop_first().into_iter().collect();
         }
         let first = totals.first.as_ref().map(|(seed, tried)| (seed, tried));
@@ -164,10 +168,8 @@ impl NodeSearch<'_> {
 }
 
 impl Totals {
-    fn add(&mut self, seed: u64, tried: Tried) {
+    fn add(&mut self, seed: u64, tried: Tried) -> Ending {
         let outcome = &tried.outcome;
-        self.seeds += 1;
-        self.valid_seeds += u64::from(outcome.verdict == Verdict::Valid);
         self.ok_operations += outcome.ops.values().map(|count| count.ok).sum::<u64>();
         self.faults += outcome.faults.values().map(|count| count.took).sum::<u64>();
         self.virtual_ms += outcome.duration_ms;
@@ -184,26 +186,33 @@ impl Totals {
         for remark in remarks.filter(|remark| !outcome.reason.contains(*remark)) {
             self.remarks.add(seed, remark);
         }
-        match outcome.verdict {
-            Verdict::Invalid => drop(self.found.insert(seed, tried)),
-            Verdict::Unknown => drop(self.unknown.insert(seed, tried)),
+        let ending = match outcome.verdict {
+            Verdict::Invalid => Ending::Violated,
+            Verdict::Unknown => Ending::Unjudged,
+            Verdict::Valid => Ending::Passed,
+            _ => Ending::TooLittle,
+        };
+        match ending {
+            Ending::Violated => drop(self.found.insert(seed, tried)),
+            Ending::Unjudged => drop(self.unknown.insert(seed, tried)),
             _ if self.first.as_ref().is_none_or(|(first, _)| seed < *first) => {
                 self.first = Some((seed, tried))
             }
             _ => {}
         }
+        ending
     }
 
-    /// Under dense faults some runs do too little to pass. If most do, the search has not tested what it seems to.
-    pub(crate) fn verdict(&self) -> Verdict {
-        if !self.found.is_empty() {
-            Verdict::Invalid
-        } else if !self.unknown.is_empty() {
-            Verdict::Unknown
-        } else if self.valid_seeds > 0 && 2 * self.valid_seeds >= self.seeds {
-            Verdict::Valid
-        } else {
-            Verdict::NotExercised
+    pub(crate) fn summary(&self) -> Summary {
+        let first = self.found.first_key_value().or(self.unknown.first_key_value());
+        let (count, seeds) = (self.tally.too_little, counted(self.tally.finished, "seed"));
+        let why = self.shortfalls.commonest();
+        Summary {
+            tally: self.tally,
+            noun: "seed",
+            first: first.map(|(seed, tried)| format!("seed {seed}: {}", printable(&tried.outcome.reason))),
+            too_little: why.map(|why| format!("{count} of {seeds} did too little for a pass. {why}")),
+            ..Summary::default()
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Runs our own protocols in virtual time, with the workloads, the checker and the reports of real runs.
 //!
-//! - [`Simulation`]: a protocol and its clients. [`seed_sweep`] runs many seeds of it; [`scenario_file`] stores one run.
+//! - [`Simulation`]: a protocol and its clients. [`scenario_file`] stores one run.
 //! - [`workload_adapter`]: a workload as the simulator's load. [`store_operations`] and [`bank`] translate its operations.
 //! - [`client_history`], [`fault_events`]: the history of the built-in load, and of the faults.
 //! - [`run_directory`]: one run as a run directory with a report. [`diagram`]: its messages.
@@ -13,8 +13,7 @@ pub(crate) mod expected_findings;
 mod fault_events;
 pub(crate) mod run_directory;
 pub(crate) mod scenario_file;
-pub(crate) mod seed_sweep;
-mod store_operations;
+pub(crate) mod store_operations;
 mod workload_adapter;
 
 use crate::registry::name_lookup;
@@ -49,7 +48,7 @@ pub(crate) struct SimulatedRun {
     /// The clients' history. For the built-in load it is empty unless the run was traced.
     operations: Vec<OpEvent>,
     /// Whether the checker gave up on the history.
-    is_undecided: bool,
+    pub(crate) is_undecided: bool,
 }
 
 /// The simulator reports a failed assertion in a protocol as a violation, so the panic needs no message.
@@ -100,7 +99,12 @@ impl Simulation {
     ///
     /// # Errors
     /// When its history can't be checked. The same goes for the methods below.
-    fn run(&self, seed: u64, options: &Options, overrides: Overrides) -> anyhow::Result<SimulatedRun> {
+    pub(crate) fn run(
+        &self,
+        seed: u64,
+        options: &Options,
+        overrides: Overrides,
+    ) -> anyhow::Result<SimulatedRun> {
         if let Some(workload) = self.workload {
             return workload_adapter::simulate(self.protocol, workload, seed, options, overrides);
         }

@@ -8,7 +8,7 @@ use partita_protocols::store::{self, Access, Answer, Operation, Part};
 use partita_workloads::Workload;
 
 /// Whether some operations of this workload only read. Those on queues, locks and ids all change something.
-pub(super) fn has_reads(workload: &dyn Workload) -> bool {
+pub(crate) fn has_reads(workload: &dyn Workload) -> bool {
     workload.functions().iter().any(|&f| f == "read" || f == "txn")
 }
 

@@ -3,10 +3,11 @@
 //! Real and simulated runs both end here, so nothing in this module needs a cluster, a plan or Linux. [`conclude`] goes
 //! the whole way. A real run takes the same steps one by one, because it prints the verdict before the report is ready.
 //!
-//! A command that reaches no verdict ends in a [`failure`].
+//! A command that reaches no verdict ends in a [`failure`]. The violations of many runs are sorted into [`groups`].
 
 mod check_kinds;
 pub(crate) mod failure;
+pub(crate) mod groups;
 mod outcome;
 
 use std::panic::resume_unwind;
@@ -26,6 +27,10 @@ use crate::os::files;
 
 /// The fact that a node broke its protocol with Partita. It is the reason of a run that is not exercised.
 pub(crate) const BREACH: &str = "against the protocol";
+
+/// The facts that tell one exit of a node from another, and one failed recovery from another.
+pub(crate) const LAST_WORDS: &str = "last words";
+pub(crate) const NOT_RECOVERED: &str = "not recovered";
 
 /// Decides the verdict of a run whose other files are in `directory`, and writes it and the reports. Returns the path of
 /// the HTML report.

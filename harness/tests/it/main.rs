@@ -28,6 +28,7 @@ mod fault_pacing;
 mod foreign_histories;
 #[path = "../../src/text/documented_formats.rs"]
 mod formats;
+mod groups;
 mod history_formats;
 mod hosts;
 mod hunting;

@@ -12,7 +12,7 @@ use crate::longer_runs::{LongerRuns as _, exited_with, run_for, until_enough};
 use crate::support::{json, partita, printed, root, skip_optional, skip_without, turn};
 
 /// A folder with `map.toml`, the definition of `logged_map.py`. `None` if the test must skip.
-fn store(mistakes: &str) -> Option<(TempDir, String)> {
+pub(crate) fn store(mistakes: &str) -> Option<(TempDir, String)> {
     let python = std::process::Command::new("python3").arg("--version").output();
     if skip_without("python3", python.is_ok()) {
         return None;

@@ -2,6 +2,7 @@
 
 MISTAKE is `none`, `skips-deletes` (a restart does), `believes-retry` (of a failed fsync) or `damages` (`verify` finds any entry
 damaged). With `hangs`, it is correct, but hangs after a failed fsync, and goes on with the same log after a restart.
+`drops-batches` and `forgets-in-compaction` lose writes without any fault, and a `+` joins them.
 CACHE is only printed.
 """
 
@@ -55,8 +56,10 @@ def answer(path, body):
             case ["delete", key]:
                 commit([[key, None]])
             case ["batch"]:
-                commit(json.loads(body))
+                commit([it for it in json.loads(body) if it[1] is None or "drops-batches" not in MISTAKE])
             case ["compact"]:
+                if "forgets-in-compaction" in MISTAKE:
+                    entries.clear()
                 compact()
             case ["verify"]:
                 if MISTAKE == "damages" and entries:

@@ -1,4 +1,4 @@
-//! What `partita hunt` prints, as text and as JSON.
+//! What `partita hunt` prints, as text and as JSON, and its page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,12 +12,14 @@ use super::units::counted;
 use crate::os::own_executable::{command, quoted};
 use crate::search::hunt::Hunt;
 use crate::search::hunt::coverage::ObservationKind;
-use crate::search::hunt::estimate_unseen_coverage::Estimate;
 use crate::search::hunt::run_episodes::Episode;
 use crate::search::hunt::saved_state::{Corpus, Unexplained, named};
 use crate::search::hunt::summary::{HuntSummary, minutes};
 use crate::text::console::json_result;
+use crate::text::html_builder::{self, Html, html};
+use crate::verdict::groups::show;
 
+pub(super) const PAGE: &str = "index.html";
 /// So many of an episode's faults fit into its line.
 const FAULTS_MAX: usize = 3;
 /// So many functions or values are named in the text.
@@ -53,6 +55,18 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>) -> String {
         Episode::SmallValuesOnly(refusal) => {
             format!(
                 "{seconds:>5.0} s  episode {number} was refused its padded values, so values stay small: {refusal}"
+            )
+        }
+        Episode::Violated => format!("{seconds:>5.0} s  episode {number} has failed, and is being shrunk"),
+        Episode::Sorted(case) => {
+            let status = match (&case.known, case.count) {
+                (Some(_), _) => "known",
+                (None, 1) => "new",
+                (None, _) => "again",
+            };
+            format!(
+                "{seconds:>5.0} s  episode {number}: {status}: {}",
+                case.headline()
             )
         }
         Episode::Late(outcome) => format!(
@@ -92,13 +106,39 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>) -> String {
 
 /// The result as text.
 pub(super) fn text(summary: &HuntSummary<'_>) -> String {
-    let corpus = summary.corpus;
     let mut text = format!(
         "{}: {}\n",
         painted(summary.verdict()),
         crate::text::console::plain(&summary.reason())
     );
-    if let Some((finding, reproduction)) = &summary.found {
+    text += &details(summary);
+    if !summary.corpus.cases.is_empty() {
+        text += &format!(
+            "  page: {}\n",
+            quoted(&summary.directory.join(PAGE).display().to_string())
+        );
+    }
+    text + &summary.groups.text()
+}
+
+/// The result as a page in the hunt's directory.
+pub(super) fn page(summary: &HuntSummary<'_>) -> String {
+    let details = details(summary);
+    let body = html!(
+        "<h1>{}</h1>\n<p>{}\n<p class=\"dim\">A hunt around <code>{}</code>\n{}<h2>What was done</h2>\n<ul>\n{}</ul>\n",
+        html_builder::mark(summary.verdict()),
+        summary.reason(),
+        command(&summary.corpus.command),
+        summary.groups.html(),
+        Html::from_iter(details.lines().map(|line| html!("<li>{}\n", line.trim())))
+    );
+    html_builder::page(&format!("hunt, {}", summary.verdict()), &body)
+}
+
+/// The violation that has ended the hunt, or else what the hunt did and what it left undone.
+fn details(summary: &HuntSummary<'_>) -> String {
+    let (corpus, mut text) = (summary.corpus, String::new());
+    if let Some((finding, reproduction)) = summary.found.as_ref().filter(|_| !summary.keeps_going) {
         text += &match reproduction.runs {
             0 => "  again: there was no time to run the same plan again (--shrink-time)\n".to_owned(),
             runs => format!(
@@ -113,10 +153,12 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
             text += &format!("  reproduce: {}\n", summary.command());
         }
         let report = finding.outcome.run_dir.join("report.html");
-        return text + &format!("  report: {}\n", quoted(&report.display().to_string()));
+        text += &format!("  report: {}\n", quoted(&report.display().to_string()));
+        return text + &format!("  look for other bugs: {}\n", summary.resume());
     }
     text += &format!("  succeeded: {}", counted(corpus.operations, "operation"));
     text.extend((corpus.lives > 0).then(|| format!(", with {} lives", corpus.lives)));
+    text.extend((!corpus.cases.is_empty()).then_some(", apart from the episodes that failed"));
     text += &match corpus.starved {
         0 => "\n".to_owned(),
         starved => format!("; too few in {}\n", counted(starved, "episode")),
@@ -125,6 +167,7 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
         let episodes = counted(corpus.unchecked, "episode");
         text += &format!("  unchecked: a check could not be made in {episodes}\n");
     }
+    text += &past_violations(summary);
     text += &gaps(summary);
     let kinds = ObservationKind::ALL.map(|(kind, name)| (corpus.count(kind), name));
     let kinds = kinds.iter().filter(|(count, _)| *count > 0);
@@ -133,9 +176,9 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
         .collect();
     let took = corpus.faults.iter().filter(|(_, tally)| tally.took > 0);
     let names: BTreeSet<_> = took.clone().map(|(name, _)| name.split(':').next()).collect();
+    text += &listed("seen", &kinds);
     text += &format!(
-        "  seen: {}\n  took effect: {}, in {}",
-        kinds.join(", "),
+        "  took effect: {}, in {}",
         counted(names.len() as u64, "fault"),
         counted(took.count() as u64, "shape")
     );
@@ -150,16 +193,48 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
     text += &listed("never drawn", &unused.never_drawn);
     text += &corpus.crash_point_coverage().text();
     text += &corpus.error_point_coverage().text();
-    if let Some(Estimate { next, hour }) = summary.estimate() {
+    text + &format!("  go on: {}\n", summary.resume())
+}
+
+/// What it has cost to go on past violations, and the known ones that stayed away.
+fn past_violations(summary: &HuntSummary<'_>) -> String {
+    let (session, mut text) = (&summary.session, String::new());
+    text.extend(
+        session
+            .error
+            .iter()
+            .map(|error| format!("  ended early: {}\n", printable(error))),
+    );
+    if let failed @ 1.. = session.tally.violated + session.tally.known {
         text += &format!(
-            "  The next episode shows something new with a chance of about {:.0} %. Another hour would add about {} \
-             to the {} so far.\n",
-            100.0 * next,
-            counted(hour.round() as u64, "observation"),
-            corpus.observations.len()
+            "  failed: {}, in which one bug may have hidden another; shrinking took {}\n",
+            counted(failed, "episode"),
+            minutes(session.sorting.as_secs_f64())
         );
     }
-    text + &format!("  go on: {}\n", summary.command())
+    let avoided = session
+        .avoided
+        .iter()
+        .map(|(need, &count)| format!("{need} in {}", counted(count, "episode")));
+    let skipped = (summary.corpus.skipped > 0).then(|| counted(summary.corpus.skipped, "whole episode"));
+    text += &listed(
+        "left out to get past violations",
+        &Vec::from_iter(avoided.chain(skipped)),
+    );
+    for (mark, since) in summary.absent() {
+        let what = format!(
+            "{} on {} with {}",
+            mark.anomalies.join(" or "),
+            mark.object,
+            show::listed(&mark.needs)
+        );
+        text += &format!(
+            "  known, but not seen for {}: {}. If it is mended, remove its mark\n",
+            counted(since, "episode"),
+            printable(&what)
+        );
+    }
+    text
 }
 
 /// What the episodes did not check, and those that came to no result.
@@ -214,7 +289,7 @@ fn roles(summary: &HuntSummary<'_>) -> String {
 /// The result of `--json`.
 pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
     let corpus = summary.corpus;
-    let estimate = summary.estimate();
+    let absent = summary.absent().into_iter();
     let kinds = ObservationKind::ALL.map(|(kind, _)| (kind, corpus.count(kind)));
     let found = summary.found.as_ref().map(|(finding, reproduction)| {
         let small = reproduction.small.as_ref();
@@ -252,8 +327,11 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "never_called": summary.unused.never_called,
         "never_ok": summary.unused.never_ok,
         "never_drawn": summary.unused.never_drawn,
-        "next_new": estimate.map(|estimate| estimate.next),
-        "hour_new": estimate.map(|estimate| estimate.hour),
+        "next_new": null,
+        "hour_new": null,
+        "groups": summary.groups.json(),
+        "avoided": summary.session.avoided,
+        "absent": Vec::from_iter(absent.map(|(mark, episodes)| json!({"mark": mark, "episodes": episodes}))),
         "found": found,
     });
     json_result(summary.verdict(), members)
@@ -271,10 +349,13 @@ mod tests {
     use crate::plan::tests::plan;
     use crate::reproduce::shrink::Shrunk;
     use crate::run::subprocess::{Anomaly, Outcome};
+    use crate::search::hunt::Session;
     use crate::search::hunt::reproduce::Reproduction;
     use crate::search::hunt::run_episodes::Finding;
     use crate::search::hunt::saved_state::tests::{corpus, result, schedule};
     use crate::text::documented_formats::assert_documented;
+    use crate::verdict::groups::Case;
+    use crate::verdict::groups::tests::{case, marks_of};
 
     fn three_episodes() -> Corpus {
         let mut corpus = corpus();
@@ -293,8 +374,16 @@ mod tests {
             never_took: vec!["pause"],
             unused: Default::default(),
             gaps: corpus.gaps.clone(),
-            undecided: 0,
-            failed_before: 0,
+            session: Session::default(),
+            groups: show::Listing {
+                cases: corpus.cases.clone(),
+                directory: Path::new("runs/a hunt"),
+                marks: "raft.known.toml".into(),
+                noun: "episode",
+                before: 0,
+            },
+            marks: &[],
+            keeps_going: false,
             has_leader: true,
             found: None,
             is_interrupted: false,
@@ -354,7 +443,10 @@ mod tests {
     fn a_resumed_hunt_does_not_deny_its_earlier_violations() {
         let corpus = three_episodes();
         let resumed = HuntSummary {
-            failed_before: 1,
+            session: Session {
+                failed_before: 1,
+                ..Session::default()
+            },
             ..ended(&corpus)
         };
         assert_eq!(
@@ -383,23 +475,10 @@ mod tests {
     }
 
     #[test]
-    fn no_estimate_says_that_nothing_is_left_while_something_is_untried() {
+    fn crash_points_are_stored_as_documented() {
         let mut corpus = three_episodes();
-        corpus.observations.iter_mut().for_each(|it| it.episodes = 3);
-        let chance = |corpus: &Corpus, never_took| {
-            json(&HuntSummary {
-                never_took,
-                ..ended(corpus)
-            })["next_new"]
-                .as_f64()
-        };
-        assert_eq!(
-            (chance(&corpus, vec![]), chance(&corpus, vec!["kill"])),
-            (Some(0.0), None)
-        );
         let point = json!({"link of a following start": {"seen": {"load": 1}, "before": {}, "after": {}, "awaited_ms": 0}});
         corpus.crash_points = serde_json::from_value(point).unwrap();
-        assert_eq!(chance(&corpus, vec![]), None);
         assert_documented("corpus.json", &json!(corpus));
     }
 
@@ -447,10 +526,49 @@ mod tests {
     }
 
     #[test]
+    fn a_mark_is_pointed_out_once_its_violation_has_stayed_away_for_long() {
+        let marks = marks_of(&[case("lost write", "kill")]);
+        let absent = |seen: Option<(u64, u64)>, episodes| {
+            let seen = seen.map(|(count, last)| Case {
+                count,
+                last,
+                ..case("lost write", "kill")
+            });
+            let corpus = Corpus {
+                episodes,
+                cases: Vec::from_iter(seen),
+                ..three_episodes()
+            };
+            let summary = HuntSummary {
+                marks: &marks,
+                ..ended(&corpus)
+            };
+            assert_documented("partita hunt --json", &json(&summary));
+            text(&summary)
+                .lines()
+                .find(|line| line.contains("not seen"))
+                .map(str::to_owned)
+        };
+        assert!(
+            absent(None, 3)
+                .unwrap()
+                .contains("for 3 episodes: lost write on register with kill")
+        );
+        assert!(absent(Some((50, 100)), 130).unwrap().contains("for 30 episodes"));
+        assert_eq!(
+            (absent(Some((50, 100)), 110), absent(Some((2, 100)), 130)),
+            (None, None)
+        );
+    }
+
+    #[test]
     fn the_verdict_is_no_better_than_what_was_done() {
         let corpus = three_episodes();
-        let with = |undecided, is_interrupted| HuntSummary {
-            undecided,
+        let with = |broke_late, is_interrupted| HuntSummary {
+            session: Session {
+                broke_late,
+                ..Session::default()
+            },
             is_interrupted,
             ..ended(&corpus)
         };

@@ -10,10 +10,12 @@ use clap::Parser;
 use partita_simulator::Options;
 
 use crate::cli::say;
+use crate::os::jobs;
 use crate::os::own_executable::first_line;
 use crate::os::own_executable::quoted;
+use crate::search::driver::Driver;
+use crate::search::tally::Tally;
 use crate::simulate::Simulation;
-use crate::simulate::seed_sweep::Sweep;
 use crate::text::units;
 
 /// Arguments of `simulate`.
@@ -145,33 +147,39 @@ impl Arguments {
     }
 
     /// The seeds, and when to stop.
-    pub(super) fn sweep(&self) -> Sweep {
+    pub(super) fn all_seeds(&self) -> std::ops::Range<u64> {
         let (first, count) = self.seed.map_or((self.first, self.seeds), |seed| (seed, 1));
-        Sweep {
-            seeds: first..first.saturating_add(count),
-            until_found: self.until_found,
-            jobs: self.jobs,
-            time_limit: self.time_limit,
+        first..first.saturating_add(count)
+    }
+
+    pub(super) fn driver<'a>(&self, is_interrupted: &'a (dyn Fn() -> bool + Sync)) -> Driver<'a> {
+        Driver {
+            jobs: self.jobs.map_or_else(jobs::cores, usize::from),
+            time: self.time_limit,
+            keeps_going: !self.until_found,
+            is_interrupted,
         }
     }
 
     /// Says now and then how many seeds have run, and how many have failed.
-    pub(super) fn progress(&self) -> impl FnMut(u64, usize) {
+    pub(super) fn progress(&self) -> impl FnMut(&Tally) {
         let every = Duration::from_secs(if std::io::stderr().is_terminal() { 1 } else { 10 });
         let (mut printed, count) = (Instant::now(), self.seed.map_or(self.seeds, |_| 1));
-        move |seeds, failed| {
+        move |tally| {
             if !self.quiet && printed.elapsed() >= every {
                 printed = Instant::now();
                 say(&format!(
-                    "{seeds} of {count} seeds, {}",
-                    units::counted(failed as u64, "violation")
+                    "{} of {count} seeds, {}",
+                    tally.finished,
+                    units::counted(tally.violated, "violation")
                 ));
             }
         }
     }
 
     /// A line with the options that continue a search, if that has ended early and without a violation.
-    pub(super) fn way_to_go_on(&self, seeds: u64, failed: usize) -> String {
+    pub(super) fn way_to_go_on(&self, tally: &Tally) -> String {
+        let (seeds, failed) = (tally.finished, tally.violated);
         if self.seed.is_some() || self.scenario.is_some() || failed > 0 || seeds >= self.seeds {
             return String::new();
         }

@@ -17,7 +17,7 @@ use crate::reproduce::exact_replay;
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::progress::{OnInterrupt, Progress};
 use crate::run::virtual_time::guided_faults;
-use crate::search::node_search::{NodeSearch, Said, Totals};
+use crate::search::node_search::{NodeSearch, Totals};
 use crate::text::console::json_result;
 use crate::text::units::counted;
 
@@ -30,8 +30,8 @@ const CLIENTS_PER_NODE: usize = 3;
 const GUIDED_WORKLOAD: &str = "cas-chain";
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let (common, sweep) = (request(arguments).map_err(Failure::Usage)?, arguments.sweep());
-    let first = plan(arguments, &common, sweep.seeds.start).map_err(Failure::Usage)?;
+    let (common, seeds) = (request(arguments).map_err(Failure::Usage)?, arguments.all_seeds());
+    let first = plan(arguments, &common, seeds.start).map_err(Failure::Usage)?;
     Programs::locate(&first)?;
     if arguments.guided {
         guided_faults::check_possible(&first).map_err(Failure::Usage)?;
@@ -42,17 +42,17 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
     };
     let (signals, _runtime) = Progress::on_own_thread(arguments.quiet, ending)?;
+    let is_interrupted = || signals.is_interrupted();
     let search = NodeSearch {
-        sweep,
+        driver: arguments.driver(&is_interrupted),
+        seeds,
         plan: &|seed| plan(arguments, &common, seed),
         is_guided: arguments.guided,
         runs: &runs,
         name: name.as_deref(),
         keeps_first: arguments.report.is_some() || arguments.seed.is_some(),
-        is_interrupted: &|| signals.is_interrupted(),
     };
-    let mut progress = arguments.progress();
-    let totals = search.run(&mut |totals| progress(totals.seeds, totals.found.len()))?;
+    let totals = search.run(&mut arguments.progress())?;
     if let Some((_, kept)) = &totals.kept {
         last_run::remember(&kept.run_dir);
     }
@@ -60,7 +60,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         true => print_json(&json(arguments, &totals)),
         false => print(&text(arguments, &totals)),
     }
-    Ok(totals.verdict())
+    Ok(totals.summary().judged().0)
 }
 
 /// What all seeds have in common.
@@ -140,41 +140,14 @@ fn again(arguments: &Arguments, seed: u64) -> String {
     text
 }
 
-fn reason(totals: &Totals) -> String {
-    let seeds = counted(totals.seeds, "seed");
-    let (failed, what) = match totals.verdict() {
-        Verdict::Invalid => (&totals.found, "violated a property"),
-        Verdict::Unknown => (&totals.unknown, "could not be judged"),
-        Verdict::Valid => return format!("nothing was violated in {seeds}"),
-        _ => {
-            let why = totals.shortfalls.commonest().map(|it| format!(". {}", told(it)));
-            let count = totals.seeds - totals.valid_seeds;
-            return format!(
-                "{count} of {seeds} did too little for a pass{}",
-                why.unwrap_or_default()
-            );
-        }
-    };
-    let first = failed.first_key_value();
-    let first =
-        first.map(|(seed, tried)| format!(", first seed {seed}: {}", printable(&tried.outcome.reason)));
-    format!("{} of {seeds} {what}{}", failed.len(), first.unwrap_or_default())
-}
-
-fn told(said: &Said) -> String {
-    format!(
-        "In {}, such as seed {}: {}",
-        counted(said.seeds, "seed"),
-        said.seed,
-        printable(&said.text)
-    )
-}
-
 fn counts(totals: &Totals) -> [(&'static str, u64); 4] {
-    let judged = totals.valid_seeds + (totals.found.len() + totals.unknown.len()) as u64;
+    let tally = totals.tally;
     [
-        ("valid_seeds", totals.valid_seeds),
-        ("seeds_not_exercised", totals.seeds - judged),
+        (
+            "valid_seeds",
+            tally.finished - tally.violated - tally.unjudged - tally.too_little,
+        ),
+        ("seeds_not_exercised", tally.too_little),
         ("ok_operations", totals.ok_operations),
         ("faults", totals.faults),
     ]
@@ -192,22 +165,22 @@ fn text(arguments: &Arguments, totals: &Totals) -> String {
         text += &format!("seed {seed}: {reason}\n  again: {}\n", again(arguments, seed));
     }
     if let Some(remark) = totals.remarks.commonest() {
-        text += &format!("{}\n", told(remark));
+        text += &format!("{remark}\n");
     }
-    text += &match totals.verdict() {
-        Verdict::Invalid => format!(
+    text += &match totals.summary().judged() {
+        (Verdict::Invalid, _) => format!(
             "invalid: {} of {} failed\n",
             totals.found.len(),
-            counted(totals.seeds, "seed")
+            counted(totals.tally.finished, "seed")
         ),
-        verdict => format!("{verdict}: {}\n", reason(totals)),
+        (verdict, reason) => format!("{verdict}: {reason}\n"),
     };
     for (name, count) in counts(totals) {
         text += &format!("  {:20} {count:>14}\n", name.replace('_', " "));
     }
-    let (simulated, wall) = (totals.virtual_ms / 1_000, totals.wall.as_secs_f64());
+    let (simulated, wall) = (totals.virtual_ms / 1_000, totals.tally.wall.as_secs_f64());
     text += &format!("{simulated} s of load in {wall:.1} s\n");
-    text += &arguments.way_to_go_on(totals.seeds, totals.found.len());
+    text += &arguments.way_to_go_on(&totals.tally);
     if let Some((seed, kept)) = &totals.kept {
         text += &format!(
             "report of seed {seed}: {}\n",
@@ -234,17 +207,18 @@ fn json(arguments: &Arguments, totals: &Totals) -> serde_json::Value {
         })
     });
     let kept = totals.kept.as_ref().map(|(_, kept)| &kept.run_dir);
+    let (verdict, reason) = totals.summary().judged();
     let members = json!({
-        "reason": reason(totals),
+        "reason": reason,
         "protocol": arguments.protocol,
         "guided": arguments.guided,
-        "seeds": totals.seeds,
+        "seeds": totals.tally.finished,
         "violations": found.collect::<Vec<_>>(),
         "counts": serde_json::Map::from_iter(counts(totals).map(|(name, count)| (name.to_owned(), count.into()))),
         "cluster_seconds": totals.virtual_ms as f64 / 1e3,
-        "wall_seconds": totals.wall.as_secs_f64(),
+        "wall_seconds": totals.tally.wall.as_secs_f64(),
         "run_dir": kept.map(|run| run.display().to_string()),
         "report": kept.map(|run| run.join("report.html").display().to_string()),
     });
-    json_result(totals.verdict(), members)
+    json_result(verdict, members)
 }

@@ -16,8 +16,8 @@ pub(super) use self::arguments::Arguments;
 pub(crate) use self::arguments::check;
 pub(super) use self::output::smaller;
 use super::{Failure, last_run, print, print_json, say};
+use crate::search::seed_sweep::Sweep;
 use crate::simulate::run_directory::RunDirectory;
-use crate::simulate::seed_sweep::Totals;
 use crate::simulate::{Simulation, diagram, scenario_file, silence_panics};
 
 /// A command line that has been checked.
@@ -97,18 +97,18 @@ impl<'a> Job<'a> {
             arguments, options, ..
         } = self;
         let single = self.scenario.as_ref().map(|it| it.seed).or(arguments.seed);
-        let totals = match &self.scenario {
-            Some(scenario) => Totals::of(self.simulation, scenario)?,
+        let sweep = match &self.scenario {
+            Some(scenario) => Sweep::of(self.simulation, scenario)?,
             None => self.sweep()?,
         };
-        let verdict = totals.verdict(single.is_some());
+        let summary = sweep.summary(single.is_some());
         let command = |seed| self.scenario.is_none().then(|| arguments.command(seed, None));
-        let violations = || output::violations(&totals.found, &command);
+        let violations = || output::violations(&sweep.found, &command);
         if !arguments.json {
-            print(&(violations() + &output::text(&totals, options, verdict)));
-            print(&arguments.way_to_go_on(totals.seeds, totals.found.len()));
+            print(&(violations() + &output::text(&sweep, options, &summary)));
+            print(&arguments.way_to_go_on(&sweep.tally));
         }
-        let first_found = totals.found.first().map(|&(seed, _)| seed);
+        let first_found = sweep.found.first().map(|&(seed, _)| seed);
         let seed = single.or(first_found).unwrap_or(arguments.first);
         let written = self.write_files(seed);
         if written.is_err() && arguments.json {
@@ -117,21 +117,25 @@ impl<'a> Job<'a> {
         }
         let report = written?;
         if arguments.json {
-            let json = output::json(arguments, &totals, options, verdict, report.as_deref());
+            let json = output::json(arguments, &sweep, options, &summary, report.as_deref());
             print_json(&json);
         } else if let Some(report) = report {
             print(&format!("report of seed {seed}: {}\n", report.display()));
         }
-        Ok(verdict)
+        Ok(summary.judged().0)
     }
 
-    fn sweep(&self) -> anyhow::Result<Totals> {
+    fn sweep(&self) -> anyhow::Result<Sweep> {
         let (arguments, options) = (self.arguments, &self.options);
-        let mut progress = arguments.progress();
-        let (options, sweep) = (|seed| arguments.options_of(seed, options), arguments.sweep());
-        sweep.run(self.simulation, &options, &mut |totals| {
-            progress(totals.seeds, totals.found.len())
-        })
+        let (driver, seeds) = (arguments.driver(&|| false), arguments.all_seeds());
+        let options = |seed| arguments.options_of(seed, options);
+        Sweep::run(
+            driver,
+            seeds,
+            self.simulation,
+            &options,
+            &mut arguments.progress(),
+        )
     }
 
     /// Writes the minimized scenario, the trace, the diagram and the report of one run, as far as they were asked for. Returns

@@ -9,7 +9,8 @@ use serde_json::json;
 
 use super::arguments::Arguments;
 use super::arguments::replay_command;
-use crate::simulate::seed_sweep::Totals;
+use crate::search::seed_sweep::Sweep;
+use crate::search::tally::Summary;
 use crate::text::console::json_result;
 use crate::text::units::counted;
 
@@ -34,25 +35,29 @@ pub(super) fn violations(found: &[(u64, Violation)], command: &dyn Fn(u64) -> Op
 }
 
 /// The verdict and the counts.
-pub(super) fn text(totals: &Totals, options: &Options, verdict: Verdict) -> String {
-    let violations = counted(totals.found.len() as u64, "violation");
-    let mut text = format!("{verdict}: {}, {violations}", counted(totals.seeds, "seed"));
+pub(super) fn text(sweep: &Sweep, options: &Options, summary: &Summary) -> String {
+    let (verdict, reason) = summary.judged();
+    let violations = counted(sweep.found.len() as u64, "violation");
+    let mut text = format!(
+        "{verdict}: {}, {violations}",
+        counted(sweep.tally.finished, "seed")
+    );
     if let Some(defect) = options.defect {
         text += &format!(", with the defect {defect}");
     }
-    if let Some(fingerprint) = totals.fingerprint {
+    if let Some(fingerprint) = sweep.fingerprint {
         text += &format!("; fingerprint {fingerprint:016x}");
     }
-    if verdict == Verdict::Unknown {
-        text += &format!("; {}", totals.reason(verdict));
+    if matches!(verdict, Verdict::Unknown | Verdict::NotExercised) {
+        text += &format!("; {reason}");
     }
     text.push('\n');
-    for (name, count) in totals.counts.each() {
+    for (name, count) in sweep.counts.each() {
         text += &format!("  {:20} {count:>14}\n", name.replace('_', " "));
     }
-    if totals.processor_seconds > 0.0 {
-        let (simulated, wall) = (totals.virtual_us as f64 / 1e6, totals.wall.as_secs_f64());
-        let speed = simulated / totals.processor_seconds;
+    if sweep.processor_seconds > 0.0 {
+        let (simulated, wall) = (sweep.virtual_us as f64 / 1e6, sweep.tally.wall.as_secs_f64());
+        let speed = simulated / sweep.processor_seconds;
         text += &format!(
             "{simulated:.0} s of simulated time in {wall:.1} s; {speed:.0} s per second on one core\n"
         );
@@ -63,12 +68,13 @@ pub(super) fn text(totals: &Totals, options: &Options, verdict: Verdict) -> Stri
 /// The result of `--json`. `report` is the path of the report that `--report` wrote.
 pub(super) fn json(
     arguments: &Arguments,
-    totals: &Totals,
+    sweep: &Sweep,
     options: &Options,
-    verdict: Verdict,
+    summary: &Summary,
     report: Option<&Path>,
 ) -> serde_json::Value {
-    let found = totals.found.iter().map(|(seed, violation)| {
+    let (verdict, reason) = summary.judged();
+    let found = sweep.found.iter().map(|(seed, violation)| {
         json!({
             "seed": seed,
             "property": violation.property,
@@ -78,22 +84,22 @@ pub(super) fn json(
             "command": arguments.command(*seed, arguments.scenario.as_deref()),
         })
     });
-    let counts = totals
+    let counts = sweep
         .counts
         .each()
         .map(|(name, count)| (name.to_owned(), count.into()));
     let members = json!({
-        "reason": totals.reason(verdict),
+        "reason": reason,
         "protocol": arguments.protocol,
         "options": options,
         "guided": arguments.guided,
-        "seeds": totals.seeds,
+        "seeds": sweep.tally.finished,
         "violations": found.collect::<Vec<_>>(),
         "counts": counts.collect::<serde_json::Map<_, _>>(),
-        "fingerprint": totals.fingerprint.map(|it| format!("{it:016x}")),
-        "cluster_seconds": totals.virtual_us as f64 / 1e6,
-        "wall_seconds": totals.wall.as_secs_f64(),
-        "processor_seconds": totals.processor_seconds,
+        "fingerprint": sweep.fingerprint.map(|it| format!("{it:016x}")),
+        "cluster_seconds": sweep.virtual_us as f64 / 1e6,
+        "wall_seconds": sweep.tally.wall.as_secs_f64(),
+        "processor_seconds": sweep.processor_seconds,
         "run_dir": report.and_then(Path::parent).map(|directory| directory.display().to_string()),
         "report": report.map(|report| report.display().to_string()),
     });
@@ -177,20 +183,21 @@ mod tests {
 
     #[test]
     fn seeds_as_text_and_json() {
-        let mut totals = Totals::default();
-        (totals.seeds, totals.found, totals.virtual_us) = (20, vec![(7, violation())], 60_000_000);
-        (totals.processor_seconds, totals.wall) = (2.0, Duration::from_millis(1_500));
+        let mut sweep = Sweep::default();
+        (sweep.tally.finished, sweep.found, sweep.virtual_us) = (20, vec![(7, violation())], 60_000_000);
+        (sweep.processor_seconds, sweep.tally.wall) = (2.0, Duration::from_millis(1_500));
+        sweep.tally.violated = 1;
         let options = Options::default();
-        let text = text(&totals, &options, Verdict::Invalid);
+        let text = text(&sweep, &options, &sweep.summary(false));
         // Which counts and options there are is not for this test to say.
         let ends = [text.lines().next(), text.lines().last()].map(Option::unwrap);
         insta::assert_snapshot!("sweep-text", ends.join("\n...\n"));
         let report = Some(Path::new("/runs/seed 7/report.html"));
         let mut json = json(
             &arguments("simulate raft"),
-            &totals,
+            &sweep,
             &options,
-            Verdict::Invalid,
+            &sweep.summary(false),
             report,
         );
         assert_documented("partita simulate --json", &json);

@@ -69,7 +69,11 @@ impl Expected {
 }
 
 fn worst(attempts: &[Attempt]) -> (Verdict, String) {
-    let Some(worst) = attempts.iter().rev().max_by_key(|attempt| attempt.verdict) else {
+    let Some(worst) = attempts
+        .iter()
+        .rev()
+        .max_by_key(|it| (it.counts_as(), it.verdict))
+    else {
         return (Verdict::NotExercised, "not tried".into());
     };
     let alike = attempts
@@ -80,7 +84,10 @@ fn worst(attempts: &[Attempt]) -> (Verdict, String) {
         1 => worst.reason.clone(),
         all => format!("{alike} of {all} attempts: {}", worst.reason),
     };
-    (worst.verdict, reason)
+    match worst.counts_as() {
+        verdict if verdict == worst.verdict => (verdict, reason),
+        verdict => (verdict, format!("only known violations came: {reason}")),
+    }
 }
 
 #[cfg(test)]

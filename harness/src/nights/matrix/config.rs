@@ -38,15 +38,20 @@ use crate::registry::name_lookup::{self, unknown};
 use crate::registry::target_and_fault_lookup;
 use crate::script;
 use crate::text::units;
+use crate::verdict::groups::known;
 
 /// More seeds per table are surely a mistake.
 const SEEDS_MAX: u64 = 10_000_000;
+
+/// The default of `shrink-time`.
+const SHRINK_TIME: Duration = Duration::from_secs(120);
 
 /// The whole file.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Contents {
     time_budget: Option<Spanned<String>>,
+    shrink_time: Option<Spanned<String>>,
     #[serde(default)]
     retries: u32,
     #[serde(default)]
@@ -91,6 +96,7 @@ fn one() -> u64 {
 #[derive(Debug)]
 pub(crate) struct Matrix {
     pub(crate) time_budget: Option<Duration>,
+    pub(crate) shrink_time: Duration,
     pub(crate) retries: u32,
     /// Canaries first, then one seed of each group after another, so that a night that is cut short covers every group.
     pub(crate) cells: Vec<Cell>,
@@ -109,13 +115,11 @@ pub(crate) fn parse(
 ) -> anyhow::Result<Matrix> {
     let source = &Source { path, text, parsers };
     let contents: Contents = toml::from_str(text).with_context(|| format!("`{}`", path.display()))?;
-    let time_budget = match &contents.time_budget {
-        Some(time) => {
-            let span = time.span();
-            Some(units::duration(time.get_ref()).map_err(|error| source.error(span, &error))?)
-        }
-        None => None,
+    let time = |time: &Spanned<String>| {
+        units::duration(time.get_ref()).map_err(|error| source.error(time.span(), &error))
     };
+    let time_budget = contents.time_budget.as_ref().map(time).transpose()?;
+    let shrink_time = contents.shrink_time.as_ref().map_or(Ok(SHRINK_TIME), time)?;
     // One group for each combination, with one cell for each seed.
     let mut groups: Vec<Vec<Cell>> = Vec::new();
     for runs in &contents.runs {
@@ -153,6 +157,7 @@ pub(crate) fn parse(
     }
     Ok(Matrix {
         time_budget,
+        shrink_time,
         retries: contents.retries,
         cells,
     })
@@ -190,6 +195,7 @@ fn of_runs(
         };
         let found = target_and_fault_lookup::target(&named)
             .map_err(|wrong| source.error(target.span(), &format!("{wrong:#}")))?;
+        known::read(&known::file(&named))?;
         let is_started = common.attach.is_empty() && found.facts().attached.is_empty();
         if is_started {
             partita_targets::check_has_nodes(&named).map_err(|why| source.error(target.span(), &why))?;

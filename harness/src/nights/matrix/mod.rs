@@ -104,6 +104,7 @@ pub(crate) fn plan(options: &NightOptions, parsers: Parsers, warn: fn(&str)) -> 
         mixed_versions: Vec::new(),
         time_budget_ms: budget.map(|budget| u64::try_from(budget.as_millis()).unwrap_or(u64::MAX)),
         retries: matrix.retries,
+        shrink_time_ms: u64::try_from(matrix.shrink_time.as_millis()).unwrap_or(u64::MAX),
         jobs: options.jobs.map_or_else(scheduler::jobs_by_default, usize::from),
         cells: matrix.cells,
     })

@@ -22,7 +22,9 @@ pub(crate) fn work(machines: &Machines, options: &NightOptions, whole: &Night) -
     );
     let tries = whole.cells.iter().map(|cell| {
         let tries = cell.tries.len() as u32 + if cell.canary.is_some() { 0 } else { whole.retries };
-        crate::run::subprocess::timeout(Duration::from_millis(cell.load_ms)).saturating_mul(tries)
+        crate::run::subprocess::timeout(Duration::from_millis(cell.load_ms))
+            .saturating_add(Duration::from_millis(whole.shrink_time_ms))
+            .saturating_mul(tries)
     });
     // The built-in one is sent too, so that no machine silently leaves out what it lacks.
     let mut file = options.text()?.unwrap_or_else(|| BUILT_IN.to_owned());

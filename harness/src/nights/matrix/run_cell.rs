@@ -8,11 +8,13 @@ use serde::Deserialize;
 
 use crate::nights::night::cell::{Attempt, Cell, CellResult, Kind};
 use crate::os::own_executable::command;
-use crate::plan::RunRequest;
+use crate::plan::{Plan, RunRequest};
+use crate::reproduce::shrink::Sorter;
 use crate::run::directory;
 use crate::run::subprocess::{self};
 use crate::text::units;
 use crate::verdict::EndReason;
+use crate::verdict::groups::known;
 
 /// The members needed from the JSON of `partita simulate`.
 #[derive(Deserialize)]
@@ -75,6 +77,52 @@ pub(crate) fn run_cell(
         }
     }
     Some(judge(&attempts, false))
+}
+
+/// The result of a cell after each violation of its runs was shrunk for at most `time`, and compared with the marks of its `target`.
+/// `keep` gets the result so far, so that the failure is not lost if the night is killed meanwhile.
+pub(crate) fn sorted(
+    cell: &Cell,
+    mut done: CellResult,
+    target: &str,
+    runs: &Path,
+    time: Duration,
+    keep: &dyn Fn(CellResult),
+) -> CellResult {
+    let is_failed = |it: &Attempt| it.verdict == Verdict::Invalid;
+    if cell.canary.is_some() || done.unfinished || time.is_zero() || !done.attempts.iter().any(is_failed) {
+        return done;
+    }
+    keep(CellResult {
+        unfinished: true,
+        ..done.clone()
+    });
+    let (began, mut earlier) = (Instant::now(), Vec::new());
+    for attempt in done.attempts.iter_mut().filter(|it| is_failed(it)) {
+        let run = runs.join(
+            attempt
+                .run
+                .as_deref()
+                .and_then(Path::file_name)
+                .unwrap_or_default(),
+        );
+        let cases = known::read(&known::file(target)).and_then(|marks| {
+            let sorter = Sorter {
+                marks: &marks,
+                earlier: &earlier,
+                time,
+                jobs: 1,
+                is_interrupted: &|| false,
+            };
+            sorter.cases(&Plan::of_run(&run, target)?, &run, 0)
+        });
+        match cases {
+            Ok(cases) => attempt.cases = cases,
+            Err(error) => attempt.reason += &format!(" (it could not be shrunk: {error:#})"),
+        }
+        earlier.extend(attempt.cases.clone());
+    }
+    cell.judge(done.attempts, done.seconds + began.elapsed().as_secs_f64())
 }
 
 /// Tries once, and then once for each retry if anything failed. `failed` is called before each retry, so that the failure
@@ -141,6 +189,7 @@ fn run(cell: &Cell, words: &[String], timeout: Duration, runs: &Path) -> anyhow:
         operations: outcome.ops,
         faults: outcome.faults,
         seeds: 0,
+        cases: Vec::new(),
     }))
 }
 

@@ -1,9 +1,9 @@
 //! Runs the cells: in which order, how many at a time, and until when.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use super::run_cell::run_cell;
+use super::run_cell::{run_cell, sorted};
 use crate::nights::night::cell::{CellResult, Kind};
 use crate::nights::night::directory::NightDir;
 use crate::os::jobs::{self, Job};
@@ -57,6 +57,7 @@ fn run_batch(
 ) -> anyhow::Result<()> {
     let (runs, retries) = (dir.runs(), dir.night.retries);
     let cells = dir.night.cells.clone();
+    let shrink_time = Duration::from_millis(dir.night.shrink_time_ms);
     let before = dir.done.clone();
     // Without canaries the other results prove nothing, so they run even after the time budget.
     let to_run = batch.into_iter().filter(|&number| {
@@ -66,7 +67,10 @@ fn run_batch(
         let keep = |done| job.send((number, done));
         let (request, before) = (requests.get(&number), before.get(&number).cloned());
         if let Some(done) = run_cell(&cells[number], request, &runs, retries, before, &keep) {
-            keep(done);
+            keep(match request {
+                Some(request) => sorted(&cells[number], done, &request.target, &runs, shrink_time, &keep),
+                None => done,
+            });
         }
     };
     jobs::run(jobs, to_run, work, |result| {

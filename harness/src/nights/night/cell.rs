@@ -7,6 +7,8 @@ use partita_checker::Verdict;
 use partita_reports::run::{FaultCount, Outcomes};
 use serde::{Deserialize, Serialize};
 
+use crate::verdict::groups::Case;
+
 /// What a cell starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -84,12 +86,26 @@ pub(crate) struct Attempt {
     pub(crate) faults: BTreeMap<String, FaultCount>,
     /// The number of simulated seeds.
     pub(crate) seeds: u64,
+    /// What shrinking has left of its violations.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) cases: Vec<Case>,
+}
+
+impl Attempt {
+    /// What it means for its cell: known violations don't fail that.
+    pub(crate) fn counts_as(&self) -> Verdict {
+        let is_known = !self.cases.is_empty() && self.cases.iter().all(|it| it.known.is_some());
+        if is_known { Verdict::Valid } else { self.verdict }
+    }
 }
 
 impl CellResult {
     /// The first of the attempts with the worst verdict.
     pub(crate) fn worst_attempt(&self) -> Option<&Attempt> {
-        self.attempts.iter().rev().max_by_key(|attempt| attempt.verdict)
+        self.attempts
+            .iter()
+            .rev()
+            .max_by_key(|it| (it.counts_as(), it.verdict))
     }
 
     /// Its ok operations per second, rounded; none for a simulation.

@@ -20,6 +20,8 @@ use serde::{Deserialize, Serialize};
 use crate::nights::night::cell::{Cell, CellResult};
 use crate::nights::night::shard::Placement;
 use crate::os::files;
+use crate::verdict::groups::show::Listing;
+use crate::verdict::groups::{Case, known};
 
 /// The version of `night.json` and of the cells.
 pub(crate) const FORMAT: u32 = 1;
@@ -61,6 +63,9 @@ pub(crate) struct Night {
     pub(crate) time_budget_ms: Option<u64>,
     /// How often to repeat a failed cell.
     pub(crate) retries: u32,
+    /// How long each violation is shrunk, to sort it into a group.
+    #[serde(default)]
+    pub(crate) shrink_time_ms: u64,
     /// How many cells run at the same time.
     pub(crate) jobs: usize,
     /// The cells, in the order in which they run.
@@ -215,13 +220,53 @@ impl NightDir {
             .map(|(&number, done)| (&self.night.cells[number], done))
     }
 
+    /// The groups of violations of each target that has any.
+    pub(crate) fn groups(&self) -> BTreeMap<&str, Listing<'_>> {
+        let mut all = BTreeMap::new();
+        for (&at, done) in &self.done {
+            let (cell, number) = (&self.night.cells[at], at as u64 + 1);
+            let named = cell
+                .tries
+                .first()
+                .and_then(|words| words.get(1))
+                .unwrap_or(&cell.target);
+            for (attempt, case) in done
+                .attempts
+                .iter()
+                .flat_map(|it| it.cases.iter().map(move |case| (it, case)))
+            {
+                let listing = all.entry(cell.target.as_str()).or_insert_with(|| Listing {
+                    cases: Vec::new(),
+                    directory: &self.directory,
+                    marks: known::file(named),
+                    noun: "cell",
+                    before: 0,
+                });
+                // Merging shards gives cells other numbers, and may rename runs.
+                let run = attempt.run.clone().unwrap_or_default();
+                Case {
+                    first: number,
+                    last: number,
+                    run,
+                    ..case.clone()
+                }
+                .add_to(&mut listing.cases);
+            }
+        }
+        all
+    }
+
     /// The ok operations per second of valid runs, grouped by a name of their cells. Canaries and failed runs may have
     /// ended at any moment, so they are left out.
     pub(crate) fn throughput(&self, name: fn(&Cell) -> &str) -> BTreeMap<&str, Vec<f64>> {
         let mut rates: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
         for (cell, done) in self.results() {
             let counts = cell.canary.is_none() && done.verdict == Verdict::Valid;
-            for attempt in done.attempts.iter().filter(|it| counts && it.ok_per_second > 0.0) {
+            for attempt in done
+                .attempts
+                .iter()
+                .filter(|it| counts && it.cases.is_empty() && it.ok_per_second > 0.0)
+            {
                 rates.entry(name(cell)).or_default().push(attempt.ok_per_second);
             }
         }
@@ -271,6 +316,7 @@ pub(crate) mod tests {
             mixed_versions: Vec::new(),
             time_budget_ms: Some(60_000),
             retries: 0,
+            shrink_time_ms: 0,
             jobs: 1,
             cells,
         }

@@ -56,6 +56,9 @@ pub(super) fn page(dir: &NightDir, summary: &NightSummary) -> String {
                 .map(|warning| html!("<p>Warning: {}\n", warning))
                 .collect(),
         ),
+        Some(Html::from_iter(dir.groups().iter().map(|(target, groups)| {
+            html!("<h2>Violations of {}</h2>\n{}", target, groups.html())
+        }))),
         (!failed.is_empty()).then(|| section("Failed", failed)),
         Some(section(
             "Canaries: runs with a deliberate bug that must be found",

@@ -25,6 +25,18 @@ pub(crate) fn markdown(dir: &NightDir, summary: &NightSummary) -> String {
     for warning in &summary.warnings {
         let _ = writeln!(out, "\nWarning: {}", inline(warning));
     }
+    for (target, listing) in dir.groups() {
+        let _ = writeln!(
+            out,
+            "\n| violations of {} | status | when | reproduce |\n|---|---|---|---|",
+            inline(target)
+        );
+        for group in listing.groups().iter().take(FAILURES_MAX) {
+            let (headline, seen) = (inline(&group.lead().headline()), inline(&listing.seen(group)));
+            let (status, command) = (listing.status(group), code(&listing.command(group.lead())));
+            let _ = writeln!(out, "| {headline} | {status} | {seen} | {command} |");
+        }
+    }
     let failed: Vec<_> = dir
         .done
         .values()

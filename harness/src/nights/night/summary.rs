@@ -115,9 +115,15 @@ impl NightSummary {
         }
         let all = cells.len() - canaries_all;
         let reason = reason.unwrap_or_else(|| {
+            let known = done
+                .iter()
+                .filter(|(_, it)| it.attempts.iter().any(|it| !it.cases.is_empty()));
+            let (passed, known) = match known.count() {
+                0 => (done.len(), String::new()),
+                known => (done.len() - known, format!(", {known} had only known violations")),
+            };
             format!(
-                "{} of {all} cells passed, and {caught} of {canaries_all} canaries were caught",
-                done.len()
+                "{passed} of {all} cells passed{known}, and {caught} of {canaries_all} canaries were caught"
             )
         });
         let missing = missing.filter(|missing| *missing != reason);
@@ -223,6 +229,7 @@ pub(crate) fn json(dir: &NightDir, summary: &NightSummary) -> serde_json::Value 
         "directory": dir.directory.display().to_string(),
         "tally": summary,
         "cells": cells,
+        "groups": BTreeMap::from_iter(dir.groups().iter().map(|(target, it)| (*target, it.json()))),
     });
     json_result(summary.verdict, members)
 }

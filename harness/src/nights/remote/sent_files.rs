@@ -18,6 +18,7 @@ use crate::registry::target_and_fault_lookup::folder_of_definition;
 use crate::run::cluster::program_fingerprints::sum;
 use crate::run::finish::used_files::named_by;
 use crate::script::{self, modules::with_modules};
+use crate::verdict::groups::known;
 
 /// The file that says what the shard is to do.
 pub(super) const WORK: &str = "work";
@@ -60,7 +61,8 @@ impl SentFiles {
         let text = files::read(&path)?;
         let folder = folder_of_definition(&text).map(toml::Spanned::into_inner);
         let folder = canonical(&path.with_file_name(folder.unwrap_or_default()))?;
-        let named = named_by(&text, &folder)?;
+        let mut named = named_by(&text, &folder)?;
+        named.extend(Some(known::file(&path.to_string_lossy())).filter(|it| it.is_file()));
         self.definitions
             .insert(path.clone(), Definition { folder, named });
         Ok(there(&path) + variant)

@@ -42,13 +42,27 @@ pub(crate) struct Options<'a> {
 }
 
 pub(super) struct ChildRuns<'a> {
-    pub(super) options: &'a Options<'a>,
-    pub(super) symptom: &'a Symptom,
-    pub(super) jobs: usize,
-    pub(super) budget: TimeBudget,
+    options: &'a Options<'a>,
+    symptom: &'a Symptom,
+    jobs: usize,
+    budget: TimeBudget,
 }
 
-impl ChildRuns<'_> {
+impl<'a> ChildRuns<'a> {
+    pub(super) fn new(options: &'a Options<'a>, symptom: &'a Symptom, plan: &Plan) -> ChildRuns<'a> {
+        ChildRuns {
+            options,
+            symptom,
+            // Other runs beside it could be what makes a run late.
+            jobs: if symptom.is_incidental() && !plan.virtual_time {
+                1
+            } else {
+                options.jobs
+            },
+            budget: TimeBudget::new(options.time),
+        }
+    }
+
     /// Notes in the run's directory how often the `original` or the `small` plan failed.
     pub(super) fn record_rate(&self, plan: &str, Tally { hits, runs }: Tally) {
         let run = &self.options.original;

@@ -4,11 +4,13 @@
 //! - [`guesses`]: the plans that a run suggests. [`plan_reductions`], [`fewer_nodes`]: single changes. [`search`]: their order.
 //!   [`shorter_life`]: the same for the steps of a life.
 //! - [`trials`]: which plans count as failing. [`child_runs`] runs them, as far as the [`time_budget`] allows.
+//! - [`sort`]: shrinks only until it is clear to which case a violation belongs, in the order of [`fewer_needs`].
 //! - [`progress`], [`shrunk`]: what the user is told.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
 
 pub(crate) mod build_subhistory;
 mod child_runs;
+mod fewer_needs;
 mod fewer_nodes;
 mod guesses;
 pub(crate) mod history;
@@ -18,6 +20,7 @@ mod search;
 mod shorter_life;
 mod shrunk;
 mod sighting;
+mod sort;
 #[cfg(test)]
 mod tests;
 mod time_budget;
@@ -32,7 +35,7 @@ pub(crate) use self::progress::Progress;
 use self::search::Search;
 pub(crate) use self::shrunk::Shrunk;
 use self::sighting::Violations;
-use self::time_budget::TimeBudget;
+pub(crate) use self::sort::Sorter;
 use self::trials::{Runner as _, Trials};
 pub(crate) use self::trials::{Tally, Totals};
 use crate::plan::Plan;
@@ -72,17 +75,7 @@ pub(crate) fn shrink(
     let unknown = || format!("no check of `{}` has a violation", run.display());
     let symptom = violations.symptom().with_context(unknown)?;
     let sighting = violations.sighting(&symptom, run, plan)?.with_context(unknown)?;
-    let runner = ChildRuns {
-        options,
-        symptom: &symptom,
-        // Other runs beside it could be what makes a run late.
-        jobs: if symptom.is_incidental() && !plan.virtual_time {
-            1
-        } else {
-            options.jobs
-        },
-        budget: TimeBudget::new(options.time),
-    };
+    let runner = ChildRuns::new(options, &symptom, plan);
     report(Progress::Begins(options.time));
     runner.keep(plan, Tally::default())?;
     let mut trials = Trials::new(plan.clone(), sighting, options.tries, &runner, report);

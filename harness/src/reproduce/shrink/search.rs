@@ -31,17 +31,9 @@ impl Search<'_, '_> {
         if self.plan().steps.is_some() {
             return self.shorter_life();
         }
-        self.open()?;
+        self.likeliest_faults()?;
         if !self.trials.is_repeated() {
             return Ok(());
-        }
-        while self.plan().faults.len() > FEW_FAULTS {
-            let mut plans = self.evidence().likely();
-            plans.extend(self.evidence().trimmed());
-            plans.retain(|plan| plan.faults.len() < self.plan().faults.len());
-            if !self.improve("trying the likeliest faults", plans)? {
-                break;
-            }
         }
         self.leave_out_faults(usize::MAX)?;
         self.less_time()?;
@@ -53,6 +45,20 @@ impl Search<'_, '_> {
             true => self.fewer_requests(),
             false => self.lower_rate().and_then(|()| self.less_time()),
         }
+    }
+
+    /// Keeps the faults that the runs suggest, for as long as that works.
+    pub(super) fn likeliest_faults(&mut self) -> anyhow::Result<()> {
+        self.open()?;
+        while self.trials.is_repeated() && self.plan().faults.len() > FEW_FAULTS {
+            let mut plans = self.evidence().likely();
+            plans.extend(self.evidence().trimmed());
+            plans.retain(|plan| plan.faults.len() < self.plan().faults.len());
+            if !self.improve("trying the likeliest faults", plans)? {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Gives each variable its first value, or else one value for all starts.
@@ -100,7 +106,7 @@ impl Search<'_, '_> {
         &self.trials.best().plan
     }
 
-    fn evidence(&self) -> Evidence<'_> {
+    pub(super) fn evidence(&self) -> Evidence<'_> {
         Evidence {
             plan: self.plan(),
             sighting: &self.trials.best().sighting,
@@ -144,7 +150,7 @@ impl Search<'_, '_> {
     }
 
     /// Leaves out groups of at most `most` faults, the least likely causes first.
-    fn leave_out_faults(&mut self, most: usize) -> anyhow::Result<()> {
+    pub(super) fn leave_out_faults(&mut self, most: usize) -> anyhow::Result<()> {
         let ranked = self.evidence().ranked(|_| true);
         let mut ids = Vec::from_iter(self.plan().faults.iter().map(|fault| fault.id));
         ids.sort_by_key(|id| std::cmp::Reverse(ranked.iter().position(|it| it == id).unwrap_or(usize::MAX)));

@@ -14,13 +14,25 @@ use crate::plan::{FaultStep, Step, failpoints, is_crash};
 impl Search<'_, '_> {
     /// Large values and tiny thresholds spare steps, so they stay until the steps are few.
     pub(super) fn shorter_life(&mut self) -> anyhow::Result<()> {
-        self.trials.unchanged = Vec::from_iter(changed(self.plan(), |_| {}));
-        if !self.trials.is_repeated() && !self.improve("repeating the plan", self.trials.unchanged.clone())? {
+        if !self.repeat_life()? {
             return Ok(());
         }
         // A failpoint counts calls, and so needs most steps before it.
         self.plainer_faults()?;
         self.fewer_functions()?;
+        self.fewer_steps()?;
+        let small = self.with_each([None], |plan, size| plan.value_size = size);
+        self.improve("trying small values", small)?;
+        self.usual_variables()
+    }
+
+    /// Whether the life fails again.
+    pub(super) fn repeat_life(&mut self) -> anyhow::Result<bool> {
+        self.trials.unchanged = Vec::from_iter(changed(self.plan(), |_| {}));
+        Ok(self.trials.is_repeated() || self.improve("repeating the plan", self.trials.unchanged.clone())?)
+    }
+
+    pub(super) fn fewer_steps(&mut self) -> anyhow::Result<()> {
         let mut most = usize::MAX;
         loop {
             self.leave_out("trying fewer steps", self.steps(), most, |plan, left| {
@@ -34,9 +46,7 @@ impl Search<'_, '_> {
             }
             most = 1;
         }
-        let small = self.with_each([None], |plan, size| plan.value_size = size);
-        self.improve("trying small values", small)?;
-        self.usual_variables()
+        Ok(())
     }
 
     fn steps(&self) -> Vec<Step> {
@@ -54,7 +64,7 @@ impl Search<'_, '_> {
         })
     }
 
-    fn plainer_faults(&mut self) -> anyhow::Result<()> {
+    pub(super) fn plainer_faults(&mut self) -> anyhow::Result<()> {
         for at in (0..self.steps().len()).rev() {
             let plans = self.with_each(plainer(&self.steps(), at), |plan, steps| plan.steps = Some(steps));
             self.improve("trying plainer faults", plans)?;
@@ -77,7 +87,7 @@ impl Search<'_, '_> {
 }
 
 /// The life with something in place of the fault at `at` that is easier to bring about by hand, the easiest first: a clean reopen,
-/// a crash between two calls, a crash that loses less, or fewer crashes during the restart.
+/// a crash between two calls, a crash that loses less, fewer crashes during the restart, or a failpoint that counts no calls.
 fn plainer(steps: &[Step], at: usize) -> Vec<Vec<Step>> {
     let Step::Fault(step) = &steps[at] else {
         return Vec::new();
@@ -110,6 +120,15 @@ fn plainer(steps: &[Step], at: usize) -> Vec<Vec<Step>> {
         .map(|fault| with(fault, step.settings.clone()));
     let parts = failpoint.iter().flat_map(Failpoint::parts);
     let parts = parts.map(|part| with(&step.fault, failpoints::with(&step.settings, part.to_string())));
+    let first = failpoint
+        .clone()
+        .map(Failpoint::at_first_call)
+        .filter(|it| Some(it) != failpoint.as_ref());
+    let first = first.map(|it| with(&step.fault, failpoints::with(&step.settings, it.to_string())));
+    let before_last = steps.len().saturating_sub(2).max(at);
+    let first = first
+        .into_iter()
+        .flat_map(|step| [(before_last, step.clone()), (at, step)]);
     let moved = |(place, step)| {
         let mut steps = steps.to_vec();
         steps.remove(at);
@@ -118,6 +137,7 @@ fn plainer(steps: &[Step], at: usize) -> Vec<Vec<Step>> {
     };
     unaimed
         .chain(milder.chain(parts).map(|step| (at, step)))
+        .chain(first)
         .map(moved)
         .collect()
 }

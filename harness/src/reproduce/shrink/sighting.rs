@@ -1,17 +1,20 @@
 //! What a failed run knows about its violation: when it happened, and which faults and requests were near.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::Context;
-use partita_checker::Anomaly;
-use partita_history::{FaultOutcome, FaultPhase, FaultValue};
+use partita_checker::{Analysis, Anomaly};
+use partita_history::{FaultOutcome, FaultPhase, FaultValue, printable};
 use partita_reports::run::Summary;
 use serde::Deserialize;
 
 use crate::os::files;
 use crate::plan::Plan;
 use crate::reproduce::symptom::Symptom;
+use crate::run::observe::assertions;
+use crate::text::log_templates::template;
+use crate::verdict::{CheckKind, LAST_WORDS, NOT_RECOVERED};
 
 /// A violation in a run. All times are milliseconds since the load began.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +29,8 @@ pub(super) struct Sighting {
     pub(super) requests: Vec<Request>,
     /// The violation in words.
     pub(super) story: String,
+    /// The names of the violations with its symptom, its own first.
+    pub(super) names: Vec<String>,
 }
 
 /// When a fault was due, when it struck, and when it had been healed.
@@ -62,6 +67,37 @@ impl Violations {
     /// The symptom of the violation that the run is known by.
     pub(super) fn symptom(&self) -> Option<Symptom> {
         Symptom::of_run(&self.0)
+    }
+
+    pub(super) fn symptoms(&self) -> Vec<Symptom> {
+        Symptom::all(&self.0)
+    }
+
+    /// What a check without anomalies has found, in words that are the same in each run.
+    fn names_of(&self, check: &Analysis, run: &Path) -> Vec<String> {
+        let with = |what: &str, detail: Option<&str>| match detail.and_then(template) {
+            Some(detail) => format!("{what}: {}", printable(&detail)),
+            None => what.to_owned(),
+        };
+        let (kind, fact) = (CheckKind::of(check), |name| {
+            self.0.facts.get(name).map(String::as_str)
+        });
+        let what = kind.node_violation().unwrap_or(&check.checker);
+        let mut names = match kind {
+            CheckKind::Processes => vec![with("a node ended", fact(LAST_WORDS))],
+            CheckKind::Recovery => vec![with("no recovery", fact(NOT_RECOVERED))],
+            CheckKind::Invariants => vec![with(what, Some(&check.reason))],
+            CheckKind::Assertions => {
+                let tally = assertions::read(run, &self.0.nodes).unwrap_or_default();
+                tally
+                    .failed()
+                    .map(|message| format!("{what}: {}", printable(message)))
+                    .collect()
+            }
+            _ => Vec::new(),
+        };
+        names.extend(names.is_empty().then(|| what.to_owned()));
+        names
     }
 
     /// The times of the earliest violation with this symptom, if there is one.
@@ -101,6 +137,13 @@ impl Violations {
         let Some((mut sighting, anomaly)) = self.earliest(symptom, plan.time_limit_ms) else {
             return Ok(None);
         };
+        let names = symptom.in_run(&self.0).into_iter().flat_map(|(check, anomaly)| {
+            anomaly.map_or_else(|| self.names_of(check, run), |it| vec![it.name.clone()])
+        });
+        sighting.names = Vec::from_iter(BTreeSet::from_iter(names));
+        sighting
+            .names
+            .sort_by_key(|name| anomaly.is_none_or(|it| it.name != *name));
         let file = run.join("faults.jsonl");
         sighting.faults = spans(&files::read(&file)?, self.0.duration_ms)
             .with_context(|| format!("`{}`", file.display()))?;
@@ -171,7 +214,7 @@ fn requests(run: &Path, plan: &Plan, anomaly: Option<&Anomaly>) -> anyhow::Resul
 
 #[cfg(test)]
 mod tests {
-    use partita_checker::{Analysis, Verdict};
+    use partita_checker::Verdict;
     use partita_history::{Call, History};
 
     use super::*;

@@ -6,6 +6,7 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::{Random, random};
 use rand::RngExt;
 
+use super::Sorter;
 use super::guesses::{Evidence, restarts};
 use super::plan_reductions::changed;
 use super::search::Search;
@@ -14,6 +15,8 @@ use super::trials::{Failing, Purpose, Runner, Tally, Trials, Tried};
 use crate::plan::Plan;
 use crate::plan::tests::asked;
 use crate::reproduce::symptom::Symptom;
+use crate::verdict::groups::tests::{case, marks_of, needs};
+use crate::verdict::groups::{Case, Shrank};
 
 /// What a run of a plan gives, by a random number below 1.
 type System<'a> = &'a dyn Fn(&Plan, f64) -> Tried;
@@ -122,6 +125,7 @@ fn loss(plan: &Plan, needed: &[u64]) -> Option<Sighting> {
     };
     Some(Sighting {
         story: String::new(),
+        names: vec!["lost write".into()],
         certain_ms: last_ms + 400,
         contradicted_ms: Some(last_ms - 100),
         faults: plan.faults.iter().map(|it| (it.id, span(it))).collect(),
@@ -352,4 +356,52 @@ fn nodes_that_do_not_repeat_in_virtual_time_get_no_plan_that_only_passed_since()
     };
     let found = Vec::from_iter((0..8).filter_map(|seed| Fake::new(&system, 1, seed).shrink(&original)));
     assert!(!found.is_empty() && found.iter().all(|it| it.again.hits == 1));
+}
+
+/// Sorts a violation of [`fourteen`] in a system that fails if its plan has all of `cause`, with time for `runs`. Lost writes under
+/// a pause are marked as known.
+fn sorted(cause: &str, earlier: &[Case], runs: usize) -> (Case, usize) {
+    let system = |plan: &Plan, _| {
+        let has = crate::verdict::groups::need::with_milder(&plan.needs());
+        fails(loss(plan, &ids(plan)), needs(cause).is_subset(&has))
+    };
+    let (plan, fake) = (fourteen("raft"), Fake::new(&system, 1, 0));
+    fake.left.set(runs);
+    let sorter = Sorter {
+        marks: &marks_of(&[case("lost write", "pause")]),
+        earlier,
+        time: Default::default(),
+        jobs: 1,
+        is_interrupted: &|| false,
+    };
+    let symptom = Symptom::of(&Default::default(), None);
+    let case = sorter.case(&plan, &symptom, loss(&plan, &[13]).unwrap(), &fake);
+    (case.unwrap(), fake.runs.borrow().len())
+}
+
+#[test]
+fn a_violation_is_known_by_what_it_needs_and_not_by_what_its_episode_had() {
+    for cause in ["pause", "kill", "restart", "kill, pause", "cas(), pause"] {
+        let (case, _) = sorted(cause, &[], usize::MAX);
+        assert_eq!((case.needs, case.shrank), (needs(cause), Shrank::Fully));
+        assert_eq!(case.known.is_some(), cause == "pause", "{cause}");
+    }
+}
+
+#[test]
+fn a_violation_that_does_not_repeat_or_has_no_time_to_is_new() {
+    let told = |(case, _): (Case, usize)| (case.shrank, case.known);
+    assert_eq!(
+        told(sorted("a miracle", &[], usize::MAX)),
+        (Shrank::NotRepeated, None)
+    );
+    assert_eq!(told(sorted("pause", &[], 0)), (Shrank::Partly, None));
+}
+
+#[test]
+fn the_second_violation_of_a_case_takes_one_run_and_one_for_each_need() {
+    let (first, _) = sorted("pause", &[], usize::MAX);
+    let (second, runs) = sorted("pause", std::slice::from_ref(&first), usize::MAX);
+    assert!(first.is_same(&second));
+    assert_eq!(runs, 2);
 }

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use super::progress::Progress;
 use super::sighting::Sighting;
 use crate::plan::{Plan, RunRequest};
+use crate::verdict::groups::need::Needs;
 
 /// A plan gets its next try when this many plans after it have had theirs.
 const RETRY_AFTER: u64 = 3;
@@ -117,6 +118,10 @@ pub(super) struct Trials<'a> {
     pub(super) tries: u64,
     /// Plans that are the original until its violation, so that their first failure is a second one.
     pub(super) unchanged: Vec<Plan>,
+    /// Whether a smaller plan must fail a second time. One failure is enough to show what a violation does not need.
+    pub(super) confirms: bool,
+    /// Of each run that failed the same way: what it had, and the names of its violations.
+    pub(super) failures: Vec<(Needs, Vec<String>)>,
     best: Failing,
     /// The best plans before it, from the original on.
     earlier: Vec<Failing>,
@@ -139,6 +144,8 @@ impl<'a> Trials<'a> {
             report,
             tries,
             unchanged: Vec::new(),
+            confirms: true,
+            failures: Vec::new(),
             best: Failing {
                 plan,
                 sighting,
@@ -159,6 +166,32 @@ impl<'a> Trials<'a> {
     /// Whether the violation has come again.
     pub(super) fn is_repeated(&self) -> bool {
         !self.earlier.is_empty() || self.best.again.hits > 0
+    }
+
+    /// Whether a run of the original plan, at least until its violation, has had a verdict.
+    pub(super) fn has_run_original(&self) -> bool {
+        let is_original =
+            |record: &&Record| self.unchanged.iter().any(|it| it.to_request() == record.request);
+        self.best.again.runs > 0
+            || self
+                .records
+                .iter()
+                .filter(is_original)
+                .any(|it| it.tally.runs > 0)
+    }
+
+    /// Whether the best plan fails in all its tries. Otherwise the smaller ones may have passed by chance.
+    pub(super) fn fails_each_time(&mut self) -> anyhow::Result<bool> {
+        let (plan, more) = (self.best.plan.clone(), self.tries - 1);
+        let again = self.count(
+            "counting how often it fails",
+            &plan,
+            more,
+            Purpose::Confirm,
+            &|it| it.hits < it.runs,
+        );
+        self.runner.keep(&plan, again)?;
+        Ok(again.hits == more)
     }
 
     /// Whether this plan has had all its tries, and has passed each.
@@ -265,7 +298,7 @@ impl<'a> Trials<'a> {
         let Some(sighting) = record.sighting.take() else {
             return Ok(false);
         };
-        let again = if plan.virtual_time {
+        let again = if plan.virtual_time || !self.confirms {
             Tally::default()
         } else if self.unchanged.contains(plan) {
             record.tally
@@ -342,9 +375,10 @@ impl<'a> Trials<'a> {
         let tried = self.runner.run(plans, purpose);
         let all_broke = tried.iter().all(|it| matches!(it, Tried::Broke(_)));
         self.broken_in_a_row = if all_broke { self.broken_in_a_row + 1 } else { 0 };
-        for tried in &tried {
+        for (tried, plan) in tried.iter().zip(plans) {
             self.totals.tally += Tally::of(tried);
             match tried {
+                Tried::Fails(sighting) => self.failures.push((plan.needs(), sighting.names.clone())),
                 Tried::FailsOtherwise(run) => self.totals.others.push(run.clone()),
                 Tried::Broke(error) => self.totals.broken.push(error.clone()),
                 Tried::NoTime if purpose == Purpose::Search && !self.is_out_of_time => {
@@ -367,15 +401,7 @@ impl<'a> Trials<'a> {
             // The original has failed, and only a run of its own speaks against it. If smaller plans have only passed,
             // though, nothing shows that the violation can come again.
             let Totals { tally, broken, .. } = &self.totals;
-            let is_original =
-                |record: &&Record| self.unchanged.iter().any(|it| it.to_request() == record.request);
-            let was_run = self.best.again.runs > 0
-                || self
-                    .records
-                    .iter()
-                    .filter(is_original)
-                    .any(|it| it.tally.runs > 0);
-            let stands = !was_run && broken.is_empty() && (tally.runs == 0 || tally.hits > 0);
+            let stands = !self.has_run_original() && broken.is_empty() && (tally.runs == 0 || tally.hits > 0);
             return stands.then(|| self.best.clone());
         }
         let (mut doubtful, mut is_exact) = (None, self.best.plan.virtual_time);

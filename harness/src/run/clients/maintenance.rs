@@ -71,10 +71,7 @@ pub(crate) async fn work(
     directory: &Path,
     mut stop: watch::Receiver<bool>,
 ) -> anyhow::Result<BTreeMap<&'static str, (u64, u64)>> {
-    let (calls, rng) = (
-        plan.target.facts().maintenance,
-        &mut random(plan.seed, "maintenance"),
-    );
+    let (calls, rng) = (plan.maintenance(), &mut random(plan.seed, "maintenance"));
     let cannot = || format!("can't write {FILE}");
     let mut file = File::create_new(directory.join(FILE)).with_context(cannot)?;
     let longest_ms = PAUSES_MS[rng.random_range(0..PAUSES_MS.len())];

@@ -9,6 +9,7 @@ use crate::run::checks::unused_disks;
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::node_diagnostics;
+use crate::verdict::{LAST_WORDS, NOT_RECOVERED};
 
 /// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.
 pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(30);
@@ -38,6 +39,21 @@ pub(crate) fn record_exits(
         let time = exit.at.saturating_duration_since(began);
         Some((exit.node, time.as_nanos().try_into().ok()?))
     });
+    if let Some(exit) = &first {
+        // Rust's advice on backtraces follows every panic.
+        let mut lines = exit
+            .last_words
+            .lines()
+            .rev()
+            .filter(|it| !it.contains("RUST_BACKTRACE"));
+        observed.fact(
+            LAST_WORDS,
+            lines.next().map_or_else(|| exit.exit.to_string(), str::to_owned),
+        );
+    }
+    if let Some(failure) = observed.not_recovered.first() {
+        observed.fact(NOT_RECOVERED, failure.what.clone());
+    }
     for failure in &mut observed.not_recovered {
         if let Some(node) = failure.nodes.first().and_then(|name| cluster.find(name)) {
             failure.add_panic(&cluster.log_tail(node, PANIC_LINES));

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use partita_generator::Op;
 use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART};
-use partita_history::{Cause, Outcome, Value, object};
+use partita_history::{Cause, Outcome, Value};
 use partita_workloads::ordered_map::inventory::Inventory;
 use tokio::time::Instant;
 
@@ -94,7 +94,7 @@ impl<'a> Life<'a> {
 
     pub(super) fn begin(&mut self, number: u64) {
         self.caller.begin(super::name(number));
-        self.inventory = Inventory::new(self.run.target.functions(object::ORDERED_MAP.name));
+        self.inventory = Inventory::new(self.run.plan.functions());
         self.taken.clear();
         (self.errors, self.is_unread) = (0, false);
     }

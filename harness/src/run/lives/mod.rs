@@ -15,7 +15,8 @@ mod pace;
 
 use partita_checker::Verdict;
 use partita_generator::random;
-use partita_history::{Event, EventType, History, Value, counted, object};
+use partita_history::ordered_map::REOPEN;
+use partita_history::{Event, EventType, History, Value, counted};
 use partita_workloads::ordered_map::life::{self as drawn, draw};
 
 use self::life::{Life, Trouble};
@@ -158,13 +159,9 @@ fn name(life: u64) -> Value {
 }
 
 fn drawn_steps(plan: &Plan, life: u64) -> Vec<Step> {
-    let (offered, maintenance) = (
-        plan.target.functions(object::ORDERED_MAP.name),
-        plan.target.facts().maintenance,
-    );
     let steps = draw(
-        offered,
-        maintenance,
+        plan.functions(),
+        &plan.maintenance(),
         |rng| faults::draw(plan, rng),
         &mut random(plan.seed, &format!("life {life}")),
     );
@@ -173,6 +170,7 @@ fn drawn_steps(plan: &Plan, life: u64) -> Vec<Step> {
         drawn::Step::Fault(fault) => Step::Fault(fault),
     };
     let mut steps = Vec::from_iter(steps.into_iter().map(step));
+    steps.retain(|step| plan.makes_call(REOPEN) || *step != Step::reopen());
     // No call follows the last fault, so its failpoint can only come in a close or a recovery.
     if let Some(Step::Fault(last)) = steps.last().filter(|it| it.is_aimed()) {
         steps.push(faults::restart_after(last));

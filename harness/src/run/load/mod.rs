@@ -47,7 +47,7 @@ pub(super) async fn apply(
     let maintenance = {
         let (plan, directory, stopped) = (run.plan.clone(), run.directory.clone(), stop.subscribe());
         let (clients, recorder) = (Arc::clone(&live.clients), Arc::clone(recorder));
-        let has_calls = !plan.target.facts().maintenance.is_empty();
+        let has_calls = !plan.maintenance().is_empty();
         has_calls.then(|| {
             tokio::spawn(async move {
                 maintenance::work(&plan, &clients.factory, &recorder, &directory, stopped).await

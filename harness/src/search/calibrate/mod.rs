@@ -1,6 +1,6 @@
 //! Measures how reliably deliberate bugs are found.
 //!
-//! Every bug is tried many times, in virtual time and, on request, in real processes. The same trials without a bug must
+//! Every bug is tried many times, in simulation and, on request, in real processes. The same trials without a bug must
 //! find nothing.
 //!
 //! - [`run_trials`]: the trials of one bug. [`trial_result`]: their results.
@@ -125,14 +125,14 @@ pub(crate) fn calibrate(
                 let simulator =
                     Simulator::by_name(protocol.name()).context("the protocol has no simulation")?;
                 if settings.until_found || (settings.guided && settings.runs == 0) {
-                    for row in experiment.until_found(simulator) {
+                    for row in experiment.until_found(simulator)? {
                         add(&mut results.searched, row, "virtual time");
                     }
                     results.speedup = Speedup::of(&results.searched);
                 } else {
                     add(
                         &mut results.simulated,
-                        experiment.simulated(simulator),
+                        experiment.simulated(simulator)?,
                         "virtual time",
                     );
                 }
@@ -149,13 +149,13 @@ pub(crate) fn calibrate(
                 for faults in all {
                     add(
                         &mut results.processes,
-                        experiment.in_processes(faults),
+                        experiment.in_processes(faults)?,
                         "processes",
                     );
                 }
                 if settings.guided {
                     add(&mut results.processes, experiment.by_hunts()?, "processes");
-                    let random = experiment.in_processes(Faults::BesideHunt(hunt::FAULTS));
+                    let random = experiment.in_processes(Faults::BesideHunt(hunt::FAULTS))?;
                     add(&mut results.processes, random, "processes");
                 }
             }

@@ -9,14 +9,16 @@ use partita_simulator::Simulator;
 
 use super::bug_schedules::BugSchedule;
 use super::guided_speedup::{GUIDED, UNGUIDED};
-use super::trial_result::{Row, Trial};
+use super::trial_result::{Row, Trial, ending};
 use super::{Settings, time_to_find};
 use crate::os::{files, jobs};
 use crate::plan::{self, OnViolation, Plan, RunRequest, missing_function};
 use crate::run::subprocess;
+use crate::search::driver::Driver;
 use crate::search::hunt;
-use crate::search::hunt::run_episodes::Search;
+use crate::search::hunt::run_episodes::Episodes;
 use crate::search::hunt::{Hunt, VARIED};
+use crate::search::tally::Ending;
 use crate::simulate::expected_findings::is_expected_in_simulation;
 
 /// The faults of a trial in real processes.
@@ -42,16 +44,37 @@ pub(super) struct Experiment<'a> {
 }
 
 impl Experiment<'_> {
-    /// The results of `count` trials, in the order of their seeds. `--jobs` of them run at the same time.
-    fn trials<T: Send>(&self, count: u64, trial: impl Fn(u64) -> T + Sync) -> Vec<T> {
-        let seeds = (0..count).map(|number| self.settings.seed + number);
-        jobs::map(self.settings.jobs.unwrap_or_else(jobs::cores), seeds, trial)
+    /// The results of `count` trials. `--jobs` of them run at the same time.
+    fn trials<T: Send>(
+        &self,
+        count: u64,
+        trial: impl Fn(u64) -> T + Sync,
+        ending: fn(&T) -> Ending,
+    ) -> anyhow::Result<Vec<T>> {
+        let driver = Driver {
+            jobs: self.settings.jobs.unwrap_or_else(jobs::cores),
+            time: None,
+            keeps_going: true,
+            is_interrupted: &|| false,
+        };
+        let (first, mut trials) = (self.settings.seed, Vec::new());
+        let take = &mut |_, trial| Ok(ending(trials.push_mut(trial)));
+        driver.each_seed(
+            first..first.saturating_add(count),
+            |seed, _| trial(seed),
+            take,
+            &mut |_| {},
+        )?;
+        Ok(trials)
     }
 
     /// `--runs` trials with real processes, with a warning for each that fails.
-    fn real_trials(&self, trial: impl Fn(u64) -> anyhow::Result<Trial> + Sync) -> Vec<anyhow::Result<Trial>> {
+    fn real_trials(
+        &self,
+        trial: impl Fn(u64) -> anyhow::Result<Trial> + Sync,
+    ) -> anyhow::Result<Vec<anyhow::Result<Trial>>> {
         let warn = |error: &anyhow::Error| (self.warn)(&format!("warning: {error:#}"));
-        self.trials(self.settings.runs, |seed| trial(seed).inspect_err(warn))
+        self.trials(self.settings.runs, |seed| trial(seed).inspect_err(warn), ending)
     }
 
     fn row(
@@ -75,39 +98,41 @@ impl Experiment<'_> {
     }
 
     /// One simulated run for each seed.
-    pub(super) fn simulated(&self, simulator: &Simulator) -> Row {
+    pub(super) fn simulated(&self, simulator: &Simulator) -> anyhow::Result<Row> {
         let options = self.simulation();
-        let trials = self.trials(self.settings.seeds, |seed| {
+        let trial = |seed| {
             let violation = (simulator.simulate)(seed, &options).violation;
             Ok(Trial {
                 found: violation.iter().map(|it| it.property.to_owned()).collect(),
                 seconds: violation.map_or(0.0, |it| it.time_us as f64 / 1e6),
             })
-        });
-        self.row(UNGUIDED, trials, is_expected_in_simulation)
+        };
+        let trials = self.trials(self.settings.seeds, trial, ending)?;
+        Ok(self.row(UNGUIDED, trials, is_expected_in_simulation))
     }
 
     /// Simulates until the defect is found. With `--guided`, both ways take turns, because the speed of a machine drifts.
-    pub(super) fn until_found(&self, simulator: &Simulator) -> Vec<Row> {
+    pub(super) fn until_found(&self, simulator: &Simulator) -> anyhow::Result<Vec<Row>> {
         let (settings, options) = (self.settings, self.simulation());
         // Without a defect nothing ends a trial early, so all of them share the time limit.
         let limit = match self.defect {
             Some(_) => settings.time_limit,
             None => settings.time_limit.div_f64(settings.seeds as f64),
         };
-        let pairs = self.trials(settings.seeds, |number| {
+        let pair = |number| {
             let search = |guided| time_to_find::until_found(simulator, &options, guided, number, limit);
             (search(false), settings.guided.then(|| search(true)))
-        });
+        };
+        let pairs = self.trials(settings.seeds, pair, |(unguided, _)| ending(unguided))?;
         let (unguided, guided): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
         let guided: Option<Vec<_>> = guided.into_iter().collect();
         let mut rows = vec![self.row(UNGUIDED, unguided, is_expected_in_simulation)];
         rows.extend(guided.map(|trials| self.row(GUIDED, trials, is_expected_in_simulation)));
-        rows
+        Ok(rows)
     }
 
     /// Runs real clusters. Each is a child process, because it needs its own namespaces.
-    pub(super) fn in_processes(&self, faults: Faults<'_>) -> Row {
+    pub(super) fn in_processes(&self, faults: Faults<'_>) -> anyhow::Result<Row> {
         let (first, label) = match (faults, self.defect) {
             (Faults::Named(names) | Faults::BesideHunt(names), _) => (None, names.to_owned()),
             (Faults::Schedule(schedule), Some(_)) => (schedule.seed(), "its own schedule".to_owned()),
@@ -116,7 +141,7 @@ impl Experiment<'_> {
             }
         };
         let trials = self.real_trials(|seed| self.run(faults, first.unwrap_or(0) + seed));
-        self.row(&label, trials, is_expected_in_processes)
+        Ok(self.row(&label, trials?, is_expected_in_processes))
     }
 
     /// One run, which ends at the first violation.
@@ -190,14 +215,17 @@ impl Experiment<'_> {
                 .join(format!("hunt-{}-{name}-{seed}", protocol.name()));
             let varied = VARIED.map(str::to_owned).into();
             let mut hunt = Hunt::begin(&directory, hunt::plan(options(seed))?, varied)?;
-            let search = Search {
-                repeat_time: settings.time_limit,
-                time: settings.time_limit,
-                jobs: 1,
-                is_over: &|| false,
+            let episodes = Episodes {
+                driver: Driver {
+                    jobs: 1,
+                    time: Some(settings.time_limit),
+                    keeps_going: false,
+                    is_interrupted: &|| false,
+                },
+                shrink_time: settings.time_limit,
                 on_episode: &|_, _| {},
             };
-            let found = search.run(&mut hunt)?;
+            let found = episodes.run(&mut hunt)?;
             Ok(Trial {
                 found: found
                     .as_ref()
@@ -205,7 +233,7 @@ impl Experiment<'_> {
                 seconds: found.map_or(0.0, |finding| finding.seconds),
             })
         });
-        Ok(self.row("a hunt", trials, is_expected_in_processes))
+        Ok(self.row("a hunt", trials?, is_expected_in_processes))
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use crate::search::tally::{Ending, Tally};
 use crate::statistics::{median_interval, quantile, wilson};
 
 /// The result of one trial.
@@ -13,6 +14,15 @@ pub(crate) struct Trial {
     pub(crate) found: Vec<String>,
     /// The time until the first was found, in seconds of virtual, real or CPU time.
     pub(crate) seconds: f64,
+}
+
+/// A trial without a verdict is a result of the measurement, and no reason to give up.
+pub(super) fn ending(trial: &anyhow::Result<Trial>) -> Ending {
+    match trial {
+        Ok(trial) if trial.found.is_empty() => Ending::Passed,
+        Ok(_) => Ending::Violated,
+        Err(_) => Ending::Unjudged,
+    }
 }
 
 /// All trials of one defect with one kind of faults.
@@ -64,9 +74,9 @@ impl Row {
         trials: Vec<anyhow::Result<Trial>>,
         is_expected: impl Fn(&str) -> bool,
     ) -> Row {
-        let all = trials.len();
+        let mut tally = Tally::default();
+        trials.iter().for_each(|trial| tally.add(&ending(trial)));
         let trials: Vec<Trial> = trials.into_iter().flatten().collect();
-        let failed = (all - trials.len()) as u64;
         let found: Vec<&Trial> = trials.iter().filter(|trial| !trial.found.is_empty()).collect();
         let expected = found
             .iter()
@@ -83,15 +93,15 @@ impl Row {
             protocol,
             defect,
             faults: faults.to_owned(),
-            trials: trials.len() as u64,
-            found: found.len() as u64,
+            trials: tally.finished - tally.unjudged,
+            found: tally.violated,
             expected: expected as u64,
             interval: wilson(hits as u64, trials.len() as u64),
             seconds_median: quantile(&seconds, 0.5),
             seconds_median_interval: median_interval(&seconds),
             seconds_p90: quantile(&seconds, 0.9),
             anomalies,
-            failed,
+            failed: tally.unjudged,
         }
     }
 }

@@ -40,10 +40,6 @@ impl CrashPointCoverage {
         }
     }
 
-    pub(crate) fn is_complete(&self) -> bool {
-        self.not_visited.is_empty() && self.partly_visited.is_empty() && !self.is_truncated
-    }
-
     /// Lines for the result of a hunt; none if no crash point was seen.
     pub(crate) fn text(&self) -> String {
         if self.known == 0 {
@@ -97,13 +93,9 @@ impl ErrorPointCoverage {
         }
     }
 
-    pub(crate) fn is_complete(&self) -> bool {
-        self.not_visited.is_empty()
-    }
-
     /// A line for the result of a hunt; none if no point was seen.
     pub(crate) fn text(&self) -> String {
-        match (self.known, self.is_complete()) {
+        match (self.known, self.not_visited.is_empty()) {
             (0, _) => String::new(),
             (known, true) => format!("  {known} of {known} error points visited\n"),
             (known, false) => format!(
@@ -136,7 +128,6 @@ mod tests {
              not visited: mkdir of # following start\n    partly visited: fsync of log following write\n    \
              a visit tries one of the many states that a crash there can leave\n"
         );
-        assert!(!coverage.is_complete());
         let many = CrashPointCoverage {
             known: 30,
             visited: 20,

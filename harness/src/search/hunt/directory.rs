@@ -4,6 +4,7 @@
 //! corpus.json       the state of the hunt, written after each episode
 //! runs/             the run directories of episodes that showed something new
 //! small-plan.toml   after a violation: the smallest plan that still fails
+//! index.html        the result, with the groups of violations
 //! ```
 
 use std::collections::BTreeSet;

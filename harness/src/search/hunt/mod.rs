@@ -4,9 +4,9 @@
 //!   [`partita_generator::hunt`] draws each episode from that.
 //! - [`crash_point_coverage`]: which crash points the episodes have visited. [`offered`]: which functions and values they have used.
 //!   [`capacity`]: how much load the system bears.
-//! - [`run_episodes`]: runs them until one finds a violation that no [`busy_machine`] explains. [`reproduce`] repeats and shrinks that.
-//! - [`coverage`], [`estimate_unseen_coverage`]: what the system did, and how much more a longer hunt would see. This is only
-//!   reported: steering by it found bugs no sooner.
+//! - [`episode`]: runs one, and repeats it if a [`busy_machine`] may explain its violation. [`run_episodes`]: plans and records them.
+//! - [`reproduce`]: repeats and shrinks the violation that has ended a hunt. [`steering`]: gets past those that have not.
+//! - [`coverage`]: what the system did. This is only reported: steering by it found bugs no sooner.
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 //! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
 
@@ -15,7 +15,7 @@ mod capacity;
 pub(crate) mod coverage;
 pub(crate) mod crash_point_coverage;
 pub(crate) mod directory;
-pub(crate) mod estimate_unseen_coverage;
+mod episode;
 pub(crate) mod offered;
 pub(crate) mod options;
 #[cfg(test)]
@@ -25,11 +25,12 @@ pub(crate) mod run_episodes;
 pub(crate) mod saved_state;
 mod search_space;
 pub(crate) mod shards;
+mod steering;
 pub(crate) mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use anyhow::{bail, ensure};
 use partita_generator::hunt::random_schedule::EarlierEpisodes;
@@ -43,9 +44,12 @@ pub(crate) use self::search_space::VARIED;
 use self::search_space::search_space;
 use crate::os::own_executable::command;
 use crate::plan::{OnViolation, Plan, RunRequest, node_names, variables};
+use crate::search::tally::Tally;
 use crate::text::units::stamp;
 use crate::verdict::CheckKind;
 use crate::verdict::failure::Failure;
+use crate::verdict::groups::known::{self, Mark};
+use crate::verdict::groups::need::Need;
 
 /// The default faults: those that a correct server survives.
 pub(crate) const FAULTS: &str = "hard";
@@ -95,13 +99,28 @@ pub(crate) struct Hunt {
     /// What all episodes have in common. Its own faults are never injected.
     pub(crate) plan: Plan,
     space: SearchSpace,
-    /// Episodes without a verdict since the hunt was started or resumed: they were unknown, broke during their load, or
-    /// were late to recover once.
-    undecided: u64,
+    /// The violations that the user knows of.
+    pub(crate) marks: Vec<Mark>,
+    session: Session,
     /// How the system has refused padded values.
     refusal: Option<String>,
-    /// How many episodes had failed before the hunt was resumed.
-    failed_before: u64,
+}
+
+/// What has happened since a hunt was started or resumed. Only that decides its verdict.
+#[derive(Clone, Default)]
+pub(crate) struct Session {
+    /// How many episodes had ended before, and how many of those had failed.
+    pub(crate) before: u64,
+    pub(crate) failed_before: u64,
+    pub(crate) tally: Tally,
+    /// Episodes that broke after they may have had a violation.
+    pub(crate) broke_late: u64,
+    /// How long violations were sorted.
+    pub(crate) sorting: Duration,
+    /// How many episodes went without each need of an earlier violation.
+    pub(crate) avoided: BTreeMap<Need, u64>,
+    /// Why the hunt could not go on after it had found a violation.
+    pub(crate) error: Option<String>,
 }
 
 /// The plan that all episodes have in common.
@@ -144,6 +163,15 @@ impl Hunt {
             return Ok(self);
         }
         Hunt::new(self.dir, self.plan.with_possible_faults()?).map_err(Failure::Usage)
+    }
+
+    /// Reads the marks of its target. They may have changed since the last episode.
+    pub(crate) fn read_marks(&mut self) -> anyhow::Result<()> {
+        self.marks = known::read(&known::file(self.plan.target_as_named()))?;
+        for case in &mut self.dir.corpus.cases {
+            case.known = known::note(&self.marks, case);
+        }
+        Ok(())
     }
 
     /// Checks that this hunt, which was found in `directory`, is the one that was asked for.
@@ -199,11 +227,15 @@ impl Hunt {
         dir.corpus.crash_faults = crashes.map(|it| it.name).collect();
         dir.corpus.error_fault = space.failed_call.as_ref().map(|it| it.name.clone());
         Ok(Hunt {
-            failed_before: dir.corpus.found.len() as u64,
+            session: Session {
+                before: dir.corpus.begun(),
+                failed_before: dir.corpus.found.len() as u64,
+                ..Session::default()
+            },
             dir,
             plan,
             space,
-            undecided: 0,
+            marks: Vec::new(),
             refusal: None,
         })
     }
@@ -332,8 +364,14 @@ pub(crate) fn varied(options: &RunRequest, given: &BTreeSet<String>) -> BTreeSet
 /// Replaces `TIME` at the end of the directory's name, as in the default one, with the time.
 pub(crate) fn stamped(directory: &Path) -> PathBuf {
     let name = directory.file_name().unwrap_or_default().to_string_lossy();
-    match name.strip_suffix("TIME") {
-        Some(name) => directory.with_file_name(format!("{name}{}", stamp(SystemTime::now()))),
-        None => directory.to_owned(),
+    let Some(name) = name.strip_suffix("TIME") else {
+        return directory.to_owned();
+    };
+    loop {
+        // A hunt that began in the same second is not to be resumed.
+        match directory.with_file_name(format!("{name}{}", stamp(SystemTime::now()))) {
+            taken if taken.exists() => std::thread::sleep(Duration::from_millis(100)),
+            free => return free,
+        }
     }
 }

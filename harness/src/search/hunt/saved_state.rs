@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::capacity::Capacity;
 use super::coverage::{Observation, ObservationKind};
 use super::crash_point_coverage::{CrashPointCoverage, ErrorPointCoverage};
+use crate::verdict::groups::Case;
 
 /// The version of `corpus.json`.
 pub(crate) const FORMAT: u32 = 1;
@@ -86,6 +87,12 @@ pub(crate) struct Corpus {
     pub(crate) kept: Vec<KeptEpisode>,
     /// The violations that were found, and the clusters that did not recover in time.
     pub(crate) found: Vec<StoredViolation>,
+    /// The violations that were sorted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) cases: Vec<Case>,
+    /// The number of episodes that were drawn and not run, because their workload would have shown one of these again.
+    #[serde(default)]
+    pub(crate) skipped: u64,
     /// The version of the target in the latest episode, if it names one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) target_version: Option<String>,
@@ -238,12 +245,36 @@ impl Corpus {
         }
     }
 
-    /// Adds the result of an episode. Returns the number of new observations.
+    /// Counts the values, functions and faults of an episode, whatever its verdict. Returns the faults that took effect.
+    pub(crate) fn note_use(&mut self, schedule: &Schedule, result: &EpisodeResult) -> Vec<String> {
+        self.padded = self.padded.map(|padded| padded + u64::from(result.is_padded));
+        self.drawn.extend(schedule.variables.iter().cloned());
+        for (function, ok) in &result.called {
+            *self.called.entry(function.clone()).or_default() += ok;
+        }
+        // Each counts once, however often it is in the schedule.
+        let mut planned: BTreeMap<String, bool> = BTreeMap::new();
+        for fault in &schedule.faults {
+            *planned.entry(named(&fault.fault, &fault.shape)).or_default() |=
+                result.took.contains(&fault.id) || result.took_in_lives.contains(&fault.fault);
+        }
+        for (name, &took) in &planned {
+            let tally = self.faults.entry(name.clone()).or_default();
+            tally.planned += 1;
+            tally.took += u64::from(took);
+        }
+        planned
+            .into_iter()
+            .filter_map(|(name, took)| took.then_some(name))
+            .collect()
+    }
+
+    /// Adds the result of an episode without a violation. Returns the number of new observations.
     pub(crate) fn record(&mut self, schedule: Schedule, run: &str, result: EpisodeResult) -> usize {
         let episode = self.episodes;
         self.episodes += 1;
         self.starved += u64::from(result.is_starved);
-        self.padded = self.padded.map(|padded| padded + u64::from(result.is_padded));
+        let took = self.note_use(&schedule, &result);
         for (subject, what) in result.gaps {
             let gap = self.gaps.entry(subject).or_default();
             (gap.episodes, gap.what) = (gap.episodes + 1, what);
@@ -251,10 +282,6 @@ impl Corpus {
         self.operations += result.operations;
         self.lives += result.lives;
         self.capacity.add(result.capacity);
-        self.drawn.extend(schedule.variables.iter().cloned());
-        for (function, ok) in result.called {
-            *self.called.entry(function).or_default() += ok;
-        }
         let mut unseen = result.observations;
         for known in &mut self.observations {
             let it = Observation {
@@ -279,17 +306,8 @@ impl Corpus {
         for (role, hit) in result.roles {
             *self.roles.entry(role).or_default() += hit;
         }
-        // Each counts once, however often it is in the schedule.
-        let mut planned: BTreeMap<String, bool> = BTreeMap::new();
-        for fault in &schedule.faults {
-            *planned.entry(named(&fault.fault, &fault.shape)).or_default() |=
-                result.took.contains(&fault.id) || result.took_in_lives.contains(&fault.fault);
-        }
-        for (name, took) in planned {
-            let tally = self.faults.entry(name).or_default();
-            tally.planned += 1;
-            tally.took += u64::from(took);
-            tally.found_new += u64::from(took && !new.is_empty());
+        for name in took.into_iter().filter(|_| !new.is_empty()) {
+            self.faults.entry(name).or_default().found_new += 1;
         }
         let count = new.len();
         if count > 0 {

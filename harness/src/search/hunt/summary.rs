@@ -5,14 +5,21 @@ use std::path::Path;
 
 use partita_checker::Verdict;
 
-use super::Hunt;
-use super::estimate_unseen_coverage::Estimate;
 use super::offered::Unused;
 use super::reproduce::Reproduction;
 use super::run_episodes::Finding;
 use super::saved_state::{Corpus, GapCount};
+use super::{Hunt, Session};
 use crate::os::own_executable::command;
+use crate::search::tally::{Summary, Tally};
 use crate::text::units::counted;
+use crate::verdict::groups;
+use crate::verdict::groups::known::{self, Mark};
+use crate::verdict::groups::show::Listing;
+
+/// A mark is pointed out once it has not come in so many times the episodes that it took on average, and at least in `ABSENT_MIN`.
+const ABSENT_TIMES: u64 = 5;
+const ABSENT_MIN: u64 = 20;
 
 /// A hunt that is over.
 pub(crate) struct HuntSummary<'a> {
@@ -23,10 +30,10 @@ pub(crate) struct HuntSummary<'a> {
     pub(crate) unused: Unused,
     /// What was not checked, by subject.
     pub(crate) gaps: BTreeMap<String, GapCount>,
-    /// How many episodes can't be judged.
-    pub(crate) undecided: u64,
-    /// How many episodes had failed before the hunt was resumed.
-    pub(crate) failed_before: u64,
+    pub(crate) session: Session,
+    pub(crate) groups: Listing<'a>,
+    pub(crate) marks: &'a [Mark],
+    pub(crate) keeps_going: bool,
     /// Whether a leader was to be expected.
     pub(crate) has_leader: bool,
     pub(crate) found: Option<(Finding, Reproduction)>,
@@ -42,7 +49,12 @@ pub(crate) fn minutes(seconds: f64) -> String {
 }
 
 impl<'a> HuntSummary<'a> {
-    pub(crate) fn new(hunt: &'a Hunt, found: Option<(Finding, Reproduction)>, is_interrupted: bool) -> Self {
+    pub(crate) fn new(
+        hunt: &'a Hunt,
+        found: Option<(Finding, Reproduction)>,
+        keeps_going: bool,
+        is_interrupted: bool,
+    ) -> Self {
         let episodes = hunt.dir.corpus.episodes;
         let mut gaps = hunt.dir.corpus.gaps.clone();
         let of_all = hunt.gaps().into_iter();
@@ -53,123 +65,137 @@ impl<'a> HuntSummary<'a> {
             directory: &hunt.dir.path,
             never_took: hunt.never_took(),
             unused: hunt.unused(),
-            undecided: hunt.undecided,
-            failed_before: hunt.failed_before,
+            session: hunt.session.clone(),
+            groups: Listing {
+                cases: hunt.dir.corpus.cases.clone(),
+                directory: &hunt.dir.path,
+                marks: known::file(hunt.plan.target_as_named()),
+                noun: "episode",
+                before: hunt.session.before,
+            },
+            marks: &hunt.marks,
+            keeps_going,
             has_leader: hunt.plan.target.facts().has_leader,
             found,
             is_interrupted,
         }
     }
 
+    /// Violations count since the hunt was started or resumed, and the work that was done counts since its first episode.
+    fn judged(&self) -> (Verdict, String) {
+        let (corpus, session) = (self.corpus, &self.session);
+        let took_any = corpus.faults.is_empty() || corpus.faults.values().any(|tally| tally.took > 0);
+        let too_little = match (corpus.unchecked, corpus.starved) {
+            (0, starved) if starved == corpus.episodes => "too few operations succeeded in each".into(),
+            (0, starved) => format!("too few operations succeeded in {starved} of them"),
+            (unchecked, 0) => format!("a check could not be made in {unchecked} of them"),
+            (unchecked, starved) => format!(
+                "a check could not be made in {unchecked} of them, and too few operations succeeded in {starved} more"
+            ),
+        };
+        let summary = Summary {
+            tally: Tally {
+                finished: corpus.episodes,
+                violated: session.tally.violated.max(self.found.is_some().into()),
+                unjudged: session.tally.unjudged + session.broke_late,
+                too_little: corpus.starved + corpus.unchecked,
+                broken: corpus.broken,
+                ..session.tally
+            },
+            noun: "episode",
+            aside: Some(minutes(corpus.seconds)),
+            first: None,
+            too_little: Some(too_little),
+            lack: match self.is_interrupted {
+                true => Some("then the hunt was interrupted"),
+                false => {
+                    (!took_any && 2 * corpus.unchecked <= corpus.episodes).then_some("no fault took effect")
+                }
+            },
+        };
+        summary.judged()
+    }
+
     pub(crate) fn verdict(&self) -> Verdict {
-        let corpus = self.corpus;
-        if self.found.is_some() {
-            Verdict::Invalid
-        } else if self.undecided > 0 {
-            Verdict::Unknown
-        } else if self.is_interrupted
-            || corpus.episodes == 0
-            || corpus.broken > corpus.episodes
-            || self.has_tested_little()
-            || !self.took_any()
-        {
-            Verdict::NotExercised
-        } else {
-            Verdict::Valid
-        }
-    }
-
-    /// It knows only what was tried, so it may not say that nothing is left while a fault or a crash point is untried.
-    pub(crate) fn estimate(&self) -> Option<Estimate> {
-        let has_tried_all = self.never_took.is_empty()
-            && self.corpus.crash_point_coverage().is_complete()
-            && self.corpus.error_point_coverage().is_complete();
-        Estimate::of(self.corpus).filter(|it| has_tried_all || it.next >= 0.01 && it.hour >= 0.5)
-    }
-
-    fn has_tested_little(&self) -> bool {
-        2 * (self.corpus.starved + self.corpus.unchecked) > self.corpus.episodes
-    }
-
-    fn took_any(&self) -> bool {
-        let corpus = self.corpus;
-        corpus.faults.is_empty() || corpus.faults.values().any(|tally| tally.took > 0)
+        self.judged().0
     }
 
     /// The reason for the verdict, in one sentence.
     pub(crate) fn reason(&self) -> String {
-        let corpus = self.corpus;
-        if let Some((finding, _)) = &self.found {
-            let mut names = finding.outcome.findings();
-            // A finding without a name is described by the reason, which is printed only once.
-            if names == [finding.outcome.reason.as_str()] {
-                names = vec!["a violation".into()];
-            }
+        let Some((finding, _)) = &self.found else {
+            let reason = self.judged().1;
+            return match self.session.failed_before {
+                0 => reason,
+                // Of each case, only one episode is stored.
+                _ if !self.corpus.cases.is_empty() => {
+                    format!("some episodes failed before the hunt was resumed; otherwise {reason}")
+                }
+                failed => format!(
+                    "{} failed before the hunt was resumed; otherwise {reason}",
+                    counted(failed, "episode")
+                ),
+            };
+        };
+        let mut new = self.groups.groups();
+        new.retain(|it| self.groups.is_new(it));
+        if self.keeps_going && !new.is_empty() {
             return format!(
-                "{}, in episode {}, after {}: {}",
-                names.join(", "),
-                finding.episode,
-                minutes(finding.seconds),
-                finding.outcome.reason
+                "{} of violations in {} ({}): {}",
+                counted(new.len() as u64, "new group"),
+                counted(self.corpus.episodes, "episode"),
+                minutes(self.corpus.seconds),
+                groups::names(new.iter().map(|it| it.lead()))
             );
         }
-        let earlier = match self.failed_before {
-            0 => String::new(),
-            failed => format!(
-                "{} failed before the hunt was resumed; otherwise ",
-                counted(failed, "episode")
-            ),
-        };
-        let broken = match corpus.broken {
-            0 => String::new(),
-            broken => format!("; {broken} more broke"),
-        };
-        let nothing = format!(
-            "{earlier}nothing was violated in {} ({}{broken})",
-            counted(corpus.episodes, "episode"),
-            minutes(corpus.seconds)
-        );
-        match self.verdict() {
-            Verdict::Unknown => format!("{nothing}, but {} of them can't be judged", self.undecided),
-            Verdict::NotExercised if self.is_interrupted => {
-                format!("{nothing}, and then the hunt was interrupted")
-            }
-            Verdict::NotExercised if corpus.broken > corpus.episodes => {
-                format!("{nothing}, but most episodes broke")
-            }
-            Verdict::NotExercised if self.has_tested_little() && corpus.unchecked > 0 => {
-                let starved = match corpus.starved {
-                    0 => String::new(),
-                    starved => format!(", and too few operations succeeded in {starved} more"),
-                };
-                format!(
-                    "{nothing}, but a check could not be made in {} of them{starved}",
-                    corpus.unchecked
-                )
-            }
-            Verdict::NotExercised if self.has_tested_little() && self.took_any() => {
-                match corpus.starved == corpus.episodes {
-                    true => format!("{nothing}, but too few operations succeeded in each"),
-                    false => format!(
-                        "{nothing}, but too few operations succeeded in {} of them",
-                        corpus.starved
-                    ),
-                }
-            }
-            Verdict::NotExercised if corpus.episodes > 0 => format!("{nothing}, but no fault took effect"),
-            _ => nothing,
+        let mut names = finding.outcome.findings();
+        // A finding without a name is described by the reason, which is printed only once.
+        if names == [finding.outcome.reason.as_str()] {
+            names = vec!["a violation".into()];
         }
+        format!(
+            "{}, in episode {}, after {}: {}",
+            names.join(", "),
+            finding.episode,
+            minutes(finding.seconds),
+            finding.outcome.reason
+        )
+    }
+
+    /// The marks whose violations have never come in this hunt, or not for long. Each has the number of episodes since.
+    pub(crate) fn absent(&self) -> Vec<(&'a Mark, u64)> {
+        let absent = |mark: &'a Mark| {
+            let cases = || self.corpus.cases.iter().filter(|it| mark.is_about(it));
+            let last = cases().map(|it| it.last).max().unwrap_or(0);
+            let usual = last.checked_div(cases().map(|it| it.count).sum());
+            let since = self.corpus.begun().saturating_sub(last);
+            usual
+                .is_none_or(|usual| since >= ABSENT_MIN.max(ABSENT_TIMES * usual))
+                .then_some((mark, since))
+        };
+        self.marks.iter().filter_map(absent).collect()
+    }
+
+    /// The command that resumes the hunt.
+    pub(crate) fn resume(&self) -> String {
+        let mut words = vec![
+            "hunt".into(),
+            "--resume".into(),
+            self.directory.display().to_string(),
+        ];
+        words.extend((self.keeps_going || self.found.is_some()).then(|| "--keep-going".into()));
+        command(&words)
     }
 
     /// The command that repeats the violation, or resumes the hunt.
     pub(crate) fn command(&self) -> String {
-        let (verb, option, path) = match &self.found {
-            Some((finding, reproduction)) => match &reproduction.small {
-                Some((_, file)) => ("run", "--plan", file.as_path()),
-                None => return finding.outcome.command.clone(),
-            },
-            None => ("hunt", "--resume", self.directory),
+        let Some((finding, reproduction)) = &self.found else {
+            return self.resume();
         };
-        command(&[verb.into(), option.into(), path.display().to_string()])
+        let new = self.groups.groups().into_iter().find(|it| self.groups.is_new(it));
+        match (&reproduction.small, new) {
+            (Some((_, file)), _) => command(&["run".into(), "--plan".into(), file.display().to_string()]),
+            (None, Some(group)) => self.groups.command(group.lead()),
+            (None, None) => finding.outcome.command.clone(),
+        }
     }
 }

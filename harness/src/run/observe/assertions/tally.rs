@@ -61,6 +61,11 @@ impl Tally {
         !self.failed.is_empty()
     }
 
+    /// The messages of those that failed.
+    pub(crate) fn failed(&self) -> impl Iterator<Item = &str> {
+        self.failed.keys().map(|(_, message)| message.as_str())
+    }
+
     /// Each `sometimes` and `reachable` that held, or that never did, as in `sometimes: a snapshot is sent`.
     pub(crate) fn coverage(&self, held: bool) -> impl Iterator<Item = String> {
         let seen = self.seen.iter();

@@ -3,8 +3,6 @@
 //! It uses only what every system has: logs, the status of nodes, the errors of clients, and messages if they are recorded. A
 //! system with assertions adds those that say what a test should reach.
 
-mod log_templates;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::Outcome;
@@ -13,8 +11,8 @@ use partita_reports::{NodeLog, Run, logged_us};
 use partita_targets::RecordedMessage;
 use serde::{Deserialize, Serialize};
 
-use self::log_templates::template;
 use crate::run::observe::assertions;
+use crate::text::log_templates::template;
 
 /// What an observation is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ const CHARS_MAX: usize = 160;
 const MESSAGE_MEMBERS: [&[&str]; 2] = [&["msg", "message"], &["error", "err"]];
 
 /// The template of a line, without its timestamp; none if nothing but numbers is in it.
-pub(super) fn template(line: &str) -> Option<String> {
+pub(crate) fn template(line: &str) -> Option<String> {
     let json_message = json_message(line);
     let mut template = String::new();
     for word in words(json_message.as_deref().unwrap_or(line)) {

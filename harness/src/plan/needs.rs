@@ -1,0 +1,360 @@
+//! What a plan has that a violation may need, and the same plan with less of that.
+//!
+//! Shrinking takes such parts out to learn what a violation needs. A hunt takes them out to get past it.
+
+use partita_generator::Op;
+use partita_generator::failpoints::THEN;
+use partita_generator::possible_fault::FaultRole;
+use partita_generator::settings::Settings;
+use partita_history::Value;
+use partita_history::ordered_map::{MAINTAIN, REOPEN, SPACE, argument};
+use partita_nemesis::fault::{self, Failpoint};
+use partita_workloads::ordered_map::is_on_map;
+
+use super::{FaultStep, Plan, RunRequest, Step, nemesis_syntax, variables};
+use crate::verdict::groups::need::{Need, Needs, STOP, with_milder, without_milder};
+
+impl Plan {
+    /// The functions of its object that the load may call.
+    pub(crate) fn functions(&self) -> &'static [&'static str] {
+        let offered = self.target.functions(self.workload.object());
+        if self.without_calls.is_empty() {
+            return offered;
+        }
+        // Generators keep the list for as long as the run lasts, and it is small.
+        Vec::from_iter(
+            offered
+                .iter()
+                .copied()
+                .filter(|f| self.makes_call(f) || self.is_basic(f)),
+        )
+        .leak()
+    }
+
+    /// The calls that must change nothing, as far as the load makes them.
+    pub(crate) fn maintenance(&self) -> Vec<&'static str> {
+        let offered = self.target.facts().maintenance.iter().copied();
+        offered.filter(|call| self.makes_call(call)).collect()
+    }
+
+    pub(crate) fn makes_call(&self, f: &str) -> bool {
+        self.without_calls.iter().all(|name| name != called(f))
+    }
+
+    /// Whether no test of an ordered map can do without this function.
+    fn is_basic(&self, f: &str) -> bool {
+        let offered = self.target.functions(self.workload.object());
+        let read = ["scan", "range", "get"].into_iter().find(|f| offered.contains(f));
+        ["put", "create-space", "spaces"].contains(&f) || Some(f) == read
+    }
+
+    /// The same workload without one function, and that function: `plain-register` has no `cas`.
+    fn plainer_workload(&self) -> Option<(&'static str, &'static str)> {
+        let plain = partita_workloads::find(&format!("plain-{}", self.workload.name()))?;
+        let mut lacks = self
+            .workload
+            .functions()
+            .iter()
+            .filter(|f| !plain.functions().contains(f));
+        let only = lacks
+            .next()
+            .filter(|_| lacks.next().is_none() && self.model.is_none())?;
+        Some((plain.name(), only))
+    }
+
+    /// The most that a violation of this plan can need.
+    pub(crate) fn needs(&self) -> Needs {
+        let mut needs = Needs::from_iter(self.optional_calls().into_iter().map(Need::Call));
+        let steps = || self.steps.iter().flatten();
+        let in_steps = steps().filter_map(|step| match step {
+            Step::Fault(it) => Some((&it.fault, &it.settings)),
+            Step::Call(_) => None,
+        });
+        for (name, settings) in in_steps.chain(self.faults.iter().map(|it| (&it.fault, &it.settings))) {
+            let cause = Failpoint::of(settings).and_then(|it| it.cause().map(str::to_owned));
+            let names = [Some(name.as_str()), settings.text(THEN), cause.as_deref()];
+            needs.extend(names.into_iter().flatten().map(|it| Need::Fault(it.into())));
+            needs.extend(place(name, settings));
+        }
+        needs.extend(self.life_faults().iter().map(|it| Need::Fault(it.name().into())));
+        if steps().any(|it| *it == Step::reopen()) || self.draws_steps() && self.makes_call(REOPEN) {
+            needs.insert(Need::Fault(STOP.into()));
+        }
+        let unusual = self.variables.iter().filter(|it| self.is_unusual(it));
+        needs.extend(unusual.cloned().map(Need::Variable));
+        let has_own_size = self.target.facts().run_defaults.value_size.is_some();
+        needs.extend((self.padding().is_some() && !has_own_size).then_some(Need::LargeValues));
+        without_milder(&needs)
+    }
+
+    /// Whether its run draws one life after another.
+    pub(crate) fn draws_steps(&self) -> bool {
+        self.has_lives() && self.steps.is_none()
+    }
+
+    /// Whether `NAME=VALUE` gives a variable with several values another than its first.
+    fn is_unusual(&self, given: &str) -> bool {
+        let ((name, value), known) = (variables::split(given), self.target.facts().variables);
+        known
+            .iter()
+            .any(|it| it.name == name && it.values.len() > 1 && it.values[0] != value)
+    }
+
+    fn optional_calls(&self) -> Vec<String> {
+        let offered = self.target.functions(self.workload.object()).iter().copied();
+        let offered = offered.filter(|f| is_on_map(self.workload) && !self.is_basic(f) && self.makes_call(f));
+        let Some(steps) = &self.steps else {
+            let offered = offered.filter(|f| self.draws_steps() || !["clear", "drop-space"].contains(f));
+            let calls = offered
+                .chain(self.maintenance())
+                .chain(self.plainer_workload().map(|it| it.1));
+            return calls.map(|f| called(f).to_owned()).collect();
+        };
+        // A life ends with look-ups that are no steps.
+        let mut calls = Vec::from_iter(offered.filter(|f| *f == "get").map(str::to_owned));
+        for op in steps
+            .iter()
+            .filter_map(Step::call)
+            .filter(|op| op.f != REOPEN && !self.is_basic(op.f))
+        {
+            calls.extend(
+                writes(&op)
+                    .iter()
+                    .any(|[.., value]| value.is_null())
+                    .then(|| "delete".into()),
+            );
+            calls.push(name_of(&op));
+        }
+        calls
+    }
+
+    /// Takes out of its request all that is not `allowed`. A fault or a batch gives way to a milder one, if that is allowed.
+    pub(crate) fn keep_only(&self, request: &mut RunRequest, allowed: &Needs) {
+        let has_call = |name: &str| {
+            Need::Call(name.into())
+                .and_milder()
+                .all(|it| allowed.contains(&it))
+        };
+        let mut calls = self.optional_calls();
+        calls.retain(|name| !has_call(name) && (self.steps.is_none() || name == "get"));
+        if let Some((plain, f)) = self.plainer_workload().filter(|(_, f)| !has_call(f)) {
+            calls.retain(|name| name != f);
+            request.workload = Some(plain.into());
+        }
+        if self.draws_steps() {
+            calls.extend((!allowed.contains(&Need::Fault(STOP.into()))).then(|| REOPEN.into()));
+            let asked = request.nemesis.iter().map(|it| nemesis_syntax::named(it).0);
+            let milder = asked.filter_map(|name| self.milder(name, &Settings::default(), allowed));
+            request.nemesis = milder.map(|(name, _)| name).filter(|name| name != STOP).collect();
+            request.nemesis.dedup();
+        }
+        request.without_calls.extend(calls);
+        if let Some(steps) = &mut request.steps {
+            let kept = steps.iter().flat_map(|step| match (step, step.call()) {
+                (Step::Fault(it), _) => Vec::from_iter(self.milder_step(it, allowed)),
+                (_, Some(op)) if op.f == REOPEN => {
+                    Vec::from_iter(allowed.contains(&Need::Fault(STOP.into())).then(Step::reopen))
+                }
+                (_, Some(op)) if !self.is_basic(op.f) => plainer_calls(&op, &has_call),
+                _ => vec![step.clone()],
+            });
+            *steps = kept.collect();
+        }
+        request.faults.retain_mut(|planned| {
+            let Some((name, settings)) = self.milder(&planned.fault, &planned.settings, allowed) else {
+                return false;
+            };
+            let asked = [format!("{name}:{}", planned.shape)];
+            let is_possible = name == planned.fault || self.constraints(self.obstacle).kinds(&asked).is_ok();
+            (planned.fault, planned.settings) = (name, settings);
+            is_possible
+        });
+        let is_allowed = |it: &String| !self.is_unusual(it) || allowed.contains(&Need::Variable(it.clone()));
+        request.variables.retain(is_allowed);
+        if self.needs().contains(&Need::LargeValues) && !allowed.contains(&Need::LargeValues) {
+            request.value_size = None;
+        }
+        if !self.draws_steps() {
+            request.name_faults();
+        }
+    }
+
+    /// All that it has, but for this and what includes it.
+    pub(crate) fn all_but(&self, need: &Need) -> Needs {
+        let mut all = with_milder(&self.needs());
+        all.retain(|it| it.and_milder().all(|it| it != *need));
+        all
+    }
+
+    fn milder_step(&self, step: &FaultStep, allowed: &Needs) -> Option<Step> {
+        let ((fault, settings), seed) = (self.milder(&step.fault, &step.settings, allowed)?, step.seed);
+        Some(if fault == STOP {
+            Step::reopen()
+        } else {
+            Step::Fault(FaultStep {
+                fault,
+                seed,
+                settings,
+            })
+        })
+    }
+
+    /// The most that is allowed of a fault with these settings.
+    fn milder(&self, name: &str, settings: &Settings, allowed: &Needs) -> Option<(String, Settings)> {
+        let is_allowed = |name: &str| allowed.contains(&Need::Fault(name.into()));
+        let failpoint = Failpoint::of(settings);
+        let is_aimed = place(name, settings).is_none_or(|it| allowed.contains(&it))
+            && failpoint
+                .as_ref()
+                .and_then(Failpoint::cause)
+                .is_none_or(is_allowed);
+        let with = |keeps: &dyn Fn(&str) -> bool| {
+            let kept = settings
+                .iter()
+                .filter(|(name, _)| keeps(name) && (is_aimed || *name != Failpoint::SETTING));
+            kept.map(|(name, value)| (name, value.clone())).collect()
+        };
+        if is_allowed(name) && (is_aimed || !fails_a_call(name)) {
+            let has_then = settings.text(THEN).is_none_or(is_allowed);
+            return Some((name.into(), with(&|name| name != THEN || has_then)));
+        }
+        // A cluster that Partita has not made gets only the faults that the user has named.
+        let facts = self.target.facts();
+        if self.placement.is_attached() || facts.faults.iter().any(|own| own.name == name) {
+            return None;
+        }
+        let mut milder = Need::Fault(settings.text(THEN).unwrap_or(name).into()).and_milder();
+        let milder = milder.find_map(|need| match need {
+            Need::Fault(it)
+                if it != name && is_allowed(&it) && !facts.run_defaults.without_faults.contains(&it) =>
+            {
+                Some(it)
+            }
+            _ => None,
+        })?;
+        let takes_failpoint = milder != STOP && !fails_a_call(name);
+        Some((
+            milder,
+            with(&|name| name == Failpoint::SETTING && takes_failpoint),
+        ))
+    }
+}
+
+fn fails_a_call(name: &str) -> bool {
+    fault::find(name).is_some_and(|it| fault::roles(it).contains(&FaultRole::FailedCall))
+}
+
+/// Where a fault strikes. A crash after one call leaves what a crash before the next does, so only its file counts.
+fn place(name: &str, settings: &Settings) -> Option<Need> {
+    let (call, files) = Failpoint::of(settings)?.call_and_files()?;
+    Some(Need::Failpoint(if fails_a_call(name) {
+        format!("{call} of {files}")
+    } else {
+        files
+    }))
+}
+
+/// The functions of snapshots work only together.
+fn called(f: &str) -> &str {
+    if ["snapshot-get", "snapshot-scan", "release"].contains(&f) {
+        "snapshot"
+    } else {
+        f
+    }
+}
+
+fn name_of(op: &Op) -> String {
+    match op.value.member("call") {
+        Value::Str(call) if op.f == MAINTAIN => call.clone(),
+        _ => called(op.f).to_owned(),
+    }
+}
+
+/// The space, the key and the value of each write of a batch or a load.
+fn writes(op: &Op) -> Vec<[Value; 3]> {
+    let writes = op
+        .value
+        .member("value")
+        .items()
+        .iter()
+        .filter_map(|write| match write.items() {
+            [space, key, value] => Some([space, key, value]),
+            [key, value] => Some([op.value.member(SPACE), key, value]),
+            _ => None,
+        });
+    writes.map(|write| write.map(Value::clone)).collect()
+}
+
+/// The steps that do what they can of this call. Most bugs need some data, and don't care which call has stored it.
+fn plainer_calls(op: &Op, has_call: &dyn Fn(&str) -> bool) -> Vec<Step> {
+    let step = |f: &'static str, values: Vec<Value>| {
+        Step::of(&Op {
+            f,
+            key: None,
+            value: argument(f, values),
+        })
+    };
+    let mut writes = writes(op);
+    if writes.is_empty() {
+        return Vec::from_iter(has_call(&name_of(op)).then(|| Step::of(op)));
+    }
+    writes.retain(|[.., value]| !value.is_null() || has_call("delete"));
+    let Some([space, ..]) = writes.first().cloned() else {
+        return Vec::new();
+    };
+    let list = |from: usize| Value::List(writes.iter().map(|it| Value::List(it[from..].to_vec())).collect());
+    match op.f {
+        "multi-batch" if has_call(op.f) => vec![step(op.f, vec![list(0)])],
+        "multi-batch" if has_call("batch") => vec![step("batch", vec![space, list(1)])],
+        f if has_call(f) => vec![step(f, vec![space, list(1)])],
+        _ => Vec::from_iter(
+            writes
+                .iter()
+                .map(|it| step(if it[2].is_null() { "delete" } else { "put" }, it.to_vec())),
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::tests::asked;
+    use crate::verdict::groups::tests::needs;
+
+    #[test]
+    fn a_batch_gives_way_to_the_plainer_calls_that_are_allowed() {
+        let batch = Step::Call(r#"multi-batch([["s1","a",1],["s2","b",null]])"#.into())
+            .call()
+            .unwrap();
+        for (allowed, left) in [
+            (&["multi-batch"][..], r#"multi-batch([["s1","a",1]])"#),
+            (&["batch", "delete"], r#"batch("s1", [["a",1],["b",null]])"#),
+            (&["delete"], r#"put("s1", "a", 1)delete("s2", "b")"#),
+        ] {
+            let steps = plainer_calls(&batch, &|f| allowed.contains(&f));
+            assert_eq!(String::from_iter(steps.iter().map(Step::to_string)), left);
+        }
+    }
+
+    #[test]
+    fn no_fault_gives_way_to_one_that_the_system_does_not_promise_to_survive() {
+        let left = |without: &str| {
+            let folder = tempfile::tempdir().unwrap();
+            let file = folder.path().join("store.toml");
+            let definition = crate::plan::tests::DEFINITION;
+            std::fs::write(&file, format!("{definition}\n[run]\nwithout_faults = {without}")).unwrap();
+            let plan = asked(&format!("{} --nemesis kill", file.display())).unwrap();
+            let mut request = plan.to_request();
+            plan.keep_only(&mut request, &needs("restart"));
+            Plan::of(request).unwrap().needs()
+        };
+        assert_eq!((left("[]"), left(r#"["stop"]"#)), (needs("restart"), needs("")));
+    }
+
+    #[test]
+    fn each_milder_fault_exists() {
+        let milder = fault::all().flat_map(|it| Need::Fault(it.name().into()).and_milder().nth(1));
+        let found = milder.filter(|need| matches!(need, Need::Fault(name) if fault::find(name).is_some()));
+        assert_eq!(found.count(), crate::verdict::groups::need::MILDER.len());
+    }
+}

@@ -1,0 +1,141 @@
+//! The order in which a plan is made smaller to learn what its violation needs. Nodes, clients and the rate say little about a
+//! cause, so they stay.
+
+use super::plan_reductions::changed;
+use super::search::Search;
+use crate::plan::{Plan, Step};
+use crate::verdict::groups::need::{Need, Needs, with_milder};
+
+const TRYING: &str = "trying what the violation needs";
+/// On strict disks the seed of a crash decides what is lost, so a life is also tried with so many others.
+const OTHER_SEEDS: u64 = 4;
+
+impl Search<'_, '_> {
+    /// Tries the plan with only what earlier violations needed. Returns whether it fails so, and passes without any of that.
+    /// That takes a few runs, where shrinking takes dozens.
+    pub(super) fn needs_as_before(&mut self, guesses: &[Needs]) -> anyhow::Result<bool> {
+        let has = with_milder(&self.until_violation().needs());
+        let guesses = Vec::from_iter(guesses.iter().filter(|it| it.is_subset(&has)));
+        if !self.any_fails(self.with_only(guesses.iter().map(|it| with_milder(it))))? {
+            return Ok(false);
+        }
+        let needs = self.plan().needs();
+        let fewer = self.with_only(needs.iter().map(|it| self.plan().all_but(it)));
+        let has_fewer = self.once(|search| search.improve(TRYING, fewer))?;
+        Ok(!has_fewer && !self.trials.is_over() && guesses.contains(&&needs))
+    }
+
+    /// Shrinks the plan to what its violation needs. Returns whether there was time to try it without each of that.
+    pub(super) fn find_needs(&mut self) -> anyhow::Result<bool> {
+        if self.plan().steps.is_some() {
+            if !self.repeat_life()? && !self.any_fails(self.trials.unchanged.clone())? {
+                return Ok(false);
+            }
+            // A life is much the same each time, and there are many steps to try.
+            self.once(Self::plainer_faults)?;
+            self.once(Self::less_load)?;
+            loop {
+                self.once(Self::fewer_steps)?;
+                let before = self.plan().needs();
+                let is_done = self.fewer_needs()?;
+                if self.plan().needs() == before {
+                    return Ok(is_done);
+                }
+            }
+        }
+        let calm = self.with_only([self.plan().needs().into_iter().filter(Need::is_of_load).collect()]);
+        self.once(|search| search.improve("trying no faults", calm))?;
+        self.likeliest_faults()?;
+        if !self.trials.is_repeated() {
+            return Ok(false);
+        }
+        self.once(Self::less_load)?;
+        let is_done = self.fewer_needs()?;
+        self.once(|search| search.leave_out_faults(usize::MAX))?;
+        Ok(is_done)
+    }
+
+    /// The best plan without the faults that came after its violation.
+    pub(super) fn until_violation(&self) -> Plan {
+        self.evidence().trimmed().unwrap_or_else(|| self.plan().clone())
+    }
+
+    /// Of many calls and variables few matter, so they go in groups.
+    fn less_load(&mut self) -> anyhow::Result<()> {
+        let plan = self.plan().clone();
+        let (load, faults): (Needs, Needs) = plan.needs().into_iter().partition(Need::is_of_load);
+        self.leave_out(TRYING, Vec::from_iter(load), usize::MAX, |request, left| {
+            plan.keep_only(
+                request,
+                &with_milder(&faults.iter().cloned().chain(left).collect()),
+            );
+        })
+    }
+
+    /// Takes out one need after another. Returns whether the plan has passed without each that is left.
+    fn fewer_needs(&mut self) -> anyhow::Result<bool> {
+        let mut needed = Needs::new();
+        loop {
+            let open = (&self.plan().needs() - &needed).into_iter().rev();
+            let fewer =
+                open.filter_map(|need| Some((self.with_only([self.plan().all_but(&need)]).pop()?, need)));
+            let (plans, open): (Vec<_>, Vec<_>) = fewer.unzip();
+            let has_failed = self.any_fails(plans.clone())?;
+            let passed = open
+                .iter()
+                .zip(&plans)
+                .filter(|(_, plan)| self.trials.has_only_passed(plan));
+            needed.extend(passed.map(|(need, _)| need.clone()));
+            if !has_failed {
+                return Ok(open.iter().all(|it| needed.contains(it)));
+            }
+        }
+    }
+
+    /// Makes the first of these plans that fails the best, or one that is much like it.
+    fn any_fails(&mut self, plans: Vec<Plan>) -> anyhow::Result<bool> {
+        let alike = plans
+            .iter()
+            .cloned()
+            .chain(plans.iter().flat_map(like_life))
+            .collect();
+        let is_life = self.plan().steps.is_some();
+        Ok(is_life && self.once(|search| search.improve(TRYING, alike))? || self.improve(TRYING, plans)?)
+    }
+
+    fn with_only(&self, allowed: impl IntoIterator<Item = Needs>) -> Vec<Plan> {
+        self.with_each(allowed, |request, allowed| {
+            self.plan().keep_only(request, &allowed)
+        })
+    }
+
+    /// Takes a step in which each plan gets one try.
+    fn once<T>(&mut self, step: impl FnOnce(&mut Self) -> T) -> T {
+        let tries = std::mem::replace(&mut self.trials.tries, 1);
+        let result = step(self);
+        self.trials.tries = tries;
+        result
+    }
+}
+
+/// Lives that have the same needs as this one, and may fail where it passes.
+fn like_life(plan: &Plan) -> Vec<Plan> {
+    let mut steps = plan.steps.clone().unwrap_or_default();
+    // A fault that has lost its failpoint had struck in a later step, which is often the last.
+    let last = steps
+        .iter()
+        .rposition(|it| matches!(it, Step::Fault(_)) || *it == Step::reopen());
+    if let Some(at) = last.filter(|&at| !steps[at].is_aimed()) {
+        steps[at..].rotate_left(1);
+    }
+    let seeds = 0..=if plan.has_strict_disks() { OTHER_SEEDS } else { 0 };
+    let lives = seeds.filter(|_| last.is_some()).filter_map(|more| {
+        for step in &mut steps {
+            if let Step::Fault(fault) = step {
+                fault.seed += more;
+            }
+        }
+        changed(plan, |request| request.steps = Some(steps.clone()))
+    });
+    lives.collect()
+}

@@ -1,0 +1,126 @@
+//! Steers episodes away from what the violations so far need, so that they don't hide others.
+//!
+//! An episode that has all that a case needs loses one of those things, drawn anew each time. So another bug that shares some of the
+//! needs is still found. The more of its chances a case takes, the fewer it gets: a rare one is hardly avoided.
+
+use std::collections::BTreeMap;
+
+use partita_generator::Random;
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+
+use crate::plan::Plan;
+use crate::verdict::groups::Case;
+use crate::verdict::groups::need::{Need, with_milder};
+
+/// An episode that shows a case again weighs as much as so many that had its needs, and did not.
+const COST_OF_A_REPEAT: u32 = 6;
+
+/// It starts afresh when a hunt is resumed, since a bug may have been mended meanwhile.
+#[derive(Default)]
+pub(super) struct Steering {
+    /// By the position of a case: the episodes that showed it, and those that had its needs and passed.
+    counts: BTreeMap<usize, (u32, u32)>,
+}
+
+/// Whether a run of this plan has all that the case needs. Where its crashes will strike is not known before.
+fn can_show(plan: &Plan, case: &Case) -> bool {
+    let has = with_milder(&plan.needs());
+    let mut needs = case.needs.iter().filter(|it| !matches!(it, Need::Failpoint(_)));
+    case.repeats() && case.object == plan.workload.object() && needs.all(|it| has.contains(it))
+}
+
+impl Steering {
+    pub(super) fn showed(&mut self, case: usize) {
+        self.counts.entry(case).or_default().0 += 1;
+    }
+
+    pub(super) fn passed(&mut self, plan: &Plan, cases: &[Case]) {
+        for (_, (_, passes)) in self
+            .counts
+            .iter_mut()
+            .filter(|(at, _)| can_show(plan, &cases[**at]))
+        {
+            *passes += 1;
+        }
+    }
+
+    /// The plan without something that each case needs, and whether another workload would be better. `common` has what the user
+    /// has asked for.
+    pub(super) fn steer(
+        &self,
+        mut plan: Plan,
+        common: &Plan,
+        cases: &[Case],
+        rng: &mut Random,
+    ) -> (Plan, bool) {
+        let may_drop = |need: &&Need| match need {
+            Need::Variable(it) => !common.variables.contains(it),
+            Need::LargeValues => common.value_size.is_none(),
+            Need::Failpoint(_) => false,
+            Need::Call(_) | Need::Fault(_) => true,
+        };
+        let mut is_futile = false;
+        for (&at, &(repeats, passes)) in &self.counts {
+            let case = &cases[at];
+            // Lives go on counting their own cases. Several clients would only show them in a form that is slow to sort.
+            let is_of_lives = !case.steps.is_empty() && !plan.draws_steps();
+            let gets_a_chance =
+                !is_of_lives && rng.random_ratio(passes + 1, passes + 1 + COST_OF_A_REPEAT * repeats);
+            if gets_a_chance || !can_show(&plan, case) {
+                continue;
+            }
+            let needs = Vec::from_iter(case.needs.iter().filter(may_drop));
+            // More bugs share a fault than a call.
+            let Ok(need) = needs.choose_weighted(rng, |it| if it.is_of_load() { 4 } else { 1 }) else {
+                // A telling symptom is not mistaken for another one in the same run.
+                is_futile |= case.workload == plan.workload.name() && !case.is_telling;
+                continue;
+            };
+            let mut request = plan.to_request();
+            plan.keep_only(&mut request, &plan.all_but(need));
+            plan = Plan::of(request).unwrap_or(plan);
+        }
+        (plan, is_futile)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::tests::asked;
+    use crate::verdict::groups::show::listed;
+    use crate::verdict::groups::tests::case;
+
+    /// What a hundred episodes have, after a case with these needs has come twice, and has stayed away so often.
+    fn episodes(needs: &str, passes: u32) -> BTreeMap<String, u32> {
+        let plan = asked("raft --nemesis kill,pause --time-limit 20s").unwrap();
+        let steering = Steering {
+            counts: [(0, (2, passes))].into(),
+        };
+        let (rng, mut counts) = (&mut partita_generator::random(1, ""), BTreeMap::new());
+        for _ in 0..100 {
+            let (steered, is_futile) = steering.steer(plan.clone(), &plan, &[case("lost write", needs)], rng);
+            let has = if is_futile {
+                "skipped".into()
+            } else {
+                listed(&steered.needs())
+            };
+            *counts.entry(has).or_default() += 1;
+        }
+        counts
+    }
+
+    #[test]
+    fn a_common_case_loses_each_of_its_needs_in_turn_and_a_rare_one_hardly_any() {
+        const ALL: &str = "cas(), kill, pause";
+        let common = episodes("cas(), kill", 0);
+        assert_eq!(
+            Vec::from_iter(common.keys()),
+            [ALL, "cas(), pause, restart", "kill, pause"]
+        );
+        assert!(common[ALL] < 20 && episodes("cas(), kill", 200)[ALL] > 80);
+        assert_eq!(episodes("partition", 0)[ALL], 100);
+        assert!(episodes("", 0)["skipped"] > 80);
+    }
+}

@@ -1,0 +1,88 @@
+//! The marks with which a user says that a violation is known, and their file.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use serde::{Deserialize, Serialize};
+
+use super::Case;
+use super::need::Needs;
+
+/// One `[[known]]`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Mark {
+    pub(crate) anomalies: Vec<String>,
+    pub(crate) object: String,
+    pub(crate) needs: Needs,
+    /// Whether it is for violations that shrinking could not repeat.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) unrepeated: bool,
+    /// The user's own, such as a link to an issue.
+    #[serde(default)]
+    pub(crate) note: String,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct File {
+    known: Vec<Mark>,
+}
+
+/// The file with the marks of a target, as that is named on a command line. Its variants share it.
+pub(crate) fn file(target: &str) -> PathBuf {
+    let stem = match target.rsplit_once(".toml") {
+        Some((path, _)) => path,
+        None => target.split(':').next().unwrap_or(target),
+    };
+    format!("{stem}.known.toml").into()
+}
+
+/// The marks in a file, which need not exist.
+///
+/// # Errors
+/// When it can't be read, or has anything else in it: with the line.
+pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Mark>> {
+    let read = || match std::fs::read_to_string(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => anyhow::Ok(Vec::new()),
+        text => Ok(toml::from_str::<File>(&text?)?.known),
+    };
+    read().with_context(|| {
+        format!(
+            "`{}` must hold [[known]] tables in UTF-8, as a hunt prints them",
+            path.display()
+        )
+    })
+}
+
+/// The lines that mark these cases as known.
+pub(crate) fn lines(cases: &[&Case]) -> String {
+    let marks = cases.iter().map(|case| Mark {
+        anomalies: case.anomalies.clone(),
+        object: case.object.clone(),
+        needs: case.needs.clone(),
+        unrepeated: !case.repeats(),
+        note: String::new(),
+    });
+    toml::to_string(&File {
+        known: marks.collect(),
+    })
+    .unwrap_or_default()
+}
+
+/// If the marks cover every anomaly of this case: the note of the first.
+pub(crate) fn note(marks: &[Mark], case: &Case) -> Option<String> {
+    let marks = Vec::from_iter(marks.iter().filter(|mark| mark.is_about(case)));
+    let is_marked = |name| marks.iter().any(|mark| mark.anomalies.contains(name));
+    let first = marks.first().filter(|_| case.anomalies.iter().all(is_marked));
+    first.map(|mark| mark.note.clone())
+}
+
+impl Mark {
+    /// One need more or less may be another bug, so they must be equal.
+    pub(crate) fn is_about(&self, case: &Case) -> bool {
+        (&self.object, &self.needs, self.unrepeated) == (&case.object, &case.needs, !case.repeats())
+            && case.anomalies.iter().any(|name| self.anomalies.contains(name))
+    }
+}

@@ -1,0 +1,148 @@
+//! Hunts and nights that go on past known bugs.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json as object};
+
+use crate::formats::assert_documented;
+use crate::storage_engines::store;
+use crate::support::{json, partita, printed, turn, until};
+
+const LIVES: &str = "--time-limit 2s --rate 100 --variable cache=1 --operation-timeout 60s";
+
+fn result(home: &Path, command: &str) -> Value {
+    let mut command = partita(&Vec::from_iter(command.split_whitespace().chain(["--json"])));
+    json(&command.current_dir(home).output().unwrap())
+}
+
+/// The needs of the groups that have this status.
+fn needs(groups: &Value, status: &str) -> Value {
+    let groups = groups
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|it| it["status"] == status);
+    let mut needs = Vec::from_iter(groups.map(|it| it["cases"][0]["needs"].clone()));
+    needs.sort_by_key(Value::to_string);
+    needs.into()
+}
+
+fn mark_all(home: &Path, groups: &Value) {
+    let marks = groups
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| it["mark"].as_str().unwrap());
+    fs::write(home.join("map.known.toml"), String::from_iter(marks)).unwrap();
+}
+
+#[test]
+fn a_mark_lets_its_bug_pass_and_not_another_with_the_same_anomaly() {
+    let _turn = turn();
+    let Some((home, target)) = store("'drops-batches'") else {
+        return;
+    };
+    let home = home.path();
+    let hunt = format!(
+        "hunt map.toml --workload short-lives --nemesis none {LIVES} --jobs 1 --shrink-time 10m --seed 1 --dir hunt"
+    );
+    // Each call resumes the hunt, so a slow machine only needs more of them.
+    let go_on_until = |status: &str| {
+        let mut told = Value::Null;
+        until("a violation has come", || {
+            told = result(home, &format!("{hunt} --keep-going --time-budget 1s"));
+            let group = &told["groups"][0];
+            group["status"] == status
+                && (status == "new" || told["reason"].to_string().contains("only known"))
+        });
+        assert_documented("partita hunt --json", &told);
+        told
+    };
+    let first = go_on_until("new");
+    assert_eq!(
+        (&first["exit_code"], needs(&first["groups"], "new")),
+        (&1.into(), object!([["batch()"]]))
+    );
+    let (_, command) = first["groups"][0]["command"]
+        .as_str()
+        .unwrap()
+        .split_once(" run ")
+        .unwrap();
+    assert_eq!(result(home, &format!("run {command}"))["verdict"], "invalid");
+
+    mark_all(home, &first["groups"]);
+    let known = go_on_until("known");
+    assert_eq!(known["verdict"], "valid", "{known}");
+    assert!(known["groups"][0]["count"].as_u64() > first["groups"][0]["count"].as_u64());
+
+    let both = fs::read_to_string(&target)
+        .unwrap()
+        .replace("drops-batches", "drops-batches+forgets-in-compaction");
+    fs::write(&target, both).unwrap();
+    // Without `--keep-going`, only a new violation ends it.
+    let second = result(
+        home,
+        &format!("{hunt} --time-budget {}s", partita_skip::wait_limit().as_secs()),
+    );
+    assert_eq!(second["exit_code"], 1);
+    let told = ["new", "known"].map(|status| needs(&second["groups"], status));
+    assert_eq!(told, [object!([["compact()"]]), object!([["batch()"]])]);
+    let page = fs::read_to_string(home.join("hunt/index.html")).unwrap();
+    assert!(
+        page.contains("needs compact()") && page.contains("needs batch()"),
+        "{page}"
+    );
+    let corpus = fs::read_to_string(home.join("hunt/corpus.json")).unwrap();
+    assert_documented("corpus.json", &serde_json::from_str(&corpus).unwrap());
+}
+
+#[test]
+fn a_plan_without_the_call_that_a_bug_needs_passes() {
+    let _turn = turn();
+    let Some((home, _)) = store("'drops-batches+forgets-in-compaction'") else {
+        return;
+    };
+    for workload in ["short-lives", "ordered-map"] {
+        let plan = format!(
+            "format = 1\nseed = 1\ntarget = 'map.toml'\nworkload = '{workload}'\nnemesis = []\ntime_limit_ms = 1000\nmin_ok = 0\n\
+             operation_timeout_ms = 60000\nwithout_calls = ['batch', 'compact', 'reopen']"
+        );
+        fs::write(home.path().join("plan.toml"), plan).unwrap();
+        let told = result(home.path(), "run --plan plan.toml");
+        assert_eq!(told["verdict"], "valid", "{told}");
+        assert!(
+            told["ops"]["batch"].is_null() && told["ops"]["reopen"].is_null(),
+            "{told}"
+        );
+    }
+}
+
+#[test]
+fn a_night_lists_its_groups_and_passes_once_they_are_known() {
+    let _turn = turn();
+    let Some((home, _)) = store("'drops-batches'") else {
+        return;
+    };
+    let (home, options) = (home.path(), LIVES.replace("2s", "5m"));
+    let matrix = format!(
+        "shrink-time = '10m'\n{}[[runs]]\ntargets = ['map.toml']\nworkloads = ['short-lives']\nfaults = ['none']\noptions = '{options}'",
+        crate::nightly::CAUGHT
+    );
+    fs::write(home.join("nightly.toml"), matrix).unwrap();
+    for (status, verdict) in [("new", "invalid"), ("known", "valid")] {
+        let told = result(home, &format!("matrix --seed 1 --dir {status}"));
+        assert_documented("partita matrix --json", &told);
+        assert_eq!(told["verdict"], verdict, "{told}");
+        assert_eq!(needs(&told["groups"]["map"], status), object!([["batch()"]]));
+        let page = fs::read_to_string(home.join(status).join("index.html")).unwrap();
+        assert!(page.contains("needs batch()"), "{page}");
+        mark_all(home, &told["groups"]["map"]);
+    }
+    fs::write(home.join("map.known.toml"), "[[known]]\nanomaly = 1").unwrap();
+    for command in [&["matrix"][..], &["hunt", "map.toml"]] {
+        let refused = partita(command).current_dir(home).output().unwrap();
+        assert_eq!(refused.status.code(), Some(254));
+        assert!(printed(&refused).contains("map.known.toml") && !home.join("runs").exists());
+    }
+}
