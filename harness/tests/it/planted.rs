@@ -14,6 +14,18 @@ const SEARCH: [&str; 3] = [
     "workloads/generator/src",
 ];
 
+/// Random faults, and the themes that the planted stores can't have: they are no applications, have no ordered map, and are hunted in
+/// real time.
+const WITHOUT_PLANTED_BUG: [&str; 7] = [
+    "random",
+    "lost-responses",
+    "program-crashes",
+    "outages",
+    "program-pauses",
+    "lives",
+    "long-faults",
+];
+
 fn read(name: &str) -> String {
     std::fs::read_to_string(root().join("harness/planted").join(name)).unwrap()
 }
@@ -58,16 +70,13 @@ fn the_table_and_the_stores_have_the_same_bugs() {
 #[test]
 fn each_theme_has_a_bug_and_all_that_a_bug_justifies_exists() {
     let code = SEARCH.map(|folder| text_below(&root().join(folder))).concat();
-    let (_, themes) = code.split_once("enum Theme {").unwrap();
-    let (themes, _) = themes.split_once("\n}").unwrap();
-    let themes = themes.lines().map(str::trim).filter(|it| !it.starts_with("//"));
-    let themes = themes.filter_map(|line| Some(format!("Theme::{}", line.strip_suffix(',')?)));
-    let themes = BTreeSet::from_iter(themes);
+    let themes = partita_generator::hunt::themes::names().filter(|it| !WITHOUT_PLANTED_BUG.contains(it));
+    let themes = BTreeSet::from_iter(themes.map(str::to_owned));
 
     let bugs = bugs();
     let justified = bugs.values().flat_map(|bug| bug["justifies"].as_array().unwrap());
     let justified = justified.map(|it| it.as_str().unwrap().to_owned());
-    let (justified_themes, others): (BTreeSet<_>, _) = justified.partition(|it| it.starts_with("Theme::"));
+    let (justified_themes, others): (BTreeSet<_>, _) = justified.partition(|it| themes.contains(it));
     assert_eq!(justified_themes, themes);
     for name in others {
         let is_defined = [format!("const {name}:"), format!("fn {name}(")].map(|it| code.contains(&it));

@@ -20,9 +20,9 @@ const DURING_IN_FIVE: u32 = 3;
 /// A rewrite begins at once, so a crash waits only this long for one of its calls.
 const REWRITE_SECONDS: u32 = 3;
 
-/// What the node is doing when a failpoint is armed.
+/// Where a fault strikes. Mostly that is the crash point which the run most wants to visit, and this says what the node is doing.
 #[derive(Clone, Copy)]
-pub(crate) enum Activity<'a> {
+pub(crate) enum Aim<'a> {
     /// It serves clients.
     Load,
     /// This fault makes it rewrite its files.
@@ -31,27 +31,32 @@ pub(crate) enum Activity<'a> {
     Rejoining,
     /// It has just been cut off, or begins to catch up. That is soon over.
     InSituation,
+    /// It is about to make the fsync of this number on the first file that it writes, which is as a rule its log.
+    BeforeFsync(u32),
 }
 
 /// Draws one of these rewrites, or plain load.
-pub(crate) fn activity<'a>(rng: &mut Random, rewrites: &[&'a PossibleFault]) -> Activity<'a> {
+pub(crate) fn during_any<'a>(rng: &mut Random, rewrites: &[&'a PossibleFault]) -> Aim<'a> {
     let rewrite = rewrites
         .choose(rng)
         .filter(|_| rng.random_ratio(DURING_IN_FIVE, 5));
-    rewrite.map_or(Activity::Load, |&rewrite| Activity::During(&rewrite.name))
+    rewrite.map_or(Aim::Load, |&rewrite| Aim::During(&rewrite.name))
 }
 
-/// The settings of a fault that strikes at the crash point which the run most wants to visit.
-pub(crate) fn any_crash_point(activity: Activity<'_>) -> Settings {
-    let text = match activity {
-        Activity::Load => "at any crash point".to_owned(),
-        Activity::During(rewrite) => format!("at any crash point during {rewrite} within {REWRITE_SECONDS}s"),
-        // The node makes its ordinary calls before it is set up anew. Without `new`, those would get every crash.
-        Activity::Rejoining => "at any new crash point".to_owned(),
-        // For the same reason, and as the situation is soon over.
-        Activity::InSituation => "at any new crash point within 1s".to_owned(),
-    };
-    Settings::from_iter([(SETTING, Value::Text(text))])
+impl Aim<'_> {
+    /// The settings of a fault with this aim, as a plan stores them.
+    pub(crate) fn settings(self) -> Settings {
+        let text = match self {
+            Aim::Load => "at any crash point".to_owned(),
+            Aim::During(rewrite) => format!("at any crash point during {rewrite} within {REWRITE_SECONDS}s"),
+            // The node makes its ordinary calls before it is set up anew. Without `new`, those would get every crash.
+            Aim::Rejoining => "at any new crash point".to_owned(),
+            // For the same reason, and as the situation is soon over.
+            Aim::InSituation => "at any new crash point within 1s".to_owned(),
+            Aim::BeforeFsync(number) => format!("before fsync {number} of file 1 within 1s"),
+        };
+        Settings::from_iter([(SETTING, Value::Text(text))])
+    }
 }
 
 /// Gives a failpoint to each fault of a schedule that is good for one. `faults` describes the planned faults, in their order.
@@ -62,12 +67,12 @@ pub fn aim(seed: u64, schedule: &mut [PlannedFault], faults: &[PossibleFault]) {
     let mut rejoins_ms = 0;
     for (planned, fault) in schedule.iter_mut().zip(faults) {
         if fault.is(FaultRole::AtCrashPoints) {
-            let mut activity = activity(rng, &rewrites);
+            let mut aim = during_any(rng, &rewrites);
             let again = fault.shape(|shape| shape.hits_previous);
             if let Some(again) = again.filter(|_| planned.at_ms < rejoins_ms) {
-                (planned.shape, activity) = (again.to_owned(), Activity::Rejoining);
+                (planned.shape, aim) = (again.to_owned(), Aim::Rejoining);
             }
-            planned.settings = any_crash_point(activity);
+            planned.settings = aim.settings();
         }
         rejoins_ms = match fault.is(FaultRole::Rejoin) {
             true => planned.at_ms + planned.for_ms,

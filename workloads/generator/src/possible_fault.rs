@@ -135,6 +135,7 @@ pub(crate) mod tests {
             "power-cut" => (&[Outage, AtCrashPoints], 2),
             "membership" => (&[Outage, Rejoin], 0),
             "snapshot" => (&[Storm, Rewrite], 0),
+            "reset" => (&[Storm], 0),
             "delay" => (&[Slowdown], 0),
             "stall" => (&[ThreadStall], 0),
             "stop" => (&[CleanRestart], 0),
@@ -163,7 +164,7 @@ pub(crate) mod tests {
             lasts: !roles.contains(&Storm),
             overlaps_itself: roles.contains(&Cut),
             needs_disks: name == "power-cut",
-            is_of_network: roles.contains(&Cut),
+            is_of_network: roles.contains(&Cut) || name == "reset",
         }
     }
 }

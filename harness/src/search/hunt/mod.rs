@@ -1,9 +1,9 @@
 //! Searches for a violation in real processes with a series of episodes: short runs under overlapping random faults.
 //!
-//! - [`Hunt`]: what all episodes have in common. [`search_space`](mod@search_space): how they may differ.
+//! - [`Hunt`]: what all episodes have in common. [`choices`]: how they may differ.
 //!   [`partita_generator::hunt`] draws each episode from that.
 //! - [`crash_point_coverage`]: which crash points the episodes have visited. [`offered`]: which functions and values they have used.
-//!   [`capacity`]: how much load the system bears.
+//!   [`capacity`]: how much load the system bears. [`spent`]: what an episode has tried, and what it cost.
 //! - [`run_episodes`]: runs them until one finds a violation that no [`busy_machine`] explains. [`reproduce`] repeats and shrinks that.
 //! - [`coverage`], [`estimate_unseen_coverage`]: what the system did, and how much more a longer hunt would see. This is only
 //!   reported: steering by it found bugs no sooner.
@@ -12,19 +12,18 @@
 
 mod busy_machine;
 mod capacity;
+mod choices;
 pub(crate) mod coverage;
 pub(crate) mod crash_point_coverage;
 pub(crate) mod directory;
 pub(crate) mod estimate_unseen_coverage;
 pub(crate) mod offered;
 pub(crate) mod options;
-#[cfg(test)]
-mod pinned_seeds;
 pub(crate) mod reproduce;
 pub(crate) mod run_episodes;
 pub(crate) mod saved_state;
-mod search_space;
 pub(crate) mod shards;
+mod spent;
 pub(crate) mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,13 +33,13 @@ use std::time::SystemTime;
 use anyhow::{bail, ensure};
 use partita_generator::hunt::random_schedule::EarlierEpisodes;
 use partita_generator::hunt::search_space::SearchSpace;
-use partita_generator::hunt::{crash_schedule, random_schedule};
+use partita_generator::hunt::{crash_schedule, themes};
 use rand::RngExt;
 
+pub(crate) use self::choices::VARIED;
+use self::choices::search_space;
 use self::directory::HuntDir;
 use self::saved_state::{Corpus, Schedule};
-pub(crate) use self::search_space::VARIED;
-use self::search_space::search_space;
 use crate::os::own_executable::command;
 use crate::plan::{OnViolation, Plan, RunRequest, node_names, variables};
 use crate::text::units::stamp;
@@ -272,7 +271,7 @@ impl Hunt {
             }),
             ..corpus.into()
         };
-        random_schedule::next(earlier, &self.space, self.plan.seed, number)
+        themes::next(&earlier, &self.space, self.plan.seed, number)
     }
 
     /// What no episode has checked, by subject.

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{bail, ensure};
 
-use super::search_space::check_failpoints;
+use super::choices::check_failpoints;
 use crate::plan::{Plan, RunRequest};
 
 /// The plan of these options, if a hunt can have them. `names_faults`: the user chose the faults. `are_remote`: it is to run on

@@ -425,6 +425,7 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
         answered: answered.clamp(0.0, 1.0),
         took: took.filter(|_| !plan.has_lives()).map(|value| value.id).collect(),
         roles,
+        spent: super::spent::of(plan, &run.history.faults, &run.summary.phases),
         capacity: Capacity::of(plan, &run.history),
         lives: if plan.has_lives() {
             run.history.key_groups().len() as u64

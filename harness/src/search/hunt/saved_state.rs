@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::bail;
 use partita_generator::hunt::random_schedule::EarlierEpisodes;
 pub(crate) use partita_generator::hunt::search_space::Schedule;
+use partita_generator::hunt::waste::{Effort, Spent};
 use partita_nemesis::crash_points::CrashPoints;
 use serde::{Deserialize, Serialize};
 
@@ -82,6 +83,9 @@ pub(crate) struct Corpus {
     pub(crate) lives: u64,
     #[serde(default, skip_serializing_if = "Capacity::is_unknown")]
     pub(crate) capacity: Capacity,
+    /// From this the search learns what wastes time.
+    #[serde(default)]
+    pub(crate) effort: Effort,
     /// The latest episodes that showed something new.
     pub(crate) kept: Vec<KeptEpisode>,
     /// The violations that were found, and the clusters that did not recover in time.
@@ -170,6 +174,7 @@ pub(crate) struct EpisodeResult {
     /// How often each function ended ok.
     pub(crate) called: BTreeMap<String, u64>,
     pub(crate) capacity: Capacity,
+    pub(crate) spent: Spent,
     /// The share of the time in which clients got answers, from 0 to 1.
     pub(crate) answered: f64,
     /// The roles that nodes had, and how many nodes were hit while they had them.
@@ -189,6 +194,7 @@ impl From<&Corpus> for EarlierEpisodes {
             starved: corpus.starved,
             tried: tried.map(|(fault, shape)| (fault.into(), shape.into())).collect(),
             heaviest_load: None,
+            waste: corpus.effort.waste(),
         }
     }
 }
@@ -251,6 +257,7 @@ impl Corpus {
         self.operations += result.operations;
         self.lives += result.lives;
         self.capacity.add(result.capacity);
+        self.effort.add(&schedule, result.spent);
         self.drawn.extend(schedule.variables.iter().cloned());
         for (function, ok) in result.called {
             *self.called.entry(function).or_default() += ok;
@@ -352,6 +359,7 @@ pub(crate) mod tests {
             settings: Default::default(),
         });
         Schedule {
+            theme: None,
             nodes: 3,
             concurrency: 10,
             rate: 500.0,

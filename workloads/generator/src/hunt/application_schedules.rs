@@ -1,133 +1,134 @@
-//! The episodes of a hunt on an application. It seldom breaks because its database does, but because one of its programs can't know
-//! how far it had come. So each theme interrupts the programs again and again, between one request and the next.
+//! The themes for an application. It seldom breaks because its database does, but because one of its programs can't know how far it
+//! had come. So each theme interrupts the programs again and again, between one request and the next.
 
 use std::ops::RangeInclusive;
 
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
-use super::search_space::{Program, Schedule, SearchSpace};
+use super::fault_timing::{first_ms, gentler};
+use super::search_space::{Link, Schedule, SearchSpace};
+use super::themes::Turn;
 use crate::Random;
 use crate::faults::{PlannedFault, numbered, planned};
-use crate::possible_fault::{FaultRole, PossibleFault, Unit, with_role};
+use crate::possible_fault::{FaultRole, PossibleFault, Unit};
 use crate::settings::Value;
 
-/// What an episode does.
-#[derive(Clone, Copy)]
-enum Theme {
-    /// A dependency does the work, and its answer never arrives.
-    LostAnswers,
-    Crashes,
-    /// A program stands still, and then goes on with what it believed before.
-    Pauses,
-    /// A dependency restarts, or is cut off.
-    Outages,
-}
-
-/// `None` leaves an episode to random faults.
-const IN_TURN: [Option<Theme>; 8] = [
-    Some(Theme::LostAnswers),
-    Some(Theme::Crashes),
-    Some(Theme::Outages),
-    Some(Theme::Pauses),
-    Some(Theme::LostAnswers),
-    Some(Theme::Crashes),
-    None,
-    None,
-];
-
-/// If all episodes starve, the rests between faults are longer by so many times their length.
-const RESTS_MORE: f64 = 6.0;
-/// Work has to be under way before the first fault.
-const FIRST_MS: u64 = 1_000;
 /// The delay of the dependencies' packets in most episodes. On one machine, the time between two requests is otherwise too short to hit.
 const DELAY_MS: RangeInclusive<i64> = 1..=5;
 
-/// `starved` is the share of the episodes so far in which too little succeeded. The more those are, the gentler this one is.
-pub(super) fn draw(
+pub(super) fn is_reset(it: &PossibleFault) -> bool {
+    it.is_of_network && it.is(FaultRole::Storm)
+}
+
+pub(super) fn is_kill(it: &PossibleFault) -> bool {
+    it.is(FaultRole::PlainAbsence) && it.is(FaultRole::Outage) && it.crash_rank > 0
+}
+
+pub(super) fn is_pause(it: &PossibleFault) -> bool {
+    it.is(FaultRole::PlainAbsence) && it.is(FaultRole::Outage) && it.crash_rank == 0
+}
+
+pub(super) fn is_outage(it: &PossibleFault) -> bool {
+    let is_crash = it.crash_rank > 0 && it.is(FaultRole::AtCrashPoints) && it.is(FaultRole::Outage);
+    is_crash || it.is(FaultRole::CleanRestart) || it.is(FaultRole::Cut)
+}
+
+/// A dependency does the work, and its response never arrives.
+pub(super) fn lost_responses(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    // Each link has a reset of its own, which tells whether it carries anything.
+    repeat(rng, space, turn, is_reset, [0..=0, 2..=6], |rng, _| {
+        Some(of_a_dependency(rng, space)?.iter().map(Link::shape).collect())
+    })
+}
+
+pub(super) fn crashes(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    repeat(rng, space, turn, is_kill, [1..=3, 8..=16], |rng, _| {
+        one_of(space.programs.choose(rng)?, rng)
+    })
+}
+
+/// A program stands still, and then goes on with what it believed before.
+pub(super) fn pauses(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    repeat(rng, space, turn, is_pause, [5..=50, 2..=8], |rng, _| {
+        one_of(space.programs.choose(rng)?, rng)
+    })
+}
+
+/// A dependency restarts, or is cut off.
+pub(super) fn outages(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    repeat(rng, space, turn, is_outage, [2..=15, 10..=20], |rng, fault| {
+        let links = of_a_dependency(rng, space)?;
+        match fault.is(FaultRole::Cut) {
+            true => Some(vec![Link::shape_of_all(links)]),
+            false => one_of(&links.first()?.dependency, rng),
+        }
+    })
+}
+
+fn one_of(nodes: &[String], rng: &mut Random) -> Option<Vec<String>> {
+    Some(vec![nodes.choose(rng)?.clone()])
+}
+
+/// Draws a dependency, and returns its links.
+fn of_a_dependency<'a>(rng: &mut Random, space: &'a SearchSpace) -> Option<&'a [Link]> {
+    let each = space.links.chunk_by(|a, b| a.dependency == b.dependency);
+    Vec::from_iter(each).choose(rng).copied()
+}
+
+/// One of the shapes that the user has named for this fault, which must then hit nothing else.
+fn users_shape(rng: &mut Random, space: &SearchSpace, fault: &PossibleFault) -> Option<String> {
+    let shape = fault.shapes.choose(rng)?;
+    space.aimed.contains(&fault.name).then(|| shape.name.clone())
+}
+
+/// One fitting fault after another, each in all the shapes that `aim` draws. The time that it `lasts` and the `rest` after it are in
+/// percent of the episode.
+fn repeat(
     rng: &mut Random,
     space: &SearchSpace,
-    turn: u64,
-    starved: f64,
-    random: &Schedule,
+    turn: &Turn,
+    fits: fn(&PossibleFault) -> bool,
+    [lasts, rest]: [RangeInclusive<u64>; 2],
+    aim: impl Fn(&mut Random, &PossibleFault) -> Option<Vec<String>>,
 ) -> Option<Schedule> {
-    let theme = IN_TURN[turn as usize % IN_TURN.len()]?;
-    let (_, kinds) = space.clusters.first()?;
-    let (programs, load_ms) = (&space.application, space.load_ms);
-    let needed = Vec::from_iter(programs.iter().filter(|it| !it.callers.is_empty()));
-    let own = Vec::from_iter(programs.iter().filter(|it| !it.is_shipped));
-    let absences = with_role(kinds, FaultRole::PlainAbsence);
-    let absence = |is_crash| {
-        absences
-            .iter()
-            .find(|it| it.is(FaultRole::Outage) && (it.crash_rank > 0) == is_crash)
-    };
-    let answers = |of: &Program, to: &str| format!("{}>{to}", of.nodes.join("+"));
-    let node = |rng: &mut Random, among: &[&Program]| among.choose(rng)?.nodes.choose(rng).cloned();
-
-    let (mut faults, mut at_ms) = (Vec::new(), FIRST_MS);
+    let (kinds, load_ms) = (
+        Vec::from_iter(space.faults().iter().filter(|it| fits(it))),
+        space.load_ms,
+    );
+    let ms = |percent: &RangeInclusive<u64>| percent.start() * load_ms / 100..=percent.end() * load_ms / 100;
+    let (mut faults, mut at_ms) = (Vec::new(), first_ms(load_ms));
     while at_ms < load_ms {
-        // With the time that it lasts, and the rest after it, in percent of the episode.
-        let (fault, shape, lasts, rest): (&PossibleFault, _, RangeInclusive<u64>, RangeInclusive<u64>) =
-            match theme {
-                Theme::LostAnswers => {
-                    let reset = kinds
-                        .iter()
-                        .find(|it| it.is_of_network && it.is(FaultRole::Storm))?;
-                    let dependency = needed.choose(rng)?;
-                    (
-                        reset,
-                        answers(dependency, &dependency.callers.join("+")),
-                        0..=0,
-                        2..=6,
-                    )
-                }
-                Theme::Crashes => (absence(true)?, node(rng, &own)?, 1..=3, 8..=16),
-                Theme::Pauses => (absence(false)?, node(rng, &own)?, 5..=50, 2..=8),
-                Theme::Outages => {
-                    let is_fit = |it: &&PossibleFault| {
-                        let is_crash =
-                            it.crash_rank > 0 && it.is(FaultRole::AtCrashPoints) && it.is(FaultRole::Outage);
-                        is_crash || it.is(FaultRole::CleanRestart) || it.is(FaultRole::Cut)
-                    };
-                    let fault = *Vec::from_iter(kinds.iter().filter(is_fit)).choose(rng)?;
-                    let shape = match needed.choose(rng)? {
-                        it if fault.is(FaultRole::Cut) => answers(it, &it.callers.join("+")),
-                        it => node(rng, &[it])?,
-                    };
-                    (fault, shape, 2..=15, 10..=20)
-                }
-            };
-        let mut share = |percent: RangeInclusive<u64>| {
-            rng.random_range(percent.start() * load_ms / 100..=percent.end() * load_ms / 100)
-        };
-        let (end_ms, rest_ms) = ((at_ms + share(lasts)).min(load_ms), share(rest));
-        faults.push(planned(rng, &fault.name, &shape, at_ms..end_ms));
-        at_ms = end_ms + 1 + (rest_ms as f64 * (1.0 + RESTS_MORE * starved)) as u64;
+        let fault = kinds.choose(rng)?;
+        let end_ms = load_ms.min(at_ms + rng.random_range(ms(&lasts)));
+        let named = users_shape(rng, space, fault).map(|shape| vec![shape]);
+        for shape in named.or_else(|| aim(rng, fault))? {
+            faults.push(planned(rng, &fault.name, &shape, at_ms..end_ms));
+        }
+        at_ms = end_ms + 1 + gentler(rng.random_range(ms(&rest)), turn.starved);
     }
-    if turn % 3 != 2 && !rng.random_bool(starved) {
-        let links = Vec::from_iter(needed.iter().map(|it| answers(it, &it.callers.join("+"))));
-        faults.extend(delay(rng, kinds, &links.join(";"), load_ms).filter(|_| !links.is_empty()));
+    if turn.number % 3 != 2 && !space.links.is_empty() && !rng.random_bool(turn.starved) {
+        faults.extend(delay(rng, space));
     }
     let mut schedule = Schedule {
         faults: numbered(faults),
-        ..random.clone()
+        ..turn.random.clone()
     };
-    if turn < IN_TURN.len() as u64 {
-        (schedule.concurrency, schedule.rate) = (*space.concurrency.first()?, *space.rates.first()?);
+    if turn.number == 0 {
+        (schedule.concurrency, schedule.rate) = space.usual_load()?;
     }
     Some(schedule)
 }
 
-fn delay(rng: &mut Random, kinds: &[PossibleFault], links: &str, load_ms: u64) -> Option<PlannedFault> {
-    let kind = kinds
-        .iter()
-        .find(|it| it.is_of_network && it.is(FaultRole::Slowdown))?;
+fn delay(rng: &mut Random, space: &SearchSpace) -> Option<PlannedFault> {
+    let mut kinds = space.faults().iter();
+    let kind = kinds.find(|it| it.is_of_network && it.is(FaultRole::Slowdown))?;
+    let shape = users_shape(rng, space, kind).unwrap_or_else(|| Link::shape_of_all(&space.links));
     let times = kind.settings_in(Unit::Milliseconds);
     let times = times.map(|name| (name, Value::Whole(rng.random_range(DELAY_MS))));
     Some(PlannedFault {
         settings: times.collect(),
-        ..planned(rng, &kind.name, links, 0..load_ms)
+        ..planned(rng, &kind.name, &shape, 0..space.load_ms)
     })
 }
 
@@ -135,33 +136,21 @@ fn delay(rng: &mut Random, kinds: &[PossibleFault], links: &str, load_ms: u64) -
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::*;
-    use crate::hunt::random_schedule::{EarlierEpisodes, next};
-    use crate::possible_fault::tests::possible;
+    use crate::hunt::themes::tests::{application, with_theme};
 
     #[test]
     fn each_theme_hits_the_roles_that_it_is_about() {
-        let program = |node: &str, callers: &[&str]| Program {
-            nodes: vec![node.into()],
-            callers: callers.iter().map(|&it| it.into()).collect(),
-            is_shipped: !callers.is_empty(),
-        };
-        let mut kinds = ["reset", "kill", "pause"].map(|name| possible(name, &["one"]));
-        (kinds[0].is_of_network, kinds[0].roles) = (true, vec![FaultRole::Storm]);
-        let space = SearchSpace {
-            clusters: vec![(2, kinds.into())],
-            concurrency: vec![10],
-            rates: vec![30.0],
-            snapshot_entries: vec![None],
-            load_ms: 10_000,
-            application: vec![program("db", &["worker"]), program("worker", &[])],
-            ..SearchSpace::default()
-        };
-        for (number, expected) in (0..).zip(["reset:db>worker", "kill:worker", "kill:db", "pause:worker"]) {
-            let faults = next(EarlierEpisodes::default(), &space, 7, number).faults;
-            let hit = BTreeSet::from_iter(faults.iter().map(|it| format!("{}:{}", it.fault, it.shape)));
-            assert_eq!(Vec::from_iter(hit), [expected]);
-            assert!(faults.len() > 1 && faults.iter().all(|it| it.at_ms + it.for_ms <= space.load_ms));
+        let space = application();
+        for (theme, expected) in [
+            ("lost-responses", "cache>worker db>worker"),
+            ("program-crashes", "worker"),
+            ("program-pauses", "worker"),
+            ("outages", "cache cache>worker db db>worker"),
+        ] {
+            let hit = with_theme(&space, theme)
+                .flat_map(|it| it.faults)
+                .map(|it| it.shape);
+            assert_eq!(Vec::from_iter(BTreeSet::from_iter(hit)).join(" "), expected);
         }
     }
 }

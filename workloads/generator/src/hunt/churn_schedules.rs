@@ -8,8 +8,9 @@ use std::ops::Range;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-use super::fault_timing::stretch;
+use super::fault_timing::{RESTART_MS, first_ms, stretch};
 use super::search_space::{Schedule, SearchSpace};
+use super::themes::Turn;
 use crate::Random;
 use crate::faults::{PlannedFault, numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault, Unit, with_role};
@@ -20,31 +21,21 @@ const OUTAGE_MS: Range<u64> = 400..1_000;
 /// The time between two outages, in which clients find the new leader.
 const QUIET_MS: Range<u64> = 400..1_200;
 
-/// The longest stall of an episode is one of these. A cluster may need more than a second to do without a node.
-const STALL_MS: [u64; 3] = [1_000, 2_000, 2_000];
+/// The longest stall. A cluster may need more than a second to do without a node.
+const STALL_MS: u64 = 2_000;
 
 /// The time from one fault of a storm to the next.
 const STORM_MS: Range<u64> = 100..400;
-/// A storm begins at this share of its end time, so that the cluster works before it.
-const STORM_BEGINS_PERCENT: u64 = 10;
-/// Its outages end by this share of the load, so that clients have time to meet what is stuck.
-const STORM_ENDS_PERCENT: u64 = 90;
-/// In so many of four storms another node is away too, so that the leader is deposed while it waits for that node.
-const ABSENT_IN_FOUR: u32 = 3;
-/// How long that node is away: longer than an outage of the leader.
+/// How long another node is away in a storm, so that the leader is deposed while it waits for that node.
 const ABSENCE_MS: Range<u64> = 1_500..2_500;
 
 /// The first damage comes at this share of the usual load, so that there is data to damage.
 const DAMAGE_BEGINS_PERCENT: u64 = 40;
 /// How long a damage lasts.
 const DAMAGE_MS: u64 = 4_000;
-/// The leader is deposed this long after a damage, so that the damaged node can restart first.
-const DEPOSED_AFTER_MS: u64 = 1_000;
-/// The quiet time after a damage is a third of its length.
-const QUIET_AFTER_DAMAGE_ONE_IN: u64 = 3;
 /// An episode with one damage after another is so many times as long as usual, so that several fit.
 const DAMAGE_EPISODE_TIMES: u64 = 2;
-/// In one of so many episodes, a single damage lingers instead. Some systems clean up only after half a minute.
+/// In one of so many episodes, a single damage lingers instead. NATS deletes a damaged stream only after half a minute.
 const LINGERS_ONE_IN: u64 = 2;
 const LINGERING_MS: u64 = 40_000;
 /// So many files are damaged at once then, as there is time for only one try.
@@ -90,13 +81,13 @@ fn in_a_row(
 
 /// The smallest cluster with these faults, at the usual rate. It has the most clients, because a race shows only if some clients get
 /// through while the others wait for a node that stands still.
-fn with_faults(space: &SearchSpace, random: &Schedule, faults: Vec<PlannedFault>) -> Option<Schedule> {
+fn with_faults(space: &SearchSpace, turn: &Turn, faults: Vec<PlannedFault>) -> Option<Schedule> {
     Some(Schedule {
         nodes: space.clusters.first()?.0,
         concurrency: space.heaviest_load()?.0,
         rate: *space.rates.first()?,
         faults: numbered(faults),
-        ..random.clone()
+        ..turn.random.clone()
     })
 }
 
@@ -107,12 +98,12 @@ fn all_set_to(fault: &PossibleFault, unit: Unit, number: i64) -> Settings {
 }
 
 /// Threads are stalled on all nodes, while one leader after another is deposed.
-pub(super) fn races(rng: &mut Random, space: &SearchSpace, random: &Schedule) -> Option<Schedule> {
-    let (_, kinds) = space.clusters.first().filter(|(nodes, _)| *nodes > 1)?;
+pub(super) fn races(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    let kinds = space.faults();
     let fault = kinds.iter().find(|kind| kind.is(FaultRole::ThreadStall))?;
     let stretch = stretch(rng, space.load_ms);
     let mut stall = planned(rng, &fault.name, fault.widest_shape()?, 0..space.load_ms);
-    let longest_ms = stretch * STALL_MS.choose(rng)?;
+    let longest_ms = stretch * STALL_MS;
     stall.settings = all_set_to(fault, Unit::Milliseconds, longest_ms.cast_signed());
 
     let mut ways = absences(kinds, true);
@@ -121,15 +112,15 @@ pub(super) fn races(rng: &mut Random, space: &SearchSpace, random: &Schedule) ->
     let way = Vec::from_iter(ways.choose(rng).copied());
     let mut faults = in_a_row(rng, &way, OUTAGE_MS, space.load_ms, stretch);
     faults.push(stall);
-    with_faults(space, random, faults)
+    with_faults(space, turn, faults)
 }
 
 /// A fault that takes no time, such as a transfer or a snapshot, comes several times a second, while nodes come and go. Such faults
 /// take turns from one storm to the next.
-pub(super) fn storm(rng: &mut Random, space: &SearchSpace, turn: u64, random: &Schedule) -> Option<Schedule> {
-    let (_, kinds) = space.clusters.first().filter(|(nodes, _)| *nodes > 1)?;
+pub(super) fn storm(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    let kinds = space.faults();
     let brief = with_role(kinds, FaultRole::Storm);
-    let fault = brief[turn.checked_rem(brief.len() as u64)? as usize];
+    let fault = brief[turn.number.checked_rem(brief.len() as u64)? as usize];
     // No node crashes, because a restart would free a node that the storm has left stuck.
     let ways = |of_leader| {
         let mut ways = absences(kinds, of_leader);
@@ -137,39 +128,33 @@ pub(super) fn storm(rng: &mut Random, space: &SearchSpace, turn: u64, random: &S
         ways
     };
     let stretch = stretch(rng, space.load_ms);
-    let outages_end_ms = space.load_ms * STORM_ENDS_PERCENT / 100;
+    // Clients need as long to meet what is stuck as they had to get going.
+    let outages_end_ms = space.load_ms.saturating_sub(first_ms(space.load_ms).max(1));
     let mut faults = in_a_row(rng, &ways(true), OUTAGE_MS, outages_end_ms, stretch);
     // Each fault of the storm may mend what the one before broke. So the last comes where it does most harm: within an outage.
     let end_ms = match faults.last() {
         Some(last) => last.at_ms + rng.random_range(0..=last.for_ms),
         None => space.load_ms.saturating_sub(1),
     };
-    if rng.random_ratio(ABSENT_IN_FOUR, 4) {
-        // Any other fault would wait for the leader's outage of the same name to end.
-        let mut cuts = ways(false);
-        cuts.retain(|(fault, _)| fault.overlaps_itself);
-        faults.extend(in_a_row(rng, &cuts, ABSENCE_MS, end_ms, stretch));
-    }
+    // Any other fault would wait for the leader's outage of the same name to end.
+    let mut cuts = ways(false);
+    cuts.retain(|(fault, _)| fault.overlaps_itself);
+    faults.extend(in_a_row(rng, &cuts, ABSENCE_MS, end_ms, stretch));
     // The times are drawn backwards from the end.
     let mut at_ms = Some(end_ms);
-    while let Some(at) = at_ms.filter(|&at| at >= end_ms * STORM_BEGINS_PERCENT / 100) {
+    while let Some(at) = at_ms.filter(|&at| at >= first_ms(end_ms)) {
         let shape = fault.shapes.choose(rng)?;
         faults.push(planned(rng, &fault.name, &shape.name, at..at));
         at_ms = at.checked_sub(stretch * rng.random_range(STORM_MS));
     }
-    with_faults(space, random, faults)
+    with_faults(space, turn, faults)
 }
 
 /// Files of one node are damaged, one after another. The leader is deposed each time, so that the damaged node may come to lead.
-pub(super) fn damage(
-    rng: &mut Random,
-    space: &SearchSpace,
-    turn: u64,
-    random: &Schedule,
-) -> Option<Schedule> {
-    let (_, kinds) = space.clusters.first()?;
+pub(super) fn damage(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    let kinds = space.faults();
     let fault = *with_role(kinds, FaultRole::FileDamage).choose(rng)?;
-    let lingers = (turn + 1).is_multiple_of(LINGERS_ONE_IN);
+    let lingers = (turn.number + 1).is_multiple_of(LINGERS_ONE_IN);
     let begin_ms = space.load_ms * DAMAGE_BEGINS_PERCENT / 100;
     let (each_ms, load_ms) = match lingers {
         true => (LINGERING_MS, begin_ms + LINGERING_MS),
@@ -185,7 +170,7 @@ pub(super) fn damage(
         faults.push(planned(rng, &restart.name, restart.widest_shape()?, at_ms..at_ms));
     }
     let ways = absences(kinds, true);
-    let every_ms = each_ms + each_ms / QUIET_AFTER_DAMAGE_ONE_IN;
+    let every_ms = each_ms + QUIET_MS.end;
     for at_ms in (begin_ms..load_ms).step_by(every_ms as usize) {
         let end_ms = load_ms.min(at_ms + each_ms);
         let mut damage = planned(rng, &fault.name, fault.plainest_shape()?, at_ms..end_ms);
@@ -193,13 +178,13 @@ pub(super) fn damage(
             damage.settings = all_set_to(fault, Unit::Places, FILES_AT_ONCE);
         }
         faults.push(damage);
-        let outage_ms = at_ms + DEPOSED_AFTER_MS..end_ms.min(at_ms + DAMAGE_MS);
+        let outage_ms = at_ms + RESTART_MS..end_ms.min(at_ms + DAMAGE_MS);
         if let Some(&(outage, shape)) = ways.choose(rng).filter(|_| !outage_ms.is_empty()) {
             faults.push(planned(rng, &outage.name, shape, outage_ms));
         }
     }
     Some(Schedule {
         time_limit_ms: Some(load_ms),
-        ..with_faults(space, random, faults)?
+        ..with_faults(space, turn, faults)?
     })
 }

@@ -10,6 +10,10 @@ use rand::RngExt;
 use crate::Random;
 use crate::possible_fault::{FaultRole, PossibleFault};
 
+/// The first fault of a theme waits this long, so that work is under way and the nodes have written something.
+const FIRST_MS: u64 = 800;
+/// The time that a theme leaves a node to restart.
+pub(super) const RESTART_MS: u64 = 1_000;
 /// How long a fault lasts: too short for an election, or long enough.
 const SHORT_MS: Range<u64> = 20..400;
 const LONG_MS: Range<u64> = 1_000..2_000;
@@ -53,6 +57,25 @@ const TRACKS: [(Track, u64, f64); 3] = [
     (Track::Others, 1_800, 0.33),
 ];
 
+/// When the first fault of a theme comes.
+pub(super) fn first_ms(load_ms: u64) -> u64 {
+    FIRST_MS.min(load_ms / 2)
+}
+
+/// The times of a fault that a theme repeats.
+pub(super) fn every(every_ms: u64, load_ms: u64) -> impl Iterator<Item = u64> {
+    /// This bounds the plan of a very long episode.
+    const TIMES_MAX: usize = 10_000;
+    (first_ms(load_ms)..load_ms)
+        .step_by(every_ms as usize)
+        .take(TIMES_MAX)
+}
+
+/// A quiet time, made longer for the share of episodes in which clients have starved.
+pub(super) fn gentler(quiet_ms: u64, starved: f64) -> u64 {
+    (quiet_ms as f64 * (1.0 + STARVED_QUIET * starved)) as u64
+}
+
 /// Draws the factor for all times of an episode.
 pub(super) fn stretch(rng: &mut Random, load_ms: u64) -> u64 {
     rng.random_range(1..=(load_ms / EPISODE_MS).clamp(1, STRETCH_MAX))
@@ -63,7 +86,7 @@ pub(super) fn times(rng: &mut Random, load_ms: u64, starved: f64) -> Vec<(Track,
     let stretch = stretch(rng, load_ms);
     let mut times = Vec::new();
     for (track, quiet_ms, short) in TRACKS {
-        let quiet_ms = (quiet_ms as f64 * (1.0 + STARVED_QUIET * starved)) as u64;
+        let quiet_ms = gentler(quiet_ms, starved);
         let quiet = |rng: &mut Random| stretch * (QUIET_MS_MIN + rng.random_range(0..quiet_ms));
         // Each track has a fault in the first half, however short the episode is.
         let mut at_ms = quiet(rng).min(load_ms / 2);

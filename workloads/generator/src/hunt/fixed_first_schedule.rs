@@ -6,6 +6,10 @@
 
 use std::ops::Range;
 
+use super::search_space::{Focus, Schedule, SearchSpace};
+use super::themes::Turn;
+use crate::Random;
+use crate::faults::{numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault, PossibleShape};
 
 /// When each fault is in force. Times are in percent of the load, because a system with slow elections gets longer episodes.
@@ -14,11 +18,26 @@ const CRASH_PERCENT: Range<u64> = 42..43;
 /// The winner of an election is random, so the cut gets a second try.
 const SECOND_CUT_PERCENT: Range<u64> = 68..86;
 
+pub(super) fn is_possible(space: &SearchSpace) -> bool {
+    !matches!(space.focus, Focus::Failpoints | Focus::Application)
+        && first_faults(space.faults(), space.load_ms).next().is_some()
+}
+
+pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    let ((nodes, kinds), (concurrency, rate)) = (space.clusters.first()?, space.usual_load()?);
+    let faults = first_faults(kinds, space.load_ms).map(|(fault, shape, ms)| planned(rng, fault, shape, ms));
+    Some(Schedule {
+        nodes: *nodes,
+        concurrency,
+        rate,
+        snapshot_entries: *space.snapshot_entries.first()?,
+        faults: numbered(faults.collect()),
+        ..turn.random.clone()
+    })
+}
+
 /// Each fault with its shape and its time in milliseconds, as far as such a fault is possible.
-pub(super) fn first_faults(
-    possible: &[PossibleFault],
-    load_ms: u64,
-) -> impl Iterator<Item = (&str, &str, Range<u64>)> {
+fn first_faults(possible: &[PossibleFault], load_ms: u64) -> impl Iterator<Item = (&str, &str, Range<u64>)> {
     // Rank 0 does not count. Ties go to a plain fault: `partition` rather than `reject`.
     let best = |rank: fn(&PossibleFault, &PossibleShape) -> u8| {
         let all = possible

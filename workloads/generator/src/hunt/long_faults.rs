@@ -1,35 +1,63 @@
-//! The episodes of a hunt in virtual time, where waiting is cheap, whose faults outlast leases and the default timeouts of systems.
-//!
-//! The faults come one after another, and hit only the leader or one node. So a majority works throughout, and must keep every promise.
+//! The themes whose faults last longer than an ordinary episode.
+
+use std::ops::Range;
 
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 
-use super::search_space::{Schedule, SearchSpace};
+use super::search_space::{Focus, Schedule, SearchSpace};
+use super::themes::Turn;
 use crate::Random;
 use crate::faults::{numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault};
 
-/// Every so many episodes one is of this kind.
-pub(super) const EVERY: u64 = 3;
-/// How many kinds of fault it has at most.
+/// When the follower of a long lag is away, in percent of the usual load. Thousands of entries must be written meanwhile.
+const LAG_PERCENT: Range<u64> = 10..160;
+
+/// How many kinds of long faults an episode in virtual time has at most.
 const KINDS: usize = 8;
 /// Their lengths, and the rest before each, in percent of an ordinary episode. By default that gives 7 to 40 s.
 const LENGTHS_PERCENT: [u64; 4] = [70, 70, 150, 400];
 const REST_PERCENT: u64 = 30;
-/// The share of the lowest rate that it has. Requests are what costs.
-const RATE_SHARE: f64 = 0.5;
 
-pub(super) fn draw(rng: &mut Random, space: &SearchSpace, random: &Schedule) -> Option<Schedule> {
+/// The fault, with its shape, that keeps a follower away until it needs a snapshot.
+pub(super) fn until_snapshot(space: &SearchSpace) -> Option<(&String, &str)> {
+    let mut kinds = space.faults().iter();
+    kinds.find_map(|kind| Some((&kind.name, kind.shape(|shape| shape.awaits_snapshot)?)))
+}
+
+/// A system may keep thousands of entries for a node that lags, so this takes the heaviest load. The follower then has the length of
+/// an ordinary episode to catch up.
+pub(super) fn lag(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    let ((fault, shape), (concurrency, rate)) = (until_snapshot(space)?, space.heaviest_load()?);
+    let ms = space.load_ms * LAG_PERCENT.start / 100..space.load_ms * LAG_PERCENT.end / 100;
+    Some(Schedule {
+        nodes: space.clusters.first()?.0,
+        concurrency,
+        rate,
+        time_limit_ms: Some(ms.end + space.load_ms),
+        faults: vec![planned(rng, fault, shape, ms)],
+        ..turn.random.clone()
+    })
+}
+
+/// Whether it does nothing in a long time that it doesn't do in a short one.
+fn is_brief(kind: &PossibleFault) -> bool {
+    let roles = [FaultRole::Slowdown, FaultRole::ThreadStall, FaultRole::FileDamage];
+    !kind.lasts || roles.into_iter().any(|role| kind.is(role))
+}
+
+pub(super) fn is_possible(space: &SearchSpace) -> bool {
+    space.is_waiting_cheap && space.focus != Focus::Failpoints && !space.faults().iter().all(is_brief)
+}
+
+/// Faults that outlast leases and the default timeouts of systems. They come one after another, and hit only the leader or one node.
+/// So a majority works throughout, and must keep every promise.
+pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
     let (nodes, kinds) = space.clusters.first()?;
-    // These do nothing in a long time that they don't do in a short one.
-    let is_brief = |kind: &PossibleFault| {
-        let roles = [FaultRole::Slowdown, FaultRole::ThreadStall, FaultRole::FileDamage];
-        !kind.lasts || roles.into_iter().any(|role| kind.is(role))
-    };
     let mut kinds = Vec::from_iter(kinds.iter().filter(|kind| !is_brief(kind)));
     kinds.shuffle(rng);
-    let (rest_ms, mut faults) = (space.load_ms * REST_PERCENT / 100, Vec::new());
+    let (rest_ms, mut faults) = ((space.load_ms * REST_PERCENT).div_ceil(100), Vec::new());
     let mut at_ms = rest_ms;
     for kind in kinds.into_iter().take(KINDS) {
         let shape = kind.shape(|shape| shape.hits_leader).or(kind.plainest_shape())?;
@@ -37,25 +65,20 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, random: &Schedule) -> 
         faults.push(planned(rng, &kind.name, shape, at_ms..end_ms));
         at_ms = end_ms + rng.random_range(rest_ms..=2 * rest_ms);
     }
-    let lowest = space.rates.iter().copied().reduce(f64::min)?;
-    (!faults.is_empty()).then(|| Schedule {
+    Some(Schedule {
         nodes: *nodes,
-        // A rate that the user has set stays.
-        rate: if space.rates.len() > 1 {
-            lowest * RATE_SHARE
-        } else {
-            lowest
-        },
+        // In virtual time, requests are what costs.
+        rate: space.idle_rate().unwrap_or(turn.random.rate),
         time_limit_ms: Some(at_ms),
         faults: numbered(faults),
-        ..random.clone()
+        ..turn.random.clone()
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hunt::random_schedule::{EarlierEpisodes, next};
+    use crate::hunt::themes::tests::{in_virtual_time, with_theme};
     use crate::possible_fault::tests::possible;
 
     #[test]
@@ -63,15 +86,10 @@ mod tests {
         let kinds = ["pause", "stuck-fsync", "delay"].map(|name| possible(name, &["all", "leader"]));
         let space = SearchSpace {
             clusters: vec![(3, kinds.into())],
-            concurrency: vec![10],
-            rates: vec![100.0, 20.0],
-            snapshot_entries: vec![None],
-            load_ms: 10_000,
-            is_waiting_cheap: true,
-            ..SearchSpace::default()
+            ..in_virtual_time()
         };
-        for number in [1, 1 + EVERY] {
-            let schedule = next(EarlierEpisodes::default(), &space, 7, number);
+        let schedules = Vec::from_iter(with_theme(&space, "long-faults"));
+        for schedule in &schedules[..9] {
             let [first, second] = &schedule.faults[..] else {
                 panic!("{schedule:?}")
             };

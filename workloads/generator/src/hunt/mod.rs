@@ -1,17 +1,14 @@
 //! Draws the episodes of a hunt: short runs that differ in their faults, their load and their number of nodes.
 //!
-//! The harness describes a [`search_space`], and asks [`random_schedule::next`] for one episode after another.
+//! The harness describes a [`search_space`], and asks [`themes::next`] for one episode after another.
 //!
-//! - `fixed_first_schedule`: the first episode, which tries what most broken systems fail.
+//! - [`themes`]: the table of what an episode can be about.
+//! - `turns`: how themes, workloads and the values of variables take turns.
+//! - [`waste`]: what earlier episodes have shown to be a waste of time.
 //! - [`random_schedule`]: overlapping random faults, at the times that `fault_timing` draws.
-//! - `targeted_schedules`: which episodes have a theme instead. Most themes are in `churn_schedules`, [`crash_schedule`] and
-//!   `disk_schedules`.
-//! - `application_schedules`: the themes for an application, in place of those.
-//! - `long_faults`: the episodes that only virtual time can afford.
-//! - `turns`: lives, workloads and the values of variables, which take turns.
+//! - The other modules have the schedules of the themes.
 //!
-//! A seed must keep its schedules, so every chance here and the order of the random draws are pinned by
-//! `harness/src/search/hunt/pinned_seeds.rs`.
+//! What a seed draws may change from one release to the next. An episode is repeated from its plan, which lists its faults.
 //!
 //! # What the planted bugs guard
 //!
@@ -37,8 +34,10 @@ pub mod crash_schedule;
 mod disk_schedules;
 mod fault_timing;
 mod fixed_first_schedule;
+mod lives;
 mod long_faults;
 pub mod random_schedule;
 pub mod search_space;
-mod targeted_schedules;
+pub mod themes;
 mod turns;
+pub mod waste;

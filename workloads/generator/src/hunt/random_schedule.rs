@@ -1,9 +1,9 @@
 //! Draws the schedule of an episode: a cluster, a load, and random faults that overlap. For example, five nodes work at the highest
 //! rate, the leader is cut off after 1.2 s, and another node is killed after 1.5 s.
 //!
-//! Earlier episodes matter in only three ways: faults that were never tried come first, faults become rarer if clients starve, and
-//! a slow system gets less load. Preferring faults that showed something new, or mutating earlier schedules, found bugs no sooner.
-//! Neither did injecting faults right after log lines.
+//! Earlier episodes matter in only four ways: faults that were never tried come first, faults become rarer if clients starve, a slow
+//! system gets less load, and what wastes time gets rarer. Preferring faults that showed something new, or mutating earlier
+//! schedules, found bugs no sooner. Neither did injecting faults right after log lines.
 
 use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
@@ -12,14 +12,12 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::fault_timing::{self, Track};
-use super::fixed_first_schedule::first_faults;
 use super::search_space::{Focus, Schedule, SearchSpace};
-use super::targeted_schedules::{focus, has_network_faults};
-use super::{application_schedules, long_faults, turns};
+use super::waste::Waste;
+use crate::Random;
 use crate::faults::{PlannedFault, numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault, PossibleShape, Unit};
 use crate::settings::Value;
-use crate::{Random, random};
 
 /// One in this many schedules slows something down all the time, which widens races.
 const SLOW_ONE_IN: u32 = 4;
@@ -45,83 +43,20 @@ pub struct EarlierEpisodes {
     pub tried: BTreeSet<(String, String)>,
     /// The most clients and the highest rate that the system can bear, if it has proved slow.
     pub heaviest_load: Option<(u32, f64)>,
+    /// What has wasted their time.
+    pub waste: Waste,
 }
 
 impl EarlierEpisodes {
-    fn starved_share(&self) -> f64 {
+    pub(super) fn starved_share(&self) -> f64 {
         (self.starved as f64 / (1 + self.finished) as f64).min(1.0)
     }
 }
 
-/// The schedule of the episode with this number.
-pub fn next(earlier: impl Into<EarlierEpisodes>, space: &SearchSpace, seed: u64, number: u64) -> Schedule {
-    let (rng, earlier) = (&mut random(seed, &format!("episode {number}")), earlier.into());
-    // Lives and the other episodes each count their own turns.
-    let (is_of_lives, turn) = match space.lives {
-        Some(_) if !space.has_only_lives => turns::lives_or_other(number),
-        _ => (space.has_only_lives, number),
-    };
-    let lives = is_of_lives
-        .then(|| turns::lives(rng, space, seed, turn))
-        .flatten();
-    let has_long_faults = space.is_waiting_cheap && space.focus != Focus::OnlyFailpoints;
-    let is_long = has_long_faults && turn % long_faults::EVERY == 1;
-    // The other episodes count their own turns, so that none of their themes is left out.
-    let turn = turn
-        - if has_long_faults && !is_long {
-            (turn + 1) / long_faults::EVERY
-        } else {
-            0
-        };
-    let is_first = turn == 0 && space.application.is_empty() && space.focus != Focus::OnlyFailpoints;
-    let mut schedule = lives
-        .or_else(|| is_first.then(|| first(rng, space))?)
-        .unwrap_or_else(|| {
-            let mut random = draw(rng, &earlier, space, has_network_faults(space, turn));
-            if let Some(Some(workload)) = turns::in_turn(&space.in_turn, seed, "workloads", turn) {
-                random.workload = Some(workload.clone());
-            }
-            let special = match is_long {
-                true => long_faults::draw(rng, space, &random),
-                false if !space.application.is_empty() => {
-                    application_schedules::draw(rng, space, turn, earlier.starved_share(), &random)
-                }
-                false => focus(rng, space, turn, &random),
-            };
-            special.unwrap_or(random)
-        });
-    schedule.variables = turns::variables(space, seed ^ u64::from(is_of_lives), turn);
-    if let Some((concurrency, rate)) = earlier.heaviest_load.filter(|_| !is_of_lives) {
-        (schedule.concurrency, schedule.rate) =
-            (schedule.concurrency.min(concurrency), schedule.rate.min(rate));
-    }
-    schedule
-}
-
-/// The first schedule, if any of its faults is possible. It has the default load, and the smallest cluster, which starts soonest.
-fn first(rng: &mut Random, space: &SearchSpace) -> Option<Schedule> {
-    let (nodes, kinds) = space.clusters.iter().min_by_key(|(nodes, _)| nodes)?;
-    let faults = first_faults(kinds, space.load_ms).map(|(fault, shape, ms)| planned(rng, fault, shape, ms));
-    let schedule = Schedule {
-        nodes: *nodes,
-        concurrency: *space.concurrency.first()?,
-        rate: *space.rates.first()?,
-        snapshot_entries: *space.snapshot_entries.first()?,
-        workload: None,
-        time_limit_ms: None,
-        value_size: None,
-        variables: Vec::new(),
-        faults: numbered(faults.collect()),
-    };
-    (!schedule.faults.is_empty()).then_some(schedule)
-}
-
-fn draw(
-    rng: &mut Random,
-    earlier: &EarlierEpisodes,
-    space: &SearchSpace,
-    has_network_faults: bool,
-) -> Schedule {
+/// A random schedule with the default workload, after `turn` others.
+pub(super) fn draw(rng: &mut Random, earlier: &EarlierEpisodes, space: &SearchSpace, turn: u64) -> Schedule {
+    // On a single node, they can only show what a client does with a lost answer.
+    let has_network_faults = space.focus != Focus::Disk || turn % 2 == 1;
     let (nodes, mut all) = space.clusters.choose(rng).cloned().unwrap_or_default();
     all.retain(|kind| has_network_faults || !kind.is_of_network);
     let mut faults = Vec::new();
@@ -132,14 +67,13 @@ fn draw(
     if rng.random_ratio(1, SLOW_ONE_IN) {
         faults.extend(draw_slowness(rng, earlier, all, space.load_ms));
     }
-    // The default workload comes as often as all others together.
-    let others = if rng.random() { &space.workloads[..] } else { &[] };
     Schedule {
+        theme: None,
         nodes,
         concurrency: space.concurrency.choose(rng).copied().unwrap_or(1),
         rate: space.rates.choose(rng).copied().unwrap_or(1.0),
         snapshot_entries: space.snapshot_entries.choose(rng).copied().flatten(),
-        workload: others.choose(rng).cloned(),
+        workload: None,
         time_limit_ms: None,
         value_size: None,
         variables: Vec::new(),
@@ -198,6 +132,7 @@ fn preferring<T>(mut items: Vec<T>, is_preferred: impl Fn(&T) -> bool) -> Vec<T>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::hunt::themes::next;
     use crate::possible_fault::tests::possible;
 
     fn space() -> SearchSpace {
@@ -222,7 +157,6 @@ mod tests {
             concurrency: vec![3, 10],
             rates: vec![100.0, 500.0],
             snapshot_entries: vec![None],
-            workloads: vec!["list-append".into()],
             load_ms: 10_000,
             ..SearchSpace::default()
         }
@@ -232,7 +166,7 @@ mod tests {
     fn hunt(seed: u64, episodes: u64) -> (EarlierEpisodes, Vec<Schedule>) {
         let (mut earlier, space) = (EarlierEpisodes::default(), space());
         let schedules = (0..episodes).map(|number| {
-            let schedule = next(earlier.clone(), &space, seed, number);
+            let schedule = next(&earlier, &space, seed, number);
             let faults = schedule.faults.iter();
             earlier
                 .tried
@@ -287,7 +221,7 @@ mod tests {
     #[test]
     fn every_schedule_has_a_cut_and_an_outage() {
         for number in 0..100 {
-            let faults = next(EarlierEpisodes::default(), &space(), 1, number).faults;
+            let faults = next(&EarlierEpisodes::default(), &space(), 1, number).faults;
             let has = |name| faults.iter().any(|fault| fault.fault == name);
             assert!(has("partition") && (has("pause") || has("kill")), "{faults:?}");
         }
@@ -300,7 +234,7 @@ mod tests {
             kinds[0] = possible("partition", &["one", "leader", "handover"]);
         }
         for seed in 0..10 {
-            let first = next(EarlierEpisodes::default(), &space, seed, 0);
+            let first = next(&EarlierEpisodes::default(), &space, seed, 0);
             let shapes: Vec<_> = first.faults.iter().map(|fault| &*fault.shape).collect();
             assert_eq!((first.nodes, shapes), (3, vec!["handover"; 2]));
         }

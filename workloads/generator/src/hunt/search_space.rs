@@ -3,23 +3,31 @@
 //! For example, a [`SearchSpace`] offers 3 or 5 nodes, three rates and thirty faults, and a [`Schedule`] has 5 nodes, the lowest
 //! rate and a dozen of these faults, each with its time.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::faults::PlannedFault;
-use crate::possible_fault::PossibleFault;
+use crate::possible_fault::{FaultRole, PossibleFault};
 
-/// How often the episodes of a hunt have a theme.
+/// The share of the lowest rate at which a system is nearly idle. Some states last only until the next write, such as a compacted
+/// delete that is etcd's latest revision.
+const NEARLY_IDLE: f64 = 0.2;
+
+/// What a hunt is mostly about, which decides the weights of its themes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Focus {
-    /// All have random faults.
+    /// Overlapping random faults.
     #[default]
-    Never,
-    /// Themes and random faults take turns.
-    Sometimes,
-    /// There is one node, so nearly all attack its disk.
-    OnDisk,
-    /// All visit crash points.
-    OnlyFailpoints,
+    RandomFaults,
+    /// All that can go wrong in a cluster.
+    Cluster,
+    /// The disk of a single node.
+    Disk,
+    /// Crash points, and nothing else.
+    Failpoints,
+    /// The programs of an application, and the links between them.
+    Application,
 }
 
 /// The choices for an episode.
@@ -29,7 +37,7 @@ pub struct SearchSpace {
     pub clusters: Vec<(usize, Vec<PossibleFault>)>,
     /// The same for a single node, if the target works alone.
     pub single_node: Option<(usize, Vec<PossibleFault>)>,
-    /// How often episodes have a theme.
+    /// What the hunt is mostly about.
     pub focus: Focus,
     /// Whether nodes may have our disks although the system promises nothing under the crashes that need them.
     pub has_disks_anyway: bool,
@@ -45,10 +53,8 @@ pub struct SearchSpace {
     pub snapshot_entries: Vec<Option<u64>>,
     /// Larger values for some episodes, as `--value-size` takes them, until the system has refused them.
     pub value_size: Option<String>,
-    /// Workloads of which half of the episodes draw one, in place of the default one.
-    pub workloads: Vec<String>,
-    /// Workloads that take turns. `None` leaves an episode to that draw.
-    pub in_turn: Vec<Option<String>>,
+    /// The workloads that take turns, each with its weight. `None` is the default one.
+    pub workloads: Vec<(Option<String>, f64)>,
     /// The workload that consists of lives, if it fits.
     pub lives: Option<String>,
     /// Whether every episode has that workload, and not only most.
@@ -59,19 +65,32 @@ pub struct SearchSpace {
     pub load_ms: u64,
     /// Whether the hunt is in virtual time.
     pub is_waiting_cheap: bool,
-    /// The roles of an application, if the hunt may aim its faults at them.
-    pub application: Vec<Program>,
+    /// The nodes of each of the user's own programs, if the focus is on an application.
+    pub programs: Vec<Vec<String>>,
+    /// The links of that application. Those of one dependency are next to each other.
+    pub links: Vec<Link>,
+    /// The faults whose victims the user has named.
+    pub aimed: BTreeSet<String>,
 }
 
-/// One role of an application.
+/// The way that responses take from one role of an application to another.
 #[derive(Clone, Debug)]
-pub struct Program {
-    /// The names of its nodes.
-    pub nodes: Vec<String>,
-    /// The names of the other nodes that may send it requests.
-    pub callers: Vec<String>,
-    /// Whether it is a database or a broker, and not the user's own.
-    pub is_shipped: bool,
+pub struct Link {
+    /// The nodes that respond.
+    pub dependency: Vec<String>,
+    /// The nodes of a role that may send them requests.
+    pub caller: Vec<String>,
+}
+
+impl Link {
+    /// The shape of a fault that hits it, as a plan stores that.
+    pub(super) fn shape(&self) -> String {
+        format!("{}>{}", self.dependency.join("+"), self.caller.join("+"))
+    }
+
+    pub(super) fn shape_of_all(links: &[Link]) -> String {
+        Vec::from_iter(links.iter().map(Link::shape)).join(";")
+    }
 }
 
 /// An option of the system that has several values.
@@ -86,6 +105,30 @@ pub struct Variable {
 }
 
 impl SearchSpace {
+    /// The faults of the smallest cluster, which themes use because it starts soonest.
+    pub(super) fn faults(&self) -> &[PossibleFault] {
+        self.clusters.first().map_or(&[], |(_, kinds)| kinds)
+    }
+
+    pub(super) fn has(&self, role: FaultRole) -> bool {
+        self.faults().iter().any(|it| it.is(role))
+    }
+
+    pub(super) fn has_peers(&self) -> bool {
+        self.clusters.first().is_some_and(|(nodes, _)| *nodes > 1)
+    }
+
+    /// The default number of clients and rate.
+    pub(super) fn usual_load(&self) -> Option<(u32, f64)> {
+        Some((*self.concurrency.first()?, *self.rates.first()?))
+    }
+
+    /// A rate at which the system is nearly idle, unless the user has set the rate.
+    pub(super) fn idle_rate(&self) -> Option<f64> {
+        let lowest = self.rates.iter().copied().reduce(f64::min)?;
+        (self.rates.len() > 1).then_some(lowest * NEARLY_IDLE)
+    }
+
     /// The most clients, and the highest rate.
     pub(super) fn heaviest_load(&self) -> Option<(u32, f64)> {
         let rate = self.rates.iter().copied().reduce(f64::max)?;
@@ -96,6 +139,9 @@ impl SearchSpace {
 /// What distinguishes an episode from the others. A hunt stores it in `corpus.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Schedule {
+    /// The name of the theme that has drawn it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub theme: Option<String>,
     /// How many nodes.
     pub nodes: usize,
     /// How many clients.

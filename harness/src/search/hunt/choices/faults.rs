@@ -1,0 +1,136 @@
+//! The faults that the episodes of a hunt may have.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context, bail};
+use partita_generator::hunt::search_space::Focus;
+use partita_generator::possible_fault::{FaultRole, PossibleFault};
+use partita_nemesis::fault;
+
+use crate::plan::{LeftOut, Plan, failpoints, node_names};
+use crate::search::hunt::FAULTS;
+
+/// The sets with which the user leaves the choice of faults to the hunt.
+const WIDE_SETS: &[&str] = &[FAULTS, "all"];
+
+/// Whether the fault of this name is a crash that needs our disks.
+fn crashes_disk(name: &str) -> bool {
+    fault::find(name).is_some_and(|it| it.facts().needs_disks && it.facts().crash_rank > 0)
+}
+
+/// Refuses a hunt that asks for failpoints and could try none.
+///
+/// # Errors
+/// When our disks, which have the failpoints, are not possible here.
+pub(crate) fn check_failpoints(plan: &Plan) -> anyhow::Result<()> {
+    if asks_for(plan, &[failpoints::SET])
+        && !plan.asked().iter().any(|(name, _)| crashes_disk(name))
+        && let Some((_, why)) = plan.left_out.iter().find(|(name, _)| crashes_disk(name))
+        && *why != LeftOut::Unpromised
+    {
+        bail!(
+            "failpoints need Partita's own disks, which are not possible here: {why}; or leave `failpoints` out of --nemesis"
+        );
+    }
+    Ok(())
+}
+
+fn asks_for(plan: &Plan, sets: &[&str]) -> bool {
+    plan.nemesis.iter().any(|it| sets.contains(&it.as_str()))
+}
+
+/// Whether the crashes that need our disks are left out only because the system promises nothing under them.
+pub(super) fn has_disks_anyway(plan: &Plan) -> bool {
+    let mut left_out = plan.left_out.iter();
+    left_out.any(|(name, why)| crashes_disk(name) && *why == LeftOut::Unpromised)
+}
+
+fn has_disks(plan: &Plan) -> bool {
+    has_disks_anyway(plan) || plan.asked().iter().any(|(name, _)| crashes_disk(name))
+}
+
+pub(super) fn focus(plan: &Plan, has_programs: bool) -> Focus {
+    match &plan.nemesis[..] {
+        [only] if only == failpoints::SET => Focus::Failpoints,
+        // Most of their defects need overlapping faults, so themes would only take time from those.
+        _ if plan.target.facts().is_ours && !asks_for(plan, &[failpoints::SET]) => Focus::RandomFaults,
+        _ if plan.nodes.len() == 1 && has_disks(plan) && asks_for(plan, WIDE_SETS) => Focus::Disk,
+        _ if has_programs => Focus::Application,
+        _ => Focus::Cluster,
+    }
+}
+
+/// A cluster of so many nodes, with its faults.
+pub(super) fn of_cluster(plan: &Plan, nodes: usize) -> anyhow::Result<(usize, Vec<PossibleFault>)> {
+    let resized = plan.varied(|request| {
+        if nodes != plan.nodes.len() {
+            request.nodes = Some(node_names(nodes));
+        }
+    })?;
+    // For a definition, sets leave out the faults of connections, as they may find none. A storm can use them all the same.
+    let is_users = |name: &str| plan.target.facts().faults.iter().any(|own| own.name == name);
+    let may_miss = resized
+        .left_out
+        .keys()
+        .filter(|name| !is_users(name))
+        .filter_map(|name| fault::find(name));
+    let may_miss =
+        may_miss.filter(|it| it.facts().needs_connections && fault::roles(*it).contains(&FaultRole::Storm));
+    let named = may_miss.filter_map(|it| {
+        resized
+            .varied(|request| request.nemesis = vec![it.name().into()])
+            .ok()
+    });
+    let more = named.flat_map(|plan| plan.kinds().unwrap_or_default());
+    let faults = resized.kinds()?.into_iter().chain(more).map(|kind| {
+        let fault = fault::find_with(plan.target.facts().faults, &kind.name).context("an unknown fault")?;
+        Ok(fault::possible(fault, kind.shapes))
+    });
+    Ok((nodes, faults.collect::<anyhow::Result<_>>()?))
+}
+
+/// The faults that were asked for only with their victims.
+pub(super) fn aimed(plan: &Plan) -> BTreeSet<String> {
+    let asked = plan.asked();
+    let aimed = asked.iter().filter(|&&(name, _)| !asked.contains(&(name, None)));
+    aimed.map(|&(name, _)| name.to_owned()).collect()
+}
+
+fn is_unpromised(plan: &Plan, name: &str) -> bool {
+    let unpromised = plan.target.facts().run_defaults.without_faults;
+    unpromised.iter().any(|it| it == name)
+}
+
+fn is_named(plan: &Plan, fault: &PossibleFault) -> bool {
+    plan.asked_by_name().any(|named| named.name() == fault.name)
+}
+
+/// A fault that no set has, but a search of crash points does.
+fn beyond_sets(plan: &Plan, role: FaultRole) -> Option<PossibleFault> {
+    let found = fault::all().find(|fault| {
+        fault::roles(*fault).contains(&role)
+            && !is_unpromised(plan, fault.name())
+            && plan
+                .varied(|request| request.nemesis = vec![fault.name().into()])
+                .is_ok()
+    });
+    found.map(|fault| fault::possible(fault, [""; 0]))
+}
+
+/// The crash on strict disks that the hunt adds. One that was named is among the cluster's faults already.
+pub(super) fn strict_crash(plan: &Plan, focus: Focus) -> Option<PossibleFault> {
+    let is_added = !has_disks_anyway(plan) && (asks_for(plan, &[failpoints::SET]) || focus == Focus::Disk);
+    let crash = is_added.then(|| beyond_sets(plan, FaultRole::StrictCrash))?;
+    crash.filter(|it| !is_named(plan, it))
+}
+
+pub(super) fn failed_call(plan: &Plan, focus: Focus) -> Option<PossibleFault> {
+    // A definition may be older than that fault, and exclude only those that fail all calls.
+    let is_added = !["io-errors", "disk-full"]
+        .iter()
+        .any(|it| is_unpromised(plan, it))
+        && has_disks(plan)
+        && focus != Focus::RandomFaults
+        && (asks_for(plan, &[failpoints::SET]) || asks_for(plan, WIDE_SETS));
+    beyond_sets(plan, FaultRole::FailedCall).filter(|it| is_added || is_named(plan, it))
+}

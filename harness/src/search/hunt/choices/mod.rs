@@ -1,0 +1,249 @@
+//! Describes to the generator how the episodes of a hunt may differ: in their [`faults`], their [`workloads`], their size and their load.
+
+mod faults;
+mod workloads;
+
+use std::collections::BTreeSet;
+
+use partita_generator::hunt::search_space::{Focus, Link, SearchSpace, Variable};
+use partita_targets::Role;
+
+pub(crate) use self::faults::check_failpoints;
+use crate::plan::{Plan, node_names, variables};
+
+/// Factors for the number of clients and for the rate. The default load finds the most bugs.
+const CLIENTS: [f64; 4] = [1.0, 1.0, 0.3, 3.0];
+const RATES: [f64; 4] = [1.0, 1.0, 0.2, 4.0];
+/// In virtual time an episode costs in proportion to its requests, so more episodes with fewer find more.
+const VIRTUAL_RATE: f64 = 100.0;
+/// Cluster sizes besides the default one.
+const NODES: [usize; 2] = [3, 5];
+/// A second snapshot interval for our own servers: snapshot bugs need many snapshots.
+const SNAPSHOT_ENTRIES: u64 = 20;
+
+/// With these values, most stores flush within an episode. Records also outgrow small buffers, as the planted bug `short-lines` needs.
+const VALUE_SIZE: &str = "100B..4KiB";
+
+/// The options that a hunt varies unless they are given.
+pub(crate) const VARIED: [&str; 5] = ["nodes", "concurrency", "rate", "snapshot_entries", "workload"];
+
+/// The search space of a hunt with this plan, in which these options are varied.
+pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Result<SearchSpace> {
+    check_failpoints(plan)?;
+    let is_varied = |name: &str| varied.contains(name);
+    let (facts, usual) = (plan.target.facts(), plan.nodes.len());
+    let (is_application, is_waiting_cheap) = (facts.is_application, plan.has_virtual_servers());
+    let focus = faults::focus(plan, is_application);
+    let roles = if focus == Focus::Application {
+        facts.roles
+    } else {
+        &[]
+    };
+    let own_roles = (0..roles.len()).filter(|&role| !roles[role].is_shipped);
+
+    let is_resized = is_varied("nodes") && may_resize(plan);
+    let sizes = BTreeSet::from_iter(NODES.into_iter().filter(|_| is_resized).chain([usual]));
+    let clusters = sizes.into_iter().map(|nodes| faults::of_cluster(plan, nodes));
+    // Planning fails if a fault that was named needs more nodes.
+    let single_node = (is_resized && facts.works_alone).then(|| faults::of_cluster(plan, 1).ok());
+
+    let scaled = |name: &str, usual: f64, by: [f64; 4]| match is_varied(name) {
+        true => by.map(|by| usual * by).to_vec(),
+        false => vec![usual],
+    };
+    let clients = scaled("concurrency", plan.concurrency.into(), CLIENTS);
+    let usual_rate = match is_waiting_cheap && is_varied("rate") {
+        true => plan.rate.min(VIRTUAL_RATE),
+        false => plan.rate,
+    };
+    let many_snapshots = (is_varied("snapshot_entries") && facts.is_ours).then_some(Some(SNAPSHOT_ENTRIES));
+    // It is part of the load, so a given rate fixes it, too.
+    let may_pad =
+        is_varied("rate") && plan.value_size.is_none() && !is_application && plan.placement.is_local();
+    let (lives, others) = workloads::lives_and_others(plan, is_varied("workload"));
+    Ok(SearchSpace {
+        clusters: clusters.collect::<anyhow::Result<_>>()?,
+        single_node: single_node.flatten(),
+        focus,
+        has_disks_anyway: faults::has_disks_anyway(plan),
+        strict_crash: faults::strict_crash(plan, focus),
+        failed_call: faults::failed_call(plan, focus),
+        aimed: faults::aimed(plan),
+        concurrency: clients.into_iter().map(|it| it.ceil() as u32).collect(),
+        rates: scaled("rate", usual_rate, RATES),
+        snapshot_entries: [plan.snapshot_entries]
+            .into_iter()
+            .chain(many_snapshots)
+            .collect(),
+        value_size: may_pad.then(|| VALUE_SIZE.to_owned()),
+        workloads: workloads::weighted(plan, &others),
+        has_only_lives: lives == Some(plan.workload.name()),
+        lives: lives.map(str::to_owned),
+        variables: open_variables(plan),
+        load_ms: plan.time_limit_ms,
+        is_waiting_cheap,
+        programs: own_roles.map(|role| nodes_of(plan, role)).collect(),
+        links: links(plan, roles),
+    })
+}
+
+fn may_resize(plan: &Plan) -> bool {
+    // One or two nodes are another kind of system.
+    plan.nodes.len() >= NODES[0]
+        && plan.nodes == node_names(plan.nodes.len())
+        && !plan.has_twins()
+        && plan.target.facts().roles.is_empty()
+        && !plan.placement.is_attached()
+}
+
+/// The variables with several values, of which the user has chosen none.
+fn open_variables(plan: &Plan) -> Vec<Variable> {
+    let fixed = variables::by_name(&plan.variables);
+    let all = plan.target.facts().variables.iter();
+    let open = all.filter(|it| it.values.len() > 1 && !fixed.contains_key(it.name.as_str()));
+    Vec::from_iter(open.map(|it| Variable {
+        name: it.name.clone(),
+        values: it.values.clone(),
+        changes: it.changes,
+    }))
+}
+
+fn nodes_of(plan: &Plan, role: usize) -> Vec<String> {
+    plan.nodes[Role::members(plan.target.facts().roles, role, plan.nodes.len())].to_vec()
+}
+
+/// The links from each role to those that may call it.
+fn links(plan: &Plan, roles: &[Role]) -> Vec<Link> {
+    let mut links = Vec::new();
+    for (at, role) in roles.iter().enumerate().filter(|(_, role)| role.has_port) {
+        // A program may use a database without waiting for it at the start.
+        let may_call =
+            |other: &Role| other.depends_on.contains(&at) || (role.is_shipped && !other.is_shipped);
+        let callers = (0..roles.len()).filter(|&other| may_call(&roles[other]));
+        links.extend(callers.map(|caller| Link {
+            dependency: nodes_of(plan, at),
+            caller: nodes_of(plan, caller),
+        }));
+    }
+    links
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_generator::hunt::crash_schedule::crash_faults;
+    use partita_generator::hunt::random_schedule::EarlierEpisodes;
+    use partita_generator::hunt::search_space::Schedule;
+    use partita_generator::hunt::themes::next;
+    use partita_nemesis::fault;
+
+    use super::*;
+    use crate::plan::tests::{DEFINITION, asked};
+    use crate::plan::{LeftOut, RunRequest};
+    use crate::search::hunt::Hunt;
+
+    fn episodes(space: &SearchSpace, seed: u64) -> impl Iterator<Item = Schedule> {
+        (0..50).map(move |number| next(&EarlierEpisodes::default(), space, seed, number))
+    }
+
+    fn space(line: &str) -> SearchSpace {
+        let plan = asked(&format!("{line} --time-limit 10s")).unwrap();
+        search_space(&plan, &VARIED.map(str::to_owned).into()).unwrap()
+    }
+
+    #[test]
+    fn the_stored_plan_of_an_episode_keeps_its_faults_whatever_its_seed_would_draw() {
+        let folder = tempfile::tempdir().unwrap();
+        let plan = asked("etcd --nemesis all --time-limit 10s --seed 1").unwrap();
+        let hunt = Hunt::begin(
+            &folder.path().join("hunt"),
+            plan,
+            VARIED.map(str::to_owned).into(),
+        )
+        .unwrap();
+        for schedule in episodes(&hunt.space, 1) {
+            for it in &schedule.faults {
+                fault::check(fault::find(&it.fault).unwrap(), &it.settings).unwrap();
+            }
+            let text = toml::to_string(&Plan::of(hunt.request(&schedule, 0)).unwrap()).unwrap();
+            let mut stored = RunRequest::parse_file(&text).unwrap();
+            stored.seed = Some(7);
+            assert_eq!(Plan::of(stored).unwrap().faults, schedule.faults);
+        }
+    }
+
+    #[test]
+    fn the_workloads_with_etcds_bugs_come_early_and_often_and_none_is_left_out() {
+        let space = space("etcd --nemesis hard");
+        for seed in 0..10 {
+            let drawn = Vec::from_iter(episodes(&space, seed).map(|it| it.workload));
+            assert!(space.workloads.iter().all(|(name, _)| drawn.contains(name)));
+            for name in ["watch", "revisions"] {
+                let count = |first| {
+                    drawn
+                        .iter()
+                        .take(first)
+                        .flatten()
+                        .filter(|it| *it == name)
+                        .count()
+                };
+                assert!(count(13) >= 2 && count(50) >= 6, "{name} in {drawn:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_named_victim_is_the_only_one_of_its_fault_and_the_themes_stay() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("shop.toml");
+        let text = "client.command = 'c'\nrole.bank.command = 'b'\nrole.api = { command = 'a', depends_on = ['bank'] }";
+        std::fs::write(&file, text).unwrap();
+        let space = space(&format!("{} --nemesis kill:api,partition", file.display()));
+        let faults = Vec::from_iter(episodes(&space, 1).flat_map(|it| it.faults));
+        let killed = faults.iter().filter(|it| it.fault == "kill").map(|it| &*it.shape);
+        assert_eq!(BTreeSet::from_iter(killed), ["api"].into());
+        assert!(faults.iter().any(|it| it.shape == "bank>api"));
+    }
+
+    #[test]
+    fn a_store_that_promises_less_is_crashed_only_as_it_allows() {
+        let crashes = |without: &str| {
+            let folder = tempfile::tempdir().unwrap();
+            let file = folder.path().join("store.toml");
+            std::fs::write(&file, format!("{DEFINITION}\n[run]\nwithout_faults = {without}")).unwrap();
+            let plan = asked(&format!("{} --nemesis failpoints", file.display()));
+            let space = search_space(&plan.unwrap(), &BTreeSet::new()).unwrap();
+            let crashes = crash_faults(&space, &space.clusters[0].1);
+            Vec::from_iter(crashes.into_iter().map(|it| it.name))
+        };
+        assert_eq!(crashes("[]"), ["kill", "power-cut", "strict-power-cut"]);
+        assert_eq!(crashes(r#"["strict-power-cut"]"#), ["kill", "power-cut"]);
+        assert_eq!(crashes(r#"["power-cut"]"#), ["kill"]);
+    }
+
+    #[test]
+    fn a_hunt_for_failpoints_is_refused_without_disks() {
+        let refusal = |nemesis: &str, has_fuse: bool| {
+            let mut plan = crate::plan::tests::plan(nemesis);
+            for fault in fault::all().filter(|it| it.facts().needs_disks && !has_fuse) {
+                plan.left_out.insert(
+                    fault.name().into(),
+                    LeftOut::Impossible("there is no /dev/fuse".into()),
+                );
+            }
+            search_space(&plan, &BTreeSet::new())
+                .err()
+                .map(|error| error.to_string())
+        };
+        for nemesis in ["failpoints", "failpoints,partition"] {
+            assert!(
+                refusal(nemesis, false)
+                    .unwrap()
+                    .contains("not possible here: there is no /dev/fuse")
+            );
+        }
+        assert_eq!(
+            (refusal("failpoints", true), refusal("hard", false)),
+            (None, None)
+        );
+    }
+}

@@ -1,0 +1,181 @@
+use std::collections::BTreeSet;
+
+use super::*;
+use crate::failpoints;
+use crate::hunt::search_space::Link;
+use crate::possible_fault::tests::possible;
+
+/// Three nodes, or one if the focus is on the disk, with a fault of each role but damage.
+pub(crate) fn space(focus: Focus) -> SearchSpace {
+    let names = ["kill", "power-cut", "pause", "snapshot", "stall", "stop", "reset"];
+    let mut kinds = Vec::from(names.map(|name| possible(name, &["one", "all", "leader", "again"])));
+    let single_node = Some((1, kinds.clone()));
+    kinds.push(possible("partition", &["halves", "leader", "until-snapshot"]));
+    kinds.push(possible("membership", &["remove-one"]));
+    SearchSpace {
+        clusters: vec![(if focus == Focus::Disk { 1 } else { 3 }, kinds)],
+        single_node,
+        focus,
+        failed_call: Some(possible("failed-call", &[])),
+        concurrency: vec![10, 30],
+        rates: vec![500.0, 100.0, 2000.0],
+        snapshot_entries: vec![None],
+        load_ms: 10_000,
+        ..SearchSpace::default()
+    }
+}
+
+/// A worker that depends on `db` and on `cache`.
+pub(crate) fn application() -> SearchSpace {
+    let link = |dependency: &str| Link {
+        dependency: vec![dependency.into()],
+        caller: vec!["worker".into()],
+    };
+    SearchSpace {
+        programs: vec![vec!["worker".into()]],
+        links: vec![link("db"), link("cache")],
+        ..space(Focus::Application)
+    }
+}
+
+pub(crate) fn in_virtual_time() -> SearchSpace {
+    SearchSpace {
+        is_waiting_cheap: true,
+        ..space(Focus::Cluster)
+    }
+}
+
+fn with_damage() -> SearchSpace {
+    let mut space = space(Focus::Cluster);
+    space.clusters[0].1.push(possible("bit-rot", &["one"]));
+    space
+}
+
+fn with_lives() -> SearchSpace {
+    SearchSpace {
+        lives: Some("short-lives".into()),
+        ..space(Focus::Disk)
+    }
+}
+
+fn hunt(space: &SearchSpace) -> impl Iterator<Item = Schedule> {
+    (0..200).map(|number| next(&EarlierEpisodes::default(), space, 1, number))
+}
+
+pub(crate) fn with_theme(space: &SearchSpace, theme: &str) -> impl Iterator<Item = Schedule> {
+    hunt(space).filter(move |it| it.theme.as_deref() == Some(theme))
+}
+
+/// The episodes that `harness/planted/bugs.toml` records rest on these orders.
+#[test]
+fn each_kind_of_hunt_soon_has_all_its_themes() {
+    for (space, expected) in [
+        (space(Focus::RandomFaults), "common-bugs random random random"),
+        (
+            space(Focus::Cluster),
+            "common-bugs crash-points random races long-lag storm crash-points situations error-points",
+        ),
+        (
+            with_damage(),
+            "common-bugs crash-points random damage races long-lag storm",
+        ),
+        (
+            space(Focus::Disk),
+            "common-bugs crash-points crash-points error-points random crash-points crash-points late-cuts",
+        ),
+        (
+            space(Focus::Failpoints),
+            "crash-points crash-points crash-points crash-points situations error-points",
+        ),
+        (
+            application(),
+            "lost-responses program-crashes outages program-pauses random",
+        ),
+        (with_lives(), "lives common-bugs lives crash-points lives lives"),
+        (
+            in_virtual_time(),
+            "common-bugs long-faults crash-points random long-faults",
+        ),
+    ] {
+        let expected = Vec::from_iter(expected.split(' '));
+        let themes = hunt(&space).take(expected.len()).map(|it| it.theme.unwrap());
+        assert_eq!(Vec::from_iter(themes), expected);
+    }
+}
+
+#[test]
+fn every_theme_is_drawn_and_its_faults_fit_into_its_episode() {
+    for load_ms in [1, 900, 10_000] {
+        let mut drawn = BTreeSet::new();
+        for space in [with_damage(), with_lives(), application(), in_virtual_time()] {
+            for schedule in hunt(&SearchSpace { load_ms, ..space }) {
+                let limit = schedule.time_limit_ms.unwrap_or(load_ms);
+                for it in schedule.faults {
+                    assert!(it.at_ms < limit && it.at_ms + it.for_ms <= limit, "{it:?}");
+                }
+                drawn.insert(schedule.theme.unwrap());
+            }
+        }
+        assert_eq!(drawn, names().map(str::to_owned).collect());
+    }
+}
+
+#[test]
+fn crashes_come_on_one_node_and_on_several_at_every_load() {
+    let space = space(Focus::Cluster);
+    let seen = with_theme(&space, "crash-points").map(|it| (it.nodes, it.rate as u32));
+    assert_eq!(
+        BTreeSet::from_iter(seen),
+        [(1, 20), (1, 500), (1, 2000), (3, 20), (3, 500), (3, 2000)].into()
+    );
+    assert!(with_theme(&space, "situations").any(|it| it.faults[0].fault == "membership"));
+}
+
+#[test]
+fn nothing_is_aimed_without_disks() {
+    let is_aimed = |it: Schedule| {
+        it.faults
+            .iter()
+            .any(|it| it.settings.text(failpoints::SETTING).is_some())
+    };
+    for focus in [Focus::Cluster, Focus::Failpoints] {
+        let mut space = space(focus);
+        assert_eq!(hunt(&space).all(is_aimed), focus == Focus::Failpoints);
+        space.clusters[0].1.retain(|it| !it.needs_disks);
+        assert!(hunt(&space).all(|it| !it.faults.is_empty() && !is_aimed(it)));
+    }
+}
+
+#[test]
+fn each_theme_brings_about_what_its_bug_needs() {
+    let first = |space, theme, fault| {
+        let mut faults = with_theme(&space, theme).next().unwrap().faults;
+        faults.retain(|it| it.fault == fault);
+        faults
+    };
+    let of = |theme, fault| first(with_damage(), theme, fault);
+    let stall = &of("races", "stall")[0];
+    assert_eq!((stall.for_ms, &*stall.shape), (10_000, "all"));
+    assert_eq!(of("long-lag", "partition")[0].shape, "until-snapshot");
+
+    let (outages, snapshots) = (
+        [of("storm", "partition"), of("storm", "pause")].concat(),
+        of("storm", "snapshot"),
+    );
+    let last_ms = snapshots.last().unwrap().at_ms;
+    assert!(snapshots.len() >= 10);
+    assert!(
+        outages
+            .iter()
+            .any(|it| it.shape == "leader" && (it.at_ms..=it.at_ms + it.for_ms).contains(&last_ms))
+    );
+
+    let damages = of("damage", "bit-rot");
+    assert!(of("damage", "stop")[0].at_ms < damages[0].at_ms && damages.len() >= 3);
+
+    let [kill, cut] = ["kill", "power-cut"].map(|it| first(space(Focus::Disk), "late-cuts", it).remove(0));
+    assert_eq!(
+        (kill.seed, kill.at_ms, kill.id + 1),
+        (cut.seed, cut.at_ms, cut.id)
+    );
+}

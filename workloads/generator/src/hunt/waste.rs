@@ -1,0 +1,207 @@
+//! What wastes the time of a hunt: faults that never take effect, links that carry nothing, and long faults on a system that is
+//! costly when idle. Each becomes rarer, and never impossible, so that a later episode can prove the judgement wrong.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::search_space::{Schedule, SearchSpace};
+use super::themes::LONG_FAULTS;
+
+/// What wastes time is drawn so many times less often.
+pub(super) const RARER: u32 = 4;
+/// After so many tries without a hit, a fault is taken to be useless. One that needs a leader misses now and then.
+const FAULT_TRIES: u64 = 4;
+/// The same for a link. A program that connects for each request has no connection most of the time.
+const LINK_TRIES: u64 = 15;
+/// Long faults are costly if their episodes take so many times as long as others. Those of etcd do, as its nodes tick when idle.
+const COSTLY_TIMES: u64 = 2;
+
+/// What episodes have tried, and what that cost. A hunt stores it in `corpus.json`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Effort {
+    faults: BTreeMap<String, Tries>,
+    /// By the shape that names the link.
+    links: BTreeMap<String, Tries>,
+    themes: BTreeMap<String, Cost>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Tries {
+    tries: u64,
+    hits: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Cost {
+    episodes: u64,
+    ms: u64,
+}
+
+/// What one episode adds to the [`Effort`].
+#[derive(Clone, Debug, Default)]
+pub struct Spent {
+    /// For each injection, its fault and whether it took effect.
+    pub faults: Vec<(String, bool)>,
+    /// For each injection that looked for connections, the shape that names its link and whether there were any.
+    pub links: Vec<(String, bool)>,
+    /// Its real time.
+    pub ms: u64,
+}
+
+/// What a hunt has learnt to draw less often.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Waste {
+    /// The faults that never took effect.
+    pub faults: BTreeSet<String>,
+    /// The links that never had a connection, such as `db>worker`.
+    pub links: BTreeSet<String>,
+    /// Whether episodes with long faults take much longer than others.
+    pub long_faults: bool,
+}
+
+impl Effort {
+    /// Adds an episode.
+    pub fn add(&mut self, schedule: &Schedule, spent: Spent) {
+        for (counts, tries) in [(&mut self.faults, spent.faults), (&mut self.links, spent.links)] {
+            for (name, is_hit) in tries {
+                let count = counts.entry(name).or_default();
+                count.tries += 1;
+                count.hits += u64::from(is_hit);
+            }
+        }
+        if let Some(theme) = &schedule.theme {
+            let cost = self.themes.entry(theme.clone()).or_default();
+            cost.episodes += 1;
+            cost.ms += spent.ms;
+        }
+    }
+
+    /// What has been learnt so far.
+    pub fn waste(&self) -> Waste {
+        let in_vain = |counts: &BTreeMap<String, Tries>, least| {
+            let missed = counts.iter().filter(|(_, it)| it.hits == 0 && it.tries >= least);
+            missed.map(|(name, _)| name.clone()).collect()
+        };
+        let mean_ms = |is_long| {
+            let costs = self
+                .themes
+                .iter()
+                .filter(|(name, _)| (*name == LONG_FAULTS) == is_long);
+            let ms: u64 = costs.clone().map(|(_, it)| it.ms).sum();
+            ms.checked_div(costs.map(|(_, it)| it.episodes).sum())
+        };
+        let means = mean_ms(true).zip(mean_ms(false));
+        Waste {
+            faults: in_vain(&self.faults, FAULT_TRIES),
+            links: in_vain(&self.links, LINK_TRIES),
+            long_faults: means.is_some_and(|(long, others)| long / COSTLY_TIMES > others),
+        }
+    }
+}
+
+impl Waste {
+    /// What is left of the space without it.
+    pub(super) fn taken_from(&self, space: &SearchSpace) -> SearchSpace {
+        let mut left = space.clone();
+        for (_, kinds) in left.clusters.iter_mut().chain(&mut left.single_node) {
+            // An episode without any fault would waste still more.
+            if kinds.iter().any(|it| !self.faults.contains(&it.name)) {
+                kinds.retain(|it| !self.faults.contains(&it.name));
+            }
+        }
+        for fault in [&mut left.failed_call, &mut left.strict_crash] {
+            fault.take_if(|it| self.faults.contains(&it.name));
+        }
+        left.links.retain(|link| !self.links.contains(&link.shape()));
+        left.is_waiting_cheap &= !self.long_faults;
+        left
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hunt::random_schedule::EarlierEpisodes;
+    use crate::hunt::search_space::Focus;
+    use crate::hunt::themes::next;
+    use crate::hunt::themes::tests::{application, in_virtual_time, space};
+
+    /// Hunts on a system where something is useful, and on one where it is wasted. `count` says how much of it a schedule has.
+    fn assert_rarer(
+        space: &SearchSpace,
+        count: impl Fn(&Schedule) -> usize,
+        spent: impl Fn(usize, bool) -> Spent,
+    ) {
+        let [useful, wasted] = [true, false].map(|is_useful| {
+            let (mut effort, mut earlier) = (Effort::default(), EarlierEpisodes::default());
+            let counts = Vec::from_iter((0..500).map(|number| {
+                let schedule = next(&earlier, space, 1, number);
+                effort.add(&schedule, spent(count(&schedule), is_useful));
+                earlier.waste = effort.waste();
+                count(&schedule)
+            }));
+            assert_eq!(earlier.waste == Waste::default(), is_useful);
+            counts[50..].iter().sum::<usize>()
+        });
+        assert!(0 < wasted && 2 * wasted < useful, "{wasted} of {useful}");
+    }
+
+    #[test]
+    fn a_fault_that_never_takes_gets_rarer_and_so_does_a_theme_that_needs_it() {
+        for name in ["stop", "stall", "failed-call"] {
+            assert_rarer(
+                &space(Focus::Cluster),
+                |schedule| schedule.faults.iter().filter(|it| it.fault == name).count(),
+                |count, took| Spent {
+                    faults: vec![(name.into(), took); count],
+                    ..Spent::default()
+                },
+            );
+        }
+    }
+
+    #[test]
+    fn a_link_that_carries_nothing_is_hit_less_often() {
+        let link = "cache>worker";
+        assert_rarer(
+            &application(),
+            |schedule| schedule.faults.iter().filter(|it| it.shape == link).count(),
+            |count, is_used| Spent {
+                links: vec![(link.into(), is_used); count],
+                ..Spent::default()
+            },
+        );
+    }
+
+    #[test]
+    fn long_faults_get_rarer_if_they_are_costly() {
+        assert_rarer(
+            &in_virtual_time(),
+            |schedule| usize::from(schedule.theme.as_deref() == Some(LONG_FAULTS)),
+            |count, is_cheap| Spent {
+                ms: if count == 0 || is_cheap { 12_000 } else { 53_000 },
+                ..Spent::default()
+            },
+        );
+    }
+
+    #[test]
+    fn the_only_fault_stays_and_one_hit_clears_it() {
+        let mut space = space(Focus::RandomFaults);
+        space.clusters[0].1.truncate(1);
+        let (mut effort, schedule) = (Effort::default(), next(&EarlierEpisodes::default(), &space, 1, 0));
+        for (took, times) in [(false, 9), (true, 1)] {
+            let faults = vec![("kill".into(), took); times];
+            effort.add(
+                &schedule,
+                Spent {
+                    faults,
+                    ..Spent::default()
+                },
+            );
+            assert_eq!(effort.waste().faults.is_empty(), took);
+            assert_eq!(effort.waste().taken_from(&space).faults().len(), 1);
+        }
+    }
+}
