@@ -7,6 +7,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::formats::assert_documented;
 use crate::longer_runs::LongerRuns;
 use crate::support::{has_netns, json, partita, printed, root, skip_without, turn};
 
@@ -42,6 +43,14 @@ fn replace(file: &Path, old: &str, new: &str) {
     fs::write(file, text.replace(old, new)).unwrap();
 }
 
+fn mend(home: &TempDir) {
+    replace(
+        &home.path().join("shop/worker.py"),
+        "str] = {}",
+        r#"str] = {"Idempotency-Key": order}"#,
+    );
+}
+
 #[test]
 fn a_hunt_loses_the_answer_to_a_payment_and_the_sample_charges_twice() {
     let Some(home) = sample() else { return };
@@ -53,13 +62,24 @@ fn a_hunt_loses_the_answer_to_a_payment_and_the_sample_charges_twice() {
 }
 
 #[test]
+fn a_hunt_tells_an_unused_link_from_one_with_brief_connections() {
+    let Some(home) = sample() else { return };
+    mend(&home);
+    let line =
+        "hunt shop/shop.toml --nemesis reset --time-limit 3s --time-budget 1s --jobs 1 --seed 1 --dir hunt";
+    let said = printed(&run(&home, line));
+    let corpus = fs::read_to_string(home.path().join("hunt/corpus.json")).unwrap();
+    let corpus: Value = serde_json::from_str(&corpus).unwrap();
+    assert_documented("corpus.json", &corpus);
+    let links = &corpus["effort"]["links"];
+    assert_eq!(links["queue>bank"]["hits"], 0, "{links} {said}");
+    assert!(links["queue>api-1+api-2"]["hits"].as_u64() > Some(0), "{links}");
+}
+
+#[test]
 fn the_mended_sample_passes_although_its_worker_exits() {
     let Some(home) = sample() else { return };
-    replace(
-        &home.path().join("shop/worker.py"),
-        "str] = {}",
-        r#"str] = {"Idempotency-Key": order}"#,
-    );
+    mend(&home);
     let line = "run shop/shop.toml --nemesis kill@queue --time-limit 8s --nemesis-interval 4s --min-ok 5 --seed 1 --json";
     let told = told_with(0, &home, line);
     assert_eq!(told["verdict"], "valid", "{told}");

@@ -12,6 +12,7 @@ use partita_generator::random;
 use partita_history::counted;
 use rand::RngExt as _;
 
+use super::Injected;
 use super::builtin_definition::Builtin;
 use super::injection_context::{ExplicitVictims, Hit, Injection, nothing_to_heal};
 use crate::fault_evidence::Evidence;
@@ -60,15 +61,16 @@ async fn inject(hit: Hit<'_>) -> Injection {
             .iter()
             .flat_map(|link| [(link.from, link.to), (link.to, link.from)]);
         let peers = ends.filter(|(own, _)| *own == Endpoint::Node(index));
-        node.reset_connections(peers.map(|(_, peer)| IpAddr::from(address(peer))).collect())
+        let peers = BTreeSet::from_iter(peers.map(|(_, peer)| IpAddr::from(address(peer))));
+        let count = node.reset_connections(peers.clone());
+        (
+            count,
+            peers.is_empty() || count == 0 && node.is_idle_towards(peers),
+        )
     });
+    let (counts, are_idle): (Vec<_>, Vec<_>) = reset.await.into_iter().unzip();
     let mut evidence = Evidence::default();
-    for (node, count) in reset
-        .await
-        .into_iter()
-        .enumerate()
-        .filter(|(_, count)| *count > 0)
-    {
+    for (node, count) in counts.into_iter().enumerate().filter(|(_, count)| *count > 0) {
         evidence.note(format!(
             "{} lost {}",
             cluster.name(node),
@@ -76,7 +78,13 @@ async fn inject(hit: Hit<'_>) -> Injection {
         ));
     }
     if evidence.notes.is_empty() && lifted.is_ok() {
-        return Err(format!("there was no connection {}", hit.links_text()));
+        let mut skipped =
+            Injected::skipped(hit.shape, format!("there was no connection {}", hit.links_text()));
+        // A program that connects for each request is mostly missed. A hunt must not take its links for unused.
+        if are_idle.contains(&false) {
+            skipped.links = hit.links.iter().map(|&link| cluster.link_name(link)).collect();
+        }
+        return Ok(skipped);
     }
     let mut injected = hit.injected(
         hit.victims.clone(),

@@ -42,7 +42,7 @@ pub(super) struct Hit<'a> {
     pub(super) seed: u64,
     pub(super) settings: &'a Settings,
     /// The shape as the plan has it, and its definition; `None` if the victims were named explicitly.
-    shape: &'a str,
+    pub(super) shape: &'a str,
     pub(super) def: Option<&'static ShapeDef>,
     pub(super) victims: Vec<usize>,
     pub(super) links: BTreeSet<Link>,

@@ -134,6 +134,8 @@ requests! {
     fn unsent_bytes(local: SocketAddr, remote: SocketAddr) -> u64;
     /// Resets its connections to these addresses. Returns how many there were.
     fn reset_connections(peers: BTreeSet<IpAddr>) -> u64;
+    /// Whether it is known to have no socket towards these addresses. The kernel lists a closed one for another minute.
+    fn is_idle_towards(peers: BTreeSet<IpAddr>) -> bool;
 
     /// Lets it run for only this share of the time, also after a restart, until the fault is released.
     fn throttle_cpu(fault: u64, percent: u32) -> Result<(), String> => Err;

@@ -162,6 +162,7 @@ impl VirtualNode {
             | Request::output_of { .. }
             | Request::run_beside { .. }
             | Request::unsent_bytes { .. }
+            | Request::is_idle_towards { .. }
             | Request::throttle_cpu { .. }
             | Request::sample_stopped {}
             | Request::freeze { .. }

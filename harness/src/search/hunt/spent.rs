@@ -15,48 +15,18 @@ pub(super) fn of(plan: &Plan, faults: &[FaultEvent], phases: &[Phase]) -> Spent 
     };
     for event in faults.iter().filter(|it| it.value.phase == FaultPhase::Injected) {
         let took = event.value.outcome == Some(FaultOutcome::Took);
-        spent.faults.push((event.f.clone(), took));
+        let is_used = !event.value.links.is_empty();
+        // A reset that came between two connections says nothing against the fault.
+        if !(is_used && event.value.outcome == Some(FaultOutcome::Skipped)) {
+            spent.faults.push((event.f.clone(), took));
+        }
         // A cut takes effect on an unused link too, so only a fault that needs a connection tells whether there is one.
         if let Some((entry, planned)) = plan.planned().find(|(_, it)| it.id == event.value.id)
             && entry.facts().needs_connections
             && fault::grudge(entry, &planned.shape, &plan.nodes).is_some()
         {
-            spent.links.push((planned.shape.clone(), took));
+            spent.links.push((planned.shape.clone(), is_used));
         }
     }
     spent
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-    use crate::plan::tests::asked;
-
-    #[test]
-    fn only_a_reset_of_a_named_link_tells_whether_that_is_used() {
-        let plan = asked("etcd --nemesis reset:n1>n2,partition:n1>n3 --time-limit 30s --seed 1").unwrap();
-        let event = |(name, phase, outcome): (&str, &str, &str)| {
-            let id = plan.faults.iter().find(|it| it.fault == name).unwrap().id;
-            let value = json!({"id": id, "phase": phase, "outcome": outcome});
-            FaultEvent {
-                index: 0,
-                time: 0,
-                f: name.into(),
-                value: serde_json::from_value(value).unwrap(),
-            }
-        };
-        let events = [
-            ("reset", "injected", "skipped"),
-            ("partition", "injected", "took"),
-            ("partition", "healed", "took"),
-        ];
-        let spent = of(&plan, &events.map(event), &[]);
-        assert_eq!(
-            spent.faults,
-            [("reset".into(), false), ("partition".into(), true)]
-        );
-        assert_eq!(spent.links, [("n1>n2".into(), false)]);
-    }
 }

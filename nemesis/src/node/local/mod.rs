@@ -306,6 +306,15 @@ impl LocalNode {
         tcp_table::reset(&family, |socket| peers.contains(&socket.remote.ip()))
     }
 
+    pub(super) fn is_idle_towards(&self, peers: BTreeSet<IpAddr>) -> bool {
+        let pid = self.state().pid();
+        pid.is_some_and(|pid| {
+            !tcp_table::read(pid)
+                .iter()
+                .any(|it| peers.contains(&it.remote.ip()))
+        })
+    }
+
     pub(super) fn release(&self, fault: u64) {
         drop(self.take_held(fault));
     }

@@ -8,7 +8,7 @@ use rand::seq::IndexedRandom as _;
 
 use super::fault_timing::{first_ms, gentler};
 use super::search_space::{Link, Schedule, SearchSpace};
-use super::themes::Turn;
+use super::turns::Turn;
 use crate::Random;
 use crate::faults::{PlannedFault, numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault, Unit};

@@ -10,7 +10,7 @@ use rand::seq::IndexedRandom;
 
 use super::fault_timing::{RESTART_MS, first_ms, stretch};
 use super::search_space::{Schedule, SearchSpace};
-use super::themes::Turn;
+use super::turns::Turn;
 use crate::Random;
 use crate::faults::{PlannedFault, numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault, Unit, with_role};

@@ -11,7 +11,7 @@ use rand::seq::IndexedRandom;
 
 use super::fault_timing::every;
 use super::search_space::{Focus, Schedule, SearchSpace};
-use super::themes::Turn;
+use super::turns::Turn;
 use crate::Random;
 use crate::failpoints;
 use crate::faults::{PlannedFault, numbered, planned};

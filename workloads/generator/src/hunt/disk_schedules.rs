@@ -11,7 +11,7 @@ use rand::seq::IndexedRandom;
 use super::crash_schedule::{CRASH_MS, crash_faults, draw_load};
 use super::fault_timing::{RESTART_MS, every};
 use super::search_space::{Schedule, SearchSpace};
-use super::themes::Turn;
+use super::turns::Turn;
 use crate::Random;
 use crate::failpoints::{self, Aim};
 use crate::faults::{PlannedFault, numbered, planned};

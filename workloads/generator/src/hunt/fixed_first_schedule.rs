@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 use super::search_space::{Focus, Schedule, SearchSpace};
-use super::themes::Turn;
+use super::turns::Turn;
 use crate::Random;
 use crate::faults::{numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault, PossibleShape};

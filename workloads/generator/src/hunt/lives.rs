@@ -2,8 +2,7 @@
 
 use super::crash_schedule::crash_faults;
 use super::search_space::{Focus, Schedule, SearchSpace};
-use super::themes::Turn;
-use super::turns::in_turn;
+use super::turns::{Turn, in_turn};
 use crate::Random;
 use crate::faults::{numbered, planned};
 use crate::possible_fault::FaultRole;

@@ -6,7 +6,7 @@ use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 
 use super::search_space::{Focus, Schedule, SearchSpace};
-use super::themes::Turn;
+use super::turns::Turn;
 use crate::Random;
 use crate::faults::{numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault};

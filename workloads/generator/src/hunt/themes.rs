@@ -7,7 +7,8 @@ use rand::RngExt;
 
 use super::random_schedule::{self, EarlierEpisodes};
 use super::search_space::{Focus, Schedule, SearchSpace};
-use super::waste::RARER;
+use super::turns::Turn;
+use super::waste::{LONG_FAULTS, RARER};
 use super::{application_schedules as application, churn_schedules as churn, disk_schedules as disk};
 use super::{crash_schedule, fixed_first_schedule, lives, long_faults, turns};
 use crate::possible_fault::FaultRole;
@@ -28,21 +29,6 @@ enum Weight {
     /// So many times the turns of the whole round, so that its share does not depend on which themes are possible.
     Rounds(f64),
 }
-
-/// What a theme makes its schedule from.
-pub(super) struct Turn {
-    /// How many episodes have had this theme before.
-    pub(super) number: u64,
-    /// The seed of the hunt.
-    pub(super) seed: u64,
-    /// The share of the episodes so far in which too little succeeded.
-    pub(super) starved: f64,
-    /// A random schedule, for all that the theme leaves open.
-    pub(super) random: Schedule,
-}
-
-/// The name of the theme whose cost a hunt compares with that of the others.
-pub(super) const LONG_FAULTS: &str = "long-faults";
 
 /// Of themes that are due at the same time, the earlier one here comes first.
 const THEMES: &[Theme] = {

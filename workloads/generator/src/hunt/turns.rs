@@ -6,11 +6,23 @@
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 
-use super::search_space::SearchSpace;
+use super::search_space::{Schedule, SearchSpace};
 use crate::random;
 
 /// A variable that changes has at most so many values in an episode.
 const CHANGES_MAX: usize = 4;
+
+/// What a theme makes its schedule from.
+pub(super) struct Turn {
+    /// How many episodes have had this theme before.
+    pub(super) number: u64,
+    /// The seed of the hunt.
+    pub(super) seed: u64,
+    /// The share of the episodes so far in which too little succeeded.
+    pub(super) starved: f64,
+    /// A random schedule, for all that the theme leaves open.
+    pub(super) random: Schedule,
+}
 
 /// How often an item has its turn.
 pub(super) struct Share {

@@ -6,14 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::search_space::{Schedule, SearchSpace};
-use super::themes::LONG_FAULTS;
 
+/// The name of the theme whose cost a hunt compares with that of the others.
+pub(super) const LONG_FAULTS: &str = "long-faults";
 /// What wastes time is drawn so many times less often.
 pub(super) const RARER: u32 = 4;
-/// After so many tries without a hit, a fault is taken to be useless. One that needs a leader misses now and then.
-const FAULT_TRIES: u64 = 4;
-/// The same for a link. A program that connects for each request has no connection most of the time.
-const LINK_TRIES: u64 = 15;
+/// After so many tries without a hit, a fault or a link is taken to be useless. A fault that needs a leader misses now and then.
+const TRIES: u64 = 4;
 /// Long faults are costly if their episodes take so many times as long as others. Those of etcd do, as its nodes tick when idle.
 const COSTLY_TIMES: u64 = 2;
 
@@ -43,7 +42,7 @@ struct Cost {
 pub struct Spent {
     /// For each injection, its fault and whether it took effect.
     pub faults: Vec<(String, bool)>,
-    /// For each injection that looked for connections, the shape that names its link and whether there were any.
+    /// For each injection that looked for connections, the shape that names its link and whether that may be in use.
     pub links: Vec<(String, bool)>,
     /// Its real time.
     pub ms: u64,
@@ -79,23 +78,19 @@ impl Effort {
 
     /// What has been learnt so far.
     pub fn waste(&self) -> Waste {
-        let in_vain = |counts: &BTreeMap<String, Tries>, least| {
-            let missed = counts.iter().filter(|(_, it)| it.hits == 0 && it.tries >= least);
+        let in_vain = |counts: &BTreeMap<String, Tries>| {
+            let missed = counts.iter().filter(|(_, it)| it.hits == 0 && it.tries >= TRIES);
             missed.map(|(name, _)| name.clone()).collect()
         };
-        let mean_ms = |is_long| {
-            let costs = self
-                .themes
-                .iter()
-                .filter(|(name, _)| (*name == LONG_FAULTS) == is_long);
-            let ms: u64 = costs.clone().map(|(_, it)| it.ms).sum();
-            ms.checked_div(costs.map(|(_, it)| it.episodes).sum())
-        };
-        let means = mean_ms(true).zip(mean_ms(false));
+        let mean_ms = |it: &Cost| it.ms / it.episodes.max(1);
+        let mut means = Vec::from_iter(self.themes.values().map(mean_ms));
+        // The median, because one costly theme, such as a long lag, would hide the other.
+        means.sort_unstable();
+        let is_costly = |long| mean_ms(long) / COSTLY_TIMES > means[(means.len() - 1) / 2];
         Waste {
-            faults: in_vain(&self.faults, FAULT_TRIES),
-            links: in_vain(&self.links, LINK_TRIES),
-            long_faults: means.is_some_and(|(long, others)| long / COSTLY_TIMES > others),
+            faults: in_vain(&self.faults),
+            links: in_vain(&self.links),
+            long_faults: self.themes.get(LONG_FAULTS).is_some_and(is_costly),
         }
     }
 }
@@ -183,6 +178,22 @@ mod tests {
                 ms: if count == 0 || is_cheap { 12_000 } else { 53_000 },
                 ..Spent::default()
             },
+        );
+    }
+
+    #[test]
+    fn another_costly_theme_does_not_hide_the_cost_of_long_faults() {
+        let costs = [("random", 14), ("races", 20), ("long-lag", 98), (LONG_FAULTS, 52)];
+        let themes = costs
+            .map(|(name, ms)| (name.into(), Cost { episodes: 1, ms }))
+            .into();
+        assert!(
+            Effort {
+                themes,
+                ..Effort::default()
+            }
+            .waste()
+            .long_faults
         );
     }
 
