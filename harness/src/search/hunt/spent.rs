@@ -1,0 +1,32 @@
+//! Reads from the run of an episode what the search [learns](partita_generator::hunt::waste) from.
+
+use partita_generator::hunt::waste::Spent;
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
+use partita_nemesis::fault;
+use partita_reports::run::Phase;
+
+use crate::plan::Plan;
+
+pub(super) fn of(plan: &Plan, faults: &[FaultEvent], phases: &[Phase]) -> Spent {
+    let mut spent = Spent {
+        // Unlike the duration of a run, its phases are always in real time.
+        ms: phases.iter().map(|it| it.from_ms + it.ms).max().unwrap_or(0),
+        ..Spent::default()
+    };
+    for event in faults.iter().filter(|it| it.value.phase == FaultPhase::Injected) {
+        let took = event.value.outcome == Some(FaultOutcome::Took);
+        let is_used = !event.value.links.is_empty();
+        // A reset that came between two connections says nothing against the fault.
+        if !(is_used && event.value.outcome == Some(FaultOutcome::Skipped)) {
+            spent.faults.push((event.f.clone(), took));
+        }
+        // A cut takes effect on an unused link too, so only a fault that needs a connection tells whether there is one.
+        if let Some((entry, planned)) = plan.planned().find(|(_, it)| it.id == event.value.id)
+            && entry.facts().needs_connections
+            && fault::grudge(entry, &planned.shape, &plan.nodes).is_some()
+        {
+            spent.links.push((planned.shape.clone(), is_used));
+        }
+    }
+    spent
+}
