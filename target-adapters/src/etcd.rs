@@ -26,6 +26,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use partita_history::Value;
 use partita_history::object::{ACCOUNTS, MULTI_LIST, MULTI_REGISTER, MVCC, REGISTER};
+use partita_target::Url;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -85,6 +86,7 @@ impl Target for Etcd {
     facts! { self;
         name: self.name,
         summary: self.summary,
+        url: Some(Url::plain("http")),
         package: Some(PACKAGE),
         // If the lease ended, nobody could tell whether a transaction's writes depend on keys that were lost with it.
         objects: if self.is_leased { &[REGISTER] } else { &[REGISTER, MULTI_REGISTER, MULTI_LIST, ACCOUNTS, MVCC] },

@@ -24,6 +24,7 @@ use std::time::Duration;
 use client::MariaDbClient;
 use login::Login;
 use partita_history::object::{ACCOUNTS, IDS, LIST, MULTI_LIST, MULTI_REGISTER, REGISTER};
+use partita_target::Url;
 use server_launcher::{BootstrapRole, DATABASE_FOLDER, Startup, TEMPORARY_FOLDER};
 use status_observer::MariaDbObserver;
 
@@ -118,6 +119,7 @@ impl Target for MariaDb {
     facts! { self;
         name: self.name,
         summary: self.summary,
+        url: Some(Url { user: Some("root"), database: Some(DATABASE), ..Url::plain("mysql") }),
         package: self.attached.is_none().then_some(PACKAGE),
         objects: match self.attached {
             None => &[REGISTER, LIST, MULTI_REGISTER, MULTI_LIST, ACCOUNTS, IDS][..],

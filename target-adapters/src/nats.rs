@@ -40,6 +40,7 @@ use administrator::NatsAdministrator;
 use client::NatsClient;
 use connection::{Connection, OPERATOR, Reply};
 use partita_history::object::{LIST, LOG, REGISTER};
+use partita_target::Url;
 use serde::Deserialize;
 use serde_json::json;
 use server_names::ServerNames;
@@ -104,6 +105,7 @@ impl Target for Nats {
     facts! { self;
         name: self.name,
         summary: self.summary,
+        url: Some(Url::plain("nats")),
         package: Some(PACKAGE),
         takes_padded_values: true,
         // Monitoring has a port of its own, and servers gossip their addresses.
@@ -186,12 +188,14 @@ impl Target for Nats {
         option("port", node.client_listen.port().to_string());
         option("http_port", monitoring::address(node).port().to_string());
         option("store_dir", data.join("nats").display().to_string());
-        option("cluster_name", "partita".into());
-        option("cluster", format!("nats://{}", node.peer_listen));
+        // With the options of a cluster, JetStream would wait for a second server.
         if !routes.is_empty() {
+            option("cluster_name", "partita".into());
+            option("cluster", format!("nats://{}", node.peer_listen));
             option("routes", routes.join(","));
+            command.push("--no_advertise".into());
         }
-        command.extend(["--jetstream".into(), "--no_advertise".into()]);
+        command.push("--jetstream".into());
         command
     }
 

@@ -19,11 +19,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::PostgresClient;
-use connection::Hosts;
-pub(crate) use connection::{DATABASE, USER};
+use connection::{DATABASE, Hosts, USER};
 use partita_history::object::{ACCOUNTS, IDS, LIST, MULTI_LIST, MULTI_REGISTER, REGISTER};
+use partita_target::Url;
 use patroni::Patroni;
-pub(crate) use server_launcher::{DATABASE_VARIABLE, USER_VARIABLE};
+use server_launcher::{DATABASE_VARIABLE, USER_VARIABLE};
 use status_observer::PostgresObserver;
 
 use crate::client_skeleton::Driver;
@@ -75,6 +75,13 @@ impl Target for Postgres {
     facts! { self;
         name: self.name,
         summary: self.summary,
+        url: Some(Url {
+            scheme: "postgresql",
+            user: Some(USER),
+            database: Some(DATABASE),
+            user_variable: Some(USER_VARIABLE),
+            database_variable: Some(DATABASE_VARIABLE),
+        }),
         package: Some(if self.patroni.is_some() { patroni::PACKAGE } else { executable::PACKAGE }),
         objects: &[REGISTER, LIST, MULTI_REGISTER, MULTI_LIST, ACCOUNTS, IDS],
         // Plain servers elect nobody, and systems that only speak PostgreSQL's protocol may have no primary.

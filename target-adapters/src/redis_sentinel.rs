@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use client::RedisClient;
 use partita_history::object::{REGISTER, SET};
+use partita_target::Url;
 use status_observer::RedisObserver;
 
 use crate::client_skeleton::Driver;
@@ -43,6 +44,7 @@ impl Target for RedisSentinel {
     facts! { self;
         name: "redis-sentinel",
         summary: "Redis 6.2 or later, or Valkey, with Sentinel (Debian: apt-get install redis-server; another: --binary PATH)",
+        url: Some(Url::plain("redis")),
         package: Some(executable::PACKAGE),
         objects: &[REGISTER, SET],
         takes_padded_values: true,

@@ -196,7 +196,12 @@ impl Plan {
     /// The request for exactly this plan, as `plan.toml` has it.
     pub(crate) fn to_request(&self) -> RunRequest {
         RunRequest {
-            nodes: (!self.target.facts().is_application).then(|| self.nodes.clone()),
+            nodes: self
+                .target
+                .facts()
+                .node_names
+                .is_empty()
+                .then(|| self.nodes.clone()),
             time_limit_ms: Some(self.time_limit_ms),
             concurrency: Some(self.concurrency),
             rate: Some(self.rate),

@@ -103,7 +103,7 @@ pub(crate) fn why_not_in_virtual_time(fault: &dyn Fault, target: &dyn Target) ->
 
 /// Whether the fault can hit the connections that the programs of an application keep with each other.
 fn is_among_programs(fault: &dyn Fault, target: &dyn Target) -> bool {
-    target.facts().is_application && fault.facts().takes_grudges
+    target.facts().roles_call_each_other && fault.facts().takes_grudges
 }
 
 impl Constraints<'_> {

@@ -76,8 +76,15 @@ pub(super) fn settle(
         let (name, least) = (target.name(), sizes.start());
         bail!("the roles of `{name}` need {how} {least} nodes, not {count}: change --nodes");
     }
-    if target.facts().is_application {
-        let named = after_roles(target.facts().roles);
+    let least = target.facts().least_nodes;
+    // Of a cluster that already runs, the user may name only some nodes.
+    ensure!(
+        count >= least || placement.is_attached(),
+        "`{}` needs at least {least} nodes, not {count}: change --nodes",
+        target.name()
+    );
+    let named = target.facts().node_names.to_vec();
+    if !named.is_empty() {
         check_names(&named).context("the nodes of an application are named after their roles")?;
         ensure!(
             nodes == named || nodes == node_names(count),
@@ -95,15 +102,6 @@ pub(super) fn settle(
         bail!("the nodes must be {}", node_names(count).join(", "));
     }
     Ok(nodes)
-}
-
-/// `worker` for the only node of a role, and `api-1` and `api-2` for several.
-fn after_roles(roles: &[Role]) -> Vec<String> {
-    let of_role = |role: &Role| match role.nodes {
-        Some(count @ 2..) => Vec::from_iter((1..=count).map(|number| format!("{}-{number}", role.name))),
-        _ => vec![role.name.to_owned()],
-    };
-    roles.iter().flat_map(of_role).collect()
 }
 
 /// The nodes that Partita starts unless others are asked for: one on each host, or the target's usual number.

@@ -86,6 +86,17 @@ impl Cluster {
     /// Makes the nodes' programs start in the file system of an image, where their folders and the run's `shared` are at the same
     /// paths. Call it after the disks are mounted, and before the first node is started.
     pub fn use_image(&self, image: &Image, run_dir: &Path) -> Result<(), ClusterError> {
+        self.use_image_for(image, run_dir, &|_| true)
+    }
+
+    /// The same for some nodes. The others run programs of this machine.
+    #[doc(hidden)]
+    pub fn use_image_for(
+        &self,
+        image: &Image,
+        run_dir: &Path,
+        is_inside: &dyn Fn(usize) -> bool,
+    ) -> Result<(), ClusterError> {
         let mount = || {
             if !self.has_own_mounts {
                 return Err(io::Error::other(
@@ -103,10 +114,9 @@ impl Cluster {
         };
         let (mounted, roots) = mount().map_err(system("mount the image"))?;
         *self.image.lock() = Some(mounted);
-        self.nodes
-            .iter()
-            .zip(roots)
-            .for_each(|(node, root)| node.use_root(root));
+        for (node, root) in roots.into_iter().enumerate().filter(|(node, _)| is_inside(*node)) {
+            self.nodes[node].use_root(root);
+        }
         Ok(())
     }
 

@@ -162,7 +162,7 @@ pub use target::{
 };
 pub use target_facts::TargetFacts;
 #[doc(hidden)]
-pub use target_facts::{NodeCommand, Stages, Variable};
+pub use target_facts::{NodeCommand, Stages, Url, Variable};
 pub use upgrade_support::{Compatibility, Downgrade};
 
 /// A future that can be sent to another thread. It makes traits with async methods usable as objects.

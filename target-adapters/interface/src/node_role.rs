@@ -22,6 +22,9 @@ pub struct Role {
     pub depends_on: &'static [usize],
     #[doc(hidden)]
     pub restart: Restart,
+    /// Whether a run may restart its nodes, to see if that frees work which stands still.
+    #[doc(hidden)]
+    pub is_restarted_when_stuck: bool,
 }
 
 /// After which exits of its own a node is started again.
@@ -46,6 +49,7 @@ impl Role {
             is_shipped: false,
             depends_on: &[],
             restart: Restart::No,
+            is_restarted_when_stuck: false,
         }
     }
 

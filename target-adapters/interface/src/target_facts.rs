@@ -94,12 +94,49 @@ pub struct TargetFacts<'a> {
     /// Whether its nodes serve only after steps that follow their first start.
     #[doc(hidden)]
     pub has_setup_steps: bool,
-    /// Whether its roles are the programs of an application. Their nodes are then named after them.
+    /// The fewest nodes with which it starts.
     #[doc(hidden)]
-    pub is_application: bool,
+    pub least_nodes: usize,
+    /// How programs name one of its nodes, if its client libraries take a URL.
+    #[doc(hidden)]
+    pub url: Option<Url>,
+    /// The names that its nodes must have. If there are none, the run chooses their number and names.
+    #[doc(hidden)]
+    pub node_names: &'a [String],
+    /// Whether its nodes hold copies of the same data, so that it is a gap if a run does not compare them.
+    #[doc(hidden)]
+    pub has_replicas: bool,
+    /// Whether its roles are clients of each other, over connections that a fault can hit.
+    #[doc(hidden)]
+    pub roles_call_each_other: bool,
+    /// Whether work may go on after its request was answered, so that a final read can come too early.
+    #[doc(hidden)]
+    pub works_in_background: bool,
     /// What its definition adds to a run. Take it from the [cluster's target](crate::ClusterTarget) once there is one.
     #[doc(hidden)]
     pub stages: Option<&'a dyn Stages>,
+}
+
+/// The parts of `scheme://user@address/database`, but for the address.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Url {
+    pub scheme: &'static str,
+    pub user: Option<&'static str>,
+    pub database: Option<&'static str>,
+    /// The variables in a node's environment that give it another user, and another database.
+    pub user_variable: Option<&'static str>,
+    pub database_variable: Option<&'static str>,
+}
+
+impl Url {
+    /// One without a user and a database.
+    pub fn plain(scheme: &'static str) -> Url {
+        Url {
+            scheme,
+            ..Url::default()
+        }
+    }
 }
 
 /// A variable of a definition.
@@ -174,7 +211,12 @@ impl Default for TargetFacts<'_> {
             variables: &[],
             maintenance: &[],
             has_setup_steps: false,
-            is_application: false,
+            least_nodes: 1,
+            url: None,
+            node_names: &[],
+            has_replicas: true,
+            roles_call_each_other: false,
+            works_in_background: false,
             stages: None,
         }
     }

@@ -169,8 +169,9 @@ impl Definition {
                 let line = printed.lines().map(str::trim).find(|line| !line.is_empty());
                 line.ok_or("the version command printed nothing")?.to_owned()
             }
-            None if self.is_application => self.name.to_owned(),
-            None => path.display().to_string(),
+            None => self
+                .usual_version
+                .map_or_else(|| path.display().to_string(), str::to_owned),
         };
         let path = shipped
             .first()

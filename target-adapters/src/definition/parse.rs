@@ -1,9 +1,11 @@
 //! Parses and validates a definition file. Errors name the line.
 
+mod application;
 mod attached;
 mod clients;
 mod nodes;
 mod ordered_map;
+mod placeholders;
 mod probes_and_admin;
 mod roles;
 mod run_defaults;
@@ -14,28 +16,21 @@ mod variants;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
-use std::time::Duration;
 
 use partita_history::{duration, object};
+use partita_target::Url;
 use reqwest::header::{HeaderName, HeaderValue};
 use toml::Spanned;
 
+use self::application::Conventions;
 use self::nodes::Words;
 use super::extract_from_response::fill_known;
-use super::placeholders::{OF_DEFINITION, OF_FIRST, OF_NODE, OF_PEER, Placeholders};
+use super::placeholders::{OF_DEFINITION, OF_FIRST, OF_NODE, OF_PEER};
 use super::template::{self, Template};
 use super::toml_schema::{self, Command, Text, Variables};
 use super::validated::{Clients, Definition, Query, Requirement};
-use super::{http_client, installation, shipped_role};
+use super::{http_client, shipped_role};
 use crate::Role;
-
-/// The default separator between peers.
-const SEPARATOR: &str = ",";
-
-/// The default rate for an application, in which each request is work for several programs that share the machine.
-const APPLICATION_RATE: f64 = 30.0;
-/// Its default timeout. One request of a client is many of its own, and a connection whose first packet is lost takes a second.
-const APPLICATION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Reads the definition in this text, which was found at this path, in this variant or its default one.
 ///
@@ -53,11 +48,12 @@ pub(super) fn read_with(
     chosen: &BTreeMap<String, String>,
 ) -> Result<Definition, String> {
     let variables = Variables::new();
-    let source = Source {
+    let mut source = Source {
         path,
         text,
         variables,
         roles: &[],
+        conventions: Conventions::USUAL,
     };
     let syntax = |error: toml::de::Error| {
         let mut message = error.message().trim_end().to_owned();
@@ -72,14 +68,14 @@ pub(super) fn read_with(
     let variants = source.apply_variant(root.get_mut(), variant)?;
     let variables = source.choose_values(root.get_mut(), chosen)?;
     let tables = toml_schema::Definition::of(root).map_err(syntax)?;
-    let roles = source.roles(&tables)?;
-    Source { roles, ..source }
-        .with(&tables.variables)
-        .definition(&tables, variants, variables)
+    source.conventions = Conventions::of(&tables);
+    source.roles = source.roles(&tables)?;
+    let source = source.with(&tables.variables);
+    let mut definition = source.definition(&tables, variants, variables)?;
+    source.check_clients_fit(&tables, &definition)?;
+    source.resolve_application(&tables, &mut definition)?;
+    Ok(definition)
 }
-
-/// The name of a key, the position of its value if the text has one, and the value that it should have.
-type TopLevelKey<'a> = (&'a str, Option<Range<usize>>, Option<String>);
 
 struct Source<'a> {
     path: &'a Path,
@@ -87,6 +83,7 @@ struct Source<'a> {
     /// They are filled in while the file is read.
     variables: Variables,
     roles: &'static [Role],
+    conventions: Conventions,
 }
 
 impl Source<'_> {
@@ -135,68 +132,15 @@ impl Source<'_> {
         variants: variants::Variants,
         variables: Vec<partita_target::Variable>,
     ) -> Result<Definition, String> {
-        let stem = self.path.file_stem().unwrap_or_default().to_string_lossy();
-        let (name, at) = match &tables.name {
-            Some(name) => (name.get_ref().clone(), name.span()),
-            None => (stem.to_lowercase().replace(['_', ' ', '.'], "-"), 0..0),
-        };
-        let advice = "Write it as name = \"...\" above all tables";
-        crate::check_name(&name).map_err(|wrong| self.wrong(at, &format!("{wrong}. {advice}")))?;
+        let (name, node) = (self.name(tables)?, &tables.node);
         // The file's directory; for a copy, that of the original.
         let home = self.path.parent().unwrap_or(Path::new("."));
         let own = tables.folder.as_ref().map(|folder| folder.get_ref().as_path());
         let folder = own.map_or_else(|| home.to_owned(), |own| home.join(own));
-
-        let node = &tables.node;
-        let ports: Vec<String> = node.ports.iter().map(|port| port.get_ref().clone()).collect();
-        let port_words: Vec<String> = ports.iter().map(|port| format!("{port}_port")).collect();
-        for port in &node.ports {
-            let name = port.get_ref();
-            let is_word = !name.is_empty() && name.bytes().all(|b| b.is_ascii_lowercase() || b == b'_');
-            if !is_word || name == "peer" {
-                return Err(self.wrong(
-                    port.span(),
-                    "a port has a name of lower-case letters, as in ports = [\"gossip\"]",
-                ));
-            }
-        }
-        let further = port_words.iter().map(String::as_str);
-        let of_peer: Vec<&str> = OF_PEER.iter().copied().chain(further).collect();
-        let (roles, is_application) = (self.roles, tables.is_application());
-        let mut role_words = Vec::from_iter(roles.iter().map(|role| format!("{}_cluster", role.name)));
-        for (name, role) in roles::in_order(&tables.role) {
-            let has_url =
-                shipped_role::scheme(role.target.as_ref().map(|it| it.get_ref().as_str())).is_some();
-            let parts = ["address", "host", "port"]
-                .into_iter()
-                .chain(has_url.then_some("url"));
-            let parts = parts.filter(|_| is_application && role.port != Some(false));
-            role_words.extend(parts.map(|part| format!("{name}_{part}")));
-        }
-        let role_words = Vec::from_iter(role_words.iter().map(String::as_str));
-        let of_node = [of_peer.as_slice(), OF_NODE, OF_FIRST, &role_words].concat();
-        let of_roles = tables.role.values().flat_map(|role| role.variables.keys());
-        for variable in tables.variables.keys().chain(of_roles) {
-            self.check_new_name(variable, &of_node)?;
-        }
-
-        let peer = match &node.peers {
-            Some(peer) => self.template(peer, &of_peer)?,
-            None if is_application => Template::parse("{address}", &of_peer)?,
-            None => Template::parse("{peer_address}", &of_peer)?,
-        };
+        let (mut placeholders, of_node) = self.placeholders(tables, &name, &folder)?;
+        let of_node = Vec::from_iter(of_node.iter().map(String::as_str));
         // Such nodes talk to each other over the client port. Telling that traffic apart needs an address per node.
-        let is_shared = peer.has("address") || peer.has("port");
-        let installation = self.optional(&tables.installation, installation::name)?;
-        let mut placeholders = Placeholders {
-            peer,
-            separator: node.separator.as_deref().unwrap_or(SEPARATOR).to_owned(),
-            ports,
-            folder: folder.display().to_string(),
-            installation: installation::folder(installation.as_ref().unwrap_or(&name)),
-            roles,
-            urls: Vec::new(),
-        };
+        let is_shared = placeholders.peer.has("address") || placeholders.peer.has("port");
 
         let mut saved = Vec::new();
         let bootstrap = self.steps(
@@ -213,73 +157,19 @@ impl Source<'_> {
 
         let (faults, fault_commands) = self.faults(&tables.fault, &later)?;
         let (clients, functions) = self.clients(tables, &of_node, &saved)?;
-        if tables.run.durability.is_some()
-            && functions
-                .iter()
-                .all(|(name, _)| *name != object::ORDERED_MAP.name)
-        {
-            return Err(self.wrong(
-                0..0,
-                "[run] durability is about the calls of [ordered-map], and there are none",
-            ));
-        }
-        let reads_locally = match &clients {
-            Clients::Program(_) | Clients::SharedProgram(_) => tables.client.local_reads,
-            Clients::Http(calls) => calls.values().any(|calls| {
-                let ask = calls.get("read").map(|read| &read.ask);
-                ask.is_some_and(|ask| {
-                    ask.path.has("local") || ask.body.as_ref().is_some_and(|body| body.has("local"))
-                })
-            }),
-        };
         let words = Words {
             at_start: &of_node,
             bootstrapped: &bootstrapped,
             later: &later,
         };
         let role_specs = self.role_specs(tables, &words)?;
-        let settle = self.settle(&tables.cluster.settle, &later)?;
-        placeholders.urls = Vec::from_iter(role_specs.iter().map(shipped_role::url));
-        let status = tables.status.as_ref().map(|status| self.status(status, &later));
-        let status = status.transpose()?;
-        let steps = bootstrap.iter().chain(&setup).chain(&settle);
-        let steps = steps.chain(role_specs.iter().flat_map(|role| &role.after_start));
-        let mut queries = steps
-            .map(|step| &step.query)
-            .chain(status.as_ref().map(|status| &status.query));
-        if !tables.client.shared && queries.any(|query| matches!(query, Query::Program { .. })) {
-            let message =
-                "`program` asks the one client program that serves all clients: say [client] shared = true";
-            return Err(self.wrong(0..0, message));
-        }
+        placeholders.urls = Vec::from_iter(role_specs.iter().map(shipped_role::around_address));
         let (attached, hosts) = self.attached(&tables.attach)?;
-        if is_application && (node.image.is_some() || !attached.is_empty()) {
-            let message = "Partita starts the roles of an application from this machine's programs: remove `image` and [attach]";
-            return Err(self.wrong(0..0, message));
-        }
-        let mut run_defaults = self.run_defaults(&tables.run, &folder)?;
-        run_defaults.rate = run_defaults.rate.or(is_application.then_some(APPLICATION_RATE));
-        run_defaults.operation_timeout =
-            (run_defaults.operation_timeout).or(is_application.then_some(APPLICATION_TIMEOUT));
-        let settled = [
-            (
-                "name",
-                tables.name.as_ref().map(Spanned::span),
-                Some(name.clone()),
-            ),
-            (
-                "folder",
-                tables.folder.as_ref().map(Spanned::span),
-                Some(placeholders.folder.clone()),
-            ),
-            (
-                "default_variant",
-                tables.default_variant.as_ref().map(Spanned::span),
-                variants.chosen.clone(),
-            ),
-        ];
+        let least_nodes = self
+            .positive(tables.cluster.least_nodes.as_ref())?
+            .map(usize::from);
         Ok(Definition {
-            copy: self.copy(settled),
+            copy: self.copy(tables, &name, &placeholders.folder, variants.chosen.clone()),
             name: match &variants.chosen {
                 Some(variant) => format!("{name}-{variant}").leak(),
                 None => name.leak(),
@@ -288,10 +178,7 @@ impl Source<'_> {
             variants: variants.all,
             variables,
             requirements: self.requirements(&tables.requires)?,
-            needs_own_addresses: node.own_address
-                || is_shared
-                || is_application
-                || !placeholders.ports.is_empty(),
+            needs_own_addresses: node.own_address || is_shared || !placeholders.ports.is_empty(),
             placeholders,
             attached,
             hosts,
@@ -300,40 +187,102 @@ impl Source<'_> {
             roles: role_specs,
             bootstrap,
             setup,
-            settle,
-            is_application,
+            settle: self.settle(&tables.cluster.settle, &later)?,
+            role_for_steps: None,
+            node_names: Vec::new(),
+            can_be_attached: true,
+            has_replicas: true,
+            roles_call_each_other: false,
+            works_in_background: false,
+            url: (tables.cluster.url_scheme.clone()).map(|scheme| Url::plain(scheme.leak())),
+            least_nodes,
             limits: [
                 self.optional(&tables.cluster.start_limit, duration)?,
                 self.optional(&tables.cluster.recovery_limit, duration)?,
             ],
-            nodes: self.nodes(&tables.run, roles)?,
+            nodes: self.nodes(&tables.run, least_nodes)?,
             states_nodes: tables.run.nodes.is_some(),
-            run_defaults,
-            image: node
-                .image
-                .as_ref()
-                .map(|image| match image.starts_with(['.', '/']) {
-                    true => folder.join(image).display().to_string(),
-                    false => image.clone(),
-                }),
+            run_defaults: self.run_defaults(&tables.run, &folder)?,
+            image: node.image.as_ref().map(|image| located(image, &folder)),
+            usual_version: None,
             version: self.optional_command(node.version.as_ref(), OF_DEFINITION)?,
             diagnostics: self.optional_command(node.diagnostics.as_ref(), &later)?,
             headers: self.headers(&tables.client.headers, &saved)?,
             authority: (tables.client.authority.as_ref())
                 .map(|path| self.template(path, &[OF_DEFINITION, &["shared"]].concat()))
                 .transpose()?,
+            reads_locally: reads_locally(tables, &clients),
             clients,
             functions,
             maintenance: self.maintenance(tables)?,
-            reads_locally,
-            status,
+            status: (tables.status.as_ref().map(|it| self.status(it, &later))).transpose()?,
             sum: (tables.checksum.as_ref().map(|sum| self.sum(sum, &later))).transpose()?,
             changes: self.changes(&tables.change, tables.joining.is_some(), &later)?,
         })
     }
 
+    fn name(&self, tables: &toml_schema::Definition) -> Result<String, String> {
+        let stem = self.path.file_stem().unwrap_or_default().to_string_lossy();
+        let (name, at) = match &tables.name {
+            Some(name) => (name.get_ref().clone(), name.span()),
+            None => (stem.to_lowercase().replace(['_', ' ', '.'], "-"), 0..0),
+        };
+        let advice = "Write it as name = \"...\" above all tables";
+        crate::check_name(&name).map_err(|wrong| self.wrong(at, &format!("{wrong}. {advice}")))?;
+        Ok(name)
+    }
+
+    /// Checks that the clients offer what other tables ask of them.
+    fn check_clients_fit(&self, tables: &toml_schema::Definition, read: &Definition) -> Result<(), String> {
+        if tables.run.durability.is_some()
+            && read
+                .functions
+                .iter()
+                .all(|(name, _)| *name != object::ORDERED_MAP.name)
+        {
+            return Err(self.wrong(
+                0..0,
+                "[run] durability is about the calls of [ordered-map], and there are none",
+            ));
+        }
+        let steps = read.bootstrap.iter().chain(&read.setup).chain(&read.settle);
+        let steps = steps.chain(read.roles.iter().flat_map(|role| &role.after_start));
+        let mut queries = steps
+            .map(|step| &step.query)
+            .chain(read.status.as_ref().map(|status| &status.query));
+        if !tables.client.shared && queries.any(|query| matches!(query, Query::Program { .. })) {
+            let message =
+                "`program` asks the one client program that serves all clients: say [client] shared = true";
+            return Err(self.wrong(0..0, message));
+        }
+        Ok(())
+    }
+
     /// The text of the definition with these top-level keys set, so that it means the same in any directory.
-    fn copy(&self, mut keys: [TopLevelKey<'_>; 3]) -> String {
+    fn copy(
+        &self,
+        tables: &toml_schema::Definition,
+        name: &str,
+        folder: &str,
+        variant: Option<String>,
+    ) -> String {
+        let mut keys = [
+            (
+                "name",
+                tables.name.as_ref().map(Spanned::span),
+                Some(name.to_owned()),
+            ),
+            (
+                "folder",
+                tables.folder.as_ref().map(Spanned::span),
+                Some(folder.to_owned()),
+            ),
+            (
+                "default_variant",
+                tables.default_variant.as_ref().map(Spanned::span),
+                variant,
+            ),
+        ];
         let mut copy = self.text.trim_start_matches('\u{feff}').to_owned();
         let mark = self.text.len() - copy.len();
         // From the end, so that the positions stay right.
@@ -368,7 +317,7 @@ impl Source<'_> {
                 Err(format!(
                     "`{name}` can't be a placeholder: use lower-case letters, digits and `_`"
                 ))
-            } else if OF_FIRST.contains(&name.as_str()) {
+            } else if OF_FIRST.contains(&name.as_str()) || name.ends_with("_url") {
                 // Definitions that are older than these placeholders may use their names.
                 Ok(())
             } else if taken.contains(&name.as_str()) || http_client::PLACEHOLDERS.contains(&name.as_str()) {
@@ -484,6 +433,26 @@ impl Source<'_> {
             ));
         }
         Ok(template)
+    }
+}
+
+fn reads_locally(tables: &toml_schema::Definition, clients: &Clients) -> bool {
+    match clients {
+        Clients::Program(_) | Clients::SharedProgram(_) => tables.client.local_reads,
+        Clients::Http(calls) => calls.values().any(|calls| {
+            let ask = calls.get("read").map(|read| &read.ask);
+            ask.is_some_and(|ask| {
+                ask.path.has("local") || ask.body.as_ref().is_some_and(|body| body.has("local"))
+            })
+        }),
+    }
+}
+
+/// The name of an image, or the path of its archive from this folder.
+fn located(image: &str, folder: &Path) -> String {
+    match image.starts_with(['.', '/']) {
+        true => folder.join(image).display().to_string(),
+        false => image.to_owned(),
     }
 }
 

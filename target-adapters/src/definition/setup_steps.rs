@@ -157,8 +157,7 @@ impl DefinedTarget {
     /// The node at which a step of the whole cluster is made.
     fn node_for(&self, step: &Step, cluster: &[Node]) -> usize {
         let roles = self.definition.placeholders.roles;
-        let serving = roles.iter().position(|role| role.serves_clients);
-        let role = step.role.or(serving.filter(|_| self.definition.is_application));
+        let role = step.role.or(self.definition.role_for_steps);
         role.map_or(0, |role| Role::members(roles, role, cluster.len()).start)
     }
 
@@ -234,8 +233,7 @@ impl DefinedTarget {
         };
         let limit = self.facts().start_limit;
         // Unlike a request, a command can't tell that it came too early.
-        let role = self.role(node);
-        let listens = role.serves_clients || (self.definition.is_application && role.has_port);
+        let listens = self.role_spec(node).opens_port;
         if matches!(step.query, Query::Command(_)) && !step.is_retried && listens {
             let connected = within(limit, tcp::connect(cluster[node].control, source)).await;
             connected.map_err(|why| not_yet(format!("the node's port is not open: {why}")))?;

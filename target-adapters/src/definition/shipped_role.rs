@@ -10,15 +10,13 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use partita_target::Url;
+
 use super::validated::RoleSpec;
-use crate::postgres::{DATABASE_VARIABLE, USER_VARIABLE};
 use crate::{
     ALL, ClusterOptions, ClusterTarget, Node, Observer, Options, Program, Role, SHIPPED, Shipped, Start,
     Target,
 };
-
-/// Their configurations replicate to three nodes.
-const ONLY_AS_CLUSTER: [&str; 2] = ["nats", "kafka"];
 
 /// The target of this name, which may have a variant, for so many nodes.
 pub(super) fn target(named: &str, nodes: usize) -> Result<&'static dyn Target, String> {
@@ -46,8 +44,9 @@ pub(super) fn target(named: &str, nodes: usize) -> Result<&'static dyn Target, S
             "`{named}` is for servers that already run, and a role is started: use `mariadb`"
         ));
     }
-    if nodes < 3 && ONLY_AS_CLUSTER.iter().any(|it| name.starts_with(it)) {
-        return Err(format!("`{named}` runs only as a cluster: say nodes = 3"));
+    let least = target.facts().least_nodes;
+    if nodes < least {
+        return Err(format!("`{named}` runs only as a cluster: say nodes = {least}"));
     }
     let sizes = Role::sizes(target.facts().roles);
     match sizes.contains(&nodes) {
@@ -59,36 +58,24 @@ pub(super) fn target(named: &str, nodes: usize) -> Result<&'static dyn Target, S
     }
 }
 
-/// How the URLs of a target begin, if it has any. Without a target, it is the user's own program.
-pub(super) fn scheme(target: Option<&str>) -> Option<&'static str> {
-    match target.map(|name| name.split([':', '-']).next().unwrap_or(name)) {
-        None | Some("etcd" | "consul" | "vault" | "s3") => Some("http"),
-        Some("postgres" | "patroni") => Some("postgresql"),
-        Some("redis") => Some("redis"),
-        Some("nats") => Some("nats"),
-        Some("mongodb") => Some("mongodb"),
-        Some("rabbitmq") => Some("amqp"),
-        Some(_) => None,
-    }
+/// The URL of a role with this target. Without a target, it is the user's own program.
+pub(super) fn url(target: Option<&dyn Target>) -> Option<Url> {
+    target.map_or(Some(Url::plain("http")), |target| target.facts().url)
 }
 
 /// What comes before and after the address in the URL of a role.
-pub(super) fn url(role: &RoleSpec) -> [String; 2] {
-    let set = |name: &str, usual: &str| {
-        let text = role
-            .plain
-            .environment
-            .get(name)
-            .and_then(|text| text.try_fill(|_| None));
-        text.unwrap_or_else(|| usual.to_owned())
+pub(super) fn around_address(role: &RoleSpec) -> [String; 2] {
+    let url = url(role.target).unwrap_or_default();
+    let part = |variable: Option<&str>, usual: Option<&str>| {
+        let given = variable.and_then(|name| role.plain.environment.get(name)?.try_fill(|_| None));
+        given.or(usual.map(str::to_owned))
     };
-    match scheme(role.target.map(Target::name)).unwrap_or_default() {
-        "postgresql" => [
-            format!("postgresql://{}@", set(USER_VARIABLE, crate::postgres::USER)),
-            format!("/{}", set(DATABASE_VARIABLE, crate::postgres::DATABASE)),
-        ],
-        scheme => [format!("{scheme}://"), String::new()],
-    }
+    let user = part(url.user_variable, url.user).map(|user| format!("{user}@"));
+    let database = part(url.database_variable, url.database).map(|name| format!("/{name}"));
+    [
+        format!("{}://{}", url.scheme, user.unwrap_or_default()),
+        database.unwrap_or_default(),
+    ]
 }
 
 /// Such a role in one cluster.

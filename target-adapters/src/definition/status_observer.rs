@@ -98,7 +98,7 @@ impl DefinedObserver {
         }
         let connect = tcp::connect(self.cluster[node].control, self.transport.source);
         match tokio::time::timeout(self.timeout, connect).await {
-            Ok(Err(error)) if self.target.definition.is_application => Err(format!(
+            Ok(Err(error)) if !self.target.definition.placeholders.roles.is_empty() => Err(format!(
                 "{error} at {}; it must listen on {{address}}, or its role needs port = false",
                 self.cluster[node].control
             )),
@@ -120,13 +120,8 @@ impl DefinedObserver {
             self.is_ready(node, ready).await?;
         }
         let Some(spec) = &definition.status else {
-            let role = if definition.is_application {
-                self.target.role(node).name
-            } else {
-                ""
-            };
             return Ok(Status {
-                role: role.into(),
+                role: self.target.role_spec(node).role_in_status.into(),
                 ..Status::default()
             });
         };

@@ -86,16 +86,6 @@ pub(super) struct Definition {
 }
 
 impl Definition {
-    /// Whether a role has a key that only the programs of an application need.
-    pub(super) fn is_application(&self) -> bool {
-        self.role.values().any(|role| {
-            role.target.is_some()
-                || role.port.is_some()
-                || role.restart.is_some()
-                || !role.depends_on.is_empty()
-        })
-    }
-
     /// The tables of objects are taken out first, because their names are not known to serde.
     pub(super) fn of(mut root: Spanned<DeTable<'_>>) -> Result<Definition, toml::de::Error> {
         let mut objects = Vec::new();
@@ -194,6 +184,8 @@ pub(super) struct Cluster {
     pub(super) settle: Option<Spanned<Steps>>,
     pub(super) start_limit: Option<Spanned<String>>,
     pub(super) recovery_limit: Option<Spanned<String>>,
+    pub(super) least_nodes: Option<Spanned<u8>>,
+    pub(super) url_scheme: Option<String>,
 }
 
 /// Defaults for options of `partita run`. As in `partita.toml`, a name may have `-` or `_`.

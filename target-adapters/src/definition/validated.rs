@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use partita_target::Variable;
+use partita_target::{Url, Variable};
 use reqwest::header::HeaderName;
 
 use super::extract_from_response::{Condition, Pointer};
@@ -43,7 +43,17 @@ pub(super) struct Definition {
     pub(super) setup: Vec<Step>,
     /// What must succeed before the final reads.
     pub(super) settle: Vec<Step>,
-    pub(super) is_application: bool,
+    /// The index of the role that gets the steps which name none. Without one, they go to the first node.
+    pub(super) role_for_steps: Option<usize>,
+    /// These are the [facts](crate::TargetFacts) of the same names.
+    pub(super) node_names: Vec<String>,
+    pub(super) can_be_attached: bool,
+    pub(super) has_replicas: bool,
+    pub(super) roles_call_each_other: bool,
+    pub(super) works_in_background: bool,
+    pub(super) url: Option<Url>,
+    /// The fewest nodes, if the definition says.
+    pub(super) least_nodes: Option<usize>,
     /// How long the cluster may take to start, and to recover.
     pub(super) limits: [Option<Duration>; 2],
     /// How many nodes a cluster has if the user doesn't say.
@@ -55,6 +65,8 @@ pub(super) struct Definition {
     pub(super) image: Option<String>,
     /// What prints the version.
     pub(super) version: Option<Vec<Template>>,
+    /// The version without such a command, if not the path of the program.
+    pub(super) usual_version: Option<&'static str>,
     /// What prints a node's diagnostics.
     pub(super) diagnostics: Option<Vec<Template>>,
     /// What goes with every HTTP request.
@@ -89,6 +101,10 @@ pub(super) struct RoleSpec {
     pub(super) after_start: Vec<Step>,
     /// When a node counts as ready; by default, when it reports its status.
     pub(super) ready: Option<Ready>,
+    /// Whether its nodes are certain to listen at `{address}`.
+    pub(super) opens_port: bool,
+    /// The role in the status of its nodes, if there is no `[status]`.
+    pub(super) role_in_status: &'static str,
     /// The number of the signal that asks a node to end, if not SIGTERM.
     pub(super) stop_signal: Option<i32>,
     /// The uid that its programs see as theirs.

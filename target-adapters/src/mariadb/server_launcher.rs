@@ -28,9 +28,9 @@ const STARTED: &str = "started";
 const BOOTSTRAPPING: &str = "to found the cluster";
 const JOINING: &str = "to join the cluster";
 
-/// An account that may connect from anywhere, made where privileges are not in force yet.
-const ACCOUNT: &str =
-    "FLUSH PRIVILEGES;\nCREATE USER root@'%';\nGRANT ALL PRIVILEGES ON *.* TO root@'%' WITH GRANT OPTION;\n";
+/// An account that may connect from anywhere, made where privileges are not in force yet, and the database that the URL names.
+const ACCOUNT: &str = "FLUSH PRIVILEGES;\nCREATE USER root@'%';\nGRANT ALL PRIVILEGES ON *.* TO root@'%' WITH GRANT OPTION;\n\
+                       CREATE DATABASE partita;\n";
 
 /// rsync drops its privileges if it is root, and then can't write the server's files.
 const NOT_AS_ROOT: &str = "Galera's nodes can't copy data as root";

@@ -66,7 +66,8 @@ fn status(cluster: &[Node], node: usize, report: &Report) -> Status {
             ..Status::default()
         };
     };
-    let leader = node_of(cluster, &stream.cluster.leader);
+    // A single server has no Raft group.
+    let leader = node_of(cluster, &stream.cluster.leader).or((cluster.len() == 1).then_some(node));
     let role = match leader {
         Some(leader) if leader == node => "leader",
         Some(_) => "follower",

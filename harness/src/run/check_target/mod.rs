@@ -66,7 +66,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     let began = Instant::now();
     let target = crate::registry::target_and_fault_lookup::target(&system.target).map_err(Failure::Usage)?;
     let usual = if target.facts().roles.is_empty() && !partita_targets::states_nodes(target) {
-        3
+        target.facts().least_nodes.max(3)
     } else {
         target.facts().usual_nodes
     };

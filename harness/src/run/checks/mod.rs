@@ -79,9 +79,7 @@ fn replicas(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutc
         true => "Partita did not start them",
         false => "the target gives no checksums",
     };
-    // The roles of an application are no replicas of each other, and only messages reach Maelstrom's nodes.
-    let facts = plan.target.facts();
-    let has_replicas = plan.nodes.len() > 1 && !facts.is_application && !facts.relays_messages;
+    let has_replicas = plan.nodes.len() > 1 && plan.target.facts().has_replicas;
     let skipped = CheckOutcome::Skipped(format!("the nodes' data was not compared, since {why}"));
     let is_skipped = has_replicas && observed.ended != EndReason::Violation;
     observed.replicas.clone().or(is_skipped.then_some(skipped))

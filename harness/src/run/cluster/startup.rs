@@ -137,7 +137,8 @@ pub(crate) async fn start_nodes(
     };
     launcher.programs.options.steps = steps;
     if let Some(image) = &run.programs.image {
-        cluster.use_image(image, &run.directory)?;
+        let is_own = |node| !run.target.facts().role(node).is_shipped;
+        cluster.use_image_for(image, &run.directory, &is_own)?;
     }
     let (target, nodes, source) = (&*launcher.target, &launcher.nodes, cluster.control_source());
     cluster.start_relay(|network| target.relay(nodes, network))?;

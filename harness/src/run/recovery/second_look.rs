@@ -35,7 +35,7 @@ pub(super) async fn read_again(
     has_settled: bool,
 ) -> anyhow::Result<Option<Settling>> {
     let (plan, factory) = (run.plan, &live.clients.factory);
-    if !plan.target.facts().is_application || !script::is_path(plan.models[0].name) {
+    if !plan.target.facts().works_in_background || !script::is_path(plan.models[0].name) {
         return Ok(None);
     }
     let history = read_history(&run.directory.join("history.jsonl"))?;

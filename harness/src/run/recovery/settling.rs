@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
-use partita_target::Role;
 use tokio::time::{Instant, sleep};
 
 use crate::plan::Plan;
@@ -41,7 +40,7 @@ pub(super) fn patience(plan: &Plan, had_faults: bool) -> Duration {
 /// How much real time the waiting can take at most, if the plan has any.
 pub(crate) fn longest(plan: &Plan) -> Duration {
     let facts = plan.target.facts();
-    let may_wait = facts.is_application || facts.stages.is_some_and(|it| it.settle(&[], None).is_some());
+    let may_wait = facts.works_in_background || facts.stages.is_some_and(|it| it.settle(&[], None).is_some());
     // Before a restart, promptly after it, and later.
     patience(plan, true).saturating_mul(3 * (MOVING_FACTOR + 1) * u32::from(may_wait))
 }
@@ -71,11 +70,9 @@ pub(super) async fn settle(
     run.progress.phase("settling");
     let _lap = run.times.lap("settling");
     // A restart is a `stop`, which the definition may exclude.
-    let may_restart = facts.is_application
-        && run.deployment.sees_processes()
-        && !facts.run_defaults.without_faults.iter().any(|it| it == "stop");
-    let is_own =
-        |&node: &usize| may_restart && Role::of(facts.roles, node).is_some_and(|it| is_own(facts.roles, it));
+    let may_restart =
+        run.deployment.sees_processes() && !facts.run_defaults.without_faults.iter().any(|it| it == "stop");
+    let is_own = |&node: &usize| may_restart && facts.role(node).is_restarted_when_stuck;
     let programs = Vec::from_iter((0..cluster.len()).filter(is_own));
     let names = Vec::from_iter(programs.iter().map(|&node| cluster.name(node).to_owned()));
     let waiter = Waiter {
@@ -93,12 +90,6 @@ pub(super) async fn settle(
         Ok(())
     };
     waiter.find_out(&names, restart).await.map(Some)
-}
-
-/// Whether a role is a program of the application, and no database. A server that others depend on may be one.
-fn is_own(roles: &[Role], role: usize) -> bool {
-    let is_needed = roles.iter().any(|other| other.depends_on.contains(&role));
-    !(roles[role].is_shipped || roles[role].has_port && is_needed)
 }
 
 struct Waiter<L, H> {
@@ -247,21 +238,5 @@ mod tests {
         let stuck = |_, restart: Option<u64>| u64::from(restart.is_none());
         assert_eq!(outcome(stuck, &[], false).await, "pending, 3 min");
         assert_eq!(outcome(stuck, &["worker"], true).await, "pending, 0 min");
-    }
-
-    #[test]
-    fn databases_are_not_restarted() {
-        let role = |is_shipped, has_port, depends_on| {
-            let mut role = Role::new("", Some(1));
-            (role.is_shipped, role.has_port, role.depends_on) = (is_shipped, has_port, depends_on);
-            role
-        };
-        let (shipped, own_database) = (role(true, true, &[]), role(false, true, &[]));
-        let (worker, api) = (role(false, false, &[1]), role(false, true, &[2]));
-        let roles = [shipped, own_database, worker, api];
-        assert_eq!(
-            [0, 1, 2, 3].map(|it| is_own(&roles, it)),
-            [false, false, true, true]
-        );
     }
 }

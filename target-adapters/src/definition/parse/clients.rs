@@ -21,7 +21,6 @@ impl Source<'_> {
         words: &[&str],
         saved: &[&str],
     ) -> Result<(Clients, Functions), String> {
-        self.check_roles_are_named(tables)?;
         let mut calls = BTreeMap::new();
         let mut functions = Vec::new();
         for (object, table) in &tables.objects {
@@ -106,28 +105,6 @@ impl Source<'_> {
             }
         };
         Ok((clients, functions))
-    }
-
-    /// The services of an application have different calls, and the wrong one would answer 404.
-    fn check_roles_are_named(&self, tables: &toml_schema::Definition) -> Result<(), String> {
-        let serving = self.roles.iter().filter(|role| role.serves_clients);
-        let serving = Vec::from_iter(serving.map(|role| role.name));
-        let built_in = tables.objects.iter().map(|(_, calls)| calls);
-        let all = built_in
-            .chain(tables.object.values())
-            .chain([&tables.maintenance]);
-        match all.flatten().find(|(_, call)| call.get_ref().role.is_none()) {
-            Some((name, _)) if tables.is_application() && serving.len() > 1 => {
-                let message = format!(
-                    "{} serve clients: say which of them gets `{name}`, as in role = \"{}\", or give the others clients = false. \
-                     A role that listens nowhere needs port = false",
-                    serving.join(" and "),
-                    serving[0]
-                );
-                Err(self.wrong(name.span(), &message))
-            }
-            _ => Ok(()),
-        }
     }
 
     /// The names of the calls that must change nothing.

@@ -85,6 +85,8 @@ impl Source<'_> {
             target,
             after_start,
             ready,
+            opens_port: role.clients != Some(false),
+            role_in_status: "",
             stop_signal: self.optional(&role.stop.clone().or(node.stop.clone()), signal)?,
             user: self.optional(&role.user.clone().or(node.user.clone()), uid)?,
             first: self.overridden(&plain, &tables.first, at_start)?,
@@ -93,7 +95,10 @@ impl Source<'_> {
         })
     }
 
-    fn shipped_target(&self, role: &toml_schema::Role) -> Result<Option<&'static dyn Target>, String> {
+    pub(super) fn shipped_target(
+        &self,
+        role: &toml_schema::Role,
+    ) -> Result<Option<&'static dyn Target>, String> {
         let Some(name) = &role.target else { return Ok(None) };
         self.parse(name, |name| {
             if role.command.is_some() || role.user.is_some() || role.port == Some(false) {

@@ -19,7 +19,7 @@ impl Source<'_> {
         for (name, table) in &tables {
             let text = name.get_ref();
             let nodes = self.positive(table.nodes.as_ref())?.map(usize::from);
-            let nodes = nodes.or(all.is_application().then_some(1));
+            let nodes = nodes.or(self.conventions.nodes_of_role);
             let has_port = table.port != Some(false);
             let wrong = if text.is_empty() || !text.bytes().all(|b| b.is_ascii_lowercase()) {
                 "a role has a name of lower-case letters, as in [role.broker]"

@@ -9,9 +9,11 @@ use crate::definition::toml_schema::{self, Text};
 use crate::{DEFAULT_NODES, Role, RunDefaults};
 
 impl Source<'_> {
-    pub(super) fn nodes(&self, table: &toml_schema::Run, roles: &[Role]) -> Result<usize, String> {
-        let sizes = Role::sizes(roles);
-        let usual = DEFAULT_NODES.clamp(*sizes.start(), *sizes.end());
+    pub(super) fn nodes(&self, table: &toml_schema::Run, least: Option<usize>) -> Result<usize, String> {
+        let sizes = Role::sizes(self.roles);
+        let usual = DEFAULT_NODES
+            .max(least.unwrap_or(1))
+            .clamp(*sizes.start(), *sizes.end());
         Ok(self.positive(table.nodes.as_ref())?.map_or(usual, usize::from))
     }
 

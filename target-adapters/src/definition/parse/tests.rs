@@ -411,6 +411,26 @@ fn the_roles_of_an_application_start_in_order_and_know_each_others_addresses() {
 }
 
 #[test]
+fn a_role_has_the_url_that_its_target_states() {
+    let with = |target: &str, more: &str| definition(&(APPLICATION.replace("postgres", target) + more));
+    for (target, url) in [
+        ("mariadb", "mysql://root@ADDRESS/partita"),
+        ("nats", "nats://ADDRESS"),
+        ("redis-sentinel", "redis://ADDRESS"),
+        ("etcd", "http://ADDRESS"),
+    ] {
+        assert_eq!(
+            with(target, "").unwrap().placeholders.urls[0].join("ADDRESS"),
+            url
+        );
+    }
+    let wrong = with("zookeeper", "").err().unwrap();
+    assert!(wrong.contains("unknown placeholder `{db_url}`"), "{wrong}");
+    let own = with("mariadb", "[variables]\ndb_url = 'mine'").unwrap();
+    assert_eq!(own.roles[1].plain.command[1].try_fill(|_| None).unwrap(), "mine");
+}
+
+#[test]
 fn mistakes_in_an_application_say_what_to_do() {
     for (right, wrong, message) in [
         (
