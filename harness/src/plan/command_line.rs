@@ -107,6 +107,7 @@ impl RunRequest {
             && self.requests.is_none()
             && self.steps.is_none()
             && self.without_calls.is_empty()
+            && self.crash_points.is_empty()
             && self
                 .topology
                 .as_deref()
@@ -173,6 +174,8 @@ impl RunRequest {
             requests: _,
             steps: _,
             without_calls: _,
+            failed_life: _,
+            crash_points: _,
             left_out: _,
             schedule: _,
             faults: _,

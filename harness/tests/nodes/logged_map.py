@@ -3,6 +3,7 @@
 MISTAKE is `none`, `skips-deletes` (a restart does), `believes-retry` (of a failed fsync) or `damages` (`verify` finds any entry
 damaged). With `hangs`, it is correct, but hangs after a failed fsync, and goes on with the same log after a restart.
 `drops-batches` and `forgets-in-compaction` lose writes without any fault, and a `+` joins them.
+With `races`, a background thread compacts, and its new log lacks what was written meanwhile.
 CACHE is only printed.
 """
 
@@ -13,7 +14,7 @@ import sys
 from threading import Lock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../planted/stores"))
-from common import read, seal, serve, sync, unseal, write
+from common import read, seal, serve, spawn, sync, unseal, write
 
 ADDRESS, DIRECTORY, MISTAKE, CACHE = sys.argv[1:]
 
@@ -23,6 +24,11 @@ def compact():
     sync("log.new")
     os.rename("log.new", "log")
     sync(".")
+
+
+def compact_alone():
+    with compacting:
+        compact()
 
 
 def apply(writes):
@@ -57,6 +63,8 @@ def answer(path, body):
                 commit([[key, None]])
             case ["batch"]:
                 commit([it for it in json.loads(body) if it[1] is None or "drops-batches" not in MISTAKE])
+            case ["compact"] if MISTAKE == "races":
+                spawn(compact_alone)
             case ["compact"]:
                 if "forgets-in-compaction" in MISTAKE:
                     entries.clear()
@@ -73,7 +81,7 @@ def answer(path, body):
 
 os.chdir(DIRECTORY)
 os.write(2, f"cache {CACHE}\n".encode())
-lock, entries = Lock(), {}
+lock, compacting, entries = Lock(), Lock(), {}
 signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
 is_torn = False
 for line in read("log").splitlines(keepends=True):
