@@ -186,6 +186,11 @@ fn details(summary: &HuntSummary<'_>) -> String {
         [] => "\n".to_owned(),
         never => format!("; never: {}\n", never.join(", ")),
     };
+    let waste = corpus.effort.waste();
+    let wasted = (waste.faults.iter().map(|it| format!("{it} (never took effect)")))
+        .chain(waste.links.iter().map(|it| format!("{it} (no connection)")))
+        .chain(waste.long_faults.then(|| "long faults (costly here)".into()));
+    text += &listed("drawn less often", &Vec::from_iter(wasted));
     text += &roles(summary);
     let unused = &summary.unused;
     text += &listed("never called", &unused.never_called);

@@ -7,7 +7,7 @@ use crate::plan::{Plan, Step};
 use crate::verdict::groups::need::{Need, Needs, with_milder};
 
 const TRYING: &str = "trying what the violation needs";
-/// On strict disks the seed of a crash decides what is lost, so a life is also tried with so many others.
+/// Where a seed decides what a crash loses, or how threads run, a plan is also tried with so many others.
 const OTHER_SEEDS: u64 = 4;
 
 impl Search<'_, '_> {
@@ -94,13 +94,13 @@ impl Search<'_, '_> {
 
     /// Makes the first of these plans that fails the best, or one that is much like it.
     fn any_fails(&mut self, plans: Vec<Plan>) -> anyhow::Result<bool> {
-        let alike = plans
-            .iter()
-            .cloned()
-            .chain(plans.iter().flat_map(like_life))
-            .collect();
-        let is_life = self.plan().steps.is_some();
-        Ok(is_life && self.once(|search| search.improve(TRYING, alike))? || self.improve(TRYING, plans)?)
+        let alike = Vec::from_iter(plans.iter().flat_map(alike));
+        let first = if alike.is_empty() {
+            alike
+        } else {
+            [plans.clone(), alike].concat()
+        };
+        Ok(self.once(|search| search.improve(TRYING, first))? || self.improve(TRYING, plans)?)
     }
 
     fn with_only(&self, allowed: impl IntoIterator<Item = Needs>) -> Vec<Plan> {
@@ -118,8 +118,8 @@ impl Search<'_, '_> {
     }
 }
 
-/// Lives that have the same needs as this one, and may fail where it passes.
-fn like_life(plan: &Plan) -> Vec<Plan> {
+/// Plans that have the same needs as this one, and may fail where it passes.
+fn alike(plan: &Plan) -> Vec<Plan> {
     let mut steps = plan.steps.clone().unwrap_or_default();
     // A fault that has lost its failpoint had struck in a later step, which is often the last.
     let last = steps
@@ -128,14 +128,23 @@ fn like_life(plan: &Plan) -> Vec<Plan> {
     if let Some(at) = last.filter(|&at| !steps[at].is_aimed()) {
         steps[at..].rotate_left(1);
     }
-    let seeds = 0..=if plan.has_strict_disks() { OTHER_SEEDS } else { 0 };
-    let lives = seeds.filter(|_| last.is_some()).filter_map(|more| {
-        for step in &mut steps {
-            if let Step::Fault(fault) = step {
-                fault.seed += more;
+    let seeds = 0..=if plan.has_strict_disks() || plan.virtual_time {
+        OTHER_SEEDS
+    } else {
+        0
+    };
+    let plans = seeds
+        .filter(|_| last.is_some() || plan.virtual_time)
+        .filter_map(|more| {
+            for step in &mut steps {
+                if let Step::Fault(fault) = step {
+                    fault.seed += more;
+                }
             }
-        }
-        changed(plan, |request| request.steps = Some(steps.clone()))
-    });
-    lives.collect()
+            changed(plan, |request| {
+                request.steps = plan.steps.as_ref().map(|_| steps.clone());
+                request.seed = Some(plan.seed ^ more);
+            })
+        });
+    plans.collect()
 }

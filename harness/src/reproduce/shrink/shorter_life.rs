@@ -11,10 +11,13 @@ use super::plan_reductions::changed;
 use super::search::Search;
 use crate::plan::{FaultStep, Step, failpoints, is_crash};
 
+/// With so many seeds a life from virtual time is tried alone. Without the lives before it, its threads run in another order.
+const SEEDS: u64 = 32;
+
 impl Search<'_, '_> {
     /// Large values and tiny thresholds spare steps, so they stay until the steps are few.
     pub(super) fn shorter_life(&mut self) -> anyhow::Result<()> {
-        if !self.repeat_life()? {
+        if !self.single_out_life()? || !self.repeat_life()? {
             return Ok(());
         }
         // A failpoint counts calls, and so needs most steps before it.
@@ -24,6 +27,23 @@ impl Search<'_, '_> {
         let small = self.with_each([None], |plan, size| plan.value_size = size);
         self.improve("trying small values", small)?;
         self.usual_variables()
+    }
+
+    /// A plan from virtual time has all lives of its run. Returns false if the last does not fail without the others.
+    pub(super) fn single_out_life(&mut self) -> anyhow::Result<bool> {
+        if self.plan().failed_life.is_none() {
+            return Ok(true);
+        }
+        let alone = self.with_each(0..SEEDS, |plan, more| {
+            plan.single_out_failed_life();
+            plan.seed = plan.seed.map(|seed| seed ^ more);
+        });
+        if self.improve("trying the last life alone", alone)? {
+            return Ok(true);
+        }
+        // All lives together still repeat it.
+        self.improve("repeating the plan", vec![self.plan().clone()])
+            .map(|_| false)
     }
 
     /// Whether the life fails again.

@@ -84,7 +84,7 @@ impl Sorter<'_> {
         let first_seen = format_rfc3339_seconds(SystemTime::now()).to_string();
         // Which anomaly a long life ends in is chance, but its shrunk steps give the same each time. Elsewhere, a smaller plan may
         // show a known bug in place of the one that was found.
-        let goes_by_steps = plan.steps.is_some() && symptom.has_many_names();
+        let goes_by_steps = plan.life().is_some() && symptom.has_many_names();
         let case_of = |search: &Search<'_, '_>, needs, shrank| {
             let best = search.trials.best();
             let named = if goes_by_steps { &best.sighting } else { &found };
@@ -129,6 +129,12 @@ impl Sorter<'_> {
             symptom,
             needed: Vec::new(),
         };
+        if !search.single_out_life()? {
+            return Ok(Case {
+                known: None,
+                ..case_of(&search, plan.needs(), Shrank::Partly)
+            });
+        }
         let has = search.until_violation().needs();
         let unshrunk = case_of(&search, has.clone(), Shrank::Partly);
         // A violation that came before any fault has shown itself that it needs none. A telling symptom is enough to count one among

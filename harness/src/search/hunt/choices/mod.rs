@@ -32,8 +32,8 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     check_failpoints(plan)?;
     let is_varied = |name: &str| varied.contains(name);
     let (facts, usual) = (plan.target.facts(), plan.nodes.len());
-    let (is_application, is_waiting_cheap) = (facts.is_application, plan.has_virtual_servers());
-    let focus = faults::focus(plan, is_application);
+    let (has_callers, is_waiting_cheap) = (facts.roles_call_each_other, plan.has_virtual_servers());
+    let focus = faults::focus(plan, has_callers);
     let roles = if focus == Focus::Application {
         facts.roles
     } else {
@@ -42,7 +42,12 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     let own_roles = (0..roles.len()).filter(|&role| !roles[role].is_shipped);
 
     let is_resized = is_varied("nodes") && may_resize(plan);
-    let sizes = BTreeSet::from_iter(NODES.into_iter().filter(|_| is_resized).chain([usual]));
+    let sizes = BTreeSet::from_iter(
+        NODES
+            .into_iter()
+            .filter(|&nodes| is_resized && nodes >= facts.least_nodes)
+            .chain([usual]),
+    );
     let clusters = sizes.into_iter().map(|nodes| faults::of_cluster(plan, nodes));
     // Planning fails if a fault that was named needs more nodes.
     let single_node = (is_resized && facts.works_alone).then(|| faults::of_cluster(plan, 1).ok());
@@ -58,8 +63,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     };
     let many_snapshots = (is_varied("snapshot_entries") && facts.is_ours).then_some(Some(SNAPSHOT_ENTRIES));
     // It is part of the load, so a given rate fixes it, too.
-    let may_pad =
-        is_varied("rate") && plan.value_size.is_none() && !is_application && plan.placement.is_local();
+    let may_pad = is_varied("rate") && plan.value_size.is_none() && !has_callers && plan.placement.is_local();
     let (lives, others) = workloads::lives_and_others(plan, is_varied("workload"));
     Ok(SearchSpace {
         clusters: clusters.collect::<anyhow::Result<_>>()?,
