@@ -95,8 +95,6 @@ impl Target for Maelstrom {
     facts! { self;
         name: NAME,
         summary: "your own node that speaks Maelstrom's protocol on standard input and output: --binary ./my_node",
-        // Only messages reach its nodes, so nothing is known of their data.
-        has_replicas: false,
         // Maelstrom kills no node by default, so most nodes keep everything in memory.
         is_durable: false,
         has_leader: false,

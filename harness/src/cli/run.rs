@@ -17,10 +17,8 @@ use crate::plan::{Plan, RunRequest, Until};
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory::Location;
-use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::gossip_stats::Figures;
-use crate::run::phases;
-use crate::run::virtual_servers;
+use crate::run::{controller, phases};
 use crate::search::hunt::saved_state::Corpus;
 
 /// Arguments of `run`: the options that affect the run, and where and how its results appear.
@@ -73,15 +71,15 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         )));
     }
     if let Some(directory) = arguments.supervised {
-        return control(directory, arguments.quiet);
+        start_logging();
+        return controller::main(directory, arguments.quiet).map(|()| Verdict::HarnessFailure);
     }
     let mut plan = match &arguments.plan {
         Some(path) => Plan::read_for_run(path)?,
         None => Plan::for_run(arguments.request)?,
     };
-    // In virtual time a run must follow from its plan alone.
-    if let Some(corpus) = arguments.corpus.as_ref().filter(|_| !plan.virtual_time) {
-        plan.crash_points = crate::os::files::read_json::<Corpus>(corpus)?.crash_points;
+    if let Some(corpus) = &arguments.corpus {
+        plan.continue_search(crate::os::files::read_json::<Corpus>(corpus)?.crash_points);
     }
     if arguments.guided {
         plan = plan.guided().map_err(Failure::Usage)?;
@@ -98,19 +96,6 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         store: None,
     };
     perform(&plan, &results)
-}
-
-/// Conducts the test of [servers in virtual time](virtual_servers). It returns only if that fails to begin.
-fn control(directory: PathBuf, quiet: bool) -> Result<Verdict, Failure> {
-    let plan = Plan::read_for_run(&directory.join("plan.toml"))?;
-    let programs = Programs::locate(&plan)?;
-    start_logging();
-    partita_nemesis::virtual_servers::begin_test();
-    let run = RunContext::supervised(&plan, programs, directory, quiet)?;
-    let mut observed = Observations::default();
-    let tested = run.runtime.block_on(phases::control(&run, &mut observed));
-    virtual_servers::hand_over(tested, observed)?;
-    Ok(Verdict::HarnessFailure)
 }
 
 fn start_logging() {
@@ -165,10 +150,7 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
     if !quiet {
         announce(plan, &run.programs, &summary, &run.directory);
     }
-    let runtime = run
-        .virtual_clock
-        .as_ref()
-        .map_or(&run.runtime, |clock| &clock.runtime);
+    let runtime = run.clock.runtime(&run.runtime);
     let mut execute = || runtime.block_on(phases::execute(&run, &mut summary));
     let ran = match results.store {
         Some(store) => store.logs.during(&run, execute),

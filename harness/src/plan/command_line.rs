@@ -106,6 +106,7 @@ impl RunRequest {
             && self.snapshot_entries != Some(0)
             && self.requests.is_none()
             && self.steps.is_none()
+            && self.crash_points.is_empty()
             && self
                 .topology
                 .as_deref()
@@ -171,6 +172,8 @@ impl RunRequest {
             seed,
             requests: _,
             steps: _,
+            failed_life: _,
+            crash_points: _,
             left_out: _,
             schedule: _,
             faults: _,

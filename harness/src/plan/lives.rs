@@ -9,7 +9,7 @@ use partita_generator::settings::Settings;
 use partita_history::ordered_map::{self, MAINTAIN, REOPEN, SPACE};
 use partita_history::{Value, object};
 use partita_nemesis::fault::{self, Fault};
-use partita_workloads::ordered_map::{has_lives, is_on_map};
+use partita_workloads::ordered_map::is_on_map;
 use serde::{Deserialize, Serialize};
 
 use super::{Plan, failpoints};
@@ -81,9 +81,13 @@ pub(crate) fn is_crash(fault: &dyn Fault) -> bool {
 }
 
 impl Plan {
-    /// Whether its load consists of lives. Its faults are then steps, and it has no schedule.
-    pub(crate) fn has_lives(&self) -> bool {
-        has_lives(self.workload)
+    /// Those of these faults that belong in a schedule: none, if faults are the steps of lives.
+    pub(crate) fn without_steps<Faults: Default>(&self, faults: Faults) -> Faults {
+        if self.has_lives() {
+            Faults::default()
+        } else {
+            faults
+        }
     }
 
     /// Whether the history notes each restart of the store, which takes a single node on this machine.
@@ -127,21 +131,11 @@ impl Plan {
             !self.placement.is_attached(),
             "workload `{name}` needs an empty store, and may remove any entry: leave out --attach"
         );
+        let may_lose = self.model.as_ref().is_some_and(|it| it.ends_with("-ordered-map"));
         ensure!(
-            !(self.virtual_time && self.has_lives()),
-            "workload `{name}` can't run in virtual time: choose `ordered-map`, or leave out --virtual-time"
+            !may_lose || self.records_restarts(),
+            "a store that may lose writes in a crash needs a single node on this machine: give --nodes 1, and no --hosts"
         );
-        let needs_one = match self.has_lives() {
-            true => Some(format!("workload `{name}`")),
-            false => self
-                .model
-                .as_ref()
-                .is_some_and(|it| it.ends_with("-ordered-map"))
-                .then(|| "a store that may lose writes in a crash".into()),
-        };
-        if let Some(what) = needs_one.filter(|_| !self.records_restarts()) {
-            bail!("{what} needs a single node on this machine: give --nodes 1, and no --hosts");
-        }
         if !self.has_lives() {
             return Ok(());
         }

@@ -2,7 +2,7 @@
 //!
 //! - [`request`]: what was asked, which is also what `plan.toml` holds. [`option_values`], [`option_error`]: single options.
 //! - [`resolve`]: from a request to a [`Plan`]. [`target_defaults`]: the defaults that depend on the target.
-//! - [`placement`]: where the nodes are.
+//! - [`kind`]: what makes the load and the time. [`placement`]: where the nodes are.
 //! - [`nodes`]: their number, names, arguments and latency. [`value_size`]: how large values are.
 //! - [`checks`]: what judges the history. [`validate_thresholds`]: what judges its figures.
 //! - [`attach`]: a cluster that already runs, [written](attach_syntax) node by node. [`hosts`]: nodes on other machines.
@@ -26,6 +26,7 @@ mod faults_by_role;
 mod file;
 mod flip_flop;
 mod hosts;
+mod kind;
 mod left_out;
 mod lives;
 mod nemesis;
@@ -56,17 +57,17 @@ use partita_generator::faults::{FaultKind, PlannedFault};
 use partita_history::History;
 use partita_nemesis::crash_points::CrashPoints;
 use partita_nemesis::fault::{self, Failpoint, Fault};
-use partita_nemesis::sandbox::{NetworkChoice, NetworkKind, SandboxOptions};
+use partita_nemesis::sandbox::NetworkChoice;
 use partita_protocols::Defect;
 use partita_targets::{CommandFault, Target};
 use partita_workloads::Workload;
 use serde::{Serialize, Serializer};
 
 pub(crate) use self::attach_syntax::AttachedNode;
+pub(crate) use self::kind::{Clock, Load};
 pub(crate) use self::left_out::LeftOut;
 pub(crate) use self::lives::{FaultStep, Step, is_crash};
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
-pub(crate) use self::nemesis::why_not_in_virtual_time;
 use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::nemesis_syntax::is_asked;
 pub(crate) use self::option_error::{OptionError, Problem};
@@ -247,14 +248,10 @@ impl Plan {
                 self.time_limit_ms,
             )?
         };
-        self.options.faults = if self.has_lives() {
-            Vec::new()
-        } else {
-            drawn.faults
-        };
+        self.options.faults = self.without_steps(drawn.faults);
         self.options.left_out = drawn.left_out;
         // In virtual time the plan must repeat the run, so its times are not changed afterwards.
-        self.is_paced = !self.virtual_time
+        self.is_paced = self.clock() == Clock::Real
             && self.schedule.is_empty()
             && self.nemesis_interval_ms.is_none()
             && !self.faults.is_empty();
@@ -336,19 +333,6 @@ impl Plan {
         partita_workloads::too_few_in_load(self.workload.functions(), history, least, load_ns)
     }
 
-    /// The network to build.
-    pub(crate) fn sandbox_options(&self) -> SandboxOptions {
-        if self.virtual_time {
-            return NetworkChoice::Proxy.into();
-        }
-        let mut faults = self.planned().map(|(fault, _)| fault);
-        SandboxOptions {
-            network: self.network,
-            prefer_switch: faults.any(|fault| !fault.facts().networks.contains(&NetworkKind::Netns)),
-            tcp: self.tcp,
-        }
-    }
-
     /// What decides which faults are possible.
     fn constraints(&self, obstacle: Obstacle) -> Constraints<'_> {
         Constraints {
@@ -356,7 +340,7 @@ impl Plan {
             target: self.target,
             network: self.network,
             has_other_program: self.binary_b.is_some(),
-            virtual_time: self.virtual_time,
+            clock: self.clock(),
             placement: &self.placement,
             obstacle,
         }
@@ -410,12 +394,12 @@ impl Plan {
     /// Describes the faults that were asked for but did not fit into the time limit, if there are any.
     pub(crate) fn no_time(&self) -> Option<String> {
         let mut names: Vec<String> = self
-            .asked()
+            .without_steps(self.asked())
             .into_iter()
             .filter(|&asked| self.faults_of(asked).next().is_none())
             .map(|(name, shape)| shape.map_or(format!("`{name}`"), |shape| format!("`{name}:{shape}`")))
             .collect();
-        let last = names.pop().filter(|_| !self.has_lives() && self.is_as_drawn())?;
+        let last = names.pop().filter(|_| self.is_as_drawn())?;
         let and = if names.is_empty() { "" } else { " and " };
         Some(format!(
             "the time limit of {} s left no time for {}{and}{last}",

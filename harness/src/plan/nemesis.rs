@@ -9,7 +9,9 @@ use partita_nemesis::sandbox::{NetworkChoice, NetworkKind};
 use partita_targets::{Capability, Target};
 
 use super::nemesis_syntax::{DEFAULT, NONE, named};
-use super::{FAULTS_MAX, LeftOut, Placement, Plan, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, unknown};
+use super::{
+    Clock, FAULTS_MAX, LeftOut, Placement, Plan, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, unknown,
+};
 
 const TOO_MANY: &str = "that would be too many faults: raise --nemesis-interval, or lower --time-limit";
 
@@ -27,7 +29,7 @@ pub(super) struct Constraints<'a> {
     /// The network as asked for.
     pub(super) network: NetworkChoice,
     pub(super) has_other_program: bool,
-    pub(super) virtual_time: bool,
+    pub(super) clock: Clock,
     pub(super) placement: &'a Placement,
     pub(super) obstacle: Obstacle,
 }
@@ -89,18 +91,6 @@ fn favour_the_leader(kind: &mut FaultKind) {
     kind.shapes.extend(leaders.into_iter().cycle().take(lacking));
 }
 
-pub(crate) fn why_not_in_virtual_time(fault: &dyn Fault, target: &dyn Target) -> Option<&'static str> {
-    match target.facts().relays_messages {
-        true if !fault.facts().in_virtual_time => {
-            Some("virtual time has only faults of the network, kills, pauses and changes of clocks")
-        }
-        false if fault.facts().needs_real_time => {
-            Some("it acts in real time, and so has no place in virtual time")
-        }
-        _ => None,
-    }
-}
-
 /// Whether the fault can hit the connections that the programs of an application keep with each other.
 fn is_among_programs(fault: &dyn Fault, target: &dyn Target) -> bool {
     target.facts().roles_call_each_other && fault.facts().takes_grudges
@@ -109,11 +99,11 @@ fn is_among_programs(fault: &dyn Fault, target: &dyn Target) -> bool {
 impl Constraints<'_> {
     /// Why a fault is not possible, if it isn't. A shape that is asked for is checked separately.
     fn lacks(&self, fault: &dyn Fault, shape: Option<&str>) -> Option<String> {
-        if let Some(why) = why_not_in_virtual_time(fault, self.target).filter(|_| self.virtual_time) {
+        if let Some(why) = self.clock.why_not(fault) {
             return Some(why.into());
         }
         let network = match self.network {
-            _ if self.virtual_time => None,
+            _ if self.clock.injects(fault) => None,
             NetworkChoice::Auto => None,
             NetworkChoice::Netns => Some(NetworkKind::Netns),
             NetworkChoice::Switch => Some(NetworkKind::Switch),
@@ -163,7 +153,7 @@ impl Constraints<'_> {
     /// Why the machines of the nodes can't inject a fault, as far as that is known.
     fn obstacle_at_nodes(&self, fault: &dyn Fault) -> Option<String> {
         match self.placement {
-            _ if self.virtual_time && !fault.facts().needs_disks => None,
+            _ if self.clock.injects(fault) => None,
             Placement::Local | Placement::Addresses(_) => (self.obstacle)(fault),
             Placement::Containers(_) => None,
             Placement::Hosts { agents, .. } => {

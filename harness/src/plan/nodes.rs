@@ -42,14 +42,6 @@ pub(super) fn settle(
             target.name()
         );
     }
-    if options.virtual_time && !placement.is_local() {
-        bail!("--virtual-time needs nodes that Partita starts on this machine: leave it out");
-    }
-    if options.virtual_time && target.facts().image.is_some() {
-        bail!(
-            "nodes from an image can't run in virtual time: leave out --virtual-time, or install the program"
-        );
-    }
     if options.latency_ms > LATENCY_MS_MAX {
         bail!("--latency is out of range: at most 1h");
     }
@@ -115,7 +107,7 @@ pub(super) fn usual(target: &dyn Target, placement: &Placement) -> Vec<String> {
 impl Plan {
     /// What the target learns about the run in this directory.
     pub(crate) fn cluster_options(&self, directory: &Path) -> ClusterOptions {
-        let mut options = ClusterOptions::default();
+        let mut options = self.clock().cluster_options(self.target);
         options.seed = self.seed;
         options.workload = self.workload.name();
         options.object = self.workload.object();
@@ -124,9 +116,7 @@ impl Plan {
         options.node_arguments.clone_from(&self.node_args);
         options.latency = Duration::from_millis(self.latency_ms);
         options.latency_distribution = self.latency_dist;
-        options.virtual_time = self.virtual_time && !self.has_virtual_servers();
         options.own_program = own_executable::path().unwrap_or_default();
-        options.is_built = self.has_virtual_servers() && self.target.facts().stages.is_some();
         let hosts = self.attach.iter().filter_map(|it| match it {
             AttachedNode::Address { node, host, .. } => Some((node.clone(), host.clone()?)),
             _ => None,
@@ -147,11 +137,6 @@ impl Plan {
             .into_iter()
             .map(|node| self.nodes[node].clone())
             .collect()
-    }
-
-    /// Whether it runs in virtual time with other nodes than Maelstrom's.
-    pub(crate) fn has_virtual_servers(&self) -> bool {
-        self.virtual_time && !self.target.facts().relays_messages
     }
 
     /// Whether a node is to get a twin. Whether a correct protocol survives that depends on the number of nodes.
@@ -183,6 +168,17 @@ mod tests {
                 format!("partita run maelstrom {given} --nemesis none --seed 7")
             );
         }
+    }
+
+    #[test]
+    fn a_definition_has_at_least_the_nodes_that_it_states() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("db.toml").display().to_string();
+        let text = "node.command = 'db'\ncluster.least_nodes = 7\nordered-map = { put = { post = '/{key}/{value}' }, scan.get = '/' }";
+        std::fs::write(&file, text).unwrap();
+        assert_eq!(asked(&file).unwrap().nodes.len(), 7);
+        let error = refused(&format!("{file} --nodes 6"));
+        assert!(error.contains("needs at least 7 nodes, not 6"), "{error}");
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use partita_generator::faults::PlannedFault;
+use partita_nemesis::crash_points::CrashPoints;
 use partita_nemesis::sandbox::TcpChoice;
 use partita_targets::{LatencyDistribution, Reads};
 use partita_workloads::{Parameters, Settings};
@@ -251,6 +252,14 @@ pub(crate) struct RunRequest {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) steps: Option<Vec<Step>>,
+    /// In virtual time, a run lists them here instead, since it repeats only with the lives before. They have no effect on a run.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) failed_life: Option<Vec<Step>>,
+    /// In virtual time: what earlier episodes of a hunt have counted. The search of crash points goes on from there.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "CrashPoints::is_empty")]
+    pub(crate) crash_points: CrashPoints,
     /// The faults left out of a set that was asked for, and why.
     #[arg(skip)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -321,6 +330,8 @@ impl Default for RunRequest {
             seed: None,
             requests: None,
             steps: None,
+            failed_life: None,
+            crash_points: CrashPoints::default(),
             left_out: BTreeMap::new(),
             schedule: Vec::new(),
             faults: Vec::new(),
@@ -329,6 +340,20 @@ impl Default for RunRequest {
 }
 
 impl RunRequest {
+    /// The steps of its only life, or of the one that went wrong.
+    pub(crate) fn life(&self) -> Option<&[Step]> {
+        self.steps.as_deref().or(self.failed_life.as_deref())
+    }
+
+    /// Asks only for the life that went wrong, if it lists one among others.
+    pub(crate) fn single_out_failed_life(&mut self) {
+        if let Some(steps) = self.failed_life.take() {
+            (self.steps, self.min_ok) = (Some(steps), Some(0));
+            // The steps name their calls.
+            self.crash_points = CrashPoints::default();
+        }
+    }
+
     /// The settings of the workload's operations.
     pub(crate) fn settings(&self) -> Parameters {
         let mut parameters = Parameters::from(Settings {

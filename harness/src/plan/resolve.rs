@@ -7,6 +7,7 @@ use partita_targets::{Reads, Target};
 use partita_workloads::Workload;
 use partita_workloads::ordered_map::is_on_map;
 
+use super::kind::{self, Clock, Load};
 use super::option_values::{SEED_MAX, random_seed};
 use super::target_defaults::{self, Defaults, Unset};
 use super::{
@@ -42,6 +43,8 @@ impl Plan {
         let isolation = isolation(options.isolation.as_deref(), target)?;
         options.isolation = isolation.map(str::to_owned);
         let workload = workload(&mut options, target, placement.is_attached())?;
+        let (load, clock) = (Load::of(workload), Clock::of(&options, target));
+        kind::check(load, clock, target, &placement, nodes.len())?;
         check_fit(workload, target)?;
         let defaults = Defaults::new(
             &options,
@@ -108,7 +111,7 @@ impl Plan {
             is_paced: false,
             guided: None,
             until: None,
-            crash_points: Default::default(),
+            crash_points: options.crash_points.clone(),
             unset: Unset {
                 time_limit: time_limit_ms.is_none(),
                 rate: rate.is_none(),

@@ -73,11 +73,14 @@ fn run_in_real_time(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) ->
     let folder = run.join(REAL_FOLDER);
     let ran = || {
         anyhow::ensure!(!is_cancelled(), "it was interrupted");
-        let real = Plan::of(RunRequest {
+        let mut request = RunRequest {
             virtual_time: false,
             requests: None,
+            failed_life: Plan::read(&run.join("plan.toml"))?.failed_life.clone(),
             ..plan.to_request()
-        })?;
+        };
+        request.single_out_failed_life();
+        let real = Plan::of(request)?;
         let outcome = subprocess::run(&real, &folder, &[], Duration::MAX, is_cancelled)?;
         anyhow::ensure!(!is_cancelled(), "it was interrupted");
         anyhow::ensure!(outcome.verdict != Verdict::HarnessFailure, "{}", outcome.reason);

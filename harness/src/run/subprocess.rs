@@ -156,10 +156,8 @@ pub(crate) fn run_timeout(plan: &Plan) -> Duration {
         .checker_time_ms
         .saturating_add(plan.operation_timeout_ms)
         .saturating_add(restarts);
-    // Under load, a second of servers in virtual time can take many, and all run on one processor.
-    let slowest = if plan.has_virtual_servers() { 30 } else { 2 };
     Duration::from_millis(plan.longest_ms())
-        .saturating_mul(slowest)
+        .saturating_mul(plan.clock().slowdown())
         .saturating_add(OVERHEAD)
         .saturating_add(settling::longest(plan))
         .saturating_add(Duration::from_millis(its_own))
@@ -209,8 +207,7 @@ pub(crate) fn run(
     fs::write(&file, toml::to_string(plan)?).with_context(cannot)?;
     let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
     // The caller repeats what it wants to.
-    let once = plan.virtual_time.then_some(&"--once");
-    words.extend(options.iter().chain(once).map(OsStr::new));
+    words.extend(options.iter().chain(&["--once"]).map(OsStr::new));
     let timeout = match plan.placement.is_attached() {
         true => run_timeout(plan),
         false => run_timeout(plan).min(time.saturating_add(GRACE)),

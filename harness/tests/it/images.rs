@@ -78,6 +78,35 @@ fn a_node_sees_the_layers_of_its_image_and_nothing_gets_out() {
     );
     assert!(!home.path().join("runs/latest/image").exists());
 
+    // The image has no NATS, so a role with a target must stay outside.
+    if !skip_without("nats-server", fs::exists("/usr/sbin/nats-server").unwrap()) {
+        let mut tables: toml::Table = definition("./oci.tar.gz", "").parse().unwrap();
+        tables.retain(|name, _| ["register", "variables"].contains(&name));
+        let roles = r#"
+            [node]
+            image = "./oci.tar.gz"
+            [role.bus]
+            target = "nats"
+            [role.api]
+            command = """sh -c 'echo $FROM {bus_url}; exec "$@"' sh
+                etcd --data-dir {data} --listen-client-urls {api_url} --advertise-client-urls {api_url}
+                --listen-peer-urls http://{peer_address}"""
+            ready.get = "/health"
+        "#;
+        fs::write(home.path().join("app.toml"), format!("{tables}{roles}")).unwrap();
+        let mut run = partita(&[
+            "run",
+            "./app.toml",
+            "--nemesis=none",
+            "--time-limit=1s",
+            "--min-ok=0",
+        ]);
+        let output = run.current_dir(&home).output().unwrap();
+        assert!(output.status.success(), "{}", printed(&output));
+        let log = fs::read_to_string(home.path().join("runs/latest/nodes/api/node.log")).unwrap();
+        assert!(log.starts_with("image nats://"), "{log}");
+    }
+
     for (image, why) in [
         ("./index.json", "not a complete tar file"),
         ("./blobs/sha256/a", "it has no `manifest.json`"),

@@ -10,6 +10,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::disks::disks_can_fail;
+use crate::formats::assert_documented;
 use crate::support::{
     assert_run_documented, has_netns, json, partita, printed, processes_with, root, skip_optional,
     skip_without, small_turn, until, until_fault,
@@ -214,7 +215,7 @@ fn what_virtual_time_lacks_is_named_and_is_no_finding() {
     };
     for (options, why) in [
         ("--nemesis freeze", "acts in real time"),
-        ("--workload short-lives", "choose `ordered-map`"),
+        ("--workload short-lives --nodes 3", "needs a single node"),
     ] {
         let refusal = home.says(&format!("run map.toml --virtual-time {options}"), 254);
         assert!(refusal.contains(why), "{refusal}");
@@ -326,4 +327,76 @@ fn schedules_expose_rare_defects_of_raft_and_the_correct_raft_passes_them() {
         let control = run(&format!("--seed {seed}"));
         assert_eq!(control["verdict"], "valid", "{defect}: {control}");
     }
+}
+
+/// The plan of a run, whose members must be documented.
+fn plan_of(run: &Path) -> Value {
+    let plan: toml::Table = fs::read_to_string(run.join("plan.toml"))
+        .unwrap()
+        .parse()
+        .unwrap();
+    let plan = serde_json::to_value(plan).unwrap();
+    assert_documented("plan.toml", &plan);
+    plan
+}
+
+#[test]
+fn a_race_with_a_background_thread_repeats_in_lives_and_shrinks_to_steps() {
+    let Some(home) = Home::with_store("races") else {
+        return;
+    };
+    let file = home.0.path().join("map.toml");
+    let calls = "\n[maintenance]\ncompact = { post = '/compact' }";
+    fs::write(&file, fs::read_to_string(&file).unwrap() + calls).unwrap();
+    let options = "map.toml --workload short-lives --nemesis none --time-limit 60s --seed 1 --once";
+    let (told, run) = home.run(options);
+    assert_eq!(told["verdict"], "invalid", "{told}");
+    assert!(!history(&run).is_empty() && history(&run) == history(&home.run(options).1));
+    let replayed = printed(&home.command("replay").arg(&run).output().unwrap());
+    assert!(replayed.contains("it repeats exactly"), "{replayed}");
+
+    let steps = plan_of(&run)["failed_life"].as_array().unwrap().len();
+    let shrunk = home.says(&format!("shrink {}", run.display()), 1);
+    assert!(
+        shrunk.contains(&format!("of {steps} steps on an empty store")),
+        "{shrunk}"
+    );
+    assert!(
+        shrunk.contains("maintain(\"compact\")") && !shrunk.contains("not smaller"),
+        "{shrunk}"
+    );
+    home.says(&format!("run --once --plan {}/small-plan.toml", run.display()), 1);
+}
+
+#[test]
+fn lives_of_a_hunt_go_on_from_earlier_crash_points_and_still_repeat() {
+    let Some(home) = Home::with_store("none") else {
+        return;
+    };
+    if skip_optional("FUSE", disks_can_fail()) {
+        return;
+    }
+    let options = "map.toml --workload short-lives --nemesis kill,power-cut --time-limit 1s --seed 1";
+    let (_, unaware) = home.run(options);
+    let _turn = small_turn();
+    // How many episodes fit into a budget depends on the machine.
+    let mut line = format!("hunt {options} --virtual-time --dir hunt");
+    until("the hunt has visited a crash point", || {
+        let mut hunt = home.command(&format!("{line} --jobs 1 --time-budget 1s --json"));
+        let told = json(&hunt.output().unwrap());
+        assert_ne!(told["verdict"], "invalid", "{told}");
+        line = "hunt --resume hunt".into();
+        told["crash_points"]["visited"].as_u64().unwrap() > 0
+    });
+    // A hunt keeps few of its runs, so this one is started as the next episode would be.
+    let mut episode = home.command("run --json --corpus hunt/corpus.json --plan");
+    let told = json(&episode.arg(unaware.join("plan.toml")).output().unwrap());
+    let run = home.0.path().join(told["run_dir"].as_str().unwrap());
+    assert!(plan_of(&run)["crash_points"].is_object());
+    assert!(
+        history(&run) != history(&unaware),
+        "the counts have changed no crash"
+    );
+    let replayed = printed(&home.command("replay").arg(run).output().unwrap());
+    assert!(replayed.contains("it repeats exactly"), "{replayed}");
 }

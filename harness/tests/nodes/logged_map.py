@@ -2,6 +2,7 @@
 
 MISTAKE is `none`, `skips-deletes` (a restart does), `believes-retry` (of a failed fsync) or `damages` (`verify` finds any entry
 damaged). With `hangs`, it is correct, but hangs after a failed fsync, and goes on with the same log after a restart.
+With `races`, a background thread compacts, and its new log lacks what was written meanwhile.
 CACHE is only printed.
 """
 
@@ -12,7 +13,7 @@ import sys
 from threading import Lock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../planted/stores"))
-from common import read, seal, serve, sync, unseal, write
+from common import read, seal, serve, spawn, sync, unseal, write
 
 ADDRESS, DIRECTORY, MISTAKE, CACHE = sys.argv[1:]
 
@@ -22,6 +23,11 @@ def compact():
     sync("log.new")
     os.rename("log.new", "log")
     sync(".")
+
+
+def compact_alone():
+    with compacting:
+        compact()
 
 
 def apply(writes):
@@ -56,6 +62,8 @@ def answer(path, body):
                 commit([[key, None]])
             case ["batch"]:
                 commit(json.loads(body))
+            case ["compact"] if MISTAKE == "races":
+                spawn(compact_alone)
             case ["compact"]:
                 compact()
             case ["verify"]:
@@ -70,7 +78,7 @@ def answer(path, body):
 
 os.chdir(DIRECTORY)
 os.write(2, f"cache {CACHE}\n".encode())
-lock, entries = Lock(), {}
+lock, compacting, entries = Lock(), Lock(), {}
 signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
 is_torn = False
 for line in read("log").splitlines(keepends=True):

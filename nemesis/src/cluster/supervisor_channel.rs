@@ -89,6 +89,8 @@ impl Node for SupervisedNode {
             Request::probe_stalls { fault } => {
                 self.ask_until(FIRST_STALL, |_| Request::probe_stalls { fault })
             }
+            // The way around a disk leads through a file that only the supervisor has open.
+            Request::data_path {} => Ok(Response::data_path(None)),
             request => self.ask(request),
         }
     }

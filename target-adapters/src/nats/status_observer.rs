@@ -34,6 +34,10 @@ impl Observer for NatsObserver {
 
     fn contents(&self) -> BoxFuture<'_, Option<Contents>> {
         Box::pin(async {
+            // A single server has no copies to compare.
+            if self.cluster.len() == 1 {
+                return None;
+            }
             let ask = async |node| state(&monitoring::ask(&self.http, node).await?);
             let states = join_all(self.cluster.iter().map(ask)).await;
             Some(replica_messages::read(&self.cluster, self.source, &states).await)

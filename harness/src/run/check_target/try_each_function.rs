@@ -49,7 +49,7 @@ pub(crate) async fn attempt(run: &RunContext<'_>) -> anyhow::Result<SmokeTest> {
 }
 
 async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -> anyhow::Result<SmokeTest> {
-    let started = startup::start_nodes(run, cluster, None).await?;
+    let started = startup::start_nodes(run, cluster, None, startup::Needs::default()).await?;
     let (launcher, status) = started.context("interrupted while the nodes started")?;
     let Launcher { target, nodes, .. } = &launcher;
     let homes = run.plan.homes();

@@ -17,6 +17,7 @@ mod unexpected_exits;
 mod unfit_pointers;
 mod unparsed_read_responses;
 pub(super) mod unused_disks;
+pub(super) mod watchers;
 mod work_settled;
 
 use partita_checker::{Analysis, Verdict};
@@ -79,7 +80,9 @@ fn replicas(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutc
         true => "Partita did not start them",
         false => "the target gives no checksums",
     };
-    let has_replicas = plan.nodes.len() > 1 && plan.target.facts().has_replicas;
+    // Only messages reach Maelstrom's nodes.
+    let facts = plan.target.facts();
+    let has_replicas = plan.nodes.len() > 1 && facts.has_replicas && !facts.relays_messages;
     let skipped = CheckOutcome::Skipped(format!("the nodes' data was not compared, since {why}"));
     let is_skipped = has_replicas && observed.ended != EndReason::Violation;
     observed.replicas.clone().or(is_skipped.then_some(skipped))
@@ -107,11 +110,7 @@ pub(super) fn judge(
     history_checks: Vec<Analysis>,
 ) {
     let load = observed.load;
-    let requested = match plan.has_lives() {
-        // Lives go at the store's own pace.
-        true => verdict::rate(0.0, load.invoked, load.ok, observed.load_seconds).invoked,
-        false => observed.lowered_rate.unwrap_or(plan.rate),
-    };
+    let requested = observed.own_rate.or(observed.lowered_rate).unwrap_or(plan.rate);
     let mut results = CheckResults {
         checks: history_checks,
         ended: observed.ended,

@@ -29,22 +29,19 @@ pub(super) fn check(
         .map(|value| value.id)
         .collect();
 
-    if plan.has_lives() {
-        let took = |name: &&str| {
-            let mut events = history.faults.iter().filter(|event| event.f == *name);
-            events.any(|event| event.value.outcome == Some(FaultOutcome::Took))
-        };
-        let names = plan.life_faults().into_iter().map(|fault| fault.name());
-        missing.extend(
-            names
-                .filter(|name| !took(name))
-                .map(|name| format!("no `{name}` took effect")),
-        );
-        return Some(CheckOutcome::Missing(missing));
-    }
+    let took = |name: &&str| {
+        let mut events = history.faults.iter().filter(|event| event.f == *name);
+        events.any(|event| event.value.outcome == Some(FaultOutcome::Took))
+    };
+    let names = plan.life_faults().into_iter().map(|fault| fault.name());
+    missing.extend(
+        names
+            .filter(|name| !took(name))
+            .map(|name| format!("no `{name}` took effect")),
+    );
 
     // A plan that was written by hand may have faults that its `nemesis` does not ask for.
-    let mut expected = plan.asked();
+    let mut expected = plan.without_steps(plan.asked());
     let covered: BTreeSet<u64> = expected
         .iter()
         .flat_map(|&asked| plan.faults_of(asked))

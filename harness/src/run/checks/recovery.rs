@@ -81,8 +81,7 @@ fn recovered(
         .faults
         .iter()
         .filter(|event| event.value.phase == FaultPhase::Healed);
-    // Each life recovers by itself, and the last one may end with a fault.
-    let healed = healed.map(|event| event.time).max().filter(|_| !plan.has_lives());
+    let healed = observed.recovering_since.or(healed.map(|event| event.time).max());
     let served = history.operations().filter(|operation| {
         operation.outcome == Outcome::Ok && operation.completed.map(|end| end.time) >= healed
     });

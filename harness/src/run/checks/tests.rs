@@ -77,7 +77,11 @@ fn a_pass_is_never_given_for_work_that_was_not_done() {
         }
     }
     let mut summary = Summary::default();
-    verdict::decide(&mut summary, &History::default(), crate::run::phases::not_begun());
+    verdict::decide(
+        &mut summary,
+        &History::default(),
+        crate::run::finish::judgement::not_begun(),
+    );
     assert_eq!((summary.verdict, summary.exit_code), (Verdict::NotExercised, 3));
     assert!(summary.reason.ends_with("interrupted while its nodes started"));
 }

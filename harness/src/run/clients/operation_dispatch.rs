@@ -57,14 +57,13 @@ impl Operations {
         generator: Box<dyn Generator>,
         recorder: Arc<Recorder>,
         tap: Tap,
+        request_times: Option<RequestTimes>,
         restarts: Option<Restarts>,
     ) -> Operations {
         let inner = Inner {
             generator,
             pace: Pace::new(plan.seed, plan.rate),
-            request_times: plan
-                .virtual_time
-                .then(|| RequestTimes::new(plan.seed, plan.concurrency, plan.rate, plan.requests.as_deref())),
+            request_times,
             seed: plan.seed,
             rng: random(plan.seed, "operations"),
             tap: Some(tap),

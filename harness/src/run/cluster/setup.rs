@@ -15,10 +15,10 @@ use tokio::runtime::Runtime;
 use super::deployment::{self, Deployment};
 use super::program_fingerprints::Programs;
 use crate::plan::Plan;
+use crate::run::clock::{RunClock, Surroundings};
 use crate::run::directory::{self, Location};
 use crate::run::observe::phase_timings::Timings;
 use crate::run::progress::{OnInterrupt, Progress};
-use crate::run::virtual_time::virtual_clock::VirtualClock;
 use crate::verdict::failure::Failure;
 
 /// The controller must leave the cores to the nodes.
@@ -35,10 +35,7 @@ pub(crate) struct RunContext<'a> {
     pub(crate) times: Timings,
     pub(crate) progress: Progress,
     pub(crate) runtime: Runtime,
-    /// In virtual time the test runs on its runtime. Signals are still handled by the other.
-    pub(crate) virtual_clock: Option<VirtualClock>,
-    /// Whether this process is the controller of [servers in virtual time](crate::run::virtual_servers).
-    pub(crate) is_supervised: bool,
+    pub(crate) clock: RunClock,
     /// `plan.toml`, which is locked while the run goes on.
     _lock: Option<File>,
     pub(crate) sandbox: Sandbox,
@@ -58,13 +55,11 @@ impl<'a> RunContext<'a> {
         quiet: bool,
         on_interrupt: impl FnOnce(&Path) -> OnInterrupt,
     ) -> Result<Self, Failure> {
-        deployment::check_possible(plan, &sandbox).map_err(Failure::Usage)?;
+        let clock = RunClock::new(plan, &sandbox, deployment::check_possible).map_err(Failure::Usage)?;
         let times = Timings::new(began);
         let (directory, lock) = directory::create(location, plan, times.started()).map_err(Failure::Usage)?;
         let runtime = crate::os::runtime::start(CONTROLLER_THREADS, "the controller")?;
         let progress = runtime.block_on(async { Progress::new(quiet, on_interrupt(&directory)) });
-        let has_relay = plan.virtual_time && !plan.has_virtual_servers();
-        let virtual_clock = has_relay.then(|| VirtualClock::new(plan)).transpose()?;
         Ok(RunContext {
             plan,
             target: plan.target,
@@ -75,8 +70,7 @@ impl<'a> RunContext<'a> {
             times,
             progress: progress.context("can't handle signals")?,
             runtime,
-            virtual_clock,
-            is_supervised: false,
+            clock,
             _lock: Some(lock),
             sandbox,
         })
@@ -101,27 +95,26 @@ impl<'a> RunContext<'a> {
             times: Timings::new(Instant::now()),
             progress: progress.context("can't handle signals")?,
             runtime,
-            virtual_clock: None,
-            is_supervised: true,
+            clock: RunClock::Controller,
             _lock: None,
             sandbox: Sandbox::of_controller().context("can't read /proc/self")?,
         })
     }
 
-    /// Whether another process, which this one supervises, is the controller.
-    pub(crate) fn is_supervisor(&self) -> bool {
-        self.plan.has_virtual_servers() && !self.is_supervised
+    pub(crate) fn surroundings(&self) -> Surroundings<'_> {
+        Surroundings {
+            plan: self.plan,
+            directory: &self.directory,
+            sandbox: &self.sandbox,
+            progress: &self.progress,
+            times: &self.times,
+        }
     }
 
     /// The part of the summary that identifies the run.
     pub(crate) fn summary(&self) -> Summary {
         let (plan, sandbox) = (self.plan, &self.sandbox);
         let name = self.directory.file_name().unwrap_or_default();
-        let why = match plan.target.facts().relays_messages {
-            true if plan.virtual_time => "Partita carries the nodes' messages in virtual time",
-            true => "Partita carries the nodes' messages, and faults act on each",
-            false => sandbox.why(),
-        };
         Summary {
             format: partita_reports::run::FORMAT,
             run: name.to_string_lossy().into_owned(),
@@ -131,10 +124,7 @@ impl<'a> RunContext<'a> {
             workload: plan.workload.name().to_owned(),
             defect: plan.defect.map(|defect| defect.name.to_owned()),
             nodes: plan.nodes.clone(),
-            network: match plan.has_virtual_servers() {
-                true => "virtual: Partita carries the bytes of TCP in virtual time".to_owned(),
-                false => format!("{}: {why}", sandbox.kind()),
-            },
+            network: self.clock.network(self.surroundings()),
             started: format_rfc3339_seconds(self.times.started()).to_string(),
             facts: sandbox.facts(),
             ..Summary::default()

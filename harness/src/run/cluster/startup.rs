@@ -42,8 +42,17 @@ const STATUS: &str = "status of the nodes";
 /// The fact that says what became of `--value-size`.
 const VALUES: &str = "values";
 
-/// Creates the network, and the disks and clocks that the planned faults need.
-pub(crate) async fn prepare_hosts(
+/// What a load needs of the start.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Needs {
+    /// How many clients must be ready.
+    pub(crate) clients: u32,
+    /// Whether a copy of the node's first data is kept, for [fresh starts](fresh_start).
+    pub(crate) first_data: bool,
+}
+
+/// Brings up the hosts and the network.
+pub(crate) async fn connect(
     run: &RunContext<'_>,
     observed: &mut Observations,
 ) -> anyhow::Result<Arc<Cluster>> {
@@ -53,20 +62,22 @@ pub(crate) async fn prepare_hosts(
     }
     let left_out = plan.left_out.iter().map(|(fault, why)| format!("{fault}: {why}"));
     observed.list("left out of the faults", &Vec::from_iter(left_out));
-    let cluster = match run.is_supervised {
-        true => Cluster::of_controller(&run.sandbox, &plan.nodes, &run.directory)?,
-        false => {
-            run.deployment
-                .connect(plan, &run.programs, &run.sandbox, &run.directory)
-                .await?
-        }
-    };
-    if run.is_supervisor() {
-        // Its controller asks for the rest.
-        return Ok(cluster);
-    }
-    super::host_versions::record(run, &cluster, observed);
-    let for_healing = Arc::downgrade(&cluster);
+    let real = run
+        .deployment
+        .connect(plan, &run.programs, &run.sandbox, &run.directory);
+    let programs = [&*run.programs.first.path, &run.programs.options.own_program];
+    run.clock.connect(run.surroundings(), programs, real).await
+}
+
+/// Gives the hosts the disks and clocks that the planned faults need.
+pub(crate) fn prepare_hosts(
+    run: &RunContext<'_>,
+    cluster: &Arc<Cluster>,
+    observed: &mut Observations,
+) -> anyhow::Result<()> {
+    let plan = run.plan;
+    super::host_versions::record(run, cluster, observed);
+    let for_healing = Arc::downgrade(cluster);
     run.progress.before_exit(move || {
         if let Some(cluster) = for_healing.upgrade() {
             cluster.heal_on_exit();
@@ -98,7 +109,7 @@ pub(crate) async fn prepare_hosts(
     {
         observed.fact("clocks bent by", mechanism);
     }
-    Ok(cluster)
+    Ok(())
 }
 
 /// The nodes, as the target sees them.
@@ -123,12 +134,13 @@ pub(crate) async fn start_nodes(
     run: &RunContext<'_>,
     cluster: &Arc<Cluster>,
     steps: Option<PathBuf>,
+    needs: Needs,
 ) -> anyhow::Result<Option<(Launcher, StatusPoller)>> {
     let for_cluster = |target| ClusterTarget::with(target, &run.plan.cluster_options(&run.directory));
     let mut launcher = Launcher {
         target: for_cluster(run.target),
         later_targets: run.plan.later_targets.iter().copied().map(for_cluster).collect(),
-        keeps_first_data: run.plan.has_lives() && !run.target.facts().has_setup_steps,
+        keeps_first_data: needs.first_data && !run.target.facts().has_setup_steps,
         restarter: Restarter::default(),
         programs: run.programs.clone(),
         nodes: Arc::new(nodes(run, cluster)),
@@ -275,12 +287,13 @@ impl LiveCluster {
         cluster: &Arc<Cluster>,
         tap: Tap,
         steps: Option<PathBuf>,
+        needs: Needs,
         observed: &mut Observations,
     ) -> anyhow::Result<Option<LiveCluster>> {
         let plan = run.plan;
         run.progress.phase("starting");
         let _lap = run.times.lap("start");
-        let Some((launcher, status)) = start_nodes(run, cluster, steps).await? else {
+        let Some((launcher, status)) = start_nodes(run, cluster, steps, needs).await? else {
             return Ok(None);
         };
         if let Some(lacks) = status.observer.lacks() {
@@ -324,12 +337,12 @@ impl LiveCluster {
             observer: Arc::<StatusPoller>::clone(&status),
             administrator: Some(Arc::new(Operator::new(cluster, Arc::clone(&launcher))?)),
         };
-        if plan.has_lives() && !launcher.keeps_first_data {
+        if needs.first_data && !launcher.keeps_first_data {
             fresh_start::keep_after_setup(run, &launcher, &faults).await?;
         }
         let ready = tokio::select! {
             biased;
-            ready = factory.first_clients(if plan.has_lives() { 0 } else { plan.concurrency }) => ready?,
+            ready = factory.first_clients(needs.clients) => ready?,
             () = run.progress.interrupted() => return Ok(None),
         };
         // A script may take seconds to start, which must not count as time of the load.
@@ -345,10 +358,9 @@ impl LiveCluster {
             partita_reports::TIME_ZERO,
             format_rfc3339_micros(zero).to_string(),
         );
-        if !run.is_supervised {
-            let since_command = run.times.elapsed().as_millis();
-            observed.fact("time to first operation", format!("{since_command} ms"));
-        }
+        let since_command = format!("{} ms", run.times.elapsed().as_millis());
+        run.clock
+            .note_cost(observed, "time to first operation", since_command);
         if !factory.prefix.is_empty() {
             observed.fact("names of keys begin with", &factory.prefix);
         }
@@ -361,6 +373,7 @@ impl LiveCluster {
                 generator,
                 Arc::clone(&recorder),
                 tap,
+                run.clock.request_times(plan),
                 plan.records_restarts().then(|| Restarts::new(cluster)),
             ),
         });

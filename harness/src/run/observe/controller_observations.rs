@@ -9,6 +9,7 @@ use super::failed_final_reads::FailedReads;
 use super::gossip_stats::Figures;
 use super::recovery_failure::RecoveryFailure;
 use super::work_in_flight::Settling;
+use crate::plan::Step;
 use crate::run::progress::Counts;
 use crate::verdict::{CheckOutcome, EndReason};
 
@@ -27,6 +28,12 @@ pub(crate) struct Observations {
     pub(crate) load: Counts,
     /// The rate that replaced our default, if the system was too slow for that.
     pub(crate) lowered_rate: Option<f64>,
+    /// The rate of a load that asks for none, and goes as fast as the system allows.
+    pub(crate) own_rate: Option<f64>,
+    /// From when a success shows that the system has recovered, if not from the end of the last fault.
+    pub(crate) recovering_since: Option<u64>,
+    /// The steps of the life that went wrong, if they are yet to be stored.
+    pub(crate) failed_life: Option<Vec<Step>>,
     /// How many snapshots the nodes installed, if they report it.
     pub(crate) snapshots_installed: Option<u64>,
     /// What the target noticed about its nodes, and what their disks refused.

@@ -342,12 +342,7 @@ async fn is_complete(run: &RunContext<'_>) -> bool {
         let judged = partita_checker::judge(&history, model, &options, &|| !in_time()).ok()?;
         Some(judged.analysis().verdict)
     };
-    // Virtual time must not pass meanwhile.
-    let verdict = match run.plan.virtual_time {
-        true => judge(),
-        false => tokio::task::spawn_blocking(judge).await.ok().flatten(),
-    };
-    verdict != Some(Verdict::Invalid)
+    run.clock.compute(judge).await.flatten() != Some(Verdict::Invalid)
 }
 
 #[cfg(test)]

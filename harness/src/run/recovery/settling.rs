@@ -28,12 +28,8 @@ const PROMPT_PART: u32 = 4;
 /// half minutes for that, and sometimes sixteen. Without a fault there is no such job. Timers are round numbers, so the factors are
 /// not: one that ends just after the restart would look like its effect.
 pub(super) fn patience(plan: &Plan, had_faults: bool) -> Duration {
-    let tenths = match (plan.virtual_time, had_faults) {
-        // Waiting costs less, but idle programs still poll: a queue takes about a second of the processor for five of waiting.
-        (true, _) => 103,
-        (false, true) => 63,
-        (false, false) => 23,
-    };
+    let for_timers = if had_faults { 63 } else { 0 };
+    let tenths = plan.clock().idle_tenths().max(for_timers);
     plan.target.facts().recovery_limit.saturating_mul(tenths) / 10
 }
 

@@ -1,6 +1,6 @@
-//! What a run in virtual time has beyond a real one.
+//! What a run in virtual time has beyond a real one, apart from its [clock](super::clock).
 //!
-//! - [`virtual_clock`] lets time pass for Maelstrom's nodes, and thereby runs them. [`guided_faults`] can follow their messages.
+//! - [`guided_faults`] can follow the messages of Maelstrom's nodes.
 //! - [`request_times`] decides when clients begin their operations.
 //! - [`timed_logs`] and [`annotate_diagram`] put the nodes' log lines on the clock of the run.
 
@@ -8,4 +8,3 @@ pub(crate) mod annotate_diagram;
 pub(crate) mod guided_faults;
 pub(crate) mod request_times;
 pub(crate) mod timed_logs;
-pub(crate) mod virtual_clock;

@@ -4,28 +4,9 @@ use anyhow::bail;
 use partita_nemesis::fault;
 use partita_nemesis::sandbox::{NetworkKind, Sandbox};
 
-use crate::plan::{Placement, Plan, why_not_in_virtual_time};
+use crate::plan::{Placement, Plan};
 
 pub(crate) fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<()> {
-    if plan.virtual_time {
-        if plan.has_virtual_servers() && !sandbox.has_own_mounts() {
-            bail!(
-                "servers need namespaces to run in virtual time, and there are none here (see `partita doctor`)"
-            );
-        }
-        // A plan may have been edited. The rest is about mechanisms that virtual time does without.
-        let real = (plan.planned()).find(|(fault, _)| why_not_in_virtual_time(*fault, plan.target).is_some());
-        let on_disks = plan
-            .disk_faults()
-            .pop_first()
-            .filter(|_| !plan.has_virtual_servers());
-        return match real.map(|(fault, _)| fault.name()).or(on_disks) {
-            Some(name) => bail!(
-                "fault `{name}` is not possible in virtual time as it is planned: leave one of the two out"
-            ),
-            None => Ok(()),
-        };
-    }
     for fault in plan.asked_by_name() {
         if !fault.facts().networks.contains(&sandbox.kind()) && !plan.placement.has_containers() {
             bail!(

@@ -45,16 +45,6 @@ impl Deployment for Started {
                     let given = Vec::from_iter(given.into_iter().flatten().cloned());
                     Cluster::on_hosts(sandbox, &plan.nodes, directory, agents, &given).await?
                 }
-                _ if plan.has_virtual_servers() => {
-                    let programs = [&*programs.first.path, &programs.options.own_program];
-                    Cluster::of_supervisor(sandbox, &plan.nodes, directory, (&programs, plan.seed))?
-                }
-                _ if plan.virtual_time => Cluster::in_virtual_time(
-                    sandbox,
-                    &plan.nodes,
-                    directory,
-                    (&programs.first.path, plan.seed),
-                )?,
                 _ if plan.target.facts().relays_messages => {
                     Cluster::relayed(sandbox, &plan.nodes, directory)?
                 }

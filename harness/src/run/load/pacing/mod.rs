@@ -26,7 +26,6 @@ use crate::plan::{Plan, failpoints};
 use crate::run::checks::online_checker::OnlineChecker;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
-use crate::run::directory;
 use crate::run::observe::controller_observations::Observations;
 
 /// How often the pacer looks at the run.
@@ -74,8 +73,7 @@ impl<'a> FaultDriver<'a> {
     ) -> FaultDriver<'a> {
         let plan = run.plan;
         live.faults.cluster.crash_points().all = plan.crash_points.clone();
-        let clock = run.virtual_clock.as_ref();
-        let mode = match clock.map(|clock| clock.begin_load(live.recorder.moment(0))) {
+        let mode = match run.clock.begin_load(live.recorder.moment(0)) {
             _ if plan.nemesis_flip_flop => Mode::InTurn,
             Some(guided) => Mode::Timed(Timetable::new(&plan.faults), guided),
             None if plan.is_paced => Mode::Paced(Box::new(pacer(plan))),
@@ -177,12 +175,14 @@ impl<'a> FaultDriver<'a> {
                 .result
                 .and(files::write(directory, files::CRASH_POINTS, &text));
         }
-        // In virtual time the search itself repeats, and any other plan would give another run.
-        if !is_rescheduled && (search.visits.is_empty() || plan.virtual_time) {
+        if !is_rescheduled && search.visits.is_empty() {
             return self.result;
         }
-        self.result
-            .and(directory::replace_plan(directory, plan, carried_out))
+        self.result.and(
+            self.run
+                .clock
+                .keep(self.run.surroundings(), carried_out, observed),
+        )
     }
 
     /// Reports events to the pacer, and carries out its decisions. Returns whether the load goes on.

@@ -7,26 +7,19 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use partita_generator::Op;
-use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART};
+use partita_history::ordered_map::{REOPEN, RESTART};
 use partita_history::{Cause, Outcome, Value, object};
 use partita_workloads::ordered_map::inventory::Inventory;
 use tokio::time::Instant;
 
 use super::caller::{self, Caller};
 use super::faults::{self, Running};
+use super::standing::{self, Next, READS, Standing};
 use crate::plan::{FaultStep, Step, failpoints};
 use crate::run::clients::maintenance::VERIFY;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 
-/// The calls that read entries.
-const READS: [&str; 4] = ["get", "scan", "range", "reverse-range"];
-/// A store that keeps a read or one of these failing without a fault is broken. It may have its reasons to refuse any other call.
-const MUST_WORK: [&str; 3] = ["put", "spaces", VERIFY];
-/// After a failed call to its disk, a store that answers so many calls with errors is restarted.
-const ERRORS_MAX: u32 = 3;
-/// A life ends early after so many other calls have failed. Each may still take effect, and the check must follow all that.
-const UNKNOWN_MAX: u32 = 6;
 /// The first pause before a call is tried again, and the longest.
 const PAUSES: [Duration; 2] = [Duration::from_millis(2), Duration::from_millis(250)];
 /// A `put` that is tried again has a value from here on, which no step has.
@@ -68,10 +61,9 @@ pub(super) struct Life<'a> {
     /// The fault that waits or is in force, its step, and the position of that in `taken`.
     fault: Option<(Running, FaultStep, usize)>,
     faults: u64,
-    /// How many calls have not succeeded since the last restart.
-    errors: u32,
-    /// Whether the store was restarted, and has not been read since.
-    is_unread: bool,
+    /// How often the node was started, in all lives.
+    starts: u32,
+    standing: Standing,
     retried: i64,
 }
 
@@ -86,8 +78,8 @@ impl<'a> Life<'a> {
             taken: Vec::new(),
             fault: None,
             faults: 0,
-            errors: 0,
-            is_unread: false,
+            starts: 0,
+            standing: Standing::default(),
             retried: RETRIED_VALUES,
         }
     }
@@ -96,13 +88,24 @@ impl<'a> Life<'a> {
         self.caller.begin(super::name(number));
         self.inventory = Inventory::new(self.run.target.functions(object::ORDERED_MAP.name));
         self.taken.clear();
-        (self.errors, self.is_unread) = (0, false);
+        self.starts += 1;
+        self.standing = Standing::default();
+    }
+
+    /// How much of the time limit all lives have used, in nanoseconds.
+    pub(super) fn spent(&self) -> u64 {
+        let hidden = self.run.plan.clock().hidden_start() * self.starts;
+        self.live.recorder.now() + hidden.as_nanos() as u64
     }
 
     /// Whether the time of the load is up. Steps that the plan lists take as long as they need.
     pub(super) fn is_late(&self) -> bool {
         let plan = self.run.plan;
-        plan.steps.is_none() && self.live.recorder.now() / 1_000_000 >= plan.time_limit_ms
+        plan.steps.is_none() && self.spent() / 1_000_000 >= plan.time_limit_ms
+    }
+
+    fn goes_on(&self) -> bool {
+        !self.is_late() && !self.standing.is_too_uncertain()
     }
 
     /// The steps that began within so many events, or all.
@@ -138,20 +141,19 @@ impl<'a> Life<'a> {
             self.call(verify).await?;
         }
         loop {
-            while !self.is_late()
-                && self.errors < UNKNOWN_MAX
+            while self.goes_on()
                 && let Some(step) = self.left.pop_front()
             {
                 self.take(step).await?;
                 self.follow_fault().await?;
-                if self.is_unread {
+                if self.standing.is_unread() {
                     self.read_all(false).await?;
                 }
             }
             self.end_fault().await?;
             self.read_all(true).await?;
             // A kill that has only now struck may have added a step.
-            if self.left.is_empty() || self.is_late() || self.errors >= UNKNOWN_MAX {
+            if self.left.is_empty() || !self.goes_on() {
                 return Ok(());
             }
         }
@@ -177,7 +179,7 @@ impl<'a> Life<'a> {
         if is_aimed || self.has_struck() {
             self.end_fault().await?;
         }
-        if self.is_unread {
+        if self.standing.is_unread() {
             self.read_all(false).await?;
         }
         self.taken.push((
@@ -208,7 +210,8 @@ impl<'a> Life<'a> {
 
     fn restarted(&mut self, how: &str) -> anyhow::Result<()> {
         self.inventory.restarted();
-        (self.errors, self.is_unread) = (0, true);
+        self.starts += 1;
+        self.standing = Standing::RESTARTED;
         self.caller.restarted(how)
     }
 
@@ -219,10 +222,18 @@ impl<'a> Life<'a> {
             .is_some_and(|(running, ..)| cluster.has_struck(running.id))
     }
 
+    fn outcome(&self, result: Option<&Value>) -> standing::Outcome {
+        match result {
+            Some(_) => standing::Outcome::Succeeded,
+            None if self.has_struck() => standing::Outcome::FailedUnderFault,
+            None => standing::Outcome::Failed,
+        }
+    }
+
     /// Waits for the restart if the fault has crashed the node, or if the node no longer serves after a failed call.
     async fn follow_fault(&mut self) -> Result<(), End> {
         let cluster = &self.live.faults.cluster;
-        let gave_up = self.errors >= ERRORS_MAX || cluster.status(0).has_ended();
+        let gave_up = self.standing.has_given_up() || cluster.status(0).has_ended();
         let ends = |running: &Running| running.is_over() || self.has_struck() && (!running.lasts || gave_up);
         if self.fault.as_ref().is_some_and(|(running, ..)| ends(running)) {
             self.end_fault().await?;
@@ -254,7 +265,7 @@ impl<'a> Life<'a> {
             self.left.push_front(Step::Fault(cut));
         }
         self.taken[position].1 = Some(Step::Fault(step));
-        // If it has struck during another restart, each may have left the start to the other.
+        // If it has struck during a reopen or another crash, both faults may have left the node down.
         cluster.restart_excused()?;
         self.restarted(RESTART)
     }
@@ -262,7 +273,7 @@ impl<'a> Life<'a> {
     /// Reads the whole store. After a fault meanwhile, it begins again.
     async fn read_all(&mut self, is_last: bool) -> Result<(), End> {
         'again: loop {
-            self.is_unread = false;
+            self.standing.begin_to_read();
             if let Some(listing) = self.inventory.listing()
                 && !self.call(listing).await?
             {
@@ -286,12 +297,12 @@ impl<'a> Life<'a> {
             let result = (completion.outcome == Outcome::Ok).then_some(&completion.value);
             self.inventory.note(&op, result);
             let f = caller::name(&op);
-            let must_work = READS.contains(&f) || MUST_WORK.contains(&f);
-            self.errors +=
-                u32::from(result.is_none() && (self.has_struck() || !must_work && op.f != MAINTAIN));
+            self.standing.note(f, self.outcome(result));
             self.follow_fault().await?;
-            if result.is_some() || self.is_unread || self.has_struck() || !must_work {
-                return Ok(result.is_some() && !self.is_unread);
+            match self.standing.after(f, self.outcome(result)) {
+                Next::Trust => return Ok(true),
+                Next::Pass => return Ok(false),
+                Next::Retry => {}
             }
             let lacks_result = completion
                 .error

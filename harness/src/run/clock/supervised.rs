@@ -10,9 +10,10 @@ use anyhow::{Context, anyhow};
 use partita_nemesis::{Cluster, virtual_servers};
 use serde::{Deserialize, Serialize};
 
+use super::Surroundings;
 use crate::os::own_executable;
-use crate::plan::Until;
-use crate::run::cluster::setup::RunContext;
+use crate::plan::{RunRequest, Until};
+use crate::run::directory;
 use crate::run::observe::controller_observations::Observations;
 
 #[derive(Serialize, Deserialize)]
@@ -31,8 +32,8 @@ pub(crate) fn hand_over(tested: anyhow::Result<bool>, observed: Observations) ->
 
 /// In the supervisor: has the controller test the cluster. Returns false if that was interrupted before clients began, or was stopped as
 /// the user asked.
-pub(crate) fn supervise(
-    run: &RunContext<'_>,
+pub(super) fn supervise(
+    run: Surroundings<'_>,
     cluster: &Cluster,
     observed: &mut Observations,
 ) -> anyhow::Result<bool> {
@@ -44,7 +45,7 @@ pub(crate) fn supervise(
         Some(Until::Time(time)) => Some(time),
         None => None,
     };
-    if let Some(stages) = run.target.facts().stages {
+    if let Some(stages) = run.plan.target.facts().stages {
         stages.build().context("failed to build the nodes' program")?;
     }
     let parent = std::process::id().to_string();
@@ -69,6 +70,14 @@ pub(crate) fn supervise(
         let since_1970 = time_of_day.duration_since(UNIX_EPOCH).unwrap_or_default();
         observed.began = Some(began);
         observed.time_zero_us.get_or_insert(since_1970.as_micros() as i64);
+    }
+    // The lock on the plan must outlive the controller, so it is written here.
+    if observed.failed_life != run.plan.failed_life {
+        let with_life = RunRequest {
+            failed_life: observed.failed_life.take(),
+            ..run.plan.to_request()
+        };
+        directory::replace_plan(run.directory, run.plan, with_life)?;
     }
     tested.map_err(anyhow::Error::msg)
 }

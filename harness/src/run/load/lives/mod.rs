@@ -5,14 +5,16 @@
 //! `shrink` find them. So there is no schedule and no recovery after the load.
 //!
 //! - [`life`]: carries out the steps of one life. [`caller`]: makes and records its calls. [`faults`]: draws and injects its faults.
-//! - [`pace`]: passes over long lives on a slow store.
+//! - [`standing`]: decides what follows a call. [`pace`]: passes over long lives on a slow store.
 //! - [`fresh_start`] gives the node an empty store again.
 
 mod caller;
 mod faults;
 mod life;
 mod pace;
+mod standing;
 
+use futures_util::future::LocalBoxFuture;
 use partita_checker::Verdict;
 use partita_generator::random;
 use partita_history::{Event, EventType, History, Value, counted, object};
@@ -20,22 +22,49 @@ use partita_workloads::ordered_map::life::{self as drawn, draw};
 
 use self::life::{Life, Trouble};
 use self::pace::Pace;
-use super::checks::unused_disks;
-use super::cluster::fresh_start;
-use super::cluster::setup::RunContext;
-use super::cluster::startup::LiveCluster;
-use super::directory;
-use super::observe::controller_observations::Observations;
-use super::observe::recovery_failure::RecoveryFailure;
+use super::{Applied, RunLoad};
 use crate::os::files;
 use crate::plan::{Plan, RunRequest, Step};
-use crate::verdict::EndReason;
+use crate::run::checks::unused_disks;
+use crate::run::checks::watchers::Watchers;
+use crate::run::cluster::fresh_start;
+use crate::run::cluster::setup::RunContext;
+use crate::run::cluster::startup::{LiveCluster, Needs};
+use crate::run::observe::controller_observations::Observations;
+use crate::run::observe::recovery_failure::RecoveryFailure;
+use crate::verdict::{self, EndReason};
 
 /// The fact that says how many lives there were.
-pub(crate) const LIVES: &str = "lives";
+const LIVES: &str = "lives";
+
+pub(super) struct Lives;
+
+impl RunLoad for Lives {
+    fn needs(&self, _: &Plan) -> Needs {
+        // Each restart closes the connections, so a life makes its own clients.
+        Needs {
+            clients: 0,
+            first_data: true,
+        }
+    }
+
+    fn apply<'a>(
+        &self,
+        run: &'a RunContext<'_>,
+        live: &'a LiveCluster,
+        _: &'a Watchers,
+        observed: &'a mut Observations,
+    ) -> LocalBoxFuture<'a, anyhow::Result<Applied>> {
+        Box::pin(async move {
+            one_after_another(run, live, observed)
+                .await
+                .map(|()| Applied::default())
+        })
+    }
+}
 
 /// Runs lives until the time limit, an interruption, or one that goes wrong. A plan with steps has that one life.
-pub(super) async fn apply(
+async fn one_after_another(
     run: &RunContext<'_>,
     live: &LiveCluster,
     observed: &mut Observations,
@@ -50,6 +79,7 @@ pub(super) async fn apply(
         loop {
             lives += 1;
             observed.data_since = recorder.now();
+            let began = life.spent();
             life.begin(lives);
             let steps = plan
                 .steps
@@ -62,7 +92,7 @@ pub(super) async fn apply(
                     true => Some(Trouble::Down),
                     false => life.live(steps).await?,
                 };
-            pace.note(count, recorder.now() - observed.data_since);
+            pace.note(count, life.spent() - began);
             let culprit = first_wrong_call(plan, life.caller.events())?;
             let is_over = plan.steps.is_some() || life.is_late() || run.progress.is_interrupted();
             if trouble.is_some() || culprit.is_some() || is_over {
@@ -86,6 +116,10 @@ pub(super) async fn apply(
         lived = lived => lived?,
     };
     (observed.load_seconds, observed.load) = (recorder.now() as f64 / 1e9, recorder.counts());
+    let (load, seconds) = (observed.load, observed.load_seconds);
+    observed.own_rate = Some(verdict::rate(0.0, load.invoked, load.ok, seconds).invoked);
+    // Each life recovers by itself, and the last one may end with a fault.
+    observed.recovering_since = Some(0);
     let rate = lives as f64 / observed.load_seconds;
     observed.fact(LIVES, format!("{lives}, {rate:.1} a second"));
     if plan.steps.is_none() && plan.has_failpoints_in_lives() {
@@ -149,7 +183,7 @@ pub(super) async fn apply(
         min_ok: Some(0),
         ..plan.to_request()
     };
-    directory::replace_plan(&run.directory, plan, carried_out)
+    run.clock.keep(run.surroundings(), carried_out, observed)
 }
 
 /// The key of its operations.
@@ -184,7 +218,7 @@ fn drawn_steps(plan: &Plan, life: u64) -> Vec<Step> {
 fn first_wrong_call(plan: &Plan, events: Vec<Event>) -> anyhow::Result<Option<usize>> {
     let history = History::from_events(events)?;
     let in_time =
-        super::finish::offline_checker::until(std::time::Duration::from_millis(plan.checker_time_ms));
+        crate::run::finish::offline_checker::until(std::time::Duration::from_millis(plan.checker_time_ms));
     let checked = partita_checker::check(&history, plan.models[0], &plan.checker_options(), &|| !in_time());
     let invalid = checked.ok().filter(|it| it.verdict == Verdict::Invalid);
     Ok(invalid.map(|it| {

@@ -1,4 +1,4 @@
-//! Lets virtual time pass while a cluster is tested, and follows its steps: to guide faults, and to stop where the user asks.
+//! Lets virtual time pass while Maelstrom's nodes are tested, and follows its steps: to guide faults, and to stop where the user asks.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -13,15 +13,15 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::guided_faults;
 use crate::plan::{Plan, Until};
 use crate::run::lock;
 use crate::run::progress::Progress;
+use crate::run::virtual_time::guided_faults;
 
 /// How much real time a run gets to end in the usual way, once it was interrupted. A second of virtual time can take many.
 const GRACE: Duration = Duration::from_secs(1);
 
-pub(crate) struct VirtualClock {
+pub(crate) struct PausedClock {
     /// It runs the test.
     pub(crate) runtime: Runtime,
     follower: Arc<Mutex<Follower>>,
@@ -35,14 +35,14 @@ struct Follower {
     load: Option<(Instant, UnboundedSender<Change>)>,
 }
 
-impl VirtualClock {
-    pub(crate) fn new(plan: &Plan) -> anyhow::Result<VirtualClock> {
+impl PausedClock {
+    pub(crate) fn new(plan: &Plan) -> anyhow::Result<PausedClock> {
         let follower = Follower {
             until: plan.until,
             guide: guided_faults::guide(plan),
             load: None,
         };
-        Ok(VirtualClock {
+        Ok(PausedClock {
             runtime: crate::os::runtime::in_virtual_time()?,
             follower: Arc::new(Mutex::new(follower)),
             are_abandoned: watch::Sender::new(false),
@@ -62,17 +62,17 @@ impl VirtualClock {
         let _ = self.are_abandoned.subscribe().wait_for(|&are| are).await;
     }
 
-    /// Runs the nodes during `test`. `None` if they were stopped as the user asked. Afterwards the runtime's clock is a real one,
+    /// Runs the nodes during `test`. False if they were stopped as the user asked. Afterwards the runtime's clock is a real one,
     /// for the checkers.
     ///
     /// # Errors
     /// When a node can't run in virtual time.
-    pub(crate) async fn during<T>(
+    pub(crate) async fn during(
         &self,
         cluster: &Arc<Cluster>,
         progress: &Progress,
-        test: impl Future<Output = anyhow::Result<Option<T>>>,
-    ) -> anyhow::Result<Option<T>> {
+        test: impl Future<Output = anyhow::Result<bool>>,
+    ) -> anyhow::Result<bool> {
         let (mut passing, cluster, follower) =
             (JoinSet::new(), Arc::clone(cluster), Arc::clone(&self.follower));
         let (progress, are_abandoned) = (progress.clone(), self.are_abandoned.clone());
@@ -98,7 +98,7 @@ impl VirtualClock {
             biased;
             Some(stopped) = passing.join_next() => stopped
                 .context("virtual time panicked")
-                .and_then(|stopped| stopped.map(|()| None).map_err(|why| anyhow!(why))),
+                .and_then(|stopped| stopped.map(|()| false).map_err(|why| anyhow!(why))),
             tested = test => tested,
         };
         passing.shutdown().await;

@@ -1,0 +1,59 @@
+//! Stops the nodes after the verdict. They were idle until then, because only the verdict tells whether anyone will want to look into
+//! them.
+
+use std::sync::Arc;
+
+use anyhow::{anyhow, bail};
+use partita_checker::Verdict;
+use partita_nemesis::Cluster;
+use partita_reports::run::Summary;
+
+use super::explanation::PendingExplanation;
+use super::{after_verdict, crash_choice, evidence, teardown};
+use crate::run::cluster::setup::RunContext;
+use crate::run::observe::controller_observations::Observations;
+
+/// Saves the evidence unless the run has plainly passed, and stops the nodes. Returns `judged`, unless more has gone wrong.
+pub(crate) async fn stop(
+    run: &RunContext<'_>,
+    cluster: &Arc<Cluster>,
+    started: Option<evidence::Started>,
+    observed: &Observations,
+    mut judged: anyhow::Result<Option<PendingExplanation>>,
+    summary: &mut Summary,
+) -> anyhow::Result<Option<PendingExplanation>> {
+    let (mut crashes, mut diagnostics) = (Vec::new(), Vec::new());
+    if judged.is_err() || !after_verdict::is_plain_pass(summary) {
+        let pending = judged.as_mut().ok().and_then(Option::as_mut);
+        let kept = crash_choice::keep(cluster, observed.began, summary, pending);
+        crashes = tokio::time::timeout(evidence::LIMIT, kept)
+            .await
+            .unwrap_or_default();
+        diagnostics = evidence::collect(run, cluster, started).await;
+    }
+    let stopped = teardown::stop_nodes(run, cluster).await;
+    if let Err(error) = evidence::save(cluster, &diagnostics, &crashes, summary) {
+        run.progress.line(&format!("warning: {error:#}"));
+    }
+    check_agents(cluster)?;
+    let pending = judged?;
+    stopped?;
+    Ok(pending)
+}
+
+/// Fails if an agent was lost.
+pub(crate) fn check_agents(cluster: &Cluster) -> anyhow::Result<()> {
+    cluster.lost_agent().map_or(Ok(()), |lost| Err(anyhow!(lost)))
+}
+
+/// Fails if the run is invalid only for what a disturbance from outside may have caused.
+pub(crate) fn check_blame(summary: &Summary, disturbance: Option<String>) -> anyhow::Result<()> {
+    let has_anomaly = summary.checks.iter().any(|check| !check.anomalies.is_empty());
+    if summary.verdict == Verdict::Invalid
+        && !has_anomaly
+        && let Some(why) = disturbance
+    {
+        bail!("{}; but the system may not be to blame: {why}", summary.reason);
+    }
+    Ok(())
+}

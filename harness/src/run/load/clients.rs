@@ -1,0 +1,212 @@
+//! The usual load: clients work while the faults of a schedule are injected.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail};
+use futures_util::future::{LocalBoxFuture, OptionFuture};
+use partita_nemesis::{Cluster, schedule};
+use tokio::sync::watch;
+
+use super::pacing::FaultDriver;
+use super::{Applied, RunLoad};
+use crate::os::files;
+use crate::plan::{OnViolation, Plan};
+use crate::run::checks::online_checker::Alarm;
+use crate::run::checks::protocol_invariants::InvariantChecker;
+use crate::run::checks::watchers::Watchers;
+use crate::run::clients::maintenance;
+use crate::run::cluster::setup::RunContext;
+use crate::run::cluster::startup::{LiveCluster, Needs};
+use crate::run::lock;
+use crate::run::observe::controller_observations::Observations;
+use crate::run::recovery::replica_catch_up;
+use crate::verdict::EndReason;
+
+pub(super) struct Clients;
+
+impl RunLoad for Clients {
+    fn needs(&self, plan: &Plan) -> Needs {
+        Needs {
+            clients: plan.concurrency,
+            first_data: false,
+        }
+    }
+
+    fn apply<'a>(
+        &self,
+        run: &'a RunContext<'_>,
+        live: &'a LiveCluster,
+        watchers: &'a Watchers,
+        observed: &'a mut Observations,
+    ) -> LocalBoxFuture<'a, anyhow::Result<Applied>> {
+        Box::pin(async move {
+            let mut checksums = None;
+            let next_process = tokio::select! {
+                biased;
+                next = work_under_faults(run, live, watchers, observed) => next?,
+                never = async {
+                    replica_catch_up::follow_checksums(run, live, &mut checksums).await;
+                    std::future::pending().await
+                } => never,
+            };
+            Ok(Applied {
+                final_reader: Some(next_process),
+                checksums,
+            })
+        })
+    }
+}
+
+/// Returns the number of the next process.
+async fn work_under_faults(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    watchers: &Watchers,
+    observed: &mut Observations,
+) -> anyhow::Result<u64> {
+    let _lap = run.times.lap("load");
+    let cpu_before = cpu();
+    let (recorder, online) = (&live.recorder, &watchers.online);
+    let (stop, stopped) = watch::channel(false);
+    let mut work = {
+        let clients = Arc::clone(&live.clients);
+        tokio::spawn(async move { clients.work(0, &stopped).await })
+    };
+    let maintenance = {
+        let (plan, directory, stopped) = (run.plan.clone(), run.directory.clone(), stop.subscribe());
+        let (clients, recorder) = (Arc::clone(&live.clients), Arc::clone(recorder));
+        let has_calls = !plan.target.facts().maintenance.is_empty();
+        has_calls.then(|| {
+            tokio::spawn(async move {
+                maintenance::work(&plan, &clients.factory, &recorder, &directory, stopped).await
+            })
+        })
+    };
+    let mut driver = FaultDriver::start(run, live, nemesis(run, live));
+    let stops = run.plan.on_violation == OnViolation::Stop;
+    let broken = OptionFuture::from(watchers.invariants.as_ref().map(InvariantChecker::broken));
+    let (mut saved, mut early) = (Ok(()), None);
+    observed.ended = tokio::select! {
+        biased;
+        () = run.progress.show(|| (recorder.now(), recorder.counts())) => unreachable!("progress is shown until the load ends"),
+        () = driver.until_the_end(online) => EndReason::TimeLimit,
+        lost = lost_agent(&live.faults.cluster) => {
+            saved = Err(anyhow!(lost));
+            EndReason::Unknown
+        }
+        () = run.progress.interrupted() => EndReason::Interrupted,
+        Some(()) = broken, if stops => EndReason::Violation,
+        () = run.clock.hear(watchers.assertions.failed()), if stops => EndReason::Violation,
+        () = all_exited(&live.faults.cluster), if stops => EndReason::Violation,
+        alarm = online.alarm(), if stops => {
+            // Clients begin nothing new, but faults stay in force until the nodes' state is saved.
+            stop.send_replace(true);
+            saved = save_violation(run, live, &alarm).await;
+            EndReason::Violation
+        }
+        // Clients end by themselves only if something broke.
+        ended = &mut work => {
+            early = Some(ended);
+            EndReason::Unknown
+        }
+    };
+    observed.load_seconds = recorder.now() as f64 / 1e9;
+    observed.load = recorder.counts();
+    stop.send_replace(true);
+    let driver = driver.finish(observed).await;
+    let next = match early {
+        Some(ended) => ended,
+        None => work.await,
+    };
+    let next = next.context("the clients panicked")??;
+    if let Some(maintenance) = maintenance {
+        let counts = maintenance.await.context("a client panicked")??;
+        let lines = counts
+            .iter()
+            .map(|(call, (all, ok))| format!("{call}: {ok} of {all} ok"));
+        observed.list("calls that must change nothing", &Vec::from_iter(lines));
+        let failed = counts.iter().filter(|(_, (_, ok))| *ok == 0);
+        observed.failed_maintenance = failed.map(|(call, _)| (*call).to_owned()).collect();
+        observed.failed_verifies = maintenance::failed_verifies(&run.directory);
+    }
+    driver?;
+    saved?;
+    if let Some(error) = recorder.broken() {
+        bail!("can't write the history: {error}");
+    }
+    let spent = (cpu() - cpu_before).as_micros();
+    if let Some(each) = spent.checked_div(u128::from(observed.load.invoked)) {
+        run.clock
+            .note_cost(observed, "controller CPU per operation", format!("{each} us"));
+    }
+    Ok(next)
+}
+
+/// Waits until an agent is lost, and says which.
+async fn lost_agent(cluster: &Cluster) -> String {
+    loop {
+        tokio::time::sleep(Duration::from_millis(250)).await;
+        if let Some(lost) = cluster.lost_agent() {
+            return lost;
+        }
+    }
+}
+
+/// Waits until every node has ended by itself. Clients have nothing more to see then.
+async fn all_exited(cluster: &Cluster) {
+    let is_down = |node| cluster.status(node).has_ended();
+    while cluster.unexpected_exits().len() < cluster.len() || !(0..cluster.len()).all(is_down) {
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
+}
+
+/// The nemesis of the cluster, which records and shows each fault.
+fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
+    let (progress, recorder) = (run.progress.clone(), Arc::clone(&live.recorder));
+    let clock = Arc::clone(&live.recorder);
+    let service = Arc::clone(&live.clients.operations.service);
+    let cluster = Arc::clone(&live.faults.cluster);
+    schedule::Nemesis {
+        context: live.faults.clone(),
+        sink: Arc::new(move |fault, value| {
+            progress.fault(recorder.now(), fault, &value);
+            lock(&service).note_fault(&value, recorder.now());
+            let losses = cluster.take_disk_losses(value.id);
+            recorder.fault(fault, value, &losses);
+        }),
+        clock: Arc::new(move || clock.now()),
+    }
+}
+
+/// Saves the state of the nodes while the faults that led to a violation are still in force.
+async fn save_violation(run: &RunContext<'_>, live: &LiveCluster, alarm: &Alarm) -> anyhow::Result<()> {
+    let cluster = &live.faults.cluster;
+    let logs = (0..cluster.len()).map(|node| {
+        let log = run.deployment.log(cluster, node);
+        let bytes = log.and_then(|log| log.metadata().ok()).map_or(0, |log| log.len());
+        (cluster.name(node).to_owned(), bytes)
+    });
+    let moment = serde_json::json!({
+        "format": partita_reports::run::FORMAT,
+        "time": alarm.time,
+        "key": alarm.violation.key,
+        "position": alarm.violation.position,
+        "culprit": alarm.violation.culprit,
+        "log_bytes": logs.collect::<BTreeMap<_, _>>(),
+        "nodes": live.status.statuses(&live.recorder).await,
+    });
+    let text = serde_json::to_string_pretty(&moment)?;
+    files::write(&run.directory, "violation.json", &text)
+}
+
+/// The processor time that the controller has used so far.
+fn cpu() -> Duration {
+    use nix::sys::resource::{UsageWho, getrusage};
+    let Ok(usage) = getrusage(UsageWho::RUSAGE_SELF) else {
+        return Duration::ZERO;
+    };
+    let time = usage.user_time() + usage.system_time();
+    Duration::from_micros(u64::try_from(nix::sys::time::TimeValLike::num_microseconds(&time)).unwrap_or(0))
+}
