@@ -318,7 +318,7 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
         quoted(&file.display().to_string())
     );
     let reproduce = variables(shrunk) + &reproduce;
-    if let Some((steps, all)) = shrunk.plan.steps.as_ref().zip(before.steps.as_ref()) {
+    if let Some((steps, all)) = shrunk.plan.steps.as_ref().zip(before.life()) {
         return life(shrunk, steps, all) + "  " + &reproduce;
     }
     let load = match &shrunk.plan.requests {

@@ -28,7 +28,7 @@ impl Search<'_, '_> {
     /// # Errors
     /// When a plan can't be stored.
     pub(super) fn run(&mut self) -> anyhow::Result<()> {
-        if self.plan().steps.is_some() {
+        if self.plan().life().is_some() {
             return self.shorter_life();
         }
         self.open()?;

@@ -11,9 +11,24 @@ use super::plan_reductions::changed;
 use super::search::Search;
 use crate::plan::{FaultStep, Step, failpoints, is_crash};
 
+/// With so many seeds a life from virtual time is tried alone. Without the lives before it, its threads run in another order.
+const SEEDS: u64 = 32;
+
 impl Search<'_, '_> {
     /// Large values and tiny thresholds spare steps, so they stay until the steps are few.
     pub(super) fn shorter_life(&mut self) -> anyhow::Result<()> {
+        if self.plan().failed_life.is_some() {
+            let alone = self.with_each(0..SEEDS, |plan, more| {
+                plan.single_out_failed_life();
+                plan.seed = plan.seed.map(|seed| seed ^ more);
+            });
+            if !self.improve("trying the last life alone", alone)? {
+                // All lives together still repeat it.
+                return self
+                    .improve("repeating the plan", vec![self.plan().clone()])
+                    .map(drop);
+            }
+        }
         self.trials.unchanged = Vec::from_iter(changed(self.plan(), |_| {}));
         if !self.trials.is_repeated() && !self.improve("repeating the plan", self.trials.unchanged.clone())? {
             return Ok(());

@@ -41,7 +41,7 @@ impl Shrunk {
             if let Some(requests) = &plan.requests {
                 size["requests"] = requests.len().into();
             }
-            if let Some(steps) = &plan.steps {
+            if let Some(steps) = plan.life() {
                 size["steps"] = steps.iter().map(ToString::to_string).collect();
             }
             if !plan.variables.is_empty() {

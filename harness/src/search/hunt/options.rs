@@ -56,6 +56,8 @@ pub(crate) fn like_run(file: &Path, typed: RunRequest, names_faults: bool) -> an
         nemesis_interval_ms: None,
         nemesis_flip_flop: false,
         steps: None,
+        failed_life: None,
+        crash_points: Default::default(),
         min_ok: run.min_ok.filter(|_| run.steps.is_none()),
         availability: None,
         max_msgs_per_op: None,

@@ -71,7 +71,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         && !plan.placement.is_attached()
         && usual >= NODES[0];
     if may_resize {
-        sizes.extend(NODES);
+        sizes.extend(NODES.map(|nodes| nodes.max(plan.target.facts().least_nodes)));
     }
     let cluster = |nodes: usize| -> anyhow::Result<(usize, Vec<PossibleFault>)> {
         let resized = plan.varied(|request| {
@@ -162,7 +162,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     // It is part of the load, so a given rate fixes it, too.
     let may_pad = is_varied("rate")
         && plan.value_size.is_none()
-        && !plan.target.facts().is_application
+        && !plan.target.facts().roles_call_each_other
         && plan.placement.is_local();
     let usual_rate = match plan.has_virtual_servers() && is_varied("rate") {
         true => plan.rate.min(VIRTUAL_RATE),
@@ -206,7 +206,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
 /// The roles of an application. There are none if the user has aimed a fault, which must then hit nothing else.
 fn application(plan: &Plan) -> Vec<Program> {
     let roles = plan.target.facts().roles;
-    if !plan.target.facts().is_application || plan.asked().iter().any(|(_, shape)| shape.is_some()) {
+    if !plan.target.facts().roles_call_each_other || plan.asked().iter().any(|(_, shape)| shape.is_some()) {
         return Vec::new();
     }
     let nodes = |role| plan.nodes[Role::members(roles, role, plan.nodes.len())].to_vec();
