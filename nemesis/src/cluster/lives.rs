@@ -1,18 +1,44 @@
 //! What a run needs whose faults are steps between the calls of one client, in many short lives of a single node.
 
-use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use super::Cluster;
+use crate::crash_points::{LIFE, LOAD};
+
+/// How faults fit in with the load.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tempo {
+    /// What the nodes are doing, as the search of crash points counts it.
+    pub(crate) activity: &'static str,
+    /// The longest that a fault lets a node work on before its next move.
+    pub(crate) longest_wait: Duration,
+    /// How often to ask whether a restarted node answers.
+    pub(crate) poll: Duration,
+}
+
+impl Tempo {
+    pub(super) const USUAL: Tempo = Tempo {
+        activity: LOAD,
+        longest_wait: Duration::MAX,
+        poll: Duration::from_millis(25),
+    };
+    /// A whole life may be shorter than one of the usual waits. Its client goes on at once, and a few calls are enough.
+    const OF_LIVES: Tempo = Tempo {
+        activity: LIFE,
+        longest_wait: Duration::from_millis(3),
+        poll: Duration::from_millis(1),
+    };
+}
 
 #[doc(hidden)]
 impl Cluster {
     /// From now on, faults wait no longer than they must: the client does not go on without them.
     pub fn begin_lives(&self) {
-        self.has_lives.store(true, Relaxed);
+        *self.tempo.lock() = Tempo::OF_LIVES;
     }
 
-    pub(crate) fn has_lives(&self) -> bool {
-        self.has_lives.load(Relaxed)
+    pub(crate) fn tempo(&self) -> Tempo {
+        *self.tempo.lock()
     }
 
     /// The node has begun a new life, which its earlier crashes can't have harmed.

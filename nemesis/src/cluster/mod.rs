@@ -20,7 +20,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -117,7 +117,7 @@ pub struct Cluster {
     /// How many faults were healed.
     pub(crate) healings: AtomicU64,
     crash_points: Mutex<crate::crash_points::Search>,
-    has_lives: AtomicBool,
+    tempo: Mutex<lives::Tempo>,
     relay: stdio_cluster::RelaySlot,
     /// In virtual time, it runs the nodes.
     supervisor: Option<Arc<Mutex<Supervisor>>>,
@@ -204,7 +204,7 @@ impl Cluster {
             disk_losses: Mutex::default(),
             healings: AtomicU64::new(0),
             crash_points: Mutex::default(),
-            has_lives: AtomicBool::new(false),
+            tempo: Mutex::new(lives::Tempo::USUAL),
             relay: stdio_cluster::RelaySlot::default(),
             supervisor: None,
             twins: twin::Twins::new(sandbox),

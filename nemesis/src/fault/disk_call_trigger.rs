@@ -16,7 +16,7 @@ use super::injection_context::{Hit, Injection};
 use super::{BoxFuture, Context, Fault, Healed, Injected};
 use crate::cluster::Cluster;
 use crate::crash_points::candidates::{Unsynced, Wait, is_common};
-use crate::crash_points::{LIFE, LOAD, RESTART, Visit};
+use crate::crash_points::{RESTART, Visit};
 use crate::disk::ChosenCall;
 use crate::failpoint::{Failpoint, Place, SYNTAX};
 use crate::fault_evidence::Evidence;
@@ -34,11 +34,8 @@ const RESTARTS_MAX: usize = 4;
 const SETTLE_ALONE: Duration = Duration::from_millis(150);
 const SETTLE: Duration = Duration::from_millis(700);
 
-/// In a life, what takes the place of those waits. Its one client goes on at once, and a few calls are enough.
-const IN_A_LIFE: Duration = Duration::from_millis(3);
-
 fn wait(cluster: &Cluster, usual: Duration) -> tokio::time::Sleep {
-    sleep(if cluster.has_lives() { IN_A_LIFE } else { usual })
+    sleep(usual.min(cluster.tempo().longest_wait))
 }
 
 /// Checks the value of the setting for a fault.
@@ -125,9 +122,7 @@ pub(super) async fn strike(
             let wait = Wait {
                 fault: name,
                 unsynced: context.find(name).map_or(Unsynced::Kept, unsynced),
-                activity: failpoint
-                    .cause()
-                    .unwrap_or(if cluster.has_lives() { LIFE } else { LOAD }),
+                activity: failpoint.cause().unwrap_or(cluster.tempo().activity),
                 may_repeat: *place == Place::AnyCrashPoint,
                 follows_rare_crash: false,
                 within: failpoint.within,

@@ -35,9 +35,6 @@ pub(super) const KILL: Builtin = Builtin {
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a restarted node may take to answer, unless its command allows more.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(25);
-/// A whole life may take no longer than that.
-const POLL_IN_A_LIFE: Duration = Duration::from_millis(1);
 
 async fn inject(hit: Hit<'_>) -> Injection {
     hit.cluster.catch_at_work(&hit.victims).await;
@@ -165,12 +162,7 @@ async fn wait_for_answer(context: &Context, node: usize, pid: i32, began: Instan
         if tokio::time::timeout(left, context.observer.answers(cluster.name(node))).await == Ok(true) {
             return cluster.status(node).pid() == Some(pid);
         }
-        tokio::time::sleep(if cluster.has_lives() {
-            POLL_IN_A_LIFE
-        } else {
-            POLL_INTERVAL
-        })
-        .await;
+        tokio::time::sleep(cluster.tempo().poll).await;
     }
     false
 }
