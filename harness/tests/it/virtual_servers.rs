@@ -215,7 +215,7 @@ fn what_virtual_time_lacks_is_named_and_is_no_finding() {
     };
     for (options, why) in [
         ("--nemesis freeze", "acts in real time"),
-        ("--workload short-lives", "choose `ordered-map`"),
+        ("--workload short-lives --nodes 3", "needs a single node"),
     ] {
         let refusal = home.says(&format!("run map.toml --virtual-time {options}"), 254);
         assert!(refusal.contains(why), "{refusal}");
