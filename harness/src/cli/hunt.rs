@@ -33,10 +33,9 @@ use crate::search::hunt::{self, EPISODE_SECONDS, FAULTS, Hunt};
 use crate::text::console::json_result;
 use crate::verdict::groups::known;
 
-/// Unless `--shrink-time` is given: how long the violation that ends a hunt is shrunk. One of many gets a share of the budget.
+/// The defaults of `--shrink-time`: for the violation that ends a hunt, and for each of many.
 const SHRINK_TIME: Duration = Duration::from_secs(300);
-const SORT_TIME_MIN: Duration = Duration::from_secs(30);
-const SORTS_PER_BUDGET: u32 = 10;
+const SORT_TIME: Duration = Duration::from_secs(120);
 
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
@@ -60,8 +59,7 @@ pub(super) struct Arguments {
     /// Use the whole budget: sort violations into groups, and steer away from what each group needs
     #[arg(long, conflicts_with_all = ["on", "kubernetes"])]
     keep_going: bool,
-    /// How long to repeat a violation and look for a smaller plan [default: 5m; with --keep-going, a tenth of the budget, from 30s
-    /// to 5m]
+    /// How long to repeat a violation and look for a smaller plan [default: 5m; with --keep-going, 2m]
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     shrink_time: Option<Duration>,
     /// The hunt's directory. If it holds a hunt with the same options, that one is resumed
@@ -199,7 +197,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
     }
     let keeps_going = arguments.keep_going && arguments.shard.is_none();
     let shrink_time = arguments.shrink_time.unwrap_or(match keeps_going {
-        true => (time / SORTS_PER_BUDGET).clamp(SORT_TIME_MIN, SHRINK_TIME),
+        true => SORT_TIME,
         false => SHRINK_TIME,
     });
     let jobs = hunt::jobs(arguments.jobs.map(usize::from), &hunt.plan).map_err(Failure::Usage)?;

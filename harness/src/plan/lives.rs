@@ -71,7 +71,7 @@ impl fmt::Display for Step {
 }
 
 /// Whether a fault can be a step of a life.
-fn is_step(fault: &dyn Fault) -> bool {
+pub(crate) fn is_step(fault: &dyn Fault) -> bool {
     fault::roles(fault).contains(&FaultRole::FailedCall) || is_crash(fault)
 }
 

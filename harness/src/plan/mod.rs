@@ -68,7 +68,7 @@ use serde::{Serialize, Serializer};
 pub(crate) use self::attach_syntax::AttachedNode;
 pub(crate) use self::kind::{Clock, Load};
 pub(crate) use self::left_out::LeftOut;
-pub(crate) use self::lives::{FaultStep, Step, is_crash};
+pub(crate) use self::lives::{FaultStep, Step, is_crash, is_step};
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::nemesis_syntax::is_asked;

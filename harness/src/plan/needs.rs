@@ -48,7 +48,7 @@ impl Plan {
         ["put", "create-space", "spaces"].contains(&f) || Some(f) == read
     }
 
-    /// The same workload without one function, and that function: `plain-register` has no `cas`.
+    /// The same workload without one function, and that function: `plain-register` has no `cas`, nor `create`, which is a `cas` from nothing.
     fn plainer_workload(&self) -> Option<(&'static str, &'static str)> {
         let plain = partita_workloads::find(&format!("plain-{}", self.workload.name()))?;
         let mut lacks = self
@@ -58,7 +58,7 @@ impl Plan {
             .filter(|f| !plain.functions().contains(f));
         let only = lacks
             .next()
-            .filter(|_| lacks.next().is_none() && self.model.is_none())?;
+            .filter(|_| lacks.all(|f| *f == "create") && self.model.is_none())?;
         Some((plain.name(), only))
     }
 
@@ -203,20 +203,23 @@ impl Plan {
     fn milder(&self, name: &str, settings: &Settings, allowed: &Needs) -> Option<(String, Settings)> {
         let is_allowed = |name: &str| allowed.contains(&Need::Fault(name.into()));
         let failpoint = Failpoint::of(settings);
-        let is_aimed = place(name, settings).is_none_or(|it| allowed.contains(&it))
-            && failpoint
-                .as_ref()
-                .and_then(Failpoint::cause)
-                .is_none_or(is_allowed);
+        let is_aimed = |name: &str| {
+            place(name, settings).is_none_or(|it| allowed.contains(&it))
+                && failpoint
+                    .as_ref()
+                    .and_then(Failpoint::cause)
+                    .is_none_or(is_allowed)
+        };
         let with = |keeps: &dyn Fn(&str) -> bool| {
-            let kept = settings
-                .iter()
-                .filter(|(name, _)| keeps(name) && (is_aimed || *name != Failpoint::SETTING));
+            let kept = settings.iter().filter(|(name, _)| keeps(name));
             kept.map(|(name, value)| (name, value.clone())).collect()
         };
-        if is_allowed(name) && (is_aimed || !fails_a_call(name)) {
+        if is_allowed(name) && (is_aimed(name) || !fails_a_call(name)) {
             let has_then = settings.text(THEN).is_none_or(is_allowed);
-            return Some((name.into(), with(&|name| name != THEN || has_then)));
+            return Some((
+                name.into(),
+                with(&|it| (it != THEN || has_then) && (it != Failpoint::SETTING || is_aimed(name))),
+            ));
         }
         // A cluster that Partita has not made gets only the faults that the user has named.
         let facts = self.target.facts();
@@ -232,7 +235,7 @@ impl Plan {
             }
             _ => None,
         })?;
-        let takes_failpoint = milder != STOP && !fails_a_call(name);
+        let takes_failpoint = milder != STOP && is_aimed(&milder);
         Some((
             milder,
             with(&|name| name == Failpoint::SETTING && takes_failpoint),

@@ -57,6 +57,11 @@ impl Symptom {
         matches!(self.family, Family::BuiltIn(_))
     }
 
+    /// Whether a node has ended by itself.
+    pub(super) fn is_exit(&self) -> bool {
+        CheckKind::from(self.checker.clone()) == CheckKind::Processes
+    }
+
     /// Whether few bugs have it.
     pub(super) fn is_telling(&self) -> bool {
         matches!(

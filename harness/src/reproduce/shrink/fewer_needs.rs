@@ -1,6 +1,7 @@
 //! The order in which a plan is made smaller to learn what its violation needs. Nodes, clients and the rate say little about a
 //! cause, so they stay.
 
+use super::other_ways::making_up_for;
 use super::plan_reductions::changed;
 use super::search::Search;
 use crate::plan::{Plan, Step};
@@ -11,15 +12,34 @@ const TRYING: &str = "trying what the violation needs";
 const OTHER_SEEDS: u64 = 4;
 
 impl Search<'_, '_> {
+    /// The most that the violation can need of a plan. The last words of a node say more than where it had crashed before.
+    pub(super) fn needs_of(&self, plan: &Plan) -> Needs {
+        let mut needs = plan.needs();
+        needs.retain(|it| !(it.is_failpoint() && self.symptom.is_exit()));
+        needs
+    }
+
+    pub(super) fn needs(&self) -> Needs {
+        self.needs_of(self.plan())
+    }
+
     /// Tries the plan with only what earlier violations needed. Returns whether it fails so, and passes without any of that.
     /// That takes a few runs, where shrinking takes dozens.
     pub(super) fn needs_as_before(&mut self, guesses: &[Needs]) -> anyhow::Result<bool> {
-        let has = with_milder(&self.until_violation().needs());
+        let (short, whole) = (self.until_violation(), self.plan());
+        let (has, granted) = (with_milder(&short.needs()), &whole.needs() - &self.needs());
         let guesses = Vec::from_iter(guesses.iter().filter(|it| it.is_subset(&has)));
-        if !self.any_fails(self.with_only(guesses.iter().map(|it| with_milder(it))))? {
+        // A run that passes takes its whole time, so the short plans come first.
+        let plans = [&short, whole]
+            .into_iter()
+            .flat_map(|plan| guesses.iter().map(move |guess| (plan, *guess)));
+        let plans = plans.filter_map(|(plan, guess)| {
+            changed(plan, |it| plan.keep_only(it, &with_milder(&(guess | &granted))))
+        });
+        if !self.any_fails(plans.collect())? {
             return Ok(false);
         }
-        let needs = self.plan().needs();
+        let needs = self.needs();
         let fewer = self.with_only(needs.iter().map(|it| self.plan().all_but(it)));
         let has_fewer = self.once(|search| search.improve(TRYING, fewer))?;
         Ok(!has_fewer && !self.trials.is_over() && guesses.contains(&&needs))
@@ -32,18 +52,18 @@ impl Search<'_, '_> {
                 return Ok(false);
             }
             // A life is much the same each time, and there are many steps to try.
-            self.once(Self::plainer_faults)?;
             self.once(Self::less_load)?;
+            self.once(Self::plainer_faults)?;
             loop {
                 self.once(Self::fewer_steps)?;
-                let before = self.plan().needs();
+                let before = self.needs();
                 let is_done = self.fewer_needs()?;
-                if self.plan().needs() == before {
+                if self.needs() == before {
                     return Ok(is_done);
                 }
             }
         }
-        let calm = self.with_only([self.plan().needs().into_iter().filter(Need::is_of_load).collect()]);
+        let calm = self.with_only([self.needs().into_iter().filter(Need::is_of_load).collect()]);
         self.once(|search| search.improve("trying no faults", calm))?;
         self.likeliest_faults()?;
         if !self.trials.is_repeated() {
@@ -57,7 +77,10 @@ impl Search<'_, '_> {
 
     /// The best plan without the faults that came after its violation.
     pub(super) fn until_violation(&self) -> Plan {
-        self.evidence().trimmed().unwrap_or_else(|| self.plan().clone())
+        self.evidence()
+            .trimmed()
+            .filter(|it| it.steps.is_none())
+            .unwrap_or_else(|| self.plan().clone())
     }
 
     /// Of many calls and variables few matter, so they go in groups.
@@ -76,11 +99,16 @@ impl Search<'_, '_> {
     fn fewer_needs(&mut self) -> anyhow::Result<bool> {
         let mut needed = Needs::new();
         loop {
-            let open = (&self.plan().needs() - &needed).into_iter().rev();
+            let open = (&self.needs() - &needed).into_iter().rev();
             let fewer =
                 open.filter_map(|need| Some((self.with_only([self.plan().all_but(&need)]).pop()?, need)));
             let (plans, open): (Vec<_>, Vec<_>) = fewer.unzip();
-            let has_failed = self.any_fails(plans.clone())?;
+            let other_ways = open
+                .iter()
+                .flat_map(|need| making_up_for(self.plan(), need))
+                .collect();
+            let has_failed =
+                self.any_fails(plans.clone())? || self.once(|search| search.improve(TRYING, other_ways))?;
             let passed = open
                 .iter()
                 .zip(&plans)
@@ -110,7 +138,7 @@ impl Search<'_, '_> {
     }
 
     /// Takes a step in which each plan gets one try.
-    fn once<T>(&mut self, step: impl FnOnce(&mut Self) -> T) -> T {
+    pub(super) fn once<T>(&mut self, step: impl FnOnce(&mut Self) -> T) -> T {
         let tries = std::mem::replace(&mut self.trials.tries, 1);
         let result = step(self);
         self.trials.tries = tries;

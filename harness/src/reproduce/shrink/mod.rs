@@ -5,15 +5,18 @@
 //!   [`shorter_life`]: the same for the steps of a life.
 //! - [`trials`]: which plans count as failing. [`child_runs`] runs them, as far as the [`time_budget`] allows.
 //! - [`sort`]: shrinks only until it is clear to which case a violation belongs, in the order of [`fewer_needs`].
+//!   [`as_life`] gives it steps in place of clients, and [`other_ways`] other steps with the same effect.
 //! - [`progress`], [`shrunk`]: what the user is told.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
 
+mod as_life;
 pub(crate) mod build_subhistory;
 mod child_runs;
 mod fewer_needs;
 mod fewer_nodes;
 mod guesses;
 pub(crate) mod history;
+mod other_ways;
 mod plan_reductions;
 mod progress;
 mod search;

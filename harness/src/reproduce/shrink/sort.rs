@@ -1,12 +1,14 @@
 //! Shrinks the violations of a run until it is clear to which [cases](crate::verdict::groups) they belong.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, ensure};
 use humantime::format_rfc3339_seconds;
+use partita_nemesis::fault::Failpoint;
 
+use super::as_life;
 use super::child_runs::{ChildRuns, Options};
 use super::search::Search;
 use super::sighting::{Sighting, Violations};
@@ -20,6 +22,20 @@ use crate::verdict::groups::{Case, Shrank};
 
 /// A plan must pass so often without something to show that it needs that, and fail so often with it.
 const TRIES: u64 = 3;
+
+/// A plan that fails within a second is run so many more times, to learn the names under which its bug shows.
+const QUICK_MS: u64 = 1_000;
+const QUICK_RUNS: u64 = 12;
+
+/// What a run knows of a violation.
+#[derive(Default)]
+pub(super) struct Found {
+    pub(super) sighting: Sighting,
+    /// Lives that may show it too.
+    pub(super) lives: Vec<Plan>,
+    /// The kinds of calls that the store has made to its disk.
+    pub(super) calls: BTreeSet<String>,
+}
 
 /// How violations are sorted.
 pub(crate) struct Sorter<'a> {
@@ -41,6 +57,7 @@ impl Sorter<'_> {
         let (symptoms, mut cases) = (violations.symptoms(), Vec::new());
         let unknown = || format!("no check of `{}` has a violation", run.display());
         ensure!(!symptoms.is_empty(), unknown());
+        let now = format_rfc3339_seconds(SystemTime::now());
         // The last leaves its plan for a bug report, and that is about the first symptom.
         for (at, symptom) in symptoms.iter().enumerate().rev() {
             let name = format!("case-{}.toml", at + 1);
@@ -56,13 +73,19 @@ impl Sorter<'_> {
                 is_interrupted: self.is_interrupted,
             };
             let sighting = violations.sighting(symptom, run, plan)?.with_context(unknown)?;
-            let case = self.case(plan, symptom, sighting, &ChildRuns::new(&options, symptom, plan));
+            let found = Found {
+                lives: as_life::lives(plan, run, &sighting)?,
+                calls: calls_to_disk(run),
+                sighting,
+            };
+            let case = self.case(plan, symptom, &found, &ChildRuns::new(&options, symptom, plan));
             // A leftover only wastes space.
             let _ = files::remove(&options.runs_dir);
             let run = Path::new("runs").join(run.file_name().unwrap_or_default());
             cases.insert(
                 0,
                 Case {
+                    first_seen: now.to_string(),
                     first: number,
                     last: number,
                     run,
@@ -78,119 +101,130 @@ impl Sorter<'_> {
         &self,
         plan: &Plan,
         symptom: &Symptom,
-        found: Sighting,
+        found: &Found,
         runner: &dyn Runner,
     ) -> anyhow::Result<Case> {
-        let first_seen = format_rfc3339_seconds(SystemTime::now()).to_string();
-        // Which anomaly a long life ends in is chance, but its shrunk steps give the same each time. Elsewhere, a smaller plan may
-        // show a known bug in place of the one that was found.
-        let goes_by_steps = plan.life().is_some() && symptom.has_many_names();
-        let case_of = |search: &Search<'_, '_>, needs, shrank| {
-            let best = search.trials.best();
-            let named = if goes_by_steps { &best.sighting } else { &found };
-            let told = if best.sighting.names.first() == named.names.first() {
-                &best.sighting
-            } else {
-                named
-            };
-            let mut case = Case {
-                symptom: symptom.key(&named.names),
-                is_telling: symptom.is_telling(),
-                anomalies: named.names.clone(),
-                object: plan.workload.object().to_owned(),
-                needs,
-                shrank,
-                known: None,
-                count: 1,
-                first_seen: first_seen.clone(),
-                first: 0,
-                last: 0,
-                workload: plan.workload.name().to_owned(),
-                story: told.story.clone(),
-                steps: best
-                    .plan
-                    .steps
-                    .iter()
-                    .flatten()
-                    .map(ToString::to_string)
-                    .collect(),
-                run: Default::default(),
-                plan: String::new(),
-            };
-            case.known = known::note(self.marks, &case);
-            case
-        };
         runner.keep(plan, Tally::default())?;
         let tries = if plan.virtual_time { 1 } else { TRIES };
-        let mut trials = Trials::new(plan.clone(), found.clone(), tries, runner, &|_| {});
+        let mut trials = Trials::new(plan.clone(), found.sighting.clone(), tries, runner, &|_| {});
         trials.confirms = symptom.is_incidental();
-        let mut search = Search {
+        let search = &mut Search {
             trials: &mut trials,
             symptom,
             needed: Vec::new(),
         };
-        if !search.single_out_life()? {
-            return Ok(Case {
-                known: None,
-                ..case_of(&search, plan.needs(), Shrank::Partly)
-            });
+        let can_shrink = search.single_out_life()?;
+        search.once(|search| search.improve("trying it as a life", found.lives.clone()))?;
+        let has = search.needs_of(&search.until_violation());
+        // No mark may cover a violation of which nothing was tried.
+        let untried = Case {
+            known: None,
+            ..self.described(search, found, has.clone(), Shrank::Partly)
+        };
+        if !can_shrink {
+            return Ok(untried);
         }
-        let has = search.until_violation().needs();
-        let unshrunk = case_of(&search, has.clone(), Shrank::Partly);
         // A violation that came before any fault has shown itself that it needs none. A telling symptom is enough to count one among
         // those that need none, but not to call it known.
-        let plain = case_of(&search, Needs::new(), Shrank::Fully);
-        let is_plain = has.is_empty() && !goes_by_steps;
+        let plain = self.described(search, found, Needs::new(), Shrank::Fully);
+        let is_plain = has.is_empty() && !goes_by_steps(search);
         if (is_plain || plain.is_telling && plain.known.is_none())
             && self.earlier.iter().any(|it| it.is_same(&plain))
         {
             return Ok(plain);
         }
-        if search.needs_as_before(&self.guesses(&unshrunk, goes_by_steps, true))? {
-            let mut case = case_of(&search, search.plan().needs(), Shrank::Partly);
-            let same = self.earlier.iter().find(|it| it.is_same(&case));
-            if let Some(same) = same
-                .filter(|it| !goes_by_steps || case.anomalies.iter().all(|name| it.anomalies.contains(name)))
-            {
-                case.shrank = same.shrank;
-                return Ok(case);
-            }
+        if let Some(case) = self.as_before(search, found, &untried)? {
+            return Ok(case);
         }
         let is_done = search.find_needs()?;
-        if !search.trials.is_repeated() && is_plain {
-            return Ok(plain);
+        if search.trials.is_repeated() {
+            let is_sure = search.needs().is_empty() || is_done && search.trials.fails_each_time()?;
+            let case = self.described(
+                search,
+                found,
+                search.needs(),
+                if is_sure { Shrank::Fully } else { Shrank::Partly },
+            );
+            let is_first = case.known.is_none() && !self.earlier.iter().any(|it| it.is_same(&case));
+            return Ok(if is_first {
+                in_all_forms(case, search, found)
+            } else {
+                case
+            });
         }
-        if !search.trials.is_repeated() {
-            // Without a run of its own, nothing says that it is rare, and no mark may cover it.
-            if !search.trials.has_run_original() {
-                return Ok(Case {
-                    known: None,
-                    ..unshrunk
-                });
-            }
-            let guesses = [false, true].map(|repeats| self.guesses(&unshrunk, false, repeats));
-            let needs = guesses
-                .into_iter()
-                .flatten()
-                .find(|it| it.is_subset(&with_milder(&has)))
-                .unwrap_or(has);
-            return Ok(case_of(&search, needs, Shrank::NotRepeated));
+        if is_plain || !search.trials.has_run_original() {
+            return Ok(if is_plain { plain } else { untried });
         }
-        let needs = search.plan().needs();
-        let is_sure = needs.is_empty() || is_done && search.trials.fails_each_time()?;
-        let mut case = case_of(
-            &search,
+        let mut guesses = [false, true]
+            .into_iter()
+            .flat_map(|repeats| self.guesses(&untried, false, repeats));
+        let needs = guesses.find(|it| it.is_subset(&with_milder(&has))).unwrap_or(has);
+        Ok(self.described(search, found, needs, Shrank::NotRepeated))
+    }
+
+    /// The case of a violation that proves to need what a mark or an earlier case does.
+    fn as_before(
+        &self,
+        search: &mut Search<'_, '_>,
+        found: &Found,
+        untried: &Case,
+    ) -> anyhow::Result<Option<Case>> {
+        if !search.needs_as_before(&self.guesses(untried, goes_by_steps(search), true))? {
+            return Ok(None);
+        }
+        let case = self.described(search, found, search.needs(), Shrank::Fully);
+        let has_names = |it: &Case| {
+            !goes_by_steps(search) || case.anomalies.iter().all(|name| it.anomalies.contains(name))
+        };
+        Ok(
+            match self.earlier.iter().find(|it| it.is_same(&case) && has_names(it)) {
+                Some(same) => Some(Case {
+                    shrank: same.shrank,
+                    ..case
+                }),
+                None => case.known.is_some().then_some(case),
+            },
+        )
+    }
+
+    /// The case of the best plan so far, but for where and when it was found.
+    fn described(&self, search: &Search<'_, '_>, found: &Found, needs: Needs, shrank: Shrank) -> Case {
+        let best = search.trials.best();
+        let named = if goes_by_steps(search) {
+            &best.sighting
+        } else {
+            &found.sighting
+        };
+        let tells_the_same = best.sighting.names.first() == named.names.first();
+        let mut case = Case {
+            symptom: search.symptom.key(&named.names),
+            is_telling: search.symptom.is_telling(),
+            anomalies: named.names.clone(),
+            object: best.plan.workload.object().to_owned(),
             needs,
-            if is_sure { Shrank::Fully } else { Shrank::Partly },
-        );
-        if case.known.is_none() && symptom.has_many_names() {
-            // Its mark should have the other names that the same needs have given.
-            let alike = trials.failures.iter().filter(|(needs, _)| *needs == case.needs);
-            let mut names = BTreeSet::from_iter(alike.flat_map(|(_, names)| names.clone()));
-            names.retain(|name| !case.anomalies.contains(name));
-            case.anomalies.extend(names);
-        }
-        Ok(case)
+            or_needs: BTreeSet::new(),
+            shrank,
+            known: None,
+            count: 1,
+            first_seen: String::new(),
+            first: 0,
+            last: 0,
+            workload: best.plan.workload.name().to_owned(),
+            story: (if tells_the_same { &best.sighting } else { named })
+                .story
+                .clone(),
+            steps: best
+                .plan
+                .steps
+                .iter()
+                .flatten()
+                .map(ToString::to_string)
+                .collect(),
+            run: Default::default(),
+            plan: String::new(),
+        };
+        case.known = known::note(self.marks, &case);
+        case
     }
 
     /// What the marks and the earlier cases need that `case` may belong to, the least first.
@@ -203,9 +237,56 @@ impl Sorter<'_> {
             .earlier
             .iter()
             .filter(|it| repeats && it.repeats() && it.symptom == case.symptom);
-        let all = BTreeSet::from_iter(marks.map(|it| &it.needs).chain(earlier.map(|it| &it.needs)));
+        let all = BTreeSet::from_iter(
+            marks
+                .flat_map(Mark::all_needs)
+                .chain(earlier.flat_map(Case::all_needs)),
+        );
         let mut all = Vec::from_iter(all.into_iter().cloned());
         all.sort_by_key(|needs| with_milder(needs).len());
         all
     }
+}
+
+/// Whether the shrunk plan names the anomaly. Which one a long life ends in is chance, but its shrunk steps give the same each time.
+/// Elsewhere, a smaller plan may show a known bug in place of the one that was found.
+fn goes_by_steps(search: &Search<'_, '_>) -> bool {
+    search.plan().steps.is_some() && search.symptom.has_many_names()
+}
+
+/// A new case with the other needs and names that its bug shows with, so that one mark can cover them.
+fn in_all_forms(mut case: Case, search: &mut Search<'_, '_>, found: &Found) -> Case {
+    let plan = search.plan().clone();
+    if plan.steps.is_some() && case.shrank == Shrank::Fully {
+        case.or_needs = search.other_needs(&found.calls);
+    }
+    if !search.symptom.has_many_names() {
+        return case;
+    }
+    if plan.steps.is_none() && !case.is_telling && search.trials.best().sighting.certain_ms < QUICK_MS {
+        let others = search.with_each(1..=QUICK_RUNS, |it, more| it.seed = Some(plan.seed ^ more));
+        search.trials.failing(others);
+    }
+    let alike = search
+        .trials
+        .failures
+        .iter()
+        .filter(|(needs, _)| case.all_needs().any(|it| it == needs));
+    let mut names = BTreeSet::from_iter(alike.flat_map(|(_, names)| names.clone()));
+    names.retain(|name| !case.anomalies.contains(name));
+    case.anomalies.extend(names);
+    case
+}
+
+/// A run that has not searched crash points knows none.
+fn calls_to_disk(run: &Path) -> BTreeSet<String> {
+    let points: BTreeMap<String, serde::de::IgnoredAny> =
+        files::read_json(&run.join(files::CRASH_POINTS)).unwrap_or_default();
+    let calls = points.keys().filter_map(|point| {
+        format!("before {point}")
+            .parse::<Failpoint>()
+            .ok()?
+            .call_and_files()
+    });
+    calls.map(|(call, files)| format!("{call} of {files}")).collect()
 }

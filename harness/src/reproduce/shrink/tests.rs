@@ -375,7 +375,11 @@ fn sorted(cause: &str, earlier: &[Case], runs: usize) -> (Case, usize) {
         is_interrupted: &|| false,
     };
     let symptom = Symptom::of(&Default::default(), None);
-    let case = sorter.case(&plan, &symptom, loss(&plan, &[13]).unwrap(), &fake);
+    let found = super::sort::Found {
+        sighting: loss(&plan, &[13]).unwrap(),
+        ..Default::default()
+    };
+    let case = sorter.case(&plan, &symptom, &found, &fake);
     (case.unwrap(), fake.runs.borrow().len())
 }
 

@@ -180,6 +180,16 @@ impl<'a> Trials<'a> {
                 .any(|it| it.tally.runs > 0)
     }
 
+    /// Those of these plans that fail the same way in one run. The best stays as it is.
+    pub(super) fn failing(&mut self, mut plans: Vec<Plan>) -> Vec<Plan> {
+        let batches = plans.chunks(self.runner.jobs());
+        let tried = batches
+            .flat_map(|batch| self.run("trying similar plans", &Vec::from_iter(batch), Purpose::Confirm));
+        let mut tried = Vec::from_iter(tried).into_iter();
+        plans.retain(|_| matches!(tried.next(), Some(Tried::Fails(_))));
+        plans
+    }
+
     /// Whether the best plan fails in all its tries. Otherwise the smaller ones may have passed by chance.
     pub(super) fn fails_each_time(&mut self) -> anyhow::Result<bool> {
         let (plan, more) = (self.best.plan.clone(), self.tries - 1);

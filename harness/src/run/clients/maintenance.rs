@@ -35,7 +35,7 @@ pub(crate) struct Made {
     pub(crate) call: String,
     node: String,
     /// On the run's clock.
-    began: u64,
+    pub(crate) began: u64,
     ended: u64,
     pub(crate) outcome: Outcome,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -331,7 +331,7 @@ impl Hunting<'_> {
         let are_known = cases.iter().all(|it| it.known.is_some());
         for case in cases {
             let at = case.add_to(&mut self.hunt.dir.corpus.cases);
-            self.steering.showed(at);
+            self.steering.showed(plan, at, &self.hunt.dir.corpus.cases[at]);
             self.tell(Episode::Sorted(&self.hunt.dir.corpus.cases[at].clone()));
         }
         // One run of each case is enough, and a long hunt has thousands.
@@ -364,7 +364,7 @@ impl Hunting<'_> {
         } else {
             // A visit counts only if its outcome was judged.
             self.count_visits(&outcome)?;
-            self.steering.passed(&planned.plan, &self.hunt.dir.corpus.cases);
+            self.steering.passed(&planned.plan);
             if is_unchecked || result.is_starved {
                 Ending::TooLittle
             } else {

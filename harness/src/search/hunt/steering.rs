@@ -3,7 +3,7 @@
 //! An episode that has all that a case needs loses one of those things, drawn anew each time. So another bug that shares some of the
 //! needs is still found. The more of its chances a case takes, the fewer it gets: a rare one is hardly avoided.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use partita_generator::Random;
 use rand::RngExt;
@@ -11,7 +11,7 @@ use rand::seq::IndexedRandom;
 
 use crate::plan::Plan;
 use crate::verdict::groups::Case;
-use crate::verdict::groups::need::{Need, with_milder};
+use crate::verdict::groups::need::{Need, Needs, with_milder};
 
 /// An episode that shows a case again weighs as much as so many that had its needs, and did not.
 const COST_OF_A_REPEAT: u32 = 6;
@@ -19,29 +19,34 @@ const COST_OF_A_REPEAT: u32 = 6;
 /// It starts afresh when a hunt is resumed, since a bug may have been mended meanwhile.
 #[derive(Default)]
 pub(super) struct Steering {
-    /// By the position of a case: the episodes that showed it, and those that had its needs and passed.
-    counts: BTreeMap<usize, (u32, u32)>,
+    /// The needs that violations have had, each with the position of its first case.
+    avoided: BTreeMap<(String, Needs), usize>,
+    /// By the position of a case, and a workload: the episodes that showed it, and those that had its needs and passed.
+    counts: BTreeMap<(usize, &'static str), (u32, u32)>,
 }
 
-/// Whether a run of this plan has all that the case needs. Where its crashes will strike is not known before.
-fn can_show(plan: &Plan, case: &Case) -> bool {
-    let has = with_milder(&plan.needs());
-    let mut needs = case.needs.iter().filter(|it| !matches!(it, Need::Failpoint(_)));
-    case.repeats() && case.object == plan.workload.object() && needs.all(|it| has.contains(it))
+/// Whether a run of this plan has that object and those needs.
+fn can_show(plan: &Plan, (object, needs): &(String, Needs)) -> bool {
+    object == plan.workload.object() && needs.is_subset(&with_milder(&plan.needs()))
 }
 
 impl Steering {
-    pub(super) fn showed(&mut self, case: usize) {
-        self.counts.entry(case).or_default().0 += 1;
+    pub(super) fn showed(&mut self, plan: &Plan, at: usize, case: &Case) {
+        let mut firsts = BTreeSet::new();
+        for needs in case.all_needs().filter(|_| case.repeats()) {
+            // Where the crashes of an episode will strike is not known before.
+            let needs = needs.iter().filter(|it| !it.is_failpoint()).cloned().collect();
+            firsts.insert(*self.avoided.entry((case.object.clone(), needs)).or_insert(at));
+        }
+        for first in firsts {
+            self.counts.entry((first, plan.workload.name())).or_default().0 += 1;
+        }
     }
 
-    pub(super) fn passed(&mut self, plan: &Plan, cases: &[Case]) {
-        for (_, (_, passes)) in self
-            .counts
-            .iter_mut()
-            .filter(|(at, _)| can_show(plan, &cases[**at]))
-        {
-            *passes += 1;
+    pub(super) fn passed(&mut self, plan: &Plan) {
+        let missed = self.avoided.iter().filter(|(it, _)| can_show(plan, it));
+        for at in BTreeSet::from_iter(missed.map(|(_, at)| *at)) {
+            self.counts.entry((at, plan.workload.name())).or_default().1 += 1;
         }
     }
 
@@ -57,24 +62,27 @@ impl Steering {
         let may_drop = |need: &&Need| match need {
             Need::Variable(it) => !common.variables.contains(it),
             Need::LargeValues => common.value_size.is_none(),
-            Need::Failpoint(_) => false,
-            Need::Call(_) | Need::Fault(_) => true,
+            _ => true,
         };
-        let mut is_futile = false;
-        for (&at, &(repeats, passes)) in &self.counts {
-            let case = &cases[at];
-            // Lives go on counting their own cases. Several clients would only show them in a form that is slow to sort.
-            let is_of_lives = !case.steps.is_empty() && !plan.draws_steps();
-            let gets_a_chance =
-                !is_of_lives && rng.random_ratio(passes + 1, passes + 1 + COST_OF_A_REPEAT * repeats);
-            if gets_a_chance || !can_show(&plan, case) {
+        let (mut is_futile, mut chances) = (false, BTreeMap::new());
+        // What the fewest needs lose may do for the others too.
+        let mut avoided = Vec::from_iter(&self.avoided);
+        avoided.sort_by_key(|((_, needs), _)| needs.len());
+        for (avoided, &at) in avoided {
+            let (repeats, passes) = self
+                .counts
+                .get(&(at, plan.workload.name()))
+                .copied()
+                .unwrap_or_default();
+            let chance = || rng.random_ratio(passes + 1, passes + 1 + COST_OF_A_REPEAT * repeats.max(1));
+            if *chances.entry(at).or_insert_with(chance) || !can_show(&plan, avoided) {
                 continue;
             }
-            let needs = Vec::from_iter(case.needs.iter().filter(may_drop));
+            let needs = Vec::from_iter(avoided.1.iter().filter(may_drop));
             // More bugs share a fault than a call.
             let Ok(need) = needs.choose_weighted(rng, |it| if it.is_of_load() { 4 } else { 1 }) else {
                 // A telling symptom is not mistaken for another one in the same run.
-                is_futile |= case.workload == plan.workload.name() && !case.is_telling;
+                is_futile |= repeats > 0 && !cases[at].is_telling;
                 continue;
             };
             let mut request = plan.to_request();
@@ -95,9 +103,9 @@ mod tests {
     /// What a hundred episodes have, after a case with these needs has come twice, and has stayed away so often.
     fn episodes(needs: &str, passes: u32) -> BTreeMap<String, u32> {
         let plan = asked("raft --nemesis kill,pause --time-limit 20s").unwrap();
-        let steering = Steering {
-            counts: [(0, (2, passes))].into(),
-        };
+        let mut steering = Steering::default();
+        (0..2).for_each(|_| steering.showed(&plan, 0, &case("lost write", needs)));
+        (0..passes).for_each(|_| steering.passed(&plan));
         let (rng, mut counts) = (&mut partita_generator::random(1, ""), BTreeMap::new());
         for _ in 0..100 {
             let (steered, is_futile) = steering.steer(plan.clone(), &plan, &[case("lost write", needs)], rng);

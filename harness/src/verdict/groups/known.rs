@@ -1,5 +1,6 @@
 //! The marks with which a user says that a violation is known, and their file.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -16,6 +17,8 @@ pub(crate) struct Mark {
     pub(crate) anomalies: Vec<String>,
     pub(crate) object: String,
     pub(crate) needs: Needs,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) or_needs: BTreeSet<Needs>,
     /// Whether it is for violations that shrinking could not repeat.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) unrepeated: bool,
@@ -62,6 +65,7 @@ pub(crate) fn lines(cases: &[&Case]) -> String {
         anomalies: case.anomalies.clone(),
         object: case.object.clone(),
         needs: case.needs.clone(),
+        or_needs: case.or_needs.clone(),
         unrepeated: !case.repeats(),
         note: String::new(),
     });
@@ -80,9 +84,14 @@ pub(crate) fn note(marks: &[Mark], case: &Case) -> Option<String> {
 }
 
 impl Mark {
+    pub(crate) fn all_needs(&self) -> impl Iterator<Item = &Needs> {
+        [&self.needs].into_iter().chain(&self.or_needs)
+    }
+
     /// One need more or less may be another bug, so they must be equal.
     pub(crate) fn is_about(&self, case: &Case) -> bool {
-        (&self.object, &self.needs, self.unrepeated) == (&case.object, &case.needs, !case.repeats())
+        (&self.object, self.unrepeated) == (&case.object, !case.repeats())
+            && self.all_needs().any(|it| *it == case.needs)
             && case.anomalies.iter().any(|name| self.anomalies.contains(name))
     }
 }

@@ -40,6 +40,8 @@ pub(crate) struct Case {
     pub(crate) anomalies: Vec<String>,
     pub(crate) object: String,
     pub(crate) needs: Needs,
+    /// Other needs with which the life of the example has failed too.
+    pub(crate) or_needs: BTreeSet<Needs>,
     pub(crate) shrank: Shrank,
     /// If a mark covers it: the note of that mark.
     pub(crate) known: Option<String>,
@@ -75,6 +77,10 @@ impl Case {
         at
     }
 
+    pub(crate) fn all_needs(&self) -> impl Iterator<Item = &Needs> {
+        [&self.needs].into_iter().chain(&self.or_needs)
+    }
+
     pub(crate) fn repeats(&self) -> bool {
         self.shrank != Shrank::NotRepeated
     }
@@ -101,13 +107,16 @@ impl Case {
             });
             blurred.collect::<Needs>()
         };
-        let (own, leads) = (anywhere(&self.needs), anywhere(&lead.needs));
-        let has_more =
-            leads.is_subset(&with_milder(&own)) && (self.shrank != Shrank::Fully || self.is_telling);
-        let needs_fit = match self.object == lead.object {
-            true => own == leads || has_more,
-            false => own == leads && !own.is_empty(),
+        let fit = |own: Needs, leads: Needs| {
+            let may_have_more = self.shrank != Shrank::Fully || self.is_telling;
+            match self.object == lead.object {
+                true => own == leads || may_have_more && leads.is_subset(&with_milder(&own)),
+                false => own == leads && !own.is_empty(),
+            }
         };
+        let needs_fit = self
+            .all_needs()
+            .any(|own| lead.all_needs().any(|leads| fit(anywhere(own), anywhere(leads))));
         // Replicas that differ also give clients wrong answers.
         let is_side_effect = self.run == lead.run && !self.is_telling && !lead.is_telling;
         needs_fit

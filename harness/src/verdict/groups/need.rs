@@ -43,7 +43,7 @@ pub(crate) enum Need {
     Variable(String),
     LargeValues,
     Fault(String),
-    /// Where on the disk a fault strikes, written `at #.log`.
+    /// Where on the disk a fault strikes, written `at #.log`, or for a call that fails `at fsync of #.log`.
     Failpoint(String),
 }
 
@@ -56,8 +56,15 @@ impl Need {
                 .find(|it| it.0 == name)
                 .map(|it| Need::Fault(it.1.into())),
             Need::Call(name) if name == "multi-batch" => Some(Need::Call("batch".into())),
+            Need::Failpoint(place) => place
+                .split_once(" of ")
+                .map(|(_, file)| Need::Failpoint(file.into())),
             _ => None,
         })
+    }
+
+    pub(crate) fn is_failpoint(&self) -> bool {
+        matches!(self, Need::Failpoint(_))
     }
 
     /// Whether clients or the system's options bring it, and not the nemesis.

@@ -19,6 +19,7 @@ pub(crate) fn case(anomaly: &str, needed: &str) -> Case {
         anomalies: vec![anomaly.into()],
         object: "register".into(),
         needs: needs(needed),
+        or_needs: Default::default(),
         shrank: Shrank::Fully,
         known: None,
         count: 1,

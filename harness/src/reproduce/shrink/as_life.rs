@@ -1,0 +1,119 @@
+//! Turns the run of several clients on an ordered map into a life. If that fails too, it shrinks far sooner, and always to much
+//! the same.
+
+use std::path::Path;
+
+use anyhow::Context;
+use partita_generator::settings::Settings;
+use partita_history::Outcome;
+use partita_history::ordered_map::{MAINTAIN, REOPEN, argument, written};
+use partita_nemesis::fault::{self, Failpoint};
+use partita_workloads::ordered_map::has_lives;
+
+use super::plan_reductions::changed;
+use super::sighting::Sighting;
+use crate::plan::{FaultStep, Plan, Step, failpoints, is_step};
+use crate::registry::name_lookup;
+use crate::run::clients::maintenance;
+use crate::verdict::groups::need::{Need, STOP};
+
+/// The lives have so many of the last steps before the violation. A longer one would not shrink in time.
+const LENGTHS: [usize; 3] = [40, 160, 1_000];
+/// Earlier reads are left out, since a life reads all after each restart.
+const LAST_READS_MS: u64 = 30;
+
+/// Lives that do what the run did until its violation, one call at a time; the shortest first.
+pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
+    if !plan.records_restarts() || plan.life().is_some() {
+        return Ok(Vec::new());
+    }
+    let history = crate::reproduce::exact_replay::history(run)?;
+    let history = partita_history::jsonl::read(history, false).context("can't read the history")?;
+    let (mut timed, mut spaces) = (Vec::new(), Vec::new());
+    for (row, operation) in history.rows().zip(history.operations()) {
+        let (step, at_ms) = (
+            Step::Call(written(row.f(), row.input())),
+            operation.invoked.time / 1_000_000,
+        );
+        let is_read = ["get", "scan", "range", "reverse-range"].contains(&row.f());
+        let is_stale = is_read && at_ms + LAST_READS_MS < found.certain_ms;
+        if row.f() == "create-space" {
+            spaces.extend((!spaces.contains(&step)).then_some(step));
+        } else if step.call().is_some_and(|op| op.f != REOPEN) && row.outcome() != Outcome::Fail && !is_stale
+        {
+            timed.push((at_ms, step));
+        }
+    }
+    for made in maintenance::read(run)
+        .into_iter()
+        .filter(|it| it.outcome != Outcome::Fail)
+    {
+        let call = written(MAINTAIN, &argument(MAINTAIN, [made.call.as_str().into()]));
+        timed.push((made.began / 1_000_000, Step::Call(call)));
+    }
+    let workload = name_lookup::workloads()
+        .find(|it| has_lives(*it))
+        .map(|it| it.name().to_owned());
+    let life = |length: usize, counts_calls: bool| {
+        let mut timed = [faults(plan, found, counts_calls), timed.clone()].concat();
+        timed.retain(|(at_ms, _)| *at_ms <= found.certain_ms);
+        timed.sort_by_key(|(at_ms, _)| *at_ms);
+        let last = timed.split_off(timed.len().saturating_sub(length));
+        changed(plan, |request| {
+            request.steps = Some(
+                spaces
+                    .iter()
+                    .cloned()
+                    .chain(last.into_iter().map(|it| it.1))
+                    .collect(),
+            );
+            (request.workload, request.min_ok) = (workload.clone(), Some(0));
+            (
+                request.faults,
+                request.nemesis,
+                request.schedule,
+                request.crash_points,
+            ) = Default::default();
+        })
+    };
+    Ok(LENGTHS
+        .into_iter()
+        .flat_map(|length| [life(length, false), life(length, true)])
+        .flatten()
+        .collect())
+}
+
+/// The faults that restart the store, as steps with their times. One with a failpoint either counts calls as it did, or begins to wait
+/// just before it struck.
+fn faults(plan: &Plan, found: &Sighting, counts_calls: bool) -> Vec<(u64, Step)> {
+    let steps = plan.faults.iter().filter_map(|planned| {
+        let span = found.faults.get(&planned.id)?;
+        let fault = Need::Fault(planned.fault.clone())
+            .and_milder()
+            .find_map(|need| match need {
+                Need::Fault(name) if name == STOP || fault::find(&name).is_some_and(is_step) => Some(name),
+                _ => None,
+            })?;
+        let (at_ms, settings) = match Failpoint::of(&planned.settings) {
+            _ if fault == STOP => return Some((span.began_ms, Step::reopen())),
+            Some(_) if counts_calls => (span.due_ms, planned.settings.clone()),
+            Some(it) => (
+                span.began_ms.saturating_sub(LAST_READS_MS).max(span.due_ms),
+                failpoints::with(
+                    &planned.settings,
+                    it.at_first_call().within_usual_time().to_string(),
+                ),
+            ),
+            None => (span.began_ms, Settings::default()),
+        };
+        Some((
+            at_ms,
+            Step::Fault(FaultStep {
+                fault,
+                seed: planned.seed,
+                settings,
+            }),
+        ))
+    });
+    steps.collect()
+}

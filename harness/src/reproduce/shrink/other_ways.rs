@@ -1,0 +1,211 @@
+//! Lives that reach the same state in another way. A store flushes when it is told to, or when it is full. A key goes with a
+//! `delete`, or with its range. And a window for a crash spans several calls. So one bug can have many different needs.
+
+use std::collections::BTreeSet;
+
+use partita_generator::Op;
+use partita_history::Value;
+use partita_history::ordered_map::{MAINTAIN, SPACE, argument};
+
+use super::plan_reductions::changed;
+use super::search::Search;
+use crate::plan::{Plan, Step, failpoints};
+use crate::verdict::groups::need::{Need, Needs};
+
+/// So many puts stand in for a maintenance call.
+const FILLS: [usize; 2] = [8, 32];
+/// Their values begin here, above those of any step.
+const FILL_VALUES: i64 = 2_000_000;
+
+impl Search<'_, '_> {
+    /// The other needs with which the shrunk life fails too. `calls` are those that the store makes, as in `fsync of #.log`.
+    ///
+    /// They are tried while the bug is new, and not when a violation is compared with its mark. So a bug that comes later can't borrow them.
+    pub(super) fn other_needs(&mut self, calls: &BTreeSet<String>) -> BTreeSet<Needs> {
+        let life = self.plan().clone();
+        let mut failing = vec![life.clone()];
+        failing.extend(self.trials.failing(filled_otherwise(&life)));
+        failing.extend(
+            self.trials
+                .failing(failing.iter().filter_map(deleted_otherwise).collect()),
+        );
+        let mut all = BTreeSet::from_iter(failing.iter().map(|it| self.needs_of(it)));
+        if self.needs().iter().any(Need::is_failpoint) {
+            let elsewhere = self.trials.failing(struck_elsewhere(&life, calls));
+            // How the store was filled has no bearing on the window.
+            for (needs, moved) in all
+                .clone()
+                .iter()
+                .flat_map(|it| elsewhere.iter().map(move |moved| (it, moved)))
+            {
+                let places = moved.needs().into_iter().filter(Need::is_failpoint);
+                all.insert(
+                    needs
+                        .iter()
+                        .filter(|it| !it.is_failpoint())
+                        .cloned()
+                        .chain(places)
+                        .collect(),
+                );
+            }
+        }
+        all.remove(&self.needs());
+        all
+    }
+}
+
+fn call<const N: usize>(f: &'static str, values: [Value; N]) -> Step {
+    Step::of(&Op {
+        f,
+        key: None,
+        value: argument(f, values),
+    })
+}
+
+fn is_call(step: Option<&Step>, f: &str) -> bool {
+    step.and_then(Step::call).is_some_and(|op| op.f == f)
+}
+
+/// The life with other steps in place of those for which `replace` has any. `None` if it stays the same.
+fn replaced(life: &Plan, replace: impl Fn(&[Step], usize, Op) -> Option<Vec<Step>>) -> Option<Plan> {
+    let steps = life.steps.as_ref()?;
+    let each = |(at, step): (usize, &Step)| {
+        step.call()
+            .and_then(|op| replace(steps, at, op))
+            .unwrap_or_else(|| vec![step.clone()])
+    };
+    let new = Vec::from_iter(steps.iter().enumerate().flat_map(each));
+    (new != *steps).then(|| changed(life, |request| request.steps = Some(new)))?
+}
+
+/// Puts of new keys into the space that was last used.
+fn fill(steps: &[Step], at: usize, count: usize) -> Vec<Step> {
+    let mut calls = steps[..=at].iter().rev().filter_map(Step::call);
+    let space = calls
+        .find_map(|op| op.value.get(SPACE).cloned())
+        .unwrap_or_default();
+    let values = steps
+        .iter()
+        .filter_map(|it| match it.call()?.value.member("value") {
+            Value::Int(value) => Some(value + 1),
+            _ => None,
+        });
+    let first = values.fold(FILL_VALUES, i64::max) + (at * count) as i64;
+    let put = |value: i64| {
+        let letters = (value - FILL_VALUES)
+            .to_string()
+            .into_bytes()
+            .into_iter()
+            .map(|digit| char::from(digit - b'0' + b'a'));
+        call(
+            "put",
+            [
+                space.clone(),
+                Value::Str("y".chars().chain(letters).collect()),
+                value.into(),
+            ],
+        )
+    };
+    (first..).take(count).map(put).collect()
+}
+
+/// The life with this one call for all its maintenance.
+fn maintained_by(life: &Plan, name: &str) -> Option<Plan> {
+    replaced(life, |_, _, op| {
+        (op.f == MAINTAIN).then(|| vec![call(MAINTAIN, [name.into()])])
+    })
+}
+
+/// Lives that make up for a need with more of what they have already.
+pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
+    let has = life.needs();
+    let lives = match need {
+        // It may be a threshold.
+        Need::Variable(_) => Vec::from_iter(replaced(life, |steps, at, _| {
+            Some([vec![steps[at].clone()], fill(steps, at, 2)].concat())
+        })),
+        Need::Call(name) if life.target.facts().maintenance.contains(&name.as_str()) => {
+            let others = life
+                .target
+                .facts()
+                .maintenance
+                .iter()
+                .filter(|it| *it != name && has.contains(&Need::Call((**it).into())));
+            others.filter_map(|it| maintained_by(life, it)).collect()
+        }
+        _ => Vec::new(),
+    };
+    let without = |it: &Plan| changed(it, |request| it.keep_only(request, &it.all_but(need)));
+    lives.iter().filter_map(without).collect()
+}
+
+/// With writes in place of maintenance calls, or the other way round.
+fn filled_otherwise(life: &Plan) -> Vec<Plan> {
+    let by_writes = FILLS.map(|count| {
+        replaced(life, |steps, at, op| {
+            (op.f == MAINTAIN).then(|| fill(steps, at, count))
+        })
+    });
+    // No step of a shrunk life can go, so a call must stand in for those that do.
+    let thinner = replaced(life, |steps, at, op| {
+        let is_named = |it: Op| {
+            it.f != "put" && [it.value.get("key"), it.value.get("from")].contains(&op.value.get("key"))
+        };
+        let is_filler = op.f == "put" && at % 3 > 0 && is_call(steps.get(at - 1), "put");
+        (is_filler && !steps.iter().filter_map(Step::call).any(is_named)).then(Vec::new)
+    });
+    let thinner = thinner.as_ref().unwrap_or(life);
+    let mut allowed = thinner.all_but(&Need::LargeValues);
+    allowed.retain(|it| !matches!(it, Need::Variable(_)));
+    let thinner = changed(thinner, |request| thinner.keep_only(request, &allowed));
+    let thinner = thinner.filter(|it| it.steps != life.steps || it.needs() != life.needs());
+    let by_calls = life.target.facts().maintenance.iter().flat_map(|&name| {
+        let after_each =
+            |steps: &[Step], at: usize, _| Some(vec![steps[at].clone(), call(MAINTAIN, [name.into()])]);
+        [
+            maintained_by(life, name),
+            thinner.as_ref().and_then(|it| replaced(it, after_each)),
+        ]
+    });
+    by_writes.into_iter().chain(by_calls).flatten().collect()
+}
+
+/// With a range for each deleted key, or the other way round.
+fn deleted_otherwise(life: &Plan) -> Option<Plan> {
+    replaced(life, |steps, at, op| {
+        let [space, key, from, to] = [SPACE, "key", "from", "to"].map(|name| op.value.member(name).clone());
+        match (op.f, &key) {
+            ("delete", Value::Str(text)) => Some(vec![call(
+                "delete-range",
+                [space, key.clone(), Value::Str(format!("{text}a"))],
+            )]),
+            ("delete-range", _) => {
+                let keys = steps[..at]
+                    .iter()
+                    .filter_map(|it| it.call()?.value.get("key").cloned());
+                let keys = BTreeSet::from_iter(keys.filter(|key| (&from..&to).contains(&key)));
+                Some(
+                    keys.into_iter()
+                        .map(|key| call("delete", [space.clone(), key]))
+                        .collect(),
+                )
+            }
+            _ => None,
+        }
+    })
+}
+
+/// With its last failpoint before or after each of these calls.
+fn struck_elsewhere(life: &Plan, calls: &BTreeSet<String>) -> Vec<Plan> {
+    let points = calls
+        .iter()
+        .flat_map(|call| [format!("before {call}"), format!("after {call}")]);
+    let moved = points.filter_map(|point| {
+        changed(life, |request| {
+            if let Some(Step::Fault(fault)) = request.steps.iter_mut().flatten().rfind(|it| it.is_aimed()) {
+                fault.settings = failpoints::with(&fault.settings, point);
+            }
+        })
+    });
+    moved.filter(|it| it.needs() != life.needs()).collect()
+}
