@@ -226,7 +226,15 @@ impl Plan {
         if self.placement.is_attached() || facts.faults.iter().any(|own| own.name == name) {
             return None;
         }
-        let mut milder = Need::Fault(settings.text(THEN).unwrap_or(name).into()).and_milder();
+        // A store that exits at a failed call has crashed there, whatever restarts it.
+        let mut milder = Need::Fault(
+            settings
+                .text(THEN)
+                .filter(|it| *it != STOP)
+                .unwrap_or(name)
+                .into(),
+        )
+        .and_milder();
         let milder = milder.find_map(|need| match need {
             Need::Fault(it)
                 if it != name && is_allowed(&it) && !facts.run_defaults.without_faults.contains(&it) =>

@@ -546,6 +546,10 @@ mod tests {
             };
             let summary = HuntSummary {
                 marks: &marks,
+                session: Session {
+                    before: 100,
+                    ..Session::default()
+                },
                 ..ended(&corpus)
             };
             assert_documented("partita hunt --json", &json(&summary));

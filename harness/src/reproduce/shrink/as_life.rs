@@ -19,6 +19,8 @@ use crate::verdict::groups::need::{Need, STOP};
 
 /// The lives have so many of the last steps before the violation. A longer one would not shrink in time.
 const LENGTHS: [usize; 3] = [40, 160, 1_000];
+/// So many later calls follow, since a failpoint may come later than it did.
+const AFTERWARDS: usize = 30;
 /// Earlier reads are left out, since a life reads all after each restart.
 const LAST_READS_MS: u64 = 30;
 
@@ -29,7 +31,7 @@ pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result
     }
     let history = crate::reproduce::exact_replay::history(run)?;
     let history = partita_history::jsonl::read(history, false).context("can't read the history")?;
-    let (mut timed, mut spaces) = (Vec::new(), Vec::new());
+    let (mut timed, mut spaces, mut unanswered) = (Vec::new(), Vec::new(), Vec::new());
     for (row, operation) in history.rows().zip(history.operations()) {
         let (step, at_ms) = (
             Step::Call(written(row.f(), row.input())),
@@ -41,6 +43,7 @@ pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result
             spaces.extend((!spaces.contains(&step)).then_some(step));
         } else if step.call().is_some_and(|op| op.f != REOPEN) && row.outcome() != Outcome::Fail && !is_stale
         {
+            unanswered.extend((row.outcome() == Outcome::Info).then(|| (at_ms, step.clone())));
             timed.push((at_ms, step));
         }
     }
@@ -51,14 +54,16 @@ pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result
         let call = written(MAINTAIN, &argument(MAINTAIN, [made.call.as_str().into()]));
         timed.push((made.began / 1_000_000, Step::Call(call)));
     }
+    timed.sort_by_key(|(at_ms, _)| *at_ms);
+    timed.truncate(timed.partition_point(|(at_ms, _)| *at_ms <= found.certain_ms) + AFTERWARDS);
     let workload = name_lookup::workloads()
         .find(|it| has_lives(*it))
         .map(|it| it.name().to_owned());
-    let life = |length: usize, counts_calls: bool| {
+    let life = |length: usize, counts_calls: bool, left_out: &[(u64, Step)]| {
         let mut timed = [faults(plan, found, counts_calls), timed.clone()].concat();
-        timed.retain(|(at_ms, _)| *at_ms <= found.certain_ms);
+        timed.retain(|it| !left_out.contains(it));
         timed.sort_by_key(|(at_ms, _)| *at_ms);
-        let last = timed.split_off(timed.len().saturating_sub(length));
+        let last = timed.split_off(timed.len().saturating_sub(length + AFTERWARDS));
         changed(plan, |request| {
             request.steps = Some(
                 spaces
@@ -76,9 +81,16 @@ pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result
             ) = Default::default();
         })
     };
+    // In a life, a call that a crash has cut off would end before it, and might sync what was lost.
     Ok(LENGTHS
         .into_iter()
-        .flat_map(|length| [life(length, false), life(length, true)])
+        .flat_map(|length| {
+            [
+                life(length, false, &[]),
+                life(length, false, &unanswered),
+                life(length, true, &[]),
+            ]
+        })
         .flatten()
         .collect())
 }
@@ -87,7 +99,10 @@ pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result
 /// just before it struck.
 fn faults(plan: &Plan, found: &Sighting, counts_calls: bool) -> Vec<(u64, Step)> {
     let steps = plan.faults.iter().filter_map(|planned| {
-        let span = found.faults.get(&planned.id)?;
+        let span = found
+            .faults
+            .get(&planned.id)
+            .filter(|it| it.began_ms <= found.certain_ms)?;
         let fault = Need::Fault(planned.fault.clone())
             .and_milder()
             .find_map(|need| match need {

@@ -103,6 +103,16 @@ impl Search<'_, '_> {
             let fewer =
                 open.filter_map(|need| Some((self.with_only([self.plan().all_but(&need)]).pop()?, need)));
             let (plans, open): (Vec<_>, Vec<_>) = fewer.unzip();
+            if let Some(at) =
+                (0..open.len()).find(|&at| open[at].is_failpoint() && self.may_fail_by_luck(&plans[at]))
+            {
+                let tries = self.trials.tries as usize;
+                let is_reliable = self.trials.failing(vec![plans[at].clone(); tries]).len() == tries;
+                if !is_reliable || !self.improve(TRYING, vec![plans[at].clone()])? {
+                    needed.insert(open[at].clone());
+                }
+                continue;
+            }
             let other_ways = open
                 .iter()
                 .flat_map(|need| making_up_for(self.plan(), need))
@@ -118,6 +128,12 @@ impl Search<'_, '_> {
                 return Ok(open.iter().all(|it| needed.contains(it)));
             }
         }
+    }
+
+    /// Whether crashes that the best plan aims come at any moment in this one. Under load they hit a window now and then.
+    fn may_fail_by_luck(&self, plan: &Plan) -> bool {
+        let is_aimed = |plan: &Plan| self.needs_of(plan).iter().any(Need::is_failpoint);
+        plan.steps.is_none() && !plan.faults.is_empty() && is_aimed(self.plan()) && !is_aimed(plan)
     }
 
     /// Makes the first of these plans that fails the best, or one that is much like it.

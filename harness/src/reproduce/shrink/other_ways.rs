@@ -116,7 +116,7 @@ fn maintained_by(life: &Plan, name: &str) -> Option<Plan> {
     })
 }
 
-/// Lives that make up for a need with more of what they have already.
+/// Lives that make up for a need with plainer calls, or with those that they have already.
 pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
     let has = life.needs();
     let lives = match need {
@@ -133,6 +133,18 @@ pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
                 .filter(|it| *it != name && has.contains(&Need::Call((**it).into())));
             others.filter_map(|it| maintained_by(life, it)).collect()
         }
+        // A plain read may be as wrong.
+        Need::Call(name) if name == "snapshot" => Vec::from_iter(replaced(life, |_, _, op| {
+            let read = op.f.strip_prefix("snapshot-")?;
+            Some(vec![call(
+                read,
+                [SPACE, "key"].map(|name| op.value.member(name).clone()),
+            )])
+        })),
+        // Any write may do.
+        Need::Call(name) => Vec::from_iter(replaced(life, |steps, at, op| {
+            (op.f == name).then(|| fill(steps, at, 1))
+        })),
         _ => Vec::new(),
     };
     let without = |it: &Plan| changed(it, |request| it.keep_only(request, &it.all_but(need)));
@@ -208,4 +220,50 @@ fn struck_elsewhere(life: &Plan, calls: &BTreeSet<String>) -> Vec<Plan> {
         })
     });
     moved.filter(|it| it.needs() != life.needs()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::RunRequest;
+    use crate::verdict::groups::show::listed;
+
+    #[test]
+    fn a_life_is_filled_and_emptied_in_each_way_that_its_store_offers() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("map.toml");
+        let definition = r#"
+            node.command = "true {address} {data}"
+            run.nodes = 1
+            maintenance = { flush = { post = "/flush" }, compact = { post = "/compact" } }
+            [ordered-map]
+            put = { post = "/put/{key}", body = "{value}" }
+            scan = { get = "/scan" }
+            delete = { post = "/delete/{key}" }
+            delete-range = { post = "/delete/{from}/{to}" }
+        "#;
+        std::fs::write(&file, definition).unwrap();
+        let steps = [r#"put("a", 1)"#, r#"maintain("flush")"#, r#"delete("a")"#];
+        let life = Plan::of(RunRequest {
+            target: file.display().to_string(),
+            workload: Some("short-lives".into()),
+            nemesis: Vec::new(),
+            steps: Some(steps.map(|it| Step::Call(it.into())).into()),
+            ..RunRequest::default()
+        });
+        let (life, needs) = (life.unwrap(), |lives: &[Plan]| {
+            Vec::from_iter(lives.iter().map(|it| listed(&it.needs())))
+        });
+        assert_eq!(
+            needs(&filled_otherwise(&life)),
+            ["delete()", "delete()", "compact(), delete()"]
+        );
+        assert_eq!(
+            needs(&making_up_for(&life, &Need::Call("delete".into()))),
+            ["flush()"]
+        );
+        let by_range = deleted_otherwise(&life).unwrap();
+        assert_eq!(listed(&by_range.needs()), "delete-range(), flush()");
+        assert_eq!(deleted_otherwise(&by_range).unwrap().steps, life.steps);
+    }
 }

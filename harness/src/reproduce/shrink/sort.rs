@@ -224,6 +224,15 @@ impl Sorter<'_> {
             plan: String::new(),
         };
         case.known = known::note(self.marks, &case);
+        let marks = self
+            .marks
+            .iter()
+            .filter(|mark| case.known.is_some() && mark.is_about(&case));
+        case.or_needs = marks
+            .flat_map(Mark::all_needs)
+            .filter(|it| **it != case.needs)
+            .cloned()
+            .collect();
         case
     }
 

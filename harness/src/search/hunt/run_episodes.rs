@@ -235,7 +235,7 @@ impl Hunting<'_> {
         if steered.workload.name() != plan.workload.name() {
             schedule.workload = Some(steered.workload.name().into());
         }
-        for need in lost {
+        for need in lost.into_iter().filter(|it| !it.is_failpoint()) {
             *self.hunt.session.avoided.entry(need).or_default() += 1;
         }
         *plan = steered;

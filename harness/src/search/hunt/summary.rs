@@ -161,7 +161,8 @@ impl<'a> HuntSummary<'a> {
         )
     }
 
-    /// The marks whose violations have never come in this hunt, or not for long. Each has the number of episodes since.
+    /// The marks whose violations have never come in this hunt, or not for long. Each has the number of episodes since. One that
+    /// has come since the hunt was resumed stays away only because the hunt steers.
     pub(crate) fn absent(&self) -> Vec<(&'a Mark, u64)> {
         let absent = |mark: &'a Mark| {
             let cases = || self.corpus.cases.iter().filter(|it| mark.is_about(it));
@@ -169,7 +170,9 @@ impl<'a> HuntSummary<'a> {
             let usual = last.checked_div(cases().map(|it| it.count).sum());
             let since = self.corpus.begun().saturating_sub(last);
             usual
-                .is_none_or(|usual| since >= ABSENT_MIN.max(ABSENT_TIMES * usual))
+                .is_none_or(|usual| {
+                    last <= self.session.before && since >= ABSENT_MIN.max(ABSENT_TIMES * usual)
+                })
                 .then_some((mark, since))
         };
         self.marks.iter().filter_map(absent).collect()

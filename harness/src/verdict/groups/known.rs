@@ -61,18 +61,26 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Mark>> {
 
 /// The lines that mark these cases as known.
 pub(crate) fn lines(cases: &[&Case]) -> String {
-    let marks = cases.iter().map(|case| Mark {
-        anomalies: case.anomalies.clone(),
-        object: case.object.clone(),
-        needs: case.needs.clone(),
-        or_needs: case.or_needs.clone(),
-        unrepeated: !case.repeats(),
-        note: String::new(),
-    });
-    toml::to_string(&File {
-        known: marks.collect(),
-    })
-    .unwrap_or_default()
+    let mut known: Vec<Mark> = Vec::new();
+    for case in cases {
+        match known
+            .iter_mut()
+            .find(|mark| note(std::slice::from_ref(mark), case).is_some())
+        {
+            Some(mark) => mark
+                .or_needs
+                .extend(case.or_needs.iter().filter(|it| **it != mark.needs).cloned()),
+            None => known.push(Mark {
+                anomalies: case.anomalies.clone(),
+                object: case.object.clone(),
+                needs: case.needs.clone(),
+                or_needs: case.or_needs.clone(),
+                unrepeated: !case.repeats(),
+                note: String::new(),
+            }),
+        }
+    }
+    toml::to_string(&File { known }).unwrap_or_default()
 }
 
 /// If the marks cover every anomaly of this case: the note of the first.

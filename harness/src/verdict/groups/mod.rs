@@ -110,7 +110,13 @@ impl Case {
         let fit = |own: Needs, leads: Needs| {
             let may_have_more = self.shrank != Shrank::Fully || self.is_telling;
             match self.object == lead.object {
-                true => own == leads || may_have_more && leads.is_subset(&with_milder(&own)),
+                true => {
+                    own == leads
+                        || may_have_more
+                            && leads
+                                .iter()
+                                .all(|it| it.is_failpoint() || with_milder(&own).contains(it))
+                }
                 false => own == leads && !own.is_empty(),
             }
         };
