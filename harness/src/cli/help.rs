@@ -19,7 +19,7 @@ const COMMON: [(&str, &str); 8] = [
     ),
     (
         "hunt",
-        "time-budget workload nemesis nodes binary jobs resume json",
+        "time-budget keep-going workload nemesis nodes binary jobs resume json",
     ),
     (
         "check",
@@ -62,7 +62,7 @@ const EXAMPLES: [(&str, &[&str], &str); 8] = [
     (
         "hunt",
         &["hunt etcd --workload watch --time-budget 1h"],
-        "Stops at the first violation, repeats it and shrinks it. --time-limit is the length of one run.",
+        "Without --keep-going, it stops at the first new violation, and shrinks it. --time-limit is the length of one run.",
     ),
     (
         "replay",
@@ -138,7 +138,10 @@ const OPTIONS: [(&str, &str); 14] = [
         "Repeating",
         "seed virtual-time first plan scenario tries final-runs test-count",
     ),
-    ("Limits", "time-budget time-limit shrink-time on-violation jobs"),
+    (
+        "Limits",
+        "time-budget keep-going time-limit shrink-time on-violation jobs",
+    ),
     ("The checker", "checker-time checker-memory engine"),
     (
         "Output",

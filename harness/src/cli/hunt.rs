@@ -50,7 +50,7 @@ pub(super) struct Arguments {
     // First, because parsing a value also removes the record of its source.
     #[command(flatten)]
     given: Given,
-    /// How long to search in all; shrinking the last violation takes --shrink-time more
+    /// How long to search in all; violations that are not shrunk by then each take --shrink-time more
     #[arg(long = "time-budget", alias = "time", default_value = "30m", value_parser = units::duration)]
     time: Duration,
     /// How many clusters run at a time [default: for every two cores one, or three single nodes; for our own servers, four per core]

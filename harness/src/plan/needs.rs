@@ -186,6 +186,14 @@ impl Plan {
         all
     }
 
+    /// Whether a milder fault may stand in for a planned one. A cluster that Partita has not made gets only the faults that were named.
+    pub(crate) fn may_replace(&self, planned: &str, milder: &str) -> bool {
+        let facts = self.target.facts();
+        !self.placement.is_attached()
+            && facts.faults.iter().all(|own| own.name != planned)
+            && facts.run_defaults.without_faults.iter().all(|it| it != milder)
+    }
+
     fn milder_step(&self, step: &FaultStep, allowed: &Needs) -> Option<Step> {
         let ((fault, settings), seed) = (self.milder(&step.fault, &step.settings, allowed)?, step.seed);
         Some(if fault == STOP {
@@ -221,11 +229,6 @@ impl Plan {
                 with(&|it| (it != THEN || has_then) && (it != Failpoint::SETTING || is_aimed(name))),
             ));
         }
-        // A cluster that Partita has not made gets only the faults that the user has named.
-        let facts = self.target.facts();
-        if self.placement.is_attached() || facts.faults.iter().any(|own| own.name == name) {
-            return None;
-        }
         // A store that exits at a failed call has crashed there, whatever restarts it.
         let mut milder = Need::Fault(
             settings
@@ -236,11 +239,7 @@ impl Plan {
         )
         .and_milder();
         let milder = milder.find_map(|need| match need {
-            Need::Fault(it)
-                if it != name && is_allowed(&it) && !facts.run_defaults.without_faults.contains(&it) =>
-            {
-                Some(it)
-            }
+            Need::Fault(it) if it != name && is_allowed(&it) && self.may_replace(name, &it) => Some(it),
             _ => None,
         })?;
         let takes_failpoint = milder != STOP && is_aimed(&milder);

@@ -82,7 +82,8 @@ impl Symptom {
     /// The violations of a run that have this symptom.
     pub(super) fn in_run<'r>(&self, run: &'r Summary) -> Vec<(&'r Analysis, Option<&'r Anomaly>)> {
         // A node that has crashed does not recover either, and that is another violation.
-        let is_caused = self.is_incidental() && Symptom::of_run(run).is_some_and(|it| !it.is_incidental());
+        let is_caused =
+            self.is_incidental() && violations(run).any(|(check, _)| Symptom::of(check, None).is_exit());
         let alike =
             violations(run).filter(|&(check, anomaly)| !is_caused && Symptom::of(check, anomaly) == *self);
         alike.collect()

@@ -90,6 +90,14 @@ impl Outcome {
         self.verdict == Verdict::Invalid && self.failed().all(|check| check == CheckKind::Recovery)
     }
 
+    /// Whether a check of its history has given up, whatever the others have found.
+    pub(crate) fn has_unjudged_history(&self) -> bool {
+        let of_history = [CheckKind::Linearizability, CheckKind::Other];
+        self.checks
+            .iter()
+            .any(|it| it.verdict == Verdict::Unknown && of_history.contains(&it.checker))
+    }
+
     /// The name of its first anomaly, or else of the first check that failed.
     pub(crate) fn property(&self) -> String {
         let anomaly = self.anomalies.first().map(|anomaly| anomaly.name.clone());

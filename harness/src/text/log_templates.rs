@@ -40,6 +40,22 @@ pub(crate) fn template(line: &str) -> Option<String> {
         .then(|| cut.trim_end().to_owned())
 }
 
+/// Like [`template`], but it keeps what it can of the names of files: they tell one error from another.
+pub(crate) fn error_template(line: &str) -> Option<String> {
+    let line = json_message(line).unwrap_or_else(|| line.to_owned());
+    let files = words(&line).map(|word| word.rsplit('/').next().unwrap_or(word));
+    let parts = files.flat_map(|word| word.split_inclusive(|c: char| !c.is_alphanumeric()));
+    let blanked = String::from_iter(parts.map(|part| match is_variable(part) {
+        true => format!("{BLANK}{}", part.trim_start_matches(char::is_alphanumeric)),
+        false => part.to_owned(),
+    }));
+    let said = blanked
+        .split_whitespace()
+        .skip_while(|word| !word.contains(char::is_alphabetic));
+    let cut = String::from_iter(Vec::from_iter(said).join(" ").chars().take(CHARS_MAX));
+    (!cut.is_empty()).then_some(cut)
+}
+
 /// The message of a line that is a JSON object.
 fn json_message(line: &str) -> Option<String> {
     let object: Value = serde_json::from_str(line.get(line.find('{')?..)?).ok()?;
@@ -72,6 +88,22 @@ fn is_variable(word: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_error_keeps_its_kind_of_file() {
+        for (line, expected) in [
+            (
+                "2026/12/31 08:35:45 /runs/7-set/n1/0012.sst: bad checksum",
+                "#.sst: bad checksum",
+            ),
+            (
+                "thread 'main' panicked at src/wal.rs:4:5: no room",
+                "thread 'main' panicked at wal.rs:#:#: no room",
+            ),
+        ] {
+            assert_eq!(error_template(line).unwrap(), expected);
+        }
+    }
 
     #[test]
     fn lines_that_differ_in_numbers_addresses_and_times_have_one_template() {

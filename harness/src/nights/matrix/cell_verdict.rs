@@ -86,6 +86,10 @@ fn worst(attempts: &[Attempt]) -> (Verdict, String) {
     };
     match worst.counts_as() {
         verdict if verdict == worst.verdict => (verdict, reason),
+        Verdict::Unknown => (
+            Verdict::Unknown,
+            format!("the checker gave up, beside a known violation: {reason}"),
+        ),
         verdict => (verdict, format!("only known violations came: {reason}")),
     }
 }

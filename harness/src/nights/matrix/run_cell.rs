@@ -178,6 +178,7 @@ fn run(cell: &Cell, words: &[String], timeout: Duration, runs: &Path) -> anyhow:
     Ok(Some(Attempt {
         verdict: outcome.verdict,
         findings: outcome.findings(),
+        unjudged: outcome.has_unjudged_history(),
         command: if outcome.command.is_empty() {
             command(words)
         } else {

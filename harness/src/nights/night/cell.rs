@@ -7,7 +7,7 @@ use partita_checker::Verdict;
 use partita_reports::run::{FaultCount, Outcomes};
 use serde::{Deserialize, Serialize};
 
-use crate::verdict::groups::Case;
+use crate::verdict::groups::{Case, are_known};
 
 /// What a cell starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,13 +89,19 @@ pub(crate) struct Attempt {
     /// What shrinking has left of its violations.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) cases: Vec<Case>,
+    /// Whether a check of its history has given up.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) unjudged: bool,
 }
 
 impl Attempt {
     /// What it means for its cell: known violations don't fail that.
     pub(crate) fn counts_as(&self) -> Verdict {
-        let is_known = !self.cases.is_empty() && self.cases.iter().all(|it| it.known.is_some());
-        if is_known { Verdict::Valid } else { self.verdict }
+        match are_known(&self.cases) {
+            true if self.unjudged => Verdict::Unknown,
+            true => Verdict::Valid,
+            false => self.verdict,
+        }
     }
 }
 

@@ -243,7 +243,12 @@ impl NightDir {
                     before: 0,
                 });
                 // Merging shards gives cells other numbers, and may rename runs.
-                let run = attempt.run.clone().unwrap_or_default();
+                let run = attempt
+                    .run
+                    .iter()
+                    .flat_map(|it| it.iter())
+                    .chain(case.run.iter().skip(2))
+                    .collect();
                 Case {
                     first: number,
                     last: number,

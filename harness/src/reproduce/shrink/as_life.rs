@@ -106,6 +106,9 @@ fn faults(plan: &Plan, found: &Sighting, counts_calls: bool) -> Vec<(u64, Step)>
         let fault = Need::Fault(planned.fault.clone())
             .and_milder()
             .find_map(|need| match need {
+                Need::Fault(name) if name != planned.fault && !plan.may_replace(&planned.fault, &name) => {
+                    None
+                }
                 Need::Fault(name) if name == STOP || fault::find(&name).is_some_and(is_step) => Some(name),
                 _ => None,
             })?;

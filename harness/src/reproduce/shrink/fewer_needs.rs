@@ -79,7 +79,7 @@ impl Search<'_, '_> {
     pub(super) fn until_violation(&self) -> Plan {
         self.evidence()
             .trimmed()
-            .filter(|it| it.steps.is_none())
+            .filter(|it| it.life().is_none())
             .unwrap_or_else(|| self.plan().clone())
     }
 

@@ -9,7 +9,7 @@ use partita_nemesis::fault::{self, Failpoint, Fault};
 
 use super::plan_reductions::changed;
 use super::search::Search;
-use crate::plan::{FaultStep, Step, failpoints, is_crash};
+use crate::plan::{FaultStep, Plan, Step, failpoints, is_crash};
 
 /// With so many seeds a life from virtual time is tried alone. Without the lives before it, its threads run in another order.
 const SEEDS: u64 = 32;
@@ -86,7 +86,9 @@ impl Search<'_, '_> {
 
     pub(super) fn plainer_faults(&mut self) -> anyhow::Result<()> {
         for at in (0..self.steps().len()).rev() {
-            let plans = self.with_each(plainer(&self.steps(), at), |plan, steps| plan.steps = Some(steps));
+            let plans = self.with_each(plainer(self.plan(), &self.steps(), at), |plan, steps| {
+                plan.steps = Some(steps)
+            });
             self.improve("trying plainer faults", plans)?;
         }
         Ok(())
@@ -108,7 +110,7 @@ impl Search<'_, '_> {
 
 /// The life with something in place of the fault at `at` that is easier to bring about by hand, the easiest first: a clean reopen,
 /// a crash between two calls, a crash that loses less, fewer crashes during the restart, or a failpoint that counts no calls.
-fn plainer(steps: &[Step], at: usize) -> Vec<Vec<Step>> {
+fn plainer(plan: &Plan, steps: &[Step], at: usize) -> Vec<Vec<Step>> {
     let Step::Fault(step) = &steps[at] else {
         return Vec::new();
     };
@@ -123,7 +125,11 @@ fn plainer(steps: &[Step], at: usize) -> Vec<Vec<Step>> {
     let own = fault::find(&step.fault).filter(|it| is_crash(*it));
     let milder =
         fault::all().filter(|it| is_crash(*it) && own.is_some_and(|own| harshness(*it) < harshness(own)));
-    let milder = Vec::from_iter(milder.map(|it| it.name()));
+    let milder = Vec::from_iter(
+        milder
+            .map(|it| it.name())
+            .filter(|it| plan.may_replace(&step.fault, it)),
+    );
     let failpoint = Failpoint::of(&step.settings);
     let aimed = own.filter(|_| failpoint.is_some()).map(|it| it.name());
     let unaimed = milder

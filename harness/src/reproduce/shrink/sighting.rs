@@ -13,7 +13,7 @@ use crate::os::files;
 use crate::plan::Plan;
 use crate::reproduce::symptom::Symptom;
 use crate::run::observe::assertions;
-use crate::text::log_templates::template;
+use crate::text::log_templates::error_template;
 use crate::verdict::{CheckKind, LAST_WORDS, NOT_RECOVERED};
 
 /// A violation in a run. All times are milliseconds since the load began.
@@ -75,7 +75,7 @@ impl Violations {
 
     /// What a check without anomalies has found, in words that are the same in each run.
     fn names_of(&self, check: &Analysis, run: &Path) -> Vec<String> {
-        let with = |what: &str, detail: Option<&str>| match detail.and_then(template) {
+        let with = |what: &str, detail: Option<&str>| match detail.and_then(error_template) {
             Some(detail) => format!("{what}: {}", printable(&detail)),
             None => what.to_owned(),
         };
@@ -84,7 +84,12 @@ impl Violations {
         });
         let what = kind.node_violation().unwrap_or(&check.checker);
         let mut names = match kind {
-            CheckKind::Processes => vec![with("a node ended", fact(LAST_WORDS))],
+            CheckKind::Processes => Vec::from_iter(
+                fact(LAST_WORDS)
+                    .unwrap_or_default()
+                    .lines()
+                    .map(|it| with("a node ended", Some(it))),
+            ),
             CheckKind::Recovery => vec![with("no recovery", fact(NOT_RECOVERED))],
             CheckKind::Invariants => vec![with(what, Some(&check.reason))],
             CheckKind::Assertions => {

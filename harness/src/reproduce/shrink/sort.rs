@@ -18,7 +18,7 @@ use crate::plan::Plan;
 use crate::reproduce::symptom::Symptom;
 use crate::verdict::groups::known::{self, Mark};
 use crate::verdict::groups::need::{Needs, with_milder};
-use crate::verdict::groups::{Case, Shrank};
+use crate::verdict::groups::{Case, Shrank, are_known};
 
 /// A plan must pass so often without something to show that it needs that, and fail so often with it.
 const TRIES: u64 = 3;
@@ -51,50 +51,99 @@ impl Sorter<'_> {
     /// A case for each symptom of a run, so that a known one does not hide another. `number` is that of its episode or cell.
     ///
     /// # Errors
-    /// When the run can't be read, or a plan can't be written into it.
+    /// When there was no time, the run can't be read, or a plan can't be written into it.
     pub(crate) fn cases(&self, plan: &Plan, run: &Path, number: u64) -> anyhow::Result<Vec<Case>> {
-        let violations = Violations::read(run)?;
-        let (symptoms, mut cases) = (violations.symptoms(), Vec::new());
-        let unknown = || format!("no check of `{}` has a violation", run.display());
-        ensure!(!symptoms.is_empty(), unknown());
         let now = format_rfc3339_seconds(SystemTime::now());
-        // The last leaves its plan for a bug report, and that is about the first symptom.
-        for (at, symptom) in symptoms.iter().enumerate().rev() {
-            let name = format!("case-{}.toml", at + 1);
-            let options = Options {
-                original: run.to_owned(),
-                runs_dir: run.join("shrinking"),
-                file: run.join(&name),
-                repeats: 0,
-                tries: TRIES,
-                final_runs: 0,
-                jobs: self.jobs,
-                time: self.time,
-                is_interrupted: self.is_interrupted,
-            };
-            let sighting = violations.sighting(symptom, run, plan)?.with_context(unknown)?;
-            let found = Found {
-                lives: as_life::lives(plan, run, &sighting)?,
-                calls: calls_to_disk(run),
-                sighting,
-            };
-            let case = self.case(plan, symptom, &found, &ChildRuns::new(&options, symptom, plan));
-            // A leftover only wastes space.
-            let _ = files::remove(&options.runs_dir);
-            let run = Path::new("runs").join(run.file_name().unwrap_or_default());
-            cases.insert(
-                0,
-                Case {
-                    first_seen: now.to_string(),
-                    first: number,
-                    last: number,
-                    run,
-                    plan: name,
-                    ..case?
-                },
-            );
+        let (scratch, mut cases) = (run.join("shrinking"), Vec::new());
+        let sorted = self.sort_all(plan, run, &scratch, &mut cases);
+        // A leftover only wastes space.
+        let _ = files::remove(&scratch);
+        ensure!(
+            !(self.is_interrupted)() || are_known(&cases),
+            "it was interrupted"
+        );
+        for case in &mut cases {
+            case.run = Path::new("runs").join(case.run.strip_prefix(run.with_file_name(""))?);
+            (case.first_seen, case.first, case.last) = (now.to_string(), number, number);
         }
-        Ok(cases)
+        sorted.map(|()| cases)
+    }
+
+    fn sort_all(&self, plan: &Plan, run: &Path, scratch: &Path, cases: &mut Vec<Case>) -> anyhow::Result<()> {
+        ensure!(!self.time.is_zero(), "there was no time for that");
+        let mut symptoms = Violations::read(run)?.symptoms();
+        let (first, others) = symptoms.split_first().context("no check has a violation")?;
+        let (late, others): (Vec<_>, Vec<_>) = others.iter().partition(|it| it.is_incidental());
+        // The last leaves its plan for a bug report, and that is about the first symptom.
+        for symptom in others.into_iter().chain([first]) {
+            cases.insert(0, self.sort_one(plan, run, scratch, symptom, cases.len())?);
+        }
+        if !are_known(cases) {
+            return Ok(());
+        }
+        // Nobody will look at this run, so all else that was seen must be known too. Only a busy machine may explain a late recovery.
+        for symptom in late {
+            cases
+                .extend(Some(self.sort_one(plan, run, scratch, symptom, cases.len())?).filter(Case::repeats));
+        }
+        let tries = std::fs::read_dir(scratch).into_iter().flatten().flatten();
+        for tried in BTreeSet::from_iter(tries.map(|it| it.path()).filter(|it| !it.is_symlink())) {
+            let mut seen = Violations::read(&tried)
+                .map(|it| it.symptoms())
+                .unwrap_or_default()
+                .into_iter();
+            if let Some(symptom) = seen.find(|it| !it.is_incidental() && !symptoms.contains(it)) {
+                let kept = run.join(tried.file_name().unwrap_or_default());
+                std::fs::rename(&tried, &kept)?;
+                partita_reports::write(&kept)?;
+                cases.push(self.sort_one(
+                    &Plan::of_run(&kept, plan.target_as_named())?,
+                    &kept,
+                    scratch,
+                    &symptom,
+                    0,
+                )?);
+                symptoms.push(symptom);
+            }
+        }
+        Ok(())
+    }
+
+    /// Leaves the shrunk plan in the run, after `before` others.
+    fn sort_one(
+        &self,
+        plan: &Plan,
+        run: &Path,
+        scratch: &Path,
+        symptom: &Symptom,
+        before: usize,
+    ) -> anyhow::Result<Case> {
+        let name = format!("case-{}.toml", before + 1);
+        let options = Options {
+            original: run.to_owned(),
+            runs_dir: scratch.to_owned(),
+            file: run.join(&name),
+            repeats: 0,
+            tries: TRIES,
+            final_runs: 0,
+            jobs: self.jobs,
+            time: self.time,
+            is_interrupted: self.is_interrupted,
+        };
+        let sighting = Violations::read(run)?
+            .sighting(symptom, run, plan)?
+            .context("its violation is gone")?;
+        let found = Found {
+            lives: as_life::lives(plan, run, &sighting)?,
+            calls: calls_to_disk(run),
+            sighting,
+        };
+        let case = self.case(plan, symptom, &found, &ChildRuns::new(&options, symptom, plan))?;
+        Ok(Case {
+            run: run.to_owned(),
+            plan: name,
+            ..case
+        })
     }
 
     pub(super) fn case(
@@ -122,7 +171,7 @@ impl Sorter<'_> {
             ..self.described(search, found, has.clone(), Shrank::Partly)
         };
         if !can_shrink {
-            return Ok(untried);
+            return Ok(self.unrepeated(search, found, untried));
         }
         // A violation that came before any fault has shown itself that it needs none. A telling symptom is enough to count one among
         // those that need none, but not to call it known.
@@ -145,7 +194,11 @@ impl Sorter<'_> {
                 search.needs(),
                 if is_sure { Shrank::Fully } else { Shrank::Partly },
             );
-            let is_first = case.known.is_none() && !self.earlier.iter().any(|it| it.is_same(&case));
+            let is_first = case.known.is_none()
+                && !self
+                    .earlier
+                    .iter()
+                    .any(|it| it.is_same(&case) && it.shrank <= case.shrank);
             return Ok(if is_first {
                 in_all_forms(case, search, found)
             } else {
@@ -155,11 +208,17 @@ impl Sorter<'_> {
         if is_plain || !search.trials.has_run_original() {
             return Ok(if is_plain { plain } else { untried });
         }
-        let mut guesses = [false, true]
+        Ok(self.unrepeated(search, found, untried))
+    }
+
+    /// The case of a violation that does not come again. It takes the needs of a mark or an earlier case, if its run had them.
+    fn unrepeated(&self, search: &Search<'_, '_>, found: &Found, untried: Case) -> Case {
+        let guesses = [false, true].map(|repeats| self.guesses(&untried, false, repeats));
+        let needs = guesses
             .into_iter()
-            .flat_map(|repeats| self.guesses(&untried, false, repeats));
-        let needs = guesses.find(|it| it.is_subset(&with_milder(&has))).unwrap_or(has);
-        Ok(self.described(search, found, needs, Shrank::NotRepeated))
+            .flatten()
+            .find(|it| it.is_subset(&with_milder(&untried.needs)));
+        self.described(search, found, needs.unwrap_or(untried.needs), Shrank::NotRepeated)
     }
 
     /// The case of a violation that proves to need what a mark or an earlier case does.

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use partita_nemesis::Cluster;
+use partita_nemesis::{Cluster, UnexpectedExit};
+use partita_target::stack_trace::gist;
 
 use crate::run::checks::unused_disks;
 use crate::run::cluster::setup::RunContext;
@@ -39,17 +40,13 @@ pub(crate) fn record_exits(
         let time = exit.at.saturating_duration_since(began);
         Some((exit.node, time.as_nanos().try_into().ok()?))
     });
-    if let Some(exit) = &first {
-        // Rust's advice on backtraces follows every panic.
-        let mut lines = exit
-            .last_words
-            .lines()
-            .rev()
-            .filter(|it| !it.contains("RUST_BACKTRACE"));
-        observed.fact(
-            LAST_WORDS,
-            lines.next().map_or_else(|| exit.exit.to_string(), str::to_owned),
-        );
+    // A node that ends again may do so because of its first end.
+    let exits = cluster.unexpected_exits();
+    let words = exits
+        .chunk_by(|one, other| one.node == other.node)
+        .map(|own| last_words(cluster, &own[0]));
+    if first.is_some() {
+        observed.fact(LAST_WORDS, Vec::from_iter(words).join("\n"));
     }
     if let Some(failure) = observed.not_recovered.first() {
         observed.fact(NOT_RECOVERED, failure.what.clone());
@@ -74,6 +71,24 @@ pub(crate) fn record_exits(
         Some(why) => bail!("{why}"),
         None => Ok(()),
     }
+}
+
+/// The one line that says best why a node has ended. What follows a stack trace is often the same for every error.
+fn last_words(cluster: &Cluster, exit: &UnexpectedExit) -> String {
+    let log = cluster
+        .find(&exit.node)
+        .map(|node| cluster.log_tail(node, PANIC_LINES))
+        .unwrap_or_default();
+    let mut traces = log
+        .rmatch_indices('\n')
+        .map(|(at, _)| at + 1)
+        .chain([0])
+        .filter_map(|at| gist(&log[at..]));
+    let trace = traces
+        .find(|it| exit.last_words.contains(it))
+        .or_else(|| gist(&exit.last_words));
+    let last = exit.last_words.lines().next_back().map(str::to_owned);
+    trace.or(last).unwrap_or_else(|| exit.exit.to_string())
 }
 
 /// Stops all nodes.

@@ -19,13 +19,16 @@ use crate::run::subprocess::{self, Outcome};
 use crate::search::driver::{Driver, Search, Turn};
 use crate::search::tally::Ending;
 use crate::verdict::EndReason;
-use crate::verdict::groups::Case;
 use crate::verdict::groups::need::{Need, with_milder};
+use crate::verdict::groups::{Case, are_known};
 
 /// The number of the episode that looks for common bugs.
 const FIRST: u64 = 0;
 /// After so many skipped episodes the next one runs, since there may be no other workload.
 const SKIPPED_MAX: usize = 10;
+
+/// So many runs are kept of a case that does not repeat.
+const UNREPEATED_KEPT: u64 = 10;
 
 /// A violation.
 pub(crate) struct Finding {
@@ -292,7 +295,7 @@ impl Hunting<'_> {
     }
 
     fn violated(&mut self, planned: Planned, (outcome, run, result): Finished) -> anyhow::Result<Ending> {
-        self.keep_failed(&outcome, run);
+        self.keep_failed(&outcome, run.clone());
         self.hunt.dir.corpus.note_use(&planned.schedule, &result);
         self.hunt.dir.save()?;
         let finding = Finding {
@@ -302,12 +305,25 @@ impl Hunting<'_> {
             outcome,
         };
         let may_go_on = self.how.driver.keeps_going || !self.hunt.marks.is_empty() && self.found.is_none();
-        let is_known = if may_go_on { self.sort(&finding) } else { Ok(false) };
-        if matches!(is_known, Ok(true)) {
-            return Ok(Ending::Known);
+        let sorted = if may_go_on { self.sort(&finding) } else { Ok(false) };
+        let corpus = &mut self.hunt.dir.corpus;
+        match sorted {
+            Ok(true) if finding.outcome.has_unjudged_history() => {
+                corpus.keep_unexplained(Some(run), "the checker gave up, beside a known violation");
+                return Ok(Ending::Unjudged);
+            }
+            Ok(true) => return Ok(Ending::Known),
+            Ok(false) => {}
+            Err(error) => {
+                let reason = format!(
+                    "a violation was not shrunk ({error:#}), so it is in no group: {}",
+                    finding.outcome.reason
+                );
+                corpus.keep_unexplained(Some(run), &reason);
+            }
         }
         self.found.get_or_insert(finding);
-        is_known.map(|_| Ending::Violated)
+        Ok(Ending::Violated)
     }
 
     /// Counts each violation of an episode in its case. Returns whether all are known.
@@ -323,21 +339,20 @@ impl Hunting<'_> {
             jobs: shrink::jobs(self.how.driver.jobs),
             is_interrupted: self.how.driver.is_interrupted,
         };
-        let (before, cases) = (
-            corpus.cases.len(),
-            sorter.cases(plan, &outcome.run_dir, corpus.begun())?,
-        );
+        let cases = sorter.cases(plan, &outcome.run_dir, corpus.begun())?;
         self.hunt.session.sorting += began.elapsed();
-        let are_known = cases.iter().all(|it| it.known.is_some());
+        let are_known = are_known(&cases);
+        let mut is_kept = !are_known && self.found.is_none();
         for case in cases {
-            let at = case.add_to(&mut self.hunt.dir.corpus.cases);
+            let (run, all) = (case.run.clone(), &mut self.hunt.dir.corpus.cases);
+            let at = case.add_to(all);
+            // One run of each case is enough, unless there is no other way to see it again.
+            is_kept |= all[at].run == run || !all[at].repeats() && all[at].count <= UNREPEATED_KEPT;
             self.steering.showed(plan, at, &self.hunt.dir.corpus.cases[at]);
             self.tell(Episode::Sorted(&self.hunt.dir.corpus.cases[at].clone()));
         }
-        // One run of each case is enough, and a long hunt has thousands.
-        let corpus = &mut self.hunt.dir.corpus;
-        if corpus.cases.len() == before && (are_known || self.found.is_some()) {
-            corpus.found.pop();
+        if !is_kept {
+            self.hunt.dir.corpus.found.pop();
         }
         Ok(are_known)
     }

@@ -69,8 +69,16 @@ impl Case {
             return cases.len() - 1;
         };
         let same = &mut cases[at];
-        (same.count, same.last) = (same.count + self.count, self.last);
-        same.shrank = same.shrank.min(self.shrank);
+        let seen = (
+            same.count + self.count,
+            same.first,
+            same.first_seen.clone(),
+            self.last,
+        );
+        if self.shrank < same.shrank {
+            std::mem::swap(same, &mut self);
+        }
+        (same.count, same.first, same.first_seen, same.last) = seen;
         same.needs = same.common_needs(&self);
         self.anomalies.retain(|name| !same.anomalies.contains(name));
         same.anomalies.append(&mut self.anomalies);
@@ -172,6 +180,11 @@ impl<'a> Group<'a> {
     pub(crate) fn last(&self) -> u64 {
         self.0.iter().map(|it| it.last).max().unwrap_or(0)
     }
+}
+
+/// Whether a run with these cases may pass.
+pub(crate) fn are_known(cases: &[Case]) -> bool {
+    !cases.is_empty() && cases.iter().all(|it| it.known.is_some())
 }
 
 /// The names of the anomalies by which these cases are known.
