@@ -225,7 +225,8 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
         last_run::remember(&finding.outcome.run_dir);
         let (episode, names) = (finding.episode, finding.outcome.findings().join(", "));
-        if !keeps_going {
+        let is_done = keeps_going || finding.is_sorted;
+        if !is_done {
             log(&format!("violation in episode {episode}: {names}"));
         }
         if finding.plan.has_virtual_servers() && !shrink_time.is_zero() {
@@ -233,7 +234,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
                 log(&format!("{name}: {text}"));
             }
         }
-        if keeps_going {
+        if is_done {
             return Ok((finding, Reproduction::default()));
         }
         let status = StatusLine::new(&progress, terminal::width());

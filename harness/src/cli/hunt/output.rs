@@ -138,7 +138,11 @@ pub(super) fn page(summary: &HuntSummary<'_>) -> String {
 /// The violation that has ended the hunt, or else what the hunt did and what it left undone.
 fn details(summary: &HuntSummary<'_>) -> String {
     let (corpus, mut text) = (summary.corpus, String::new());
-    if let Some((finding, reproduction)) = summary.found.as_ref().filter(|_| !summary.keeps_going) {
+    if let Some((finding, reproduction)) = summary
+        .found
+        .as_ref()
+        .filter(|(it, _)| !summary.keeps_going && !it.is_sorted)
+    {
         text += &match reproduction.runs {
             0 => "  again: there was no time to run the same plan again (--shrink-time)\n".to_owned(),
             runs => format!(
@@ -502,6 +506,7 @@ mod tests {
         };
         let finding = Finding {
             episode: 4,
+            is_sorted: false,
             seconds: 54.0,
             outcome,
             plan: plan("kill"),

@@ -16,6 +16,8 @@ use crate::verdict::groups::need::{Need, Needs};
 const FILLS: [usize; 2] = [8, 32];
 /// Their values begin here, above those of any step.
 const FILL_VALUES: i64 = 2_000_000;
+/// Each maintenance call is tried in place of so many single puts.
+const PUTS_REPLACED: usize = 5;
 
 impl Search<'_, '_> {
     /// The other needs with which the shrunk life fails too. `calls` are those that the store makes, as in `fsync of #.log`.
@@ -179,7 +181,23 @@ fn filled_otherwise(life: &Plan) -> Vec<Plan> {
             thinner.as_ref().and_then(|it| replaced(it, after_each)),
         ]
     });
-    by_writes.into_iter().chain(by_calls).flatten().collect()
+    let steps = life.steps.as_deref().unwrap_or_default();
+    let puts =
+        (1..steps.len()).filter(|&at| is_call(steps.get(at - 1), "put") && is_call(steps.get(at), "put"));
+    let for_one_put = puts.take(PUTS_REPLACED).flat_map(|put| {
+        let calls = life.target.facts().maintenance.iter();
+        calls.map(move |&name| {
+            replaced(life, |_, at, _| {
+                (at == put).then(|| vec![call(MAINTAIN, [name.into()])])
+            })
+        })
+    });
+    by_writes
+        .into_iter()
+        .chain(by_calls)
+        .chain(for_one_put)
+        .flatten()
+        .collect()
 }
 
 /// With a range for each deleted key, or the other way round.

@@ -38,6 +38,8 @@ pub(crate) struct Finding {
     pub(crate) seconds: f64,
     pub(crate) outcome: Outcome,
     pub(crate) plan: Plan,
+    /// Whether it was shrunk already, and is in a group.
+    pub(crate) is_sorted: bool,
 }
 
 /// How an episode ended, for progress output.
@@ -298,7 +300,8 @@ impl Hunting<'_> {
         self.keep_failed(&outcome, run.clone());
         self.hunt.dir.corpus.note_use(&planned.schedule, &result);
         self.hunt.dir.save()?;
-        let finding = Finding {
+        let mut finding = Finding {
+            is_sorted: false,
             episode: self.hunt.dir.corpus.episodes,
             seconds: self.began.elapsed().as_secs_f64(),
             plan: episode::as_carried_out(&planned.plan, &outcome.run_dir)?,
@@ -313,7 +316,7 @@ impl Hunting<'_> {
                 return Ok(Ending::Unjudged);
             }
             Ok(true) => return Ok(Ending::Known),
-            Ok(false) => {}
+            Ok(false) => finding.is_sorted = may_go_on,
             Err(error) => {
                 let reason = format!(
                     "a violation was not shrunk ({error:#}), so it is in no group: {}",

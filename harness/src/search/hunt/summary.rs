@@ -138,7 +138,7 @@ impl<'a> HuntSummary<'a> {
         };
         let mut new = self.groups.groups();
         new.retain(|it| self.groups.is_new(it));
-        if self.keeps_going && !new.is_empty() {
+        if !new.is_empty() {
             return format!(
                 "{} of violations in {} ({}): {}",
                 counted(new.len() as u64, "new group"),
