@@ -44,7 +44,7 @@ impl Case {
             Shrank::NotRepeated if self.needs.is_empty() => "did not repeat".into(),
             Shrank::NotRepeated => format!("did not repeat; its runs had {needs}"),
         };
-        let line = format!("{}, in {}: {needs}", super::names([self]), self.workload);
+        let line = format!("{}, in {}: {needs}", self.anomalies.join(" or "), self.workload);
         printable(&line).into_owned()
     }
 
