@@ -121,12 +121,12 @@ fn a_plan_without_the_call_that_a_bug_needs_passes() {
 #[test]
 fn a_night_lists_its_groups_and_passes_once_they_are_known() {
     let _turn = turn();
-    let Some((home, _)) = store("'forgets-in-compaction'") else {
+    let Some((home, _)) = store("'drops-batches'") else {
         return;
     };
-    let (home, options) = (home.path(), LIVES.replace("2s", "6s"));
+    let (home, options) = (home.path(), LIVES.replace("2s", "5m"));
     let matrix = format!(
-        "shrink-time = '10m'\n{}[[runs]]\ntargets = ['map.toml']\nworkloads = ['ordered-map']\nfaults = ['none']\noptions = '{options}'",
+        "shrink-time = '10m'\n{}[[runs]]\ntargets = ['map.toml']\nworkloads = ['short-lives']\nfaults = ['none']\noptions = '{options}'",
         crate::nightly::CAUGHT
     );
     fs::write(home.join("nightly.toml"), matrix).unwrap();
@@ -134,10 +134,9 @@ fn a_night_lists_its_groups_and_passes_once_they_are_known() {
         let told = result(home, &format!("matrix --seed 1 --dir {status}"));
         assert_documented("partita matrix --json", &told);
         assert_eq!(told["verdict"], verdict, "{told}");
-        assert_eq!(needs(&told["groups"]["map"], status), object!([["compact()"]]));
+        assert_eq!(needs(&told["groups"]["map"], status), object!([["batch()"]]));
         let page = fs::read_to_string(home.join(status).join("index.html")).unwrap();
-        assert!(page.contains("needs compact()"), "{page}");
-        assert_eq!(told["groups"]["map"][0]["cases"][0]["workload"], "short-lives");
+        assert!(page.contains("needs batch()"), "{page}");
         mark_all(home, &told["groups"]["map"]);
     }
     fs::write(home.join("map.known.toml"), "[[known]]\nanomaly = 1").unwrap();

@@ -38,7 +38,8 @@ pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result
             operation.invoked.time / 1_000_000,
         );
         let is_read = ["get", "scan", "range", "reverse-range"].contains(&row.f());
-        let is_stale = is_read && at_ms + LAST_READS_MS < found.certain_ms;
+        let ended_ms = operation.completed.map_or(at_ms, |it| it.time / 1_000_000);
+        let is_stale = is_read && ended_ms + LAST_READS_MS < found.certain_ms;
         if row.f() == "create-space" {
             spaces.extend((!spaces.contains(&step)).then_some(step));
         } else if step.call().is_some_and(|op| op.f != REOPEN) && row.outcome() != Outcome::Fail && !is_stale
