@@ -98,6 +98,27 @@ fn a_mark_lets_its_bug_pass_and_not_another_with_the_same_anomaly() {
 }
 
 #[test]
+fn a_violation_of_several_clients_ends_as_the_steps_of_a_life() {
+    let _turn = turn();
+    let Some((home, _)) = store("'drops-batches'") else {
+        return;
+    };
+    let hunt = format!(
+        "hunt map.toml --workload ordered-map --nemesis none {LIVES} --jobs 1 --shrink-time 10m --seed 1 --dir hunt \
+         --keep-going --time-budget 1s"
+    );
+    let mut case = Value::Null;
+    until("a violation has come", || {
+        case = result(home.path(), &hunt)["groups"][0]["cases"][0].take();
+        !case.is_null()
+    });
+    assert_eq!(
+        (&case["workload"], &case["needs"]),
+        (&"short-lives".into(), &object!(["batch()"]))
+    );
+}
+
+#[test]
 fn a_plan_without_the_call_that_a_bug_needs_passes() {
     let _turn = turn();
     let Some((home, _)) = store("'drops-batches+forgets-in-compaction'") else {

@@ -140,7 +140,7 @@ pub struct Search {
     pub all: CrashPoints,
     /// Those of this run alone.
     pub own: CrashPoints,
-    /// Where the faults struck that waited for any crash point, by their ids.
+    /// Where the faults struck that waited for any crash point, or for the first file, by their ids.
     pub visits: BTreeMap<u64, Visit>,
 }
 

@@ -78,6 +78,7 @@ pub(crate) use damage_in_turn::DamageTurns;
 pub(crate) use failpoints::{
     Awaited, CRASH_POINTS_MAX, Candidate, Candidates, ChosenCall, Failure, Files, Progress, Reached, Seen,
 };
+pub(crate) use file_kind::file_kind;
 pub(crate) use file_pattern::FilePattern;
 pub(crate) use fuse::UNSUPPORTED_CALLS;
 pub(crate) use fuse_disk::FuseDisk;

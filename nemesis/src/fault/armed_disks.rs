@@ -8,7 +8,9 @@ use partita_history::printable;
 use crate::cluster::Cluster;
 use crate::crash_points::candidates::{Wait, choose};
 use crate::crash_points::{LIFE, in_lives};
-use crate::disk::{Awaited, Candidates, ChosenCall, CrashPoint, Progress, Reached};
+use crate::disk::{
+    Awaited, Candidates, ChosenCall, CrashPoint, FilePattern, Files, Progress, Reached, file_kind,
+};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -30,6 +32,20 @@ pub(super) struct HeldCall {
 }
 
 impl HeldCall {
+    /// The call by the kind of its file, if the failpoint has left that to chance.
+    pub(super) fn named(&self) -> Option<ChosenCall> {
+        let Reached {
+            chosen, file, point, ..
+        } = &self.reached;
+        match chosen.files {
+            Files::Nth(1) if chosen.previous.is_none() => Some(ChosenCall {
+                files: Files::Matching(FilePattern::new(&file_kind(file))),
+                ..chosen.clone()
+            }),
+            _ => point.is_some().then(|| chosen.clone()),
+        }
+    }
+
     /// Counts a visit by this fault if the search chose the call, and returns whether it did.
     pub(super) fn count_visit(&self, cluster: &Cluster, fault: &str) -> bool {
         let Some(point) = &self.reached.point else {

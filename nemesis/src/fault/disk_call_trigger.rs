@@ -183,13 +183,15 @@ pub(super) async fn strike(
         Ok(injected) => injected,
         Err(_) => injecting.await,
     }?;
-    for call in held.iter().filter(|it| it.count_visit(cluster, name)) {
+    for call in &held {
+        call.count_visit(cluster, name);
+        let Some(named) = call.named() else { continue };
         let from = armed_at + call.reached.delay;
         cluster.crash_points().visits.entry(id).or_insert(Visit {
             from,
             waited: struck.saturating_duration_since(from),
             failpoint: Failpoint {
-                place: Place::Call(call.reached.chosen.clone()),
+                place: Place::Call(named),
                 ..failpoint.clone()
             },
         });

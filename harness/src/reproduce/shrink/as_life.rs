@@ -1,35 +1,55 @@
 //! Turns the run of several clients on an ordered map into a life. If that fails too, it shrinks far sooner, and always to much
 //! the same.
 
-use std::path::Path;
-
 use anyhow::Context;
+use partita_generator::failpoints::THEN;
 use partita_generator::settings::Settings;
 use partita_history::Outcome;
 use partita_history::ordered_map::{MAINTAIN, REOPEN, argument, written};
 use partita_nemesis::fault::{self, Failpoint};
 use partita_workloads::ordered_map::has_lives;
 
+use super::other_ways::fill;
 use super::plan_reductions::changed;
+use super::search::Search;
 use super::sighting::Sighting;
-use crate::plan::{FaultStep, Plan, Step, failpoints, is_step};
+use crate::plan::{FaultStep, Plan, Step, failpoints, is_crash, is_step};
 use crate::registry::name_lookup;
 use crate::run::clients::maintenance;
 use crate::verdict::groups::need::{Need, STOP};
 
 /// The lives have so many of the last steps before the violation. A longer one would not shrink in time.
 const LENGTHS: [usize; 3] = [40, 160, 1_000];
-/// So many later calls follow, since a failpoint may come later than it did.
+/// So many later calls follow, since a failpoint may come later than it did. As many puts follow those, which may all be reads.
 const AFTERWARDS: usize = 30;
 /// Earlier reads are left out, since a life reads all after each restart.
 const LAST_READS_MS: u64 = 30;
 
+/// When a fault strikes in a life, if it had a failpoint in the run.
+#[derive(Clone, Copy, PartialEq)]
+enum Aim {
+    /// Between two calls, where it struck. Most bugs need no more, and the call to the disk may not come in a short life.
+    BetweenCalls,
+    /// It begins to wait just before it struck.
+    NextCall,
+    /// It counts calls as it did.
+    AsPlanned,
+}
+
+impl Search<'_, '_> {
+    /// Makes a life the best plan, if one fails that does what the best run did.
+    pub(super) fn turn_into_life(&mut self) -> anyhow::Result<bool> {
+        let lives = lives(self.plan(), &self.trials.best().sighting)?;
+        self.once(|search| search.improve("trying it as a life", lives))
+    }
+}
+
 /// Lives that do what the run did until its violation, one call at a time; the shortest first.
-pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
+fn lives(plan: &Plan, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
     if !plan.records_restarts() || plan.life().is_some() {
         return Ok(Vec::new());
     }
-    let history = crate::reproduce::exact_replay::history(run)?;
+    let history = crate::reproduce::exact_replay::history(&found.run)?;
     let history = partita_history::jsonl::read(history, false).context("can't read the history")?;
     let (mut timed, mut spaces, mut unanswered) = (Vec::new(), Vec::new(), Vec::new());
     for (row, operation) in history.rows().zip(history.operations()) {
@@ -48,7 +68,7 @@ pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result
             timed.push((at_ms, step));
         }
     }
-    for made in maintenance::read(run)
+    for made in maintenance::read(&found.run)
         .into_iter()
         .filter(|it| it.outcome != Outcome::Fail)
     {
@@ -60,19 +80,17 @@ pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result
     let workload = name_lookup::workloads()
         .find(|it| has_lives(*it))
         .map(|it| it.name().to_owned());
-    let life = |length: usize, counts_calls: bool, left_out: &[(u64, Step)]| {
-        let mut timed = [faults(plan, found, counts_calls), timed.clone()].concat();
+    let life = |length: usize, aim: Aim, left_out: &[(u64, Step)]| {
+        let mut timed = [faults(plan, found, aim), timed.clone()].concat();
         timed.retain(|it| !left_out.contains(it));
         timed.sort_by_key(|(at_ms, _)| *at_ms);
         let last = timed.split_off(timed.len().saturating_sub(length + AFTERWARDS));
+        let mut steps = Vec::from_iter(spaces.iter().cloned().chain(last.into_iter().map(|it| it.1)));
+        if steps.iter().any(Step::is_aimed) {
+            steps.extend(fill(&steps, steps.len() - 1, AFTERWARDS));
+        }
         changed(plan, |request| {
-            request.steps = Some(
-                spaces
-                    .iter()
-                    .cloned()
-                    .chain(last.into_iter().map(|it| it.1))
-                    .collect(),
-            );
+            request.steps = Some(steps);
             (request.workload, request.min_ok) = (workload.clone(), Some(0));
             (
                 request.faults,
@@ -87,35 +105,39 @@ pub(super) fn lives(plan: &Plan, run: &Path, found: &Sighting) -> anyhow::Result
         .into_iter()
         .flat_map(|length| {
             [
-                life(length, false, &[]),
-                life(length, false, &unanswered),
-                life(length, true, &[]),
+                life(length, Aim::BetweenCalls, &unanswered),
+                life(length, Aim::NextCall, &[]),
+                life(length, Aim::NextCall, &unanswered),
+                life(length, Aim::AsPlanned, &[]),
             ]
         })
         .flatten()
         .collect())
 }
 
-/// The faults that restart the store, as steps with their times. One with a failpoint either counts calls as it did, or begins to wait
-/// just before it struck.
-fn faults(plan: &Plan, found: &Sighting, counts_calls: bool) -> Vec<(u64, Step)> {
+/// The faults that restart the store, as steps with their times.
+fn faults(plan: &Plan, found: &Sighting, aim: Aim) -> Vec<(u64, Step)> {
     let steps = plan.faults.iter().filter_map(|planned| {
         let span = found
             .faults
             .get(&planned.id)
             .filter(|it| it.began_ms <= found.certain_ms)?;
-        let fault = Need::Fault(planned.fault.clone())
+        let is_aimed = aim != Aim::BetweenCalls;
+        // A store that exits at a failed call has crashed there.
+        let restart = planned.settings.text(THEN).filter(|_| !is_aimed);
+        let fits = if is_aimed { is_step } else { is_crash };
+        let fault = Need::Fault(restart.unwrap_or(&planned.fault).into())
             .and_milder()
             .find_map(|need| match need {
                 Need::Fault(name) if name != planned.fault && !plan.may_replace(&planned.fault, &name) => {
                     None
                 }
-                Need::Fault(name) if name == STOP || fault::find(&name).is_some_and(is_step) => Some(name),
+                Need::Fault(name) if name == STOP || fault::find(&name).is_some_and(fits) => Some(name),
                 _ => None,
             })?;
-        let (at_ms, settings) = match Failpoint::of(&planned.settings) {
+        let (at_ms, settings) = match Failpoint::of(&planned.settings).filter(|_| is_aimed) {
             _ if fault == STOP => return Some((span.began_ms, Step::reopen())),
-            Some(_) if counts_calls => (span.due_ms, planned.settings.clone()),
+            Some(_) if aim == Aim::AsPlanned => (span.due_ms, planned.settings.clone()),
             Some(it) => (
                 span.began_ms.saturating_sub(LAST_READS_MS).max(span.due_ms),
                 failpoints::with(

@@ -40,7 +40,8 @@ impl Search<'_, '_> {
             return Ok(false);
         }
         let needs = self.needs();
-        let fewer = self.with_only(needs.iter().map(|it| self.plan().all_but(it)));
+        let mut fewer = self.with_only(needs.iter().map(|it| self.plan().all_but(it)));
+        fewer.retain(|it| !self.may_fail_by_luck(it) || self.always_fails(it));
         let has_fewer = self.once(|search| search.improve(TRYING, fewer))?;
         Ok(!has_fewer && !self.trials.is_over() && guesses.contains(&&needs))
     }
@@ -69,8 +70,15 @@ impl Search<'_, '_> {
         if !self.trials.is_repeated() {
             return Ok(false);
         }
+        // Each new run is another chance.
+        if self.turn_into_life()? {
+            return self.find_needs();
+        }
         self.once(Self::less_load)?;
         let is_done = self.fewer_needs()?;
+        if self.turn_into_life()? {
+            return self.find_needs();
+        }
         self.once(|search| search.leave_out_faults(usize::MAX))?;
         Ok(is_done)
     }
@@ -106,9 +114,7 @@ impl Search<'_, '_> {
             if let Some(at) =
                 (0..open.len()).find(|&at| open[at].is_failpoint() && self.may_fail_by_luck(&plans[at]))
             {
-                let tries = self.trials.tries as usize;
-                let is_reliable = self.trials.failing(vec![plans[at].clone(); tries]).len() == tries;
-                if !is_reliable || !self.improve(TRYING, vec![plans[at].clone()])? {
+                if !self.always_fails(&plans[at]) || !self.improve(TRYING, vec![plans[at].clone()])? {
                     needed.insert(open[at].clone());
                 }
                 continue;
@@ -134,6 +140,11 @@ impl Search<'_, '_> {
     fn may_fail_by_luck(&self, plan: &Plan) -> bool {
         let is_aimed = |plan: &Plan| self.needs_of(plan).iter().any(Need::is_failpoint);
         plan.steps.is_none() && !plan.faults.is_empty() && is_aimed(self.plan()) && !is_aimed(plan)
+    }
+
+    fn always_fails(&mut self, plan: &Plan) -> bool {
+        let tries = self.trials.tries as usize;
+        self.trials.failing(vec![plan.clone(); tries]).len() == tries
     }
 
     /// Makes the first of these plans that fails the best, or one that is much like it.

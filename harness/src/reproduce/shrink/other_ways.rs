@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 use partita_generator::Op;
 use partita_history::Value;
 use partita_history::ordered_map::{MAINTAIN, SPACE, argument};
+use partita_nemesis::fault::{self, Failpoint};
 
 use super::plan_reductions::changed;
 use super::search::Search;
-use crate::plan::{Plan, Step, failpoints};
+use crate::plan::{Plan, Step, failpoints, is_crash};
 use crate::verdict::groups::need::{Need, Needs};
 
 /// So many puts stand in for a maintenance call.
@@ -18,6 +19,8 @@ const FILLS: [usize; 2] = [8, 32];
 const FILL_VALUES: i64 = 2_000_000;
 /// Each maintenance call is tried in place of so many single puts.
 const PUTS_REPLACED: usize = 5;
+/// A milder crash is tried at so many calls on the file at which the harsher one struck.
+const CALLS_ON_FILE: usize = 3;
 
 impl Search<'_, '_> {
     /// The other needs with which the shrunk life fails too. `calls` are those that the store makes, as in `fsync of #.log`.
@@ -27,33 +30,55 @@ impl Search<'_, '_> {
         let life = self.plan().clone();
         let mut failing = vec![life.clone()];
         failing.extend(self.trials.failing(filled_otherwise(&life)));
-        failing.extend(
-            self.trials
-                .failing(failing.iter().filter_map(deleted_otherwise).collect()),
-        );
         let mut all = BTreeSet::from_iter(failing.iter().map(|it| self.needs_of(it)));
+        let deleting = self
+            .trials
+            .failing(failing.iter().filter_map(deleted_otherwise).collect());
+        if let Some(other) = deleting.first() {
+            all.extend(exchanged(&all, &other.needs(), is_deletion));
+        }
         if self.needs().iter().any(Need::is_failpoint) {
-            let elsewhere = self.trials.failing(struck_elsewhere(&life, calls));
-            // How the store was filled has no bearing on the window.
-            for (needs, moved) in all
-                .clone()
-                .iter()
-                .flat_map(|it| elsewhere.iter().map(move |moved| (it, moved)))
-            {
-                let places = moved.needs().into_iter().filter(Need::is_failpoint);
-                all.insert(
-                    needs
-                        .iter()
-                        .filter(|it| !it.is_failpoint())
-                        .cloned()
-                        .chain(places)
-                        .collect(),
-                );
+            for moved in self.trials.failing(struck_elsewhere(&life, calls)) {
+                all.extend(exchanged(&all, &moved.needs(), Need::is_failpoint));
             }
         }
         all.remove(&self.needs());
         all
     }
+
+    /// If the shrunk life has one of the `known` needs and maintenance calls besides, those may only bring on a flush. So tries a few
+    /// puts in their place, and the other calls. More puts would bring on the known bug, whatever this one is.
+    pub(super) fn without_stand_ins(&mut self, known: &[Needs]) -> anyhow::Result<()> {
+        let (life, calls) = (self.plan(), self.plan().target.facts().maintenance);
+        let plain = &self.needs() - &calls.iter().map(|&it| Need::Call(it.into())).collect();
+        if known.contains(&self.needs()) || !known.contains(&plain) {
+            return Ok(());
+        }
+        let by_calls = calls.iter().map(|name| maintained_by(life, name));
+        let lives = by_calls.chain((1..=FILLS[0]).map(|count| filled_by_puts(life, count)));
+        let lives = lives
+            .flatten()
+            .filter(|it| known.contains(&self.needs_of(it)))
+            .collect();
+        self.once(|search| search.improve("trying other maintenance", lives))
+            .map(drop)
+    }
+}
+
+/// All these needs with one part taken from `other`. How a store is filled, how a key goes and where a crash strikes have no bearing
+/// on each other.
+fn exchanged(all: &BTreeSet<Needs>, other: &Needs, is_part: fn(&Need) -> bool) -> Vec<Needs> {
+    let exchanged = all.iter().map(|needs| {
+        let kept = needs.iter().filter(|it| !is_part(it));
+        kept.chain(other.iter().filter(|it| is_part(it)))
+            .cloned()
+            .collect()
+    });
+    exchanged.collect()
+}
+
+fn is_deletion(need: &Need) -> bool {
+    matches!(need, Need::Call(name) if name == "delete" || name == "delete-range")
 }
 
 fn call<const N: usize>(f: &'static str, values: [Value; N]) -> Step {
@@ -81,7 +106,7 @@ fn replaced(life: &Plan, replace: impl Fn(&[Step], usize, Op) -> Option<Vec<Step
 }
 
 /// Puts of new keys into the space that was last used.
-fn fill(steps: &[Step], at: usize, count: usize) -> Vec<Step> {
+pub(super) fn fill(steps: &[Step], at: usize, count: usize) -> Vec<Step> {
     let mut calls = steps[..=at].iter().rev().filter_map(Step::call);
     let space = calls
         .find_map(|op| op.value.get(SPACE).cloned())
@@ -118,6 +143,13 @@ fn maintained_by(life: &Plan, name: &str) -> Option<Plan> {
     })
 }
 
+/// The life with so many puts for each maintenance call.
+fn filled_by_puts(life: &Plan, count: usize) -> Option<Plan> {
+    replaced(life, |steps, at, op| {
+        (op.f == MAINTAIN).then(|| fill(steps, at, count))
+    })
+}
+
 /// Lives that make up for a need with plainer calls, or with those that they have already.
 pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
     let has = life.needs();
@@ -147,6 +179,18 @@ pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
         Need::Call(name) => Vec::from_iter(replaced(life, |steps, at, op| {
             (op.f == name).then(|| fill(steps, at, 1))
         })),
+        // A harsher crash may only widen a window.
+        Need::Fault(name) if fault::find(name).is_some_and(is_crash) => {
+            let mut steps = life.steps.iter().flatten().rev();
+            let place = steps.find_map(|step| match step {
+                Step::Fault(it) => Failpoint::of(&it.settings)?.call_and_files(),
+                Step::Call(_) => None,
+            });
+            let calls = place.iter().flat_map(|(call, files)| {
+                (1..=CALLS_ON_FILE).map(move |number| format!("before {call} {number} of {files}"))
+            });
+            calls.filter_map(|point| struck_at(life, point)).collect()
+        }
         _ => Vec::new(),
     };
     let without = |it: &Plan| changed(it, |request| it.keep_only(request, &it.all_but(need)));
@@ -155,11 +199,7 @@ pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
 
 /// With writes in place of maintenance calls, or the other way round.
 fn filled_otherwise(life: &Plan) -> Vec<Plan> {
-    let by_writes = FILLS.map(|count| {
-        replaced(life, |steps, at, op| {
-            (op.f == MAINTAIN).then(|| fill(steps, at, count))
-        })
-    });
+    let by_writes = FILLS.map(|count| filled_by_puts(life, count));
     // No step of a shrunk life can go, so a call must stand in for those that do.
     let thinner = replaced(life, |steps, at, op| {
         let is_named = |it: Op| {
@@ -230,14 +270,16 @@ fn struck_elsewhere(life: &Plan, calls: &BTreeSet<String>) -> Vec<Plan> {
     let points = calls
         .iter()
         .flat_map(|call| [format!("before {call}"), format!("after {call}")]);
-    let moved = points.filter_map(|point| {
-        changed(life, |request| {
-            if let Some(Step::Fault(fault)) = request.steps.iter_mut().flatten().rfind(|it| it.is_aimed()) {
-                fault.settings = failpoints::with(&fault.settings, point);
-            }
-        })
-    });
+    let moved = points.filter_map(|point| struck_at(life, point));
     moved.filter(|it| it.needs() != life.needs()).collect()
+}
+
+fn struck_at(life: &Plan, failpoint: String) -> Option<Plan> {
+    changed(life, |request| {
+        if let Some(Step::Fault(fault)) = request.steps.iter_mut().flatten().rfind(|it| it.is_aimed()) {
+            fault.settings = failpoints::with(&fault.settings, failpoint);
+        }
+    })
 }
 
 #[cfg(test)]
@@ -245,6 +287,16 @@ mod tests {
     use super::*;
     use crate::plan::RunRequest;
     use crate::verdict::groups::show::listed;
+
+    #[test]
+    fn another_way_to_delete_goes_with_each_way_to_fill() {
+        use crate::verdict::groups::tests::needs;
+        let all = ["delete(), flush(), get()", "delete(), get()"].map(needs).into();
+        assert_eq!(
+            exchanged(&all, &needs("compact(), delete-range()"), is_deletion),
+            ["delete-range(), flush(), get()", "delete-range(), get()"].map(needs)
+        );
+    }
 
     #[test]
     fn a_life_is_filled_and_emptied_in_each_way_that_its_store_offers() {

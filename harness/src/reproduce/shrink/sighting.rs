@@ -1,7 +1,7 @@
 //! What a failed run knows about its violation: when it happened, and which faults and requests were near.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::{Analysis, Anomaly};
@@ -19,6 +19,8 @@ use crate::verdict::{CheckKind, LAST_WORDS, NOT_RECOVERED};
 /// A violation in a run. All times are milliseconds since the load began.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sighting {
+    /// The directory of the run.
+    pub(super) run: PathBuf,
     /// When it was certain. That may be after the load.
     pub(super) certain_ms: u64,
     /// When the last operation of the load began that the answer then contradicted, such as the write that was lost.
@@ -149,6 +151,7 @@ impl Violations {
         sighting
             .names
             .sort_by_key(|name| anomaly.is_none_or(|it| it.name != *name));
+        run.clone_into(&mut sighting.run);
         let file = run.join("faults.jsonl");
         sighting.faults = spans(&files::read(&file)?, self.0.duration_ms)
             .with_context(|| format!("`{}`", file.display()))?;

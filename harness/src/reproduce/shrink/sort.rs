@@ -8,7 +8,6 @@ use anyhow::{Context, ensure};
 use humantime::format_rfc3339_seconds;
 use partita_nemesis::fault::Failpoint;
 
-use super::as_life;
 use super::child_runs::{ChildRuns, Options};
 use super::search::Search;
 use super::sighting::{Sighting, Violations};
@@ -31,8 +30,6 @@ const QUICK_RUNS: u64 = 12;
 #[derive(Default)]
 pub(super) struct Found {
     pub(super) sighting: Sighting,
-    /// Lives that may show it too.
-    pub(super) lives: Vec<Plan>,
     /// The kinds of calls that the store has made to its disk.
     pub(super) calls: BTreeSet<String>,
 }
@@ -134,7 +131,6 @@ impl Sorter<'_> {
             .sighting(symptom, run, plan)?
             .context("its violation is gone")?;
         let found = Found {
-            lives: as_life::lives(plan, run, &sighting)?,
             calls: calls_to_disk(run),
             sighting,
         };
@@ -163,7 +159,7 @@ impl Sorter<'_> {
             needed: Vec::new(),
         };
         let can_shrink = search.single_out_life()?;
-        search.once(|search| search.improve("trying it as a life", found.lives.clone()))?;
+        search.turn_into_life()?;
         let has = search.needs_of(&search.until_violation());
         // No mark may cover a violation of which nothing was tried.
         let untried = Case {
@@ -186,6 +182,7 @@ impl Sorter<'_> {
             return Ok(case);
         }
         let is_done = search.find_needs()?;
+        search.without_stand_ins(&self.guesses(&untried, true, true))?;
         if search.trials.is_repeated() {
             let is_sure = search.needs().is_empty() || is_done && search.trials.fails_each_time()?;
             let case = self.described(
@@ -236,8 +233,9 @@ impl Sorter<'_> {
             !goes_by_steps(search) || case.anomalies.iter().all(|name| it.anomalies.contains(name))
         };
         Ok(
-            match self.earlier.iter().find(|it| it.is_same(&case) && has_names(it)) {
+            match self.earlier.iter().find(|it| it.has_form(&case) && has_names(it)) {
                 Some(same) => Some(Case {
+                    needs: same.needs.clone(),
                     shrank: same.shrank,
                     ..case
                 }),

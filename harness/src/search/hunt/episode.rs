@@ -72,7 +72,10 @@ pub(super) fn was_only_slow(
 
 /// The plan with the calls at which its run has crashed nodes, or with the steps of the life that went wrong.
 pub(super) fn as_carried_out(plan: &Plan, run: &Path) -> anyhow::Result<Plan> {
-    match plan.draws_steps() || plan.faults.iter().any(crate::plan::failpoints::searches) {
+    let mut faults = plan.faults.iter();
+    match plan.draws_steps()
+        || faults.any(|it| crate::plan::failpoints::of(&it.fault, &it.settings).is_some())
+    {
         true => Plan::of_run(run, plan.target_as_named()),
         false => Ok(plan.clone()),
     }

@@ -8,7 +8,7 @@ use partita_checker::Verdict;
 use super::Hunt;
 use super::episode::{self, Broken, Finished};
 use super::saved_state::{Corpus, Schedule, StoredViolation};
-use super::steering::Steering;
+use super::steering::{Steering, with_aimed_crashes};
 use crate::nights::night::merge::target_version;
 use crate::os::files;
 use crate::plan::Plan;
@@ -222,9 +222,17 @@ impl Hunting<'_> {
     ) -> bool {
         let (common, corpus) = (&self.hunt.plan, &self.hunt.dir.corpus);
         let rng = &mut partita_generator::random(common.seed, &format!("steering {number}"));
-        let (steered, is_futile) = self.steering.steer(plan.clone(), common, &corpus.cases, rng);
+        let (mut steered, is_futile) = self.steering.steer(plan.clone(), common, &corpus.cases, rng);
         if is_futile && may_skip {
             return false;
+        }
+        let marked = self.hunt.marks.iter().map(|it| &it.needs);
+        if marked
+            .chain(corpus.cases.iter().map(|it| &it.needs))
+            .flatten()
+            .any(Need::is_failpoint)
+        {
+            steered = with_aimed_crashes(steered);
         }
         let lost = &with_milder(&plan.needs()) - &with_milder(&steered.needs());
         // The hunt must not count as tried what it has taken out.

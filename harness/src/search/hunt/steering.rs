@@ -6,10 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_generator::Random;
+use partita_nemesis::fault::{self, Failpoint};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-use crate::plan::Plan;
+use crate::plan::{Plan, failpoints, is_crash};
 use crate::verdict::groups::Case;
 use crate::verdict::groups::need::{Need, Needs, with_milder};
 
@@ -28,6 +29,34 @@ pub(super) struct Steering {
 /// Whether a run of this plan has that object and those needs.
 fn can_show(plan: &Plan, (object, needs): &(String, Needs)) -> bool {
     object == plan.workload.object() && needs.is_subset(&with_milder(&plan.needs()))
+}
+
+/// The plan of a single node in which each crash has a failpoint. That is for a system with a known window: a crash at any time hits
+/// it now and then, and could neither be repeated nor told from a new bug.
+pub(super) fn with_aimed_crashes(plan: Plan) -> Plan {
+    if plan.nodes.len() > 1 || plan.has_lives() {
+        return plan;
+    }
+    let is_aimable = |name: &str| fault::find(name).is_some_and(is_crash);
+    let mut allowed = with_milder(&plan.needs());
+    for (fault, planned) in plan.planned() {
+        let need = Need::Fault(planned.fault.clone());
+        let crashes = need
+            .and_milder()
+            .any(|it| matches!(it, Need::Fault(name) if is_aimable(&name)));
+        let is_aimed = is_crash(fault) || failpoints::of(&planned.fault, &planned.settings).is_some();
+        if (crashes || fault.facts().is_harsh) && !is_aimed {
+            allowed.remove(&need);
+        }
+    }
+    let mut request = plan.to_request();
+    plan.keep_only(&mut request, &allowed);
+    for planned in &mut request.faults {
+        if is_aimable(&planned.fault) && Failpoint::of(&planned.settings).is_none() {
+            planned.settings = failpoints::with(&planned.settings, Failpoint::any_crash_point().to_string());
+        }
+    }
+    Plan::of(request).unwrap_or(plan)
 }
 
 impl Steering {
@@ -117,6 +146,25 @@ mod tests {
             *counts.entry(has).or_default() += 1;
         }
         counts
+    }
+
+    #[test]
+    fn beside_a_known_window_a_single_node_crashes_only_at_failpoints() {
+        let faults = |nodes: usize| {
+            let asked = asked(&format!(
+                "raft --nodes {nodes} --nemesis restart-storm,power-cut,pause --time-limit 200s"
+            ));
+            let faults = with_aimed_crashes(asked.unwrap()).faults;
+            let told = faults
+                .iter()
+                .map(|it| format!("{} {}", it.fault, failpoints::searches(it)));
+            Vec::from_iter(BTreeSet::from_iter(told))
+        };
+        assert_eq!(faults(1), ["kill true", "pause false", "power-cut true"]);
+        assert_eq!(
+            faults(3),
+            ["pause false", "power-cut false", "restart-storm false"]
+        );
     }
 
     #[test]

@@ -105,6 +105,18 @@ impl Case {
             && (self.needs == other.needs || !self.repeats() && self.known.is_none() && share_a_fault())
     }
 
+    /// Whether `other` is the same, or has needs with which this example has failed too.
+    pub(crate) fn has_form(&self, other: &Case) -> bool {
+        self.all_needs().any(|needs| {
+            let needs = needs.clone();
+            Case {
+                needs,
+                ..self.clone()
+            }
+            .is_same(other)
+        })
+    }
+
     /// Whether it probably has the cause of `lead`, of which more is known.
     fn is_like(&self, lead: &Case) -> bool {
         // The window of one bug often spans calls on several files.

@@ -161,7 +161,15 @@ impl<'a> FaultDriver<'a> {
             }
             Mode::AsPlanned | Mode::InTurn | Mode::Timed(..) => false,
         };
-        let search = self.live.faults.cluster.crash_points().clone();
+        let mut search = self.live.faults.cluster.crash_points().clone();
+        // There, the same file is the first each time.
+        for fault in plan
+            .faults
+            .iter()
+            .filter(|it| plan.virtual_time && !failpoints::searches(it))
+        {
+            search.visits.remove(&fault.id);
+        }
         if !search.visits.is_empty() {
             visited_crash_points::name_in(
                 &mut carried_out,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use partita_nemesis::crash_points::Visit;
+use partita_nemesis::fault::Failpoint;
 
 use crate::plan::RunRequest;
 use crate::plan::failpoints::{self, SUSPECTS, searches};
@@ -22,6 +23,14 @@ pub(super) fn name_in(plan: &mut RunRequest, visits: &BTreeMap<u64, Visit>, star
             continue;
         };
         let mut failpoint = visit.failpoint.clone();
+        if !searches(fault) {
+            // Only its file was open. A system may call that `file`, which no failpoint can name alone.
+            let named = failpoints::with(&fault.settings, failpoint.to_string());
+            if Failpoint::of(&named).is_some() {
+                fault.settings = named;
+            }
+            continue;
+        }
         if visits.range(fault.id..).nth(SUSPECTS).is_some() {
             failpoint = failpoint.within(LEAST_WAIT + 2 * visit.waited);
         }
