@@ -22,7 +22,7 @@ use crate::verdict::groups::need::{Need, STOP};
 const LENGTHS: [usize; 3] = [40, 160, 1_000];
 /// So many later calls follow, since a failpoint may come later than it did. As many puts follow those, which may all be reads.
 const AFTERWARDS: usize = 30;
-/// Earlier reads are left out, since a life reads all after each restart.
+/// Most lives leave out earlier reads, since they read all after each restart. One keeps them, as a read may fill a cache.
 const LAST_READS_MS: u64 = 30;
 
 /// When a fault strikes in a life, if it had a failpoint in the run.
@@ -52,6 +52,7 @@ fn lives(plan: &Plan, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
     let history = crate::reproduce::exact_replay::history(&found.run)?;
     let history = partita_history::jsonl::read(history, false).context("can't read the history")?;
     let (mut timed, mut spaces, mut unanswered) = (Vec::new(), Vec::new(), Vec::new());
+    let mut early_reads = Vec::new();
     for (row, operation) in history.rows().zip(history.operations()) {
         let (step, at_ms) = (
             Step::Call(written(row.f(), row.input())),
@@ -59,11 +60,12 @@ fn lives(plan: &Plan, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
         );
         let is_read = ["get", "scan", "range", "reverse-range"].contains(&row.f());
         let ended_ms = operation.completed.map_or(at_ms, |it| it.time / 1_000_000);
-        let is_stale = is_read && ended_ms + LAST_READS_MS < found.certain_ms;
+        let is_early = is_read && ended_ms + LAST_READS_MS < found.certain_ms;
         if row.f() == "create-space" {
             spaces.extend((!spaces.contains(&step)).then_some(step));
-        } else if step.call().is_some_and(|op| op.f != REOPEN) && row.outcome() != Outcome::Fail && !is_stale
-        {
+        } else if is_early {
+            early_reads.push((at_ms, step));
+        } else if step.call().is_some_and(|op| op.f != REOPEN) && row.outcome() != Outcome::Fail {
             unanswered.extend((row.outcome() == Outcome::Info).then(|| (at_ms, step.clone())));
             timed.push((at_ms, step));
         }
@@ -80,8 +82,8 @@ fn lives(plan: &Plan, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
     let workload = name_lookup::workloads()
         .find(|it| has_lives(*it))
         .map(|it| it.name().to_owned());
-    let life = |length: usize, aim: Aim, left_out: &[(u64, Step)]| {
-        let mut timed = [faults(plan, found, aim), timed.clone()].concat();
+    let life = |length: usize, aim: Aim, left_out: &[(u64, Step)], reads: &[(u64, Step)]| {
+        let mut timed = [faults(plan, found, aim), timed.clone(), reads.to_vec()].concat();
         timed.retain(|it| !left_out.contains(it));
         timed.sort_by_key(|(at_ms, _)| *at_ms);
         let last = timed.split_off(timed.len().saturating_sub(length + AFTERWARDS));
@@ -105,10 +107,10 @@ fn lives(plan: &Plan, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
         .into_iter()
         .flat_map(|length| {
             [
-                life(length, Aim::BetweenCalls, &unanswered),
-                life(length, Aim::NextCall, &[]),
-                life(length, Aim::NextCall, &unanswered),
-                life(length, Aim::AsPlanned, &[]),
+                life(length, Aim::BetweenCalls, &unanswered, &[]),
+                life(length, Aim::NextCall, &[], &[]),
+                life(length, Aim::NextCall, &unanswered, &early_reads),
+                life(length, Aim::AsPlanned, &[], &[]),
             ]
         })
         .flatten()

@@ -19,7 +19,7 @@ const FILLS: [usize; 2] = [8, 32];
 const FILL_VALUES: i64 = 2_000_000;
 /// Each maintenance call is tried in place of so many single puts.
 const PUTS_REPLACED: usize = 5;
-/// A milder crash is tried at so many calls on the file at which the harsher one struck.
+/// Without one of its needs, a life is tried with its fault at so many calls on the same file.
 const CALLS_ON_FILE: usize = 3;
 
 impl Search<'_, '_> {
@@ -153,7 +153,7 @@ fn filled_by_puts(life: &Plan, count: usize) -> Option<Plan> {
 /// Lives that make up for a need with plainer calls, or with those that they have already.
 pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
     let has = life.needs();
-    let lives = match need {
+    let mut lives = match need {
         // It may be a threshold.
         Need::Variable(_) => Vec::from_iter(replaced(life, |steps, at, _| {
             Some([vec![steps[at].clone()], fill(steps, at, 2)].concat())
@@ -179,20 +179,16 @@ pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
         Need::Call(name) => Vec::from_iter(replaced(life, |steps, at, op| {
             (op.f == name).then(|| fill(steps, at, 1))
         })),
-        // A harsher crash may only widen a window.
-        Need::Fault(name) if fault::find(name).is_some_and(is_crash) => {
-            let mut steps = life.steps.iter().flatten().rev();
-            let place = steps.find_map(|step| match step {
-                Step::Fault(it) => Failpoint::of(&it.settings)?.call_and_files(),
-                Step::Call(_) => None,
-            });
-            let calls = place.iter().flat_map(|(call, files)| {
-                (1..=CALLS_ON_FILE).map(move |number| format!("before {call} {number} of {files}"))
-            });
-            calls.filter_map(|point| struck_at(life, point)).collect()
-        }
         _ => Vec::new(),
     };
+    // Plainer calls move a window, and a milder crash narrows it.
+    let moves_window = match need {
+        Need::Fault(name) => fault::find(name).is_some_and(is_crash),
+        need => need.is_of_load(),
+    };
+    if moves_window {
+        lives.extend(struck_on_same_file(life));
+    }
     let without = |it: &Plan| changed(it, |request| it.keep_only(request, &it.all_but(need)));
     lives.iter().filter_map(without).collect()
 }
@@ -272,6 +268,17 @@ fn struck_elsewhere(life: &Plan, calls: &BTreeSet<String>) -> Vec<Plan> {
         .flat_map(|call| [format!("before {call}"), format!("after {call}")]);
     let moved = points.filter_map(|point| struck_at(life, point));
     moved.filter(|it| it.needs() != life.needs()).collect()
+}
+
+fn struck_on_same_file(life: &Plan) -> Vec<Plan> {
+    let place = life.steps.iter().flatten().rev().find_map(|step| match step {
+        Step::Fault(it) => Failpoint::of(&it.settings)?.call_and_files(),
+        Step::Call(_) => None,
+    });
+    let points = place.iter().flat_map(|(call, files)| {
+        (1..=CALLS_ON_FILE).map(move |number| format!("before {call} {number} of {files}"))
+    });
+    points.filter_map(|point| struck_at(life, point)).collect()
 }
 
 fn struck_at(life: &Plan, failpoint: String) -> Option<Plan> {

@@ -75,11 +75,15 @@ impl Sorter<'_> {
         for symptom in others.into_iter().chain([first]) {
             cases.insert(0, self.sort_one(plan, run, scratch, symptom, cases.len())?);
         }
-        if !are_known(cases) {
+        let is_known = are_known(cases);
+        // Shrinking a life often meets its bug under another symptom. That needs a mark too, or it would fail the next hunt.
+        let is_new_life =
+            |case: &Case| !case.steps.is_empty() && !self.earlier.iter().any(|it| it.is_same(case));
+        if !is_known && !cases.iter().any(is_new_life) {
             return Ok(());
         }
-        // Nobody will look at this run, so all else that was seen must be known too. Only a busy machine may explain a late recovery.
-        for symptom in late {
+        // Nobody will look at a known run, so all else that was seen must be known too. Only a busy machine may explain a late recovery.
+        for symptom in late.into_iter().filter(|_| is_known) {
             cases
                 .extend(Some(self.sort_one(plan, run, scratch, symptom, cases.len())?).filter(Case::repeats));
         }
