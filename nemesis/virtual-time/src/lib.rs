@@ -50,6 +50,7 @@
 //! | `traced` | the processes and threads of one node, and their system calls |
 //! | `network` | the connections between servers |
 //! | `faults` | what the nemesis is asked about their links, disks and threads |
+//! | `departure` | the calls that were refused or faked |
 //! | `world` | what a running node can reach |
 //! | `launch` | how a node is started |
 //! | `node_clocks` | what a node's clocks show |
@@ -68,6 +69,7 @@
 )]
 
 mod choices;
+mod departure;
 mod faults;
 mod launch;
 mod network;
@@ -81,6 +83,8 @@ mod traced;
 mod watchdog;
 mod world;
 
+#[doc(hidden)]
+pub use self::departure::Departure;
 #[doc(hidden)]
 pub use self::faults::{Cut, Disk, Links, Refusal, Stalls, SyncDelay};
 #[doc(hidden)]

@@ -23,7 +23,9 @@ use super::node_clocks::{self, NodeClocks};
 use super::traced::Traced;
 use super::watchdog::Watchdog;
 use super::world::{Server, World};
-use super::{Disk, Launch, Links, MILLISECOND, Pipes, SECOND, Stalls, Stuck, Time, duration, time};
+use super::{
+    Departure, Disk, Launch, Links, MILLISECOND, Pipes, SECOND, Stalls, Stuck, Time, duration, time,
+};
 
 /// The nodes get the pids after this one, so that theirs don't depend on how many threads the controller has started.
 const LAST_PID: &str = "999";
@@ -93,6 +95,7 @@ struct Host {
     exit: Option<(i32, i32)>,
     /// The calls that its last life was refused, if that ended by itself.
     refused: Vec<Refusal>,
+    departures: Vec<Departure>,
     log: Option<LogTimes>,
 }
 
@@ -104,6 +107,7 @@ impl Supervisor {
             traced: None,
             lives: 0,
             refused: Vec::new(),
+            departures: Vec::new(),
             is_paused: false,
             is_killed: false,
             disk: None,
@@ -217,6 +221,11 @@ impl Supervisor {
     /// The calls that a node was refused before it ended by itself.
     pub fn take_refusals(&mut self, node: usize) -> Vec<Refusal> {
         std::mem::take(&mut self.hosts[node].refused)
+    }
+
+    /// The calls that were refused or faked in any life of a node, each once.
+    pub fn departures(&self, node: usize) -> &[Departure] {
+        &self.hosts[node].departures
     }
 
     /// The pid of a node that runs or is paused.
@@ -359,6 +368,7 @@ impl Supervisor {
         let world = World {
             clocks: &host.clocks,
             watchdog: &self.watchdog,
+            departures: &mut host.departures,
             server,
         };
         Some((host.traced.as_mut()?, world))

@@ -1,5 +1,6 @@
 //! What a node's system calls can reach while it runs.
 
+use super::Departure;
 use super::faults::{Disk, Stalls};
 use super::network::Network;
 use super::node_clocks::NodeClocks;
@@ -8,6 +9,7 @@ use super::watchdog::Watchdog;
 pub(crate) struct World<'a> {
     pub(crate) clocks: &'a NodeClocks,
     pub(crate) watchdog: &'a Watchdog,
+    pub(crate) departures: &'a mut Vec<Departure>,
     /// `None` for Maelstrom's nodes.
     pub(crate) server: Option<Server<'a>>,
 }

@@ -15,7 +15,7 @@ use super::{clock_page, system_calls};
 use crate::node_clocks::NodeClocks;
 use crate::watchdog::Patience;
 use crate::world::World;
-use crate::{Disk, MICROSECOND, MILLISECOND, Stuck, Time, duration};
+use crate::{Departure, Disk, MICROSECOND, MILLISECOND, Stuck, Time, duration};
 
 /// How often the threads of a node may stop before all of them have waited once. A start of the JVM takes a few thousand stops.
 const STOPS_MAX: u32 = 250_000;
@@ -341,7 +341,7 @@ impl Traced {
             Ok(Answer::Pass) | Err(_) => {}
             Ok(Answer::Return(result)) => _ = tracee.answer(registers, result),
             Ok(Answer::Refused(call, error)) => {
-                self.refused.insert(call, (error, self.now));
+                self.call(at, world).depart(Departure::refused(call, error));
                 _ = tracee.answer(registers, -(error as i64));
             }
             Ok(Answer::Wait(wait)) => self.threads[at].wait = Some(wait),

@@ -17,7 +17,7 @@ use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 use super::waits::{After, Awaited, Wait};
 use crate::choices::Choices;
 use crate::world::World;
-use crate::{MICROSECOND, MILLISECOND, Refusal, Time, duration};
+use crate::{Departure, MICROSECOND, MILLISECOND, Refusal, Time, duration};
 
 /// A timer fires this much after its time, as on Linux. Programs that round their timeouts down rely on that.
 const TIMER_SLACK: Time = 50 * MICROSECOND;
@@ -340,6 +340,17 @@ impl Call<'_, '_> {
     pub(super) fn file(&self, descriptor: u64) -> nix::Result<OwnedFd> {
         let process = self.node.processes.get(&self.process).ok_or(Errno::ESRCH)?;
         pidfd_getfd(&process.pidfd, descriptor as i32, PidfdGetfdFlags::empty()).map_err(|_| Errno::EBADF)
+    }
+
+    /// Records that this call does not do what it does on Linux, as in `call.depart(Departure::faked("getsockopt(TCP_INFO)"))`.
+    /// `Answer::Refused` does that by itself.
+    pub(super) fn depart(&mut self, departure: Departure) {
+        if let Some(error) = departure.error {
+            self.node.refused.insert(departure.call, (error, self.now));
+        }
+        if !self.world.departures.contains(&departure) {
+            self.world.departures.push(departure);
+        }
     }
 
     /// The caller has done something, so it is not polling in vain.
