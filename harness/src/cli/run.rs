@@ -18,6 +18,7 @@ use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory::Location;
 use crate::run::observe::gossip_stats::Figures;
+use crate::run::virtual_time::departures::Departures;
 use crate::run::{controller, phases};
 use crate::search::hunt::saved_state::Corpus;
 
@@ -151,7 +152,8 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
         announce(plan, &run.programs, &summary, &run.directory);
     }
     let runtime = run.clock.runtime(&run.runtime);
-    let mut execute = || runtime.block_on(phases::execute(&run, &mut summary));
+    let mut departures = Departures::default();
+    let mut execute = || runtime.block_on(phases::execute(&run, &mut summary, &mut departures));
     let ran = match results.store {
         Some(store) => store.logs.during(&run, execute),
         None => execute(),
@@ -165,7 +167,7 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
         no_report: results.no_report,
         store: results.store,
     };
-    output.finish(summary, ran).map_err(Failure::Harness)
+    output.finish(summary, ran, &departures).map_err(Failure::Harness)
 }
 
 /// Says what is about to run, and where its results will be.

@@ -212,6 +212,7 @@ fn text_of_history(
 
 fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
     let plan = Plan::read(&arguments.what.join("plan.toml")).map_err(Failure::Usage)?;
+    crate::run::subprocess::use_environment_of(&arguments.what).map_err(Failure::Usage)?;
     let original = Original::read(&arguments.what).map_err(Failure::Usage)?;
     original
         .filter(|it| it.verdict == Verdict::Invalid)

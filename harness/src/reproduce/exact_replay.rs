@@ -17,12 +17,13 @@ use crate::os::files;
 use crate::plan::{Plan, RunRequest};
 use crate::run::directory::node_directory;
 use crate::run::subprocess;
+use crate::run::virtual_time::environment::Environment;
 use crate::run::virtual_time::timed_logs::{self, LogLine};
 
 /// The fact that says what a second run has shown.
 pub(crate) const FACT: &str = "second run";
 /// The fact that says what the same faults have done to servers in real time.
-const REAL_TIME: &str = "in real time";
+pub(crate) const REAL_TIME: &str = "in real time";
 /// Both, in the order in which they are shown.
 pub(crate) const FACTS: [&str; 2] = [FACT, REAL_TIME];
 /// Where that run is kept if it has failed.
@@ -41,6 +42,8 @@ pub(crate) struct Parting {
     place: String,
     /// What each run has there; `None` if it has ended.
     lines: [Option<String>; 2],
+    /// A sentence on how their environments differ, if they do.
+    differences: Option<String>,
 }
 
 impl fmt::Display for Parting {
@@ -54,40 +57,51 @@ impl fmt::Display for Parting {
         write!(
             f,
             "they part at {seconds:.6} s, in {place}. The first has: {first}. The second has: {second}"
-        )
+        )?;
+        self.differences.iter().try_for_each(|text| write!(f, ". {text}"))
     }
 }
 
 /// Tests the violation of a run in virtual time. Returns the [facts](FACTS) about it.
 pub(crate) fn confirm(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> Vec<(String, String)> {
-    let second = run_again(run, plan, is_cancelled);
-    let real = plan
-        .has_virtual_servers()
-        .then(|| run_in_real_time(run, plan, is_cancelled));
+    let first = summary(run).unwrap_or_default();
+    // A run whose verdict depended on real time has asked that already.
+    let known = first.facts.get(REAL_TIME).cloned();
+    let second = run_again(run, plan, known.is_some(), is_cancelled);
+    let ask = || run_in_real_time(run, &first, plan, is_cancelled).0;
+    let real = known.or_else(|| plan.has_virtual_servers().then(ask));
     let texts = [Some(second), real].into_iter().flatten();
     FACTS.into_iter().map(str::to_owned).zip(texts).collect()
 }
 
-/// Our sockets and our order of threads are not the kernel's, so a maintainer wants to know whether the violation needs them.
-fn run_in_real_time(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String {
+/// Our sockets and our order of threads are not the kernel's, so a maintainer wants to know whether the violation needs them. Returns
+/// what to say, and whether real time has shown the same kind of violation.
+pub(crate) fn run_in_real_time(
+    run: &Path,
+    first: &Summary,
+    plan: &Plan,
+    is_cancelled: &dyn Fn() -> bool,
+) -> (String, bool) {
     let folder = run.join(REAL_FOLDER);
     let ran = || {
         anyhow::ensure!(!is_cancelled(), "it was interrupted");
         let mut request = RunRequest {
             virtual_time: false,
             requests: None,
-            failed_life: Plan::read(&run.join("plan.toml"))?.failed_life.clone(),
-            ..plan.to_request()
+            // It has the life that went wrong, and the faults that were guided.
+            ..Plan::of_run(run, plan.target_as_named())?.to_request()
         };
         request.single_out_failed_life();
         let real = Plan::of(request)?;
         let outcome = subprocess::run(&real, &folder, &[], Duration::MAX, is_cancelled)?;
         anyhow::ensure!(!is_cancelled(), "it was interrupted");
         anyhow::ensure!(outcome.verdict != Verdict::HarnessFailure, "{}", outcome.reason);
-        let is_same = is_same_violation(&summary(run)?, &summary(&outcome.run_dir)?);
+        let is_same = is_same_violation(first, &summary(&outcome.run_dir)?);
         Ok((outcome, is_same))
     };
-    match ran() {
+    let ran = ran();
+    let is_confirmed = matches!(ran, Ok((_, true)));
+    let text = match ran {
         Ok((outcome, is_same)) if outcome.verdict == Verdict::Invalid => {
             let found = outcome.findings().join(", ");
             let how = if is_same {
@@ -108,7 +122,8 @@ fn run_in_real_time(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) ->
             )
         }
         Err(error) => format!("not known, as that run has no result: {error:#}"),
-    }
+    };
+    (text, is_confirmed)
 }
 
 fn summary(run: &Path) -> anyhow::Result<Summary> {
@@ -120,17 +135,19 @@ fn is_same_violation(first: &Summary, second: &Summary) -> bool {
     Symptom::of_run(first).is_some_and(|symptom| !symptom.in_run(second).is_empty())
 }
 
-/// Runs the plan of a run that has failed once more, and says whether that went the same way.
-fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String {
+/// Runs the plan of a run that has failed once more, and says whether that went the same way. With `is_bare`, that run writes no
+/// report, and so makes no run in real time of its own.
+fn run_again(run: &Path, plan: &Plan, is_bare: bool, is_cancelled: &dyn Fn() -> bool) -> String {
     let (folder, file) = (run.join(FOLDER), run.join("plan.toml"));
     let again = || -> anyhow::Result<PathBuf> {
-        let words = [
+        let mut words = vec![
             "run".as_ref(),
             "--once".as_ref(),
             "--keep-data".as_ref(),
             "--plan".as_ref(),
             file.as_os_str(),
         ];
+        words.extend(is_bare.then_some(std::ffi::OsStr::new("--no-report")));
         let (program, timeout) = (subprocess::partita()?, subprocess::run_timeout(plan));
         let second = subprocess::run_program(program, &words, timeout, &folder, is_cancelled)?;
         anyhow::ensure!(!is_cancelled(), "it was interrupted");
@@ -144,7 +161,7 @@ fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String
             let _ = fs::remove_dir_all(&folder);
             return Ok(format!("repeats exactly: {}", what_was_compared(run, plan)));
         };
-        // The second run lies at a longer path than the first. Only a third beside it can tell whether that is the cause.
+        // The first run may have left a file behind. Only a third can tell whether that is the cause.
         let third = again().and_then(|third| parting(&second, &third));
         Ok(difference(
             &first_difference,
@@ -164,9 +181,8 @@ fn difference(parting: &Parting, is_repeated: Option<bool>, folder: &Path) -> St
              directories; see docs/virtual-time.md. The other runs are in {folder}"
         ),
         Some(true) => format!(
-            "differs from the first, though a third run repeats the second: {parting}. A node may depend on the path of the run's \
-             directory, which shows in /proc/self/mountinfo, or on a file that the first run left. So `partita replay` may still \
-             repeat the first. The other runs are in {folder}"
+            "differs from the first, though a third run repeats the second: {parting}. A node may depend on a file that the \
+             first run left outside its directory. The other runs are in {folder}"
         ),
         None => format!("differs from the first: {parting}. That run is in {folder}"),
     }
@@ -205,6 +221,7 @@ pub(crate) fn parting(first: &Path, second: &Path) -> anyhow::Result<Option<Part
         partings.push(Parting {
             at_us: records.iter().flatten().map(since_zero).min().unwrap_or_default(),
             place: format!("the messages of {node}"),
+            differences: None,
             lines: records
                 .each_ref()
                 .map(|record| Some(describe(record.as_ref()?, zero))),
@@ -218,6 +235,7 @@ pub(crate) fn parting(first: &Path, second: &Path) -> anyhow::Result<Option<Part
         partings.push(Parting {
             at_us,
             place: "the history".into(),
+            differences: None,
             lines,
         });
         // A log is nearer to the cause. But one that differs alone may only name a file's inode, which harms nothing.
@@ -227,7 +245,14 @@ pub(crate) fn parting(first: &Path, second: &Path) -> anyhow::Result<Option<Part
             );
         }
     }
-    Ok(partings.into_iter().min_by_key(|parting| parting.at_us))
+    let environments = Environment::of_run(first)?.zip(Environment::of_run(second)?);
+    Ok(partings
+        .into_iter()
+        .min_by_key(|parting| parting.at_us)
+        .map(|parting| Parting {
+            differences: environments.and_then(|(first, second)| first.differences(&second)),
+            ..parting
+        }))
 }
 
 fn parting_of_logs(runs: [&Path; 2], nodes: &[String], zero: i64) -> io::Result<Option<Parting>> {
@@ -243,6 +268,7 @@ fn parting_of_logs(runs: [&Path; 2], nodes: &[String], zero: i64) -> io::Result<
         .map(|(one, other)| Parting {
             at_us: one.at_us.min(other.at_us).cast_signed() - zero,
             place: "the logs".into(),
+            differences: None,
             lines: [one, other].map(|line| {
                 Some(format!(
                     "{} logs at {:.6} s: {}",
@@ -334,6 +360,7 @@ mod tests {
         let parting = Parting {
             at_us: 0,
             place: "the history".into(),
+            differences: None,
             lines: [None, None],
         };
         for is_repeated in [Some(true), Some(false), None] {

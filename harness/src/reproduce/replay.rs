@@ -79,6 +79,7 @@ pub(crate) fn replay(
     }
     let file = run.join("plan.toml");
     let plan = Plan::read(&file).map_err(Failure::Usage)?;
+    subprocess::use_environment_of(&run).map_err(Failure::Usage)?;
     let original = Original::read(&run).map_err(Failure::Usage)?;
     let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
     // Each is compared with the original instead, for which its messages must stay.
@@ -101,7 +102,15 @@ pub(crate) fn replay(
         counts.trials += u64::from(is_trial);
         if let Some(original) = &original {
             counts.same_verdict += u64::from(is_trial && original.verdict == outcome.verdict);
-            counts.same_anomaly += u64::from(original.comes_again_in(&outcome.findings()));
+            // A run whose verdict is withheld has anomalies too.
+            let names = Vec::from_iter(
+                outcome
+                    .anomalies
+                    .iter()
+                    .filter(|_| is_trial)
+                    .map(|it| it.name.clone()),
+            );
+            counts.same_anomaly += u64::from(original.comes_again_in(&names));
             if plan.virtual_time && is_trial {
                 counts
                     .partings
@@ -142,6 +151,7 @@ pub(crate) fn replay_until(
             run.display()
         ));
     }
+    subprocess::use_environment_of(run).map_err(Failure::Usage)?;
     let until = format!("--until={until}");
     let mut words = Vec::from(["run", "--once", "--keep-data", &until, "--plan"].map(OsStr::new));
     words.push(file.as_os_str());

@@ -16,21 +16,24 @@ use super::cluster::setup::RunContext;
 use super::cluster::startup::{self, LiveCluster};
 use super::finish::explanation::PendingExplanation;
 use super::finish::offline_checker::OfflineChecker;
-use super::finish::{evidence, judgement, last_look, teardown};
+use super::finish::{evidence, judgement, last_look, teardown, used_files};
 use super::observe::controller_observations::Observations;
 use super::observe::phase_timings::PhaseTimer;
 use super::observe::{actual_message_latency, node_diagnostics};
 use super::recovery::replica_catch_up;
+use super::virtual_time::departures::Departures;
 use super::{load, recovery};
 use crate::verdict::EndReason;
 
-/// Runs the plan and fills in the summary, up to the verdict. Returns `None` if the run was interrupted before clients began.
+/// Runs the plan and fills in the summary, up to the verdict, and the departures of virtual time.
+/// Returns `None` if the run was interrupted before clients began.
 ///
 /// # Errors
 /// When the harness failed or the target did not start. No node outlives this call in either case.
 pub(crate) async fn execute(
     run: &RunContext<'_>,
     summary: &mut Summary,
+    departures: &mut Departures,
 ) -> anyhow::Result<Option<PendingExplanation>> {
     let mut observed = Observations::default();
 
@@ -48,6 +51,8 @@ pub(crate) async fn execute(
         .clock
         .during(run.surroundings(), &cluster, &mut observed, steps)
         .await;
+    *departures = Departures::of(&cluster);
+    let recorded = used_files::record_environment(run, &cluster);
     let exits = teardown::record_exits(run, &cluster, &mut observed);
     let online = test.stop_watching(&mut observed).await;
     let disturbance = cluster
@@ -58,7 +63,7 @@ pub(crate) async fn execute(
     let judged = async {
         summary.facts.append(&mut observed.facts);
         last_look::check_agents(&cluster)?;
-        let (is_tested, (), online) = (tested?, exits?, online?);
+        let (is_tested, (), online) = (tested?, exits.and(recorded)?, online?);
         if !is_tested {
             judgement::untested(run, &observed, summary);
             return Ok(None);

@@ -6,6 +6,7 @@ use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::OnceLock;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
@@ -21,6 +22,7 @@ use serde::de::DeserializeOwned;
 use crate::os::own_executable;
 use crate::plan::{LONGEST_MS, Plan, RunRequest};
 use crate::run::recovery::settling;
+use crate::run::virtual_time::environment::Environment;
 use crate::text::console::STEP_SUMMARY;
 use crate::verdict::{CheckKind, EndReason};
 
@@ -128,7 +130,25 @@ impl Outcome {
 
 /// A command that starts this program. The child ends when we do, even if we are killed.
 pub(crate) fn partita() -> anyhow::Result<Command> {
-    Ok(ours(Command::new(own_executable::path()?), &[]))
+    let mut command = Command::new(own_executable::path()?);
+    for (name, value) in RECORDED.get().into_iter().flat_map(Environment::variables) {
+        match value {
+            Some(value) => command.env(name, value),
+            None => command.env_remove(name),
+        };
+    }
+    Ok(ours(command, &[]))
+}
+
+/// That of the run which this process repeats. Its own variables can't be changed safely.
+static RECORDED: OnceLock<Environment> = OnceLock::new();
+
+/// Gives all later children the search paths that a run has recorded, if it has.
+pub(crate) fn use_environment_of(run: &Path) -> anyhow::Result<()> {
+    if let Some(environment) = Environment::of_run(run)? {
+        RECORDED.get_or_init(|| environment);
+    }
+    Ok(())
 }
 
 /// Like [`partita`], through a command that begins with these arguments.

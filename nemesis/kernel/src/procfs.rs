@@ -193,10 +193,31 @@ pub fn has_thread(pid: i32, thread: i32) -> bool {
 
 /// How long a thread has run, to a tick of 10 ms.
 pub fn processor_time(thread: i32) -> Option<Duration> {
-    let stat = fs::read(format!("/proc/{thread}/task/{thread}/stat")).ok()?;
+    sum_of_times(&format!("/proc/{thread}/task/{thread}/stat"), 2)
+}
+
+/// The same for a whole process, with the children that it has collected.
+pub fn processor_time_with_children(pid: i32) -> Option<Duration> {
+    sum_of_times(&format!("/proc/{pid}/stat"), 4)
+}
+
+/// The files whose code a process has mapped.
+pub fn code(pid: i32) -> BTreeSet<PathBuf> {
+    let maps = fs::read(format!("/proc/{pid}/maps")).unwrap_or_default();
+    let file = |line: &str| {
+        let is_code = line.split(' ').nth(1)?.contains('x');
+        line.find('/')
+            .filter(|_| is_code)
+            .map(|at| PathBuf::from(&line[at..]))
+    };
+    String::from_utf8_lossy(&maps).lines().filter_map(file).collect()
+}
+
+fn sum_of_times(path: &str, fields: usize) -> Option<Duration> {
+    let stat = fs::read(path).ok()?;
     let stat = String::from_utf8_lossy(&stat);
-    // After the name, the 12th and the 13th field are the times in the program and in the kernel.
-    let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
+    // After the name, the 12th and the 13th field are the times in the program and in the kernel. Those of children follow.
+    let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(fields);
     Some(Duration::from_millis(
         10 * times.flat_map(str::parse::<u64>).sum::<u64>(),
     ))

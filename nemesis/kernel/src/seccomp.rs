@@ -76,7 +76,11 @@ impl Filter {
             checks.extend(if_equal(call as u32, &[decide(action)])?);
         }
         let mut program = vec![load(std::mem::offset_of!(seccomp_data, arch))];
-        program.extend(if_equal(ARCHITECTURE.ok_or(Errno::ENOSYS)?, &checks)?);
+        // A jump with a condition could not get over all checks.
+        let over_next = instruction(libc::BPF_JMP | libc::BPF_JA, 1);
+        program.extend(if_equal(ARCHITECTURE.ok_or(Errno::ENOSYS)?, &[over_next])?);
+        program.push(allow);
+        program.extend(checks);
         program.push(allow);
         Ok(Filter(program))
     }

@@ -2,14 +2,15 @@
 //!
 //! That runtime has one thread, on which clients and faults take their turns with the nodes. When all wait, its clock jumps.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use partita_target::{Step, Wake};
-use partita_virtual_time::{Supervisor, since};
+use partita_virtual_time::{Departure, Supervisor, link_folders, since};
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, sleep_until};
 
@@ -40,6 +41,9 @@ impl Cluster {
         let supervisor = Arc::new(Mutex::new(supervisor.map_err(system("start a thread"))?));
         let has_own_folder = sandbox.has_own_mounts()
             && own_shared_memory(&[program, &folders[0]]).map_err(system("mount a folder for the nodes"))?;
+        if has_own_folder {
+            link_folders().map_err(system("make links for the nodes"))?;
+        }
         let node = |index: usize| {
             let supervised = Supervised {
                 supervisor: Arc::clone(&supervisor),
@@ -68,6 +72,27 @@ impl Cluster {
     pub fn time_of_day(&self) -> SystemTime {
         let supervisor = self.supervisor.as_ref();
         supervisor.map_or_else(SystemTime::now, |supervisor| supervisor.lock().time_of_day())
+    }
+
+    /// The calls that virtual time has refused or faked, each after the name of its caller.
+    #[doc(hidden)]
+    pub fn departures(&self) -> Vec<(&str, Departure)> {
+        let Some(supervisor) = self.supervisor.as_ref().map(|it| it.lock()) else {
+            return Vec::new();
+        };
+        let callers = self
+            .names
+            .iter()
+            .map(String::as_str)
+            .chain(["a client or command"]);
+        let of_caller = |(node, name)| supervisor.departures(node).iter().map(move |&it| (name, it));
+        callers.enumerate().flat_map(of_caller).collect()
+    }
+
+    /// The programs and libraries that run in virtual time.
+    #[doc(hidden)]
+    pub fn virtual_code(&self) -> BTreeSet<PathBuf> {
+        self.supervisor.iter().flat_map(|it| it.lock().code()).collect()
     }
 
     /// Runs the nodes of a cluster in virtual time, and the relay between them, until this is dropped or `see` returns false. That

@@ -59,6 +59,7 @@ fn isolate(run_dir: &Path, paths: &[&Path]) -> io::Result<PathBuf> {
     if !own_shared_memory(&[paths, &[&run_dir]].concat())? {
         return Ok(run_dir);
     }
+    partita_virtual_time::link_folders()?;
     let seen_at = Path::new(SHARED_MEMORY).join("run");
     fs::create_dir(&seen_at)?;
     mount(
@@ -145,7 +146,8 @@ impl Cluster {
     }
 
     /// Starts the controller with these arguments, after which it gets the path at which it sees the run directory. Runs it and the servers until it has a result, or `until` after its load began.
-    /// The servers then stand still. Once `is_interrupted` holds, the controller gets SIGINT.
+    /// The servers then stand still. Once `is_interrupted` holds, the controller gets SIGINT. Until the load begins,
+    /// `while_starting` is told the virtual time again and again, and may end the run.
     ///
     /// # Errors
     /// When a server or the controller can't run in virtual time.
@@ -155,6 +157,7 @@ impl Cluster {
         (program, mut arguments): (PathBuf, Vec<String>),
         (until, is_interrupted): (Option<Duration>, &dyn Fn() -> bool),
         on_load: &mut dyn FnMut(),
+        while_starting: &mut dyn FnMut(Duration) -> Result<(), String>,
     ) -> Result<Ended, String> {
         let supervisor = self.supervisor.as_ref().ok_or("the cluster has no supervisor")?;
         let run_dir = self.folders[0].ancestors().nth(2);
@@ -172,7 +175,13 @@ impl Cluster {
             Channel::new(pipes.ok_or(io::ErrorKind::BrokenPipe)?)
         };
         let mut channel = start().map_err(|error| format!("can't start the controller: {error}"))?;
-        let ended = self.run_servers(supervisor, &mut channel, (until, is_interrupted), on_load);
+        let ended = self.run_servers(
+            supervisor,
+            &mut channel,
+            (until, is_interrupted),
+            on_load,
+            while_starting,
+        );
         let mut supervisor = supervisor.lock();
         supervisor.signal(self.len(), Signal::SIGKILL, None);
         supervisor.settle(self.len());
@@ -186,6 +195,7 @@ impl Cluster {
         channel: &mut Channel,
         (until, is_interrupted): (Option<Duration>, &dyn Fn() -> bool),
         on_load: &mut dyn FnMut(),
+        while_starting: &mut dyn FnMut(Duration) -> Result<(), String>,
     ) -> Result<Ended, String> {
         let clock = supervisor.lock().clock().unwrap_or_default();
         let (controller, origin) = (self.len(), supervisor.lock().origin.into_std());
@@ -198,6 +208,9 @@ impl Cluster {
                 let mut supervisor = supervisor.lock();
                 let pid = supervisor.pid(controller);
                 supervisor.signal(controller, Signal::SIGINT, Some(pid.as_slice()));
+            }
+            if ended.load_began.is_none() {
+                while_starting(clock.of_test())?;
             }
             let ran = supervisor
                 .lock()

@@ -53,6 +53,8 @@
 //! | `departure` | the calls that were refused or faked |
 //! | `world` | what a running node can reach |
 //! | `launch` | how a node is started |
+//! | `environment` | its variables |
+//! | `file_stamps` | when the servers' files were changed |
 //! | `node_clocks` | what a node's clocks show |
 //! | `choices` | what the seed decides |
 //! | `watchdog` | ends a thread that runs or blocks without ever stopping for us |
@@ -70,7 +72,9 @@
 
 mod choices;
 mod departure;
+mod environment;
 mod faults;
+mod file_stamps;
 mod launch;
 mod network;
 mod node_clocks;
@@ -85,6 +89,8 @@ mod world;
 
 #[doc(hidden)]
 pub use self::departure::Departure;
+#[doc(hidden)]
+pub use self::environment::link_folders;
 #[doc(hidden)]
 pub use self::faults::{Cut, Disk, Links, Refusal, Stalls, SyncDelay};
 #[doc(hidden)]

@@ -36,10 +36,6 @@ impl NodeClocks {
         }
     }
 
-    pub(crate) fn start_of_day(&self) -> i64 {
-        self.start_of_day
-    }
-
     /// How far a clock is ahead of the true time, in nanoseconds.
     pub(crate) fn ahead(&self, kind: ClockKind, now: Time) -> i64 {
         match kind {

@@ -1,10 +1,10 @@
 //! The nodes of a cluster in virtual time: starts, kills and pauses them, and runs those that have something to do.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -18,14 +18,13 @@ use tokio::time::Instant;
 
 use super::choices::Choices;
 use super::faults::Refusal;
+use super::file_stamps::{FileStamps, OWN_FOLDER};
 use super::network::Network;
 use super::node_clocks::{self, NodeClocks};
 use super::traced::Traced;
 use super::watchdog::Watchdog;
 use super::world::{Server, World};
-use super::{
-    Departure, Disk, Launch, Links, MILLISECOND, Pipes, SECOND, Stalls, Stuck, Time, duration, time,
-};
+use super::{Departure, Disk, Launch, Links, Pipes, SECOND, Stalls, Stuck, Time, duration, time};
 
 /// The nodes get the pids after this one, so that theirs don't depend on how many threads the controller has started.
 const LAST_PID: &str = "999";
@@ -33,8 +32,6 @@ const LAST_PID: &str = "999";
 const LAST_PID_BEFORE_SERVERS: &str = "1999";
 /// When their test begins, however long the controller has taken to prepare it.
 const BEGINNING: Time = 60 * SECOND;
-/// The kernel stamps files with a clock that is up to a tick behind.
-const TICK_MAX: Time = 10 * MILLISECOND;
 
 /// The virtual time at this moment of the runtime's clock.
 pub fn since(origin: Instant, moment: Instant) -> Time {
@@ -49,6 +46,11 @@ impl Clock {
     /// The time since it began.
     pub fn elapsed(&self) -> Duration {
         duration(self.0.load(Relaxed))
+    }
+
+    /// The time since the [test began](Supervisor::begin_test).
+    pub fn of_test(&self) -> Duration {
+        duration(self.0.load(Relaxed) - BEGINNING)
     }
 }
 
@@ -75,7 +77,7 @@ pub struct Supervisor {
 struct Servers {
     clock: Clock,
     network: Network,
-    really_began: i64,
+    file_stamps: FileStamps,
 }
 
 /// A node, with what outlasts its restarts. The time from a start to the next end is a *life*.
@@ -96,6 +98,8 @@ struct Host {
     /// The calls that its last life was refused, if that ended by itself.
     refused: Vec<Refusal>,
     departures: Vec<Departure>,
+    /// The programs and libraries of its earlier lives.
+    code: BTreeSet<PathBuf>,
     log: Option<LogTimes>,
 }
 
@@ -108,6 +112,7 @@ impl Supervisor {
             lives: 0,
             refused: Vec::new(),
             departures: Vec::new(),
+            code: BTreeSet::new(),
             is_paused: false,
             is_killed: false,
             disk: None,
@@ -133,11 +138,10 @@ impl Supervisor {
     /// [`advance`](Supervisor::advance). No other program may share our pids.
     pub fn of_servers(seed: u64, addresses: Vec<Vec<Ipv4Addr>>) -> io::Result<Supervisor> {
         let mut supervisor = Supervisor::new(seed, addresses.len(), true)?;
-        let today = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         supervisor.servers = Some(Servers {
             clock: Clock::default(),
             network: Network::new(Choices::new(seed, addresses.len(), 0), addresses)?,
-            really_began: time(today) - TICK_MAX,
+            file_stamps: FileStamps::new(node_clocks::start_of_day(seed) + BEGINNING),
         });
         Ok(supervisor)
     }
@@ -225,7 +229,21 @@ impl Supervisor {
 
     /// The calls that were refused or faked in any life of a node, each once.
     pub fn departures(&self, node: usize) -> &[Departure] {
-        &self.hosts[node].departures
+        self.hosts.get(node).map_or(&[], |host| &host.departures)
+    }
+
+    /// The programs and libraries of the processes that run, or were killed.
+    pub fn code(&self) -> BTreeSet<PathBuf> {
+        // A thread that a disk holds may have locked the memory map of its process.
+        let running = self
+            .hosts
+            .iter()
+            .flat_map(|host| &host.traced)
+            .filter(|it| !it.is_frozen());
+        let earlier = self.hosts.iter().flat_map(|host| host.code.clone());
+        let all = running.flat_map(Traced::code).chain(earlier);
+        // What the run itself has made may lie on a disk without power.
+        all.filter(|path| !path.starts_with(OWN_FOLDER)).collect()
     }
 
     /// The pid of a node that runs or is paused.
@@ -239,6 +257,9 @@ impl Supervisor {
         let now = self.now();
         let host = &mut self.hosts[node];
         let Some(traced) = &mut host.traced else { return };
+        if signal == Signal::SIGKILL && !traced.is_frozen() {
+            host.code.extend(traced.code());
+        }
         match signal {
             Signal::SIGSTOP => host.is_paused = true,
             Signal::SIGCONT => {
@@ -363,7 +384,7 @@ impl Supervisor {
             is_controller,
             disk: host.disk.as_deref(),
             stalls: host.stalls.as_deref(),
-            really_began: servers.really_began,
+            file_stamps: &mut servers.file_stamps,
         });
         let world = World {
             clocks: &host.clocks,

@@ -32,6 +32,7 @@ impl Traced {
         next_due() -> Option<Time>;
         exit() -> Option<i32>;
         refusals() -> Vec<Refusal>;
+        code() -> Vec<std::path::PathBuf>;
         is_frozen() -> bool;
         begin_catch(Time) -> ();
         end_catch(Time) -> ();

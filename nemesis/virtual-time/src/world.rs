@@ -2,6 +2,7 @@
 
 use super::Departure;
 use super::faults::{Disk, Stalls};
+use super::file_stamps::FileStamps;
 use super::network::Network;
 use super::node_clocks::NodeClocks;
 use super::watchdog::Watchdog;
@@ -21,8 +22,7 @@ pub(crate) struct Server<'a> {
     pub(crate) is_controller: bool,
     pub(crate) disk: Option<&'a dyn Disk>,
     pub(crate) stalls: Option<&'a dyn Stalls>,
-    /// The real time of day at which virtual time began, in nanoseconds since 1970.
-    pub(crate) really_began: i64,
+    pub(crate) file_stamps: &'a mut FileStamps,
 }
 
 impl<'a> World<'a> {

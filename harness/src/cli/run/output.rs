@@ -20,6 +20,7 @@ use crate::run::finish::after_verdict;
 use crate::run::finish::explanation::PendingExplanation;
 use crate::run::observe::{broken_clients, node_diagnostics};
 use crate::run::progress::OnInterrupt;
+use crate::run::virtual_time::departures::{self, Departures};
 use crate::verdict;
 
 /// The progress message while only the report is missing.
@@ -66,13 +67,31 @@ impl Output<'_> {
         &self,
         mut summary: Summary,
         ran: anyhow::Result<Option<PendingExplanation>>,
+        departures: &Departures,
     ) -> anyhow::Result<Verdict> {
-        let explained = ran.and_then(|pending| {
-            let Some(pending) = pending else { return Ok(None) };
-            self.print_verdict(&summary)?;
-            self.run.runtime.block_on(pending.wait(&mut summary)).map(Some)
-        });
         let run = self.run;
+        if ran.is_ok() {
+            (summary.facts).extend(
+                departures
+                    .describe()
+                    .map(|text| (departures::FACT.to_owned(), text)),
+            );
+        }
+        // Servers run without a report only to show whether a violation that counts comes again.
+        let is_repeat = self.no_report && run.plan.has_virtual_servers();
+        let is_doubted = summary.verdict == Verdict::Invalid && departures.cast_doubt() && !is_repeat;
+        let explained = ran.map_err(|error| departures.add_to(error)).and_then(|pending| {
+            let Some(pending) = pending else { return Ok(None) };
+            if !is_doubted {
+                self.print_verdict(&summary)?;
+            }
+            let explained = run.runtime.block_on(pending.wait(&mut summary))?;
+            if is_doubted {
+                self.settle_doubt(&mut summary, departures);
+                self.print_verdict(&summary)?;
+            }
+            Ok(Some(explained))
+        });
         if run.plan.virtual_time && !self.once && explained.is_ok() && summary.verdict == Verdict::Invalid {
             let _lap = run.times.lap(exact_replay::FACT);
             run.progress
@@ -94,6 +113,20 @@ impl Output<'_> {
                 let _ = self.report(summary, None);
                 Err(error)
             }
+        }
+    }
+
+    /// Lets a violation stand only if real time shows it too.
+    fn settle_doubt(&self, summary: &mut Summary, departures: &Departures) {
+        let run = self.run;
+        let _lap = run.times.lap(exact_replay::REAL_TIME);
+        run.progress.phase("trying the same in real time");
+        let (text, is_confirmed) = exact_replay::run_in_real_time(&run.directory, summary, run.plan, &|| {
+            run.progress.is_interrupted()
+        });
+        summary.facts.insert(exact_replay::REAL_TIME.to_owned(), text);
+        if !is_confirmed {
+            departures.withhold_verdict(summary);
         }
     }
 
@@ -201,7 +234,8 @@ impl Output<'_> {
             }
         }
         self.print_part(&report, Part::Story);
-        for name in exact_replay::FACTS {
+        let departures = (!after_verdict::is_plain_pass(&run.summary)).then_some(departures::FACT);
+        for name in exact_replay::FACTS.into_iter().chain(departures) {
             if let Some(fact) = run.summary.facts.get(name).filter(|_| !self.json) {
                 print(&terminal::fitted(&format!("  {name:<14}{fact}\n")));
             }

@@ -30,6 +30,7 @@ use crate::os::{files, own_executable};
 use crate::run::directory::{DEFINITION, DIAGNOSTICS_FOLDER, node_directory};
 use crate::run::finish::after_verdict::is_plain_pass;
 use crate::run::finish::used_files::{self, UsedFiles};
+use crate::run::virtual_time::environment::{self, Environment};
 use crate::text::units;
 use crate::verdict::failure::{Failure, usage};
 
@@ -120,6 +121,10 @@ pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
             .clone()
             .map(|text| (DEFINITION.to_owned(), text)),
     );
+    if let Some(recorded) = Environment::of_run(&directory).map_err(Failure::Usage)? {
+        let text = recorded.portable().context("can't serialize the environment")?;
+        texts.push((format!("run/{}", environment::FILE), text));
+    }
 
     fs::create_dir_all(into)
         .map_err(|error| usage!("--bug-report: `{}` can't be made: {error}", into.display()))?;

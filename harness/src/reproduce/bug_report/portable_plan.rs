@@ -72,7 +72,7 @@ impl StoredPlan {
         let on_hosts = "The nodes ran on several machines. The archive runs all on one.";
         let attached = "The run used a cluster that Partita did not start. `attach` in plan.toml has its addresses, and must \
                         name the reader's own test cluster.";
-        let exact = "The run was in virtual time. To repeat exactly it needs the same build of Partita, the same programs, libraries and PATH, \
+        let exact = "The run was in virtual time. To repeat exactly it needs the same build of Partita, the same programs and libraries, \
                      Linux on x86-64 with ptrace and namespaces, and probably the same processor and kernel. Elsewhere it has the same \
                      faults with other timing: then also try other values of `seed` in plan.toml.";
         let all = [

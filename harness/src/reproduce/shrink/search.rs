@@ -31,6 +31,10 @@ impl Search<'_, '_> {
         if self.plan().life().is_some() {
             return self.shorter_life();
         }
+        // In virtual time any change may lose the violation, so the plan as it is must be there to fall back on.
+        if self.plan().virtual_time && !self.trials.is_repeated() {
+            self.trials.repeat_original(1);
+        }
         self.likeliest_faults()?;
         if !self.trials.is_repeated() {
             return Ok(());

@@ -1,9 +1,10 @@
 //! What makes the time of a run. All that a run does differently on another [`Clock`] is a method of [`RunClock`].
 //!
 //! - [`paused`] runs Maelstrom's nodes on the clock of the controller's runtime.
-//! - [`supervised`] runs servers, and their controller in a second process.
+//! - [`supervised`] runs servers, and their controller in a second process. [`slow_start`] limits their start.
 
 mod paused;
+mod slow_start;
 pub(super) mod supervised;
 
 use std::future::pending;

@@ -11,6 +11,7 @@ use partita_nemesis::{Cluster, virtual_servers};
 use serde::{Deserialize, Serialize};
 
 use super::Surroundings;
+use super::slow_start::SlowStart;
 use crate::os::own_executable;
 use crate::plan::{RunRequest, Until};
 use crate::run::directory;
@@ -55,10 +56,16 @@ pub(super) fn supervise(
         .chain(quiet)
         .chain(["--supervised"]);
     let command = (own_executable::path()?, words.map(str::to_owned).collect());
-    let ended = cluster.supervise(command, (until, &|| run.progress.is_interrupted()), &mut || {
-        // With the recovery and the final reads.
-        lap = run.times.lap("load");
-    });
+    let mut start = SlowStart::new(run.progress, run.plan.target.facts().start_limit);
+    let ended = cluster.supervise(
+        command,
+        (until, &|| run.progress.is_interrupted()),
+        &mut || {
+            // With the recovery and the final reads.
+            lap = run.times.lap("load");
+        },
+        &mut |passed| start.look(passed),
+    );
     drop(lap);
     let ended = ended.map_err(anyhow::Error::msg)?;
     let handover = ended.result.map(serde_json::from_value::<Handover>).transpose();

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
+use partita_nemesis::Cluster;
 use partita_nemesis::sandbox::SearchPath;
 use serde::{Deserialize, Serialize};
 use toml::Value;
@@ -13,6 +14,7 @@ use crate::os::files;
 use crate::registry::target_and_fault_lookup::folder_of_definition;
 use crate::run::cluster::program_fingerprints::sum;
 use crate::run::cluster::setup::RunContext;
+use crate::run::virtual_time::environment::Environment;
 use crate::script::modules::with_modules;
 
 /// In the run directory, after anything but a plain pass.
@@ -42,18 +44,8 @@ pub(crate) fn record(run: &RunContext<'_>) -> anyhow::Result<()> {
         true => Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?)),
         false => SearchPath::from_environment().find(path.to_str()?),
     });
-    let mut used = BTreeSet::from_iter(program.clone());
-    let given = plan.binary.iter().chain(&plan.binary_b).cloned();
-    let given = given.chain(plan.node_args.iter().map(PathBuf::from));
-    used.extend(given.filter(|path| path.is_absolute()).flat_map(with_modules));
-    let mut named = BTreeSet::new();
-    if let Some(text) = facts.definition
-        && let Some(folder) = folder_of_definition(text)
-        && let Ok(folder) = Path::new(folder.get_ref()).canonicalize()
-    {
-        named = named_by(text, &folder)?;
-    }
-    used.extend(named.iter().cloned());
+    let [mut used, named] = given_and_named(run)?;
+    used.extend(program.iter().chain(&named).cloned());
     let checksum = |path: PathBuf| {
         let modified = fs::metadata(&path)
             .ok()
@@ -70,6 +62,33 @@ pub(crate) fn record(run: &RunContext<'_>) -> anyhow::Result<()> {
         crc32: used.into_iter().filter_map(checksum).collect(),
     };
     files::write(&run.directory, FILE, &serde_json::to_string_pretty(&used)?)
+}
+
+/// In virtual time, writes the run's [`Environment`]. Its nodes must still be there.
+pub(crate) fn record_environment(run: &RunContext<'_>, cluster: &Cluster) -> anyhow::Result<()> {
+    if !run.plan.virtual_time {
+        return Ok(());
+    }
+    let named = given_and_named(run)?.into_iter().flatten().collect();
+    // Only a definition has client programs.
+    let inherits_all = !run.plan.has_virtual_servers() || run.target.facts().definition.is_some();
+    Environment::here(cluster.virtual_code(), named, inherits_all).write(&run.directory)
+}
+
+/// The files that the plan gives, and those that the definition names.
+fn given_and_named(run: &RunContext<'_>) -> anyhow::Result<[BTreeSet<PathBuf>; 2]> {
+    let (plan, facts) = (run.plan, run.target.facts());
+    let given = plan.binary.iter().chain(&plan.binary_b).cloned();
+    let given = given.chain(plan.node_args.iter().map(PathBuf::from));
+    let given = BTreeSet::from_iter(given.filter(|path| path.is_absolute()).flat_map(with_modules));
+    let mut named = BTreeSet::new();
+    if let Some(text) = facts.definition
+        && let Some(folder) = folder_of_definition(text)
+        && let Ok(folder) = Path::new(folder.get_ref()).canonicalize()
+    {
+        named = named_by(text, &folder)?;
+    }
+    Ok([given, named])
 }
 
 /// The files that a definition names from its folder, [with their modules](with_modules).

@@ -87,6 +87,13 @@ async fn work_under_faults(
     let mut driver = FaultDriver::start(run, live, nemesis(run, live));
     let stops = run.plan.on_violation == OnViolation::Stop;
     let broken = OptionFuture::from(watchers.invariants.as_ref().map(InvariantChecker::broken));
+    // In virtual time each look at the nodes is a part of the run, which must be the same whether or not it would stop.
+    let exited = async {
+        all_exited(&live.faults.cluster).await;
+        if !stops {
+            std::future::pending().await
+        }
+    };
     let (mut saved, mut early) = (Ok(()), None);
     observed.ended = tokio::select! {
         biased;
@@ -99,7 +106,7 @@ async fn work_under_faults(
         () = run.progress.interrupted() => EndReason::Interrupted,
         Some(()) = broken, if stops => EndReason::Violation,
         () = run.clock.hear(watchers.assertions.failed()), if stops => EndReason::Violation,
-        () = all_exited(&live.faults.cluster), if stops => EndReason::Violation,
+        () = exited, if stops || run.plan.virtual_time => EndReason::Violation,
         alarm = online.alarm(), if stops => {
             // Clients begin nothing new, but faults stay in force until the nodes' state is saved.
             stop.send_replace(true);

@@ -99,7 +99,9 @@ pub(super) fn is_invalid(live: &LiveCluster, online: &OnlineChecker) -> bool {
 
 /// With `--on-violation stop`, completes soon after the run is certainly invalid. A shared cluster must recover regardless.
 async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineChecker) {
-    if run.plan.on_violation != OnViolation::Stop || run.plan.placement.is_attached() {
+    let stops = run.plan.on_violation == OnViolation::Stop && !run.plan.placement.is_attached();
+    // In virtual time each look at the nodes is a part of the run, which must be the same whether or not it would stop.
+    if !stops && !run.plan.virtual_time {
         return std::future::pending().await;
     }
     let ended = async {
@@ -113,6 +115,9 @@ async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineCheck
         () = ended => {}
     }
     tokio::time::sleep(GRACE).await;
+    if !stops {
+        std::future::pending().await
+    }
 }
 
 /// Heals everything that is not healed yet, and waits until the cluster is healthy.

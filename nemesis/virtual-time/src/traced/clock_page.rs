@@ -14,7 +14,7 @@ use partita_kernel::vdso::clock_page::{self, LENGTH};
 use crate::node_clocks::NodeClocks;
 use crate::{SECOND, Time};
 
-/// The kind of a clock. Those of processor time run like the monotonic one.
+/// The kind of a clock. Timers on those of processor time run as on the monotonic one.
 pub(super) fn kind(clock: u64) -> ClockKind {
     ClockKind::of(clock as u32 as usize).unwrap_or(ClockKind::Monotonic)
 }
@@ -59,10 +59,19 @@ pub(super) fn prepare(thread: Tracee, random: &[u8]) -> io::Result<u64> {
     Ok(page)
 }
 
-/// Writes the time to a page. After this many readings, the program has to make the system call.
-pub(super) fn set(thread: Tracee, page: u64, clocks: &NodeClocks, now: Time, readings: i64) {
+/// Writes the time to a page, with the processor times of the process and the thread.
+/// After this many readings, the program has to make the system call.
+pub(super) fn set(
+    thread: Tracee,
+    page: u64,
+    clocks: &NodeClocks,
+    (now, computed): (Time, [Time; 2]),
+    readings: i64,
+) {
     let [wall, monotonic] = ClockKind::ALL.map(|kind| timespec(clocks.read(kind, now)));
     let shown = |clock| match kind(clock) {
+        _ if clock == libc::CLOCK_PROCESS_CPUTIME_ID as u64 => timespec(computed[0]),
+        _ if clock == libc::CLOCK_THREAD_CPUTIME_ID as u64 => timespec(computed[1]),
         ClockKind::Wall => wall,
         ClockKind::Monotonic => monotonic,
     };

@@ -36,18 +36,19 @@ enum MadeUp {
 }
 
 impl MadeUp {
-    fn of(file: &OwnedFd, status: &Stat, is_server: bool) -> Option<MadeUp> {
+    fn of(file: &OwnedFd, status: &Stat) -> Option<MadeUp> {
         match FileType::from_raw_mode(status.st_mode) {
             FileType::CharacterDevice => {
                 let is_random = [makedev(1, 8), makedev(1, 9)].contains(&status.st_rdev);
                 is_random.then_some(MadeUp::Bytes)
             }
-            // Files in /proc have no size.
-            FileType::RegularFile if status.st_size == 0 => match path_of(file)?.to_str()? {
-                "/proc/sys/kernel/random/uuid" => Some(MadeUp::Uuid),
-                path if is_server => steady_text(path).map(MadeUp::Text),
-                _ => None,
-            },
+            // Files in /proc have no size, and those in /sys that of a page.
+            FileType::RegularFile if status.st_blocks == 0 && status.st_size <= 4_096 => {
+                match path_of(file)?.to_str()? {
+                    "/proc/sys/kernel/random/uuid" => Some(MadeUp::Uuid),
+                    path => steady_text(path).map(MadeUp::Text),
+                }
+            }
             _ => None,
         }
     }
@@ -73,7 +74,7 @@ impl Call<'_, '_> {
         flags: i32,
     ) -> nix::Result<Answer> {
         let (file, status) = self.file_and_status(descriptor)?;
-        if let Some((source, pieces)) = MadeUp::of(&file, &status, self.world.server.is_some()).zip(pieces) {
+        if let Some((source, pieces)) = MadeUp::of(&file, &status).zip(pieces) {
             return self.read_made_up(source, &file, pieces, None);
         }
         let signal_file = socket_inode(&status).filter(|inode| self.node.signal_files.contains_key(inode));
@@ -129,7 +130,7 @@ impl Call<'_, '_> {
         offset: u64,
     ) -> nix::Result<Answer> {
         let (file, status) = self.file_and_status(descriptor)?;
-        match MadeUp::of(&file, &status, self.world.server.is_some()) {
+        match MadeUp::of(&file, &status) {
             Some(source) => self.read_made_up(source, &file, pieces, Some(offset)),
             None => Ok(Answer::Pass),
         }

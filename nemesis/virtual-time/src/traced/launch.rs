@@ -1,11 +1,10 @@
 //! Starts the first process of a node: traced, with a filter that stops it at the system calls that we handle.
 
-use std::collections::BTreeMap;
-use std::ffi::{CString, OsStr, OsString};
+use std::ffi::{CString, OsStr};
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd as _, OwnedFd};
-use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::os::unix::ffi::OsStrExt as _;
 
 use nix::libc::{self, c_long};
 use partita_kernel::child::TracedCommand;
@@ -13,7 +12,7 @@ use partita_kernel::descriptors;
 use partita_kernel::ptrace::Tracee;
 use partita_kernel::seccomp::Calls;
 
-use crate::{Launch, Pipes};
+use crate::{Launch, Pipes, environment};
 
 /// Writes of a piped node to standard error don't stop a thread, so that logging is cheap and does not change the order of threads.
 const LOGGING: [(c_long, usize, i32); 2] = [
@@ -23,22 +22,6 @@ const LOGGING: [(c_long, usize, i32); 2] = [
 
 /// Nor does a server's `epoll` with a timeout of 0, which is a seventh of Go's calls. A loop of nothing else counts as spinning.
 const QUICK_LOOKS: [(c_long, usize, i32); 2] = [(libc::SYS_epoll_wait, 3, 0), (libc::SYS_epoll_pwait, 3, 0)];
-
-/// Shells and CI set these anew for each command, and their lengths would move a node's memory.
-const CHANGING_VARIABLES: [&str; 5] = ["_", "OLDPWD", "PWD", "SHLVL", "GITHUB_STEP_SUMMARY"];
-
-/// A server gets only these of ours. One more variable is enough to change when Go collects its garbage, and so the whole run, which must
-/// also repeat in another terminal.
-const FOR_SERVERS: [&str; 8] = [
-    "PATH",
-    "HOME",
-    "TMPDIR",
-    "LD_LIBRARY_PATH",
-    "JAVA_HOME",
-    "JAVA_TOOL_OPTIONS",
-    "PYTHONPATH",
-    "NODE_PATH",
-];
 
 const NOT_ALLOWED: &str =
     "virtual time needs ptrace and seccomp, and this machine allows only one or none (see `partita doctor`)";
@@ -68,7 +51,10 @@ pub(super) fn launch(launch: &Launch, calls: &[c_long]) -> io::Result<(Tracee, O
     let command = TracedCommand {
         program: text(program.as_os_str())?,
         arguments: arguments.collect::<Result<_, _>>()?,
-        variables: environment(launch)?,
+        variables: environment::of_node(launch)
+            .iter()
+            .map(|it| text(it))
+            .collect::<Result<_, _>>()?,
         directory: text(launch.directory.as_os_str())?,
         standard,
         calls: Calls {
@@ -79,20 +65,4 @@ pub(super) fn launch(launch: &Launch, calls: &[c_long]) -> io::Result<(Tracee, O
     let child = command.spawn()?.ok_or_else(|| io::Error::other(NOT_ALLOWED))?;
     let pipes = (OwnedFd::from(input).into(), OwnedFd::from(output).into());
     Ok((child, launch.is_piped.then_some(pipes)))
-}
-
-/// Our own environment with the node's variables, sorted by name.
-fn environment(launch: &Launch) -> io::Result<Vec<CString>> {
-    let mut variables = BTreeMap::from_iter(std::env::vars_os());
-    variables.retain(|name, _| CHANGING_VARIABLES.iter().all(|changing| name != changing));
-    variables.retain(|name, _| launch.is_piped || FOR_SERVERS.iter().any(|it| name == it));
-    variables.extend(launch.variables.iter().cloned());
-    // Otherwise each of these runtimes leaves files that change its next start: a cache, and the JVM's counters in /tmp.
-    variables.insert("PYTHONDONTWRITEBYTECODE".into(), "1".into());
-    variables
-        .entry("JAVA_TOOL_OPTIONS".into())
-        .or_insert("-XX:-UsePerfData".into());
-    let joined =
-        |(name, value): (OsString, OsString)| CString::new([name, value].join(OsStr::new("=")).into_vec());
-    Ok(variables.into_iter().map(joined).collect::<Result<_, _>>()?)
 }

@@ -4,11 +4,14 @@
 //! - [`system_calls`]: the calls that we answer, or that wait. [`file_calls`]: those on descriptors. [`timers`]: those that set timers.
 //! - Only for servers: [`socket_calls`], [`machine_calls`], [`signal_files`], and [`spin`] for a thread that waits without any call.
 //! - [`waits`]: what a thread waits for, and when that is over. [`state`]: the threads and processes.
+//! - [`file_times`] and [`listings`]: what a server learns about its files.
 //! - [`launch`]: the start of the first process. [`clock_page`]: how a program reads the clock without stopping.
 
 mod clock_page;
 mod file_calls;
+mod file_times;
 mod launch;
+mod listings;
 mod machine_calls;
 mod processes;
 mod scheduler;

@@ -8,9 +8,9 @@ use partita_kernel::procfs;
 use partita_kernel::ptrace::{Stop, Tracee};
 
 use super::launch::launch;
-use super::state::{Busy, Process, Thread, Traced, next_stop};
+use super::state::{Busy, FIRST_COMPUTED, Process, Thread, Traced, next_stop};
 use super::waits::{Awaited, Wait};
-use super::{clock_page, system_calls};
+use super::{clock_page, file_times, machine_calls, system_calls};
 use crate::choices::Choices;
 use crate::{Launch, Pipes, Time};
 
@@ -21,8 +21,20 @@ impl Traced {
         choices: Choices,
         now: Time,
     ) -> io::Result<(Traced, Option<Pipes>)> {
-        let more = if is_server { system_calls::OF_SERVERS } else { &[] };
-        let (first, pipes) = launch(how, &[system_calls::OF_ALL_NODES, more].concat())?;
+        let mut calls = [system_calls::OF_ALL_NODES, machine_calls::OF_ALL_NODES].concat();
+        if is_server {
+            calls.extend(
+                [
+                    system_calls::OF_SERVERS,
+                    machine_calls::OF_SERVERS,
+                    file_times::WATCHED,
+                ]
+                .concat(),
+            );
+        }
+        calls.sort_unstable();
+        calls.dedup();
+        let (first, pipes) = launch(how, &calls)?;
         let output = pipes.as_ref().map(|(_, output)| rustix::fs::fstat(output));
         let mut node = Traced {
             first_process: first.0,
@@ -76,6 +88,8 @@ impl Traced {
             is_signalled: true,
             is_call_admitted: false,
             after: None,
+            touch: None,
+            computed: FIRST_COMPUTED,
         });
         self.started_threads += 1;
         Ok(())

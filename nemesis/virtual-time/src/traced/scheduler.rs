@@ -11,7 +11,7 @@ use partita_kernel::ptrace::{self, Entry, Resume, Stop, Tracee};
 use super::spin::{self, Probed};
 use super::state::{Busy, Call, Event, Traced};
 use super::waits::{Answer, Awaited, Wait, Wakeup};
-use super::{clock_page, system_calls};
+use super::{clock_page, file_times, machine_calls, system_calls};
 use crate::node_clocks::NodeClocks;
 use crate::watchdog::Patience;
 use crate::world::World;
@@ -22,6 +22,8 @@ const STOPS_MAX: u32 = 250_000;
 /// After this many calls in which no time has passed, the running thread is paused for `SLICE_PAUSE`. It may be polling for another
 /// thread in a way that we don't recognise, as the main thread of V8 does for its garbage collectors.
 const SLICE_CALLS: u32 = 200;
+/// Calls on files count apart, and hardly ever end a slice: how many a program makes depends on its search paths, and on where it lies.
+const SLICE_FILE_CALLS: u32 = 10_000;
 const SLICE_PAUSE: Time = 100 * MICROSECOND;
 /// How often a process may read the clock in one moment without stopping. A thread that is known to poll gets the lower number, so
 /// that time passes for it sooner.
@@ -178,7 +180,7 @@ impl Traced {
                 known = self.probe(at, world)?.map(|stop| (stop, false));
                 continue;
             }
-            (probes, self.busy.stops) = (0, self.busy.stops + 1);
+            (probes, self.busy.stops) = (0, self.busy.stops + u32::from(event != Stop::SystemCall));
             if self.busy.stops > STOPS_MAX {
                 return Err(Stuck::Restless(STOPS_MAX));
             }
@@ -213,9 +215,9 @@ impl Traced {
         world: &World<'_>,
         probes: u32,
     ) -> Result<Option<Event>, Stuck> {
-        let how = match self.threads[at].after {
-            Some(_) => Resume::ToSystemCall,
-            None => Resume::Freely,
+        let how = match self.threads[at].after.is_some() || self.threads[at].touch.is_some() {
+            true => Resume::ToSystemCall,
+            false => Resume::Freely,
         };
         // A thread that was killed from outside can't be resumed. If it is also reaped already, no wait would report its end.
         if tracee.resume(how, signal).is_err() && !procfs::exists(tracee.0) {
@@ -255,6 +257,7 @@ impl Traced {
             }
             Probed::Spins => {
                 let until = self.call(at, world).idles(SPIN_IDLING);
+                self.call(at, world).computes_until(until);
                 let thread = &mut self.threads[at];
                 (thread.spins, thread.wait) = (spins + 1, Some(Wait::on(Awaited::Turn(None), Some(until))));
             }
@@ -269,14 +272,20 @@ impl Traced {
     fn set_clock_page(&mut self, at: usize, clocks: &NodeClocks) {
         let (thread, now) = (&self.threads[at], self.now);
         if let Some(process) = self.processes.get_mut(&thread.process)
-            && process.clock_set.replace(now) != Some(now)
+            && process.clock_set.replace((now, thread.computed)) != Some((now, thread.computed))
         {
             let readings = match self.catch {
                 Some(_) => 0,
                 None if thread.is_polling() => READINGS_WHILE_POLLING,
                 None => READINGS,
             };
-            clock_page::set(thread.tracee, process.clock_page, clocks, now, readings);
+            clock_page::set(
+                thread.tracee,
+                process.clock_page,
+                clocks,
+                (now, [process.computed, thread.computed]),
+                readings,
+            );
         }
     }
 
@@ -337,7 +346,13 @@ impl Traced {
             self.threads[at].wait = Some(Wait::on(Awaited::Slice, until));
             return Ok(());
         }
-        match system_calls::handle(&mut self.call(at, world), number, arguments) {
+        let mut call = self.call(at, world);
+        let answer = system_calls::handle(&mut call, number, arguments);
+        let answer = answer.and_then(|answer| machine_calls::amend(&mut call, number, arguments, answer));
+        if matches!(answer, Ok(Answer::Pass | Answer::Then(None, _)) | Err(_)) {
+            self.threads[at].touch = call.watch_files(number, arguments);
+        }
+        match answer {
             Ok(Answer::Pass) | Err(_) => {}
             Ok(Answer::Return(result)) => _ = tracee.answer(registers, result),
             Ok(Answer::Refused(call, error)) => {
@@ -357,7 +372,14 @@ impl Traced {
 
     fn finish_call(&mut self, at: usize, world: &mut World<'_>) {
         let thread = &mut self.threads[at];
-        if let (Some(after), Ok(registers)) = (thread.after.take(), thread.tracee.registers()) {
+        let (after, touch) = (thread.after.take(), thread.touch.take());
+        let Ok(registers) = thread.tracee.registers() else {
+            return;
+        };
+        if let Some(touch) = touch {
+            self.call(at, world).stamp(touch, registers.rax.cast_signed());
+        }
+        if let Some(after) = after {
             self.call(at, world).finish(after, registers.rax.cast_signed());
         }
     }
@@ -394,11 +416,34 @@ impl Traced {
             libc::SYS_preadv,
             libc::SYS_preadv2,
         ];
-        self.busy.calls += u32::from(!reads.contains(&number));
+        if is_about_files(number) {
+            // Ten of them count as one stop, since a server may well write a large file in small pieces.
+            (self.busy.file_calls, self.busy.stops) =
+                (self.busy.file_calls + 1, self.busy.stops.saturating_sub(1));
+        } else {
+            self.busy.calls += u32::from(!reads.contains(&number));
+        }
+        if self.busy.file_calls > SLICE_FILE_CALLS {
+            (self.busy.calls, self.busy.stops) = (u32::MAX, self.busy.stops + SLICE_FILE_CALLS / 10);
+        }
         (self.busy.calls > SLICE_CALLS).then(|| {
+            self.busy.file_calls = 0;
             (self.busy.calls, self.busy.until) = (0, self.now + SLICE_PAUSE);
             self.busy.until
         })
+    }
+}
+
+fn is_about_files(number: libc::c_long) -> bool {
+    match number {
+        libc::SYS_stat
+        | libc::SYS_lstat
+        | libc::SYS_fstat
+        | libc::SYS_newfstatat
+        | libc::SYS_statx
+        | libc::SYS_getdents64 => true,
+        libc::SYS_write | libc::SYS_writev | libc::SYS_sendfile | libc::SYS_splice => false,
+        _ => file_times::WATCHED.contains(&number),
     }
 }
 

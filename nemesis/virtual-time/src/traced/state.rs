@@ -14,6 +14,7 @@ use partita_kernel::ptrace::{self, Registers, Stop, Tracee};
 use rustix::fs::{Stat, fstat};
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
+use super::file_times::Touch;
 use super::waits::{After, Awaited, Wait};
 use crate::choices::Choices;
 use crate::world::World;
@@ -25,6 +26,8 @@ const TIMER_SLACK: Time = 50 * MICROSECOND;
 const IDLE_FREE: u32 = 16;
 /// The longest that a thread which polls is delayed.
 const NAP_MAX: Time = 4 * MILLISECOND;
+/// The processor time with which a thread or a process begins. Programs take 0 for an error.
+pub(super) const FIRST_COMPUTED: Time = MICROSECOND;
 /// The most random bytes that one call gets. Callers must expect fewer than they ask for.
 pub(super) const RANDOM_MAX: u64 = 1 << 20;
 
@@ -103,6 +106,8 @@ pub(super) struct Busy {
     pub(super) stops: u32,
     /// The number of system calls in the current slice.
     pub(super) calls: u32,
+    /// The calls on files that are not among those.
+    pub(super) file_calls: u32,
 }
 
 #[derive(Debug)]
@@ -125,6 +130,9 @@ pub(super) struct Thread {
     pub(super) is_call_admitted: bool,
     /// What is left to do when the kernel has carried out its call.
     pub(super) after: Option<After>,
+    pub(super) touch: Option<Touch>,
+    /// What its clock of processor time has counted.
+    pub(super) computed: Time,
 }
 
 #[derive(Debug)]
@@ -134,8 +142,10 @@ pub(super) struct Process {
     /// Its children that have ended, and may wait to be collected.
     pub(super) ended_children: Vec<i32>,
     pub(super) clock_page: u64,
-    /// When that page was written.
-    pub(super) clock_set: Option<Time>,
+    /// When that page was written, and the processor time of the thread for which it was.
+    pub(super) clock_set: Option<(Time, Time)>,
+    /// The processor time of all its threads.
+    pub(super) computed: Time,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -179,6 +189,7 @@ impl Process {
             ended_children: Vec::new(),
             clock_page,
             clock_set: None,
+            computed: FIRST_COMPUTED,
         })
     }
 
@@ -204,6 +215,11 @@ impl Traced {
     /// The status of its first process, if that has ended.
     pub(crate) fn exit(&self) -> Option<i32> {
         self.exit
+    }
+
+    /// The programs and libraries of its processes.
+    pub(crate) fn code(&self) -> Vec<std::path::PathBuf> {
+        self.processes.keys().flat_map(|&pid| procfs::code(pid)).collect()
     }
 
     /// When a wait or a timer ends next.
@@ -345,6 +361,12 @@ impl Call<'_, '_> {
     /// Records that this call does not do what it does on Linux, as in `call.depart(Departure::faked("getsockopt(TCP_INFO)"))`.
     /// `Answer::Refused` does that by itself.
     pub(super) fn depart(&mut self, departure: Departure) {
+        // The controller is our own program, and is not under test.
+        if self.process == self.node.first_process
+            && self.world.server.as_ref().is_some_and(|it| it.is_controller)
+        {
+            return;
+        }
         if let Some(error) = departure.error {
             self.node.refused.insert(departure.call, (error, self.now));
         }

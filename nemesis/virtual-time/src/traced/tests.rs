@@ -63,7 +63,7 @@ fn run_as(is_server: bool, seed: u64, program: &str, arguments: &[&str]) -> Opti
             is_controller: false,
             disk: None,
             stalls: None,
-            really_began: 0,
+            file_stamps: &mut crate::file_stamps::FileStamps::new(0),
         });
         match node.run(
             now,

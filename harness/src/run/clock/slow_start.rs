@@ -1,0 +1,65 @@
+//! Follows the start of servers in real time. Computing takes no virtual time, so the controller can't tell that a start is slow.
+
+use std::time::{Duration, Instant};
+
+use partita_kernel::procfs;
+
+use crate::run::progress::Progress;
+
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+const TELL_EVERY: Duration = Duration::from_secs(5);
+
+pub(super) struct SlowStart<'a> {
+    progress: &'a Progress,
+    /// It counts processor time, so that a busy machine does not end a run that an idle one completes.
+    limit: Duration,
+    spent_before: Duration,
+    looked: Instant,
+    told: Instant,
+}
+
+/// The processor time of the whole run, which has a `/proc` of its own.
+fn spent() -> Duration {
+    procfs::processes()
+        .into_iter()
+        .filter_map(procfs::processor_time_with_children)
+        .sum()
+}
+
+impl<'a> SlowStart<'a> {
+    pub(super) fn new(progress: &'a Progress, limit: Duration) -> SlowStart<'a> {
+        SlowStart {
+            progress,
+            limit,
+            spent_before: spent(),
+            looked: Instant::now(),
+            told: Instant::now(),
+        }
+    }
+
+    /// Call it often, with the virtual time that the start has taken. It fails once the limit is passed.
+    pub(super) fn look(&mut self, passed: Duration) -> Result<(), String> {
+        if self.looked.elapsed() < LOOK_EVERY {
+            return Ok(());
+        }
+        self.looked = Instant::now();
+        let spent = spent().saturating_sub(self.spent_before);
+        let state = format!(
+            "{:.0} s of the processor and {:.3} s of virtual time",
+            spent.as_secs_f64(),
+            passed.as_secs_f64()
+        );
+        if spent > self.limit {
+            return Err(format!(
+                "the nodes were still starting after {state}, and `start_limit` is {}. In virtual time all nodes share one processor: \
+                 raise that limit under [cluster] in the definition, use fewer nodes, or test without --virtual-time",
+                humantime::format_duration(self.limit)
+            ));
+        }
+        if self.told.elapsed() >= TELL_EVERY {
+            self.told = self.looked;
+            self.progress.for_now(&format!("still starting, after {state}"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,90 @@
+//! The calls that virtual time has refused or faked during a run, and what they mean for its verdict.
+
+use std::collections::BTreeMap;
+
+use anyhow::anyhow;
+use partita_checker::Verdict;
+use partita_nemesis::Cluster;
+use partita_reports::run::Summary;
+
+use crate::verdict;
+
+/// The fact that names them.
+pub(crate) const FACT: &str = "unlike Linux";
+
+/// Each as a clause.
+#[derive(Debug, Default)]
+pub(crate) struct Departures {
+    doubtful: Vec<String>,
+    /// Runtimes make these calls for any program.
+    routine: Vec<String>,
+}
+
+impl Departures {
+    pub(crate) fn of(cluster: &Cluster) -> Departures {
+        let mut callers = BTreeMap::<_, Vec<_>>::new();
+        for (caller, departure) in cluster.departures() {
+            let what = match departure.error {
+                Some(error) => format!("refused {} with {error:?}", departure.call),
+                None => format!("faked {}", departure.call),
+            };
+            callers
+                .entry((departure.is_routine, what))
+                .or_default()
+                .push(caller);
+        }
+        let mut all = Departures::default();
+        for ((is_routine, what), callers) in callers {
+            let list = if is_routine {
+                &mut all.routine
+            } else {
+                &mut all.doubtful
+            };
+            list.push(format!("{what} ({})", callers.join(", ")));
+        }
+        all
+    }
+
+    /// Whether a violation counts only if real time shows it too.
+    pub(crate) fn cast_doubt(&self) -> bool {
+        !self.doubtful.is_empty()
+    }
+
+    pub(crate) fn describe(&self) -> Option<String> {
+        let parts = [
+            (&self.doubtful, ""),
+            (&self.routine, ", which programs usually do without"),
+        ];
+        let parts = parts.iter().filter(|(list, _)| !list.is_empty());
+        let parts = Vec::from_iter(parts.map(|(list, end)| list.join(", ") + end));
+        (!parts.is_empty()).then(|| format!("virtual time {}", parts.join(". It also ")))
+    }
+
+    /// Names them in the error that has ended the run.
+    pub(crate) fn add_to(&self, error: anyhow::Error) -> anyhow::Error {
+        match self.describe() {
+            Some(text) => anyhow!(
+                "{}\nUnlike Linux, {text}. A run without --virtual-time shows whether that is the cause",
+                verdict::failure::with_causes(&error).trim_end()
+            ),
+            None => error,
+        }
+    }
+
+    /// Makes the verdict unknown. The checks keep their anomalies, so that the user can still look for the cause.
+    pub(crate) fn withhold_verdict(&self, summary: &mut Summary) {
+        let calls = self.doubtful.join(", ");
+        let doubted = |reason: &str| {
+            format!("virtual time {calls}, and no run in real time has confirmed this violation: {reason}")
+        };
+        for check in summary
+            .checks
+            .iter_mut()
+            .filter(|it| it.verdict == Verdict::Invalid)
+        {
+            (check.verdict, check.reason) = (Verdict::Unknown, doubted(&check.reason));
+        }
+        (summary.verdict, summary.reason) = (Verdict::Unknown, doubted(&summary.reason));
+        summary.exit_code = summary.verdict.exit_code();
+    }
+}
