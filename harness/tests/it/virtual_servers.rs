@@ -220,15 +220,39 @@ fn what_virtual_time_lacks_is_named_and_is_no_finding() {
         let refusal = home.says(&format!("run map.toml --virtual-time {options}"), 254);
         assert!(refusal.contains(why), "{refusal}");
     }
+}
+
+#[test]
+fn each_node_has_its_own_network_and_faults_hit_its_datagrams() {
+    let Some(home) = Home::with_store("none") else {
+        return;
+    };
     let definition = home.0.path().join("map.toml");
-    let udp = "-c 'import socket; socket.socket(type=socket.SOCK_DGRAM).bind((\\\"{host}\\\", 9))'";
-    fs::write(
-        &definition,
-        fs::read_to_string(&definition).unwrap().replace("-BS", udp),
-    )
-    .unwrap();
-    let failure = home.says("run map.toml --virtual-time", 255);
-    assert!(failure.contains("n1 uses UDP"), "{failure}");
+    let text = fs::read_to_string(&definition).unwrap();
+    fs::write(definition, text.replace("logged_map.py", "gossip.py")).unwrap();
+    for (fault, expected) in [
+        ("delay:all", &[][..]),
+        ("partition", &["lost"]),
+        ("loss:all", &["lost"]),
+        ("duplicate:all", &["twice"]),
+        ("reorder:all", &["overtaken"]),
+    ] {
+        let schedule = format!("[[schedule]]\nfaults = ['{fault}']\nat_ms = 100\nfor_ms = 500");
+        fs::write(home.0.path().join("faults.toml"), schedule).unwrap();
+        let (told, run) = home.run(
+            "map.toml --nodes 2 --rate 5 --schedule faults.toml --time-limit 1s --seed 1 --once --keep-data",
+        );
+        let seen = ["n1", "n2"].map(|node| {
+            fs::read_to_string(run.join(format!("nodes/{node}/data/seen")))
+                .unwrap_or_else(|_| panic!("{told}"))
+        });
+        let kinds = ["lost", "twice", "overtaken"].into_iter();
+        assert_eq!(
+            Vec::from_iter(kinds.filter(|kind| seen.concat().contains(kind))),
+            expected,
+            "{fault}"
+        );
+    }
 }
 
 #[test]

@@ -256,7 +256,7 @@ fn a_loop_and_an_unknown_wait_are_named_and_are_no_finding() {
     let Some(home) = with_many_waits() else { return };
     for (habit, said) in [
         ("loops", "without waiting, in its thread `node`"),
-        ("locks", "the system call `flock`"),
+        ("opens", "the system call `openat`"),
     ] {
         home.says(
             &format!("{IDS} node {habit}"),

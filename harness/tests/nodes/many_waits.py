@@ -3,7 +3,6 @@
 
 import ctypes
 import errno
-import fcntl
 import json
 import multiprocessing
 import os
@@ -190,10 +189,9 @@ def hang():
         print("loops", file=sys.stderr, flush=True)
         while True:
             pass
-    if "locks" in habits:
-        files = [open("lock", "w") for _ in range(2)]
-        for file in files:
-            fcntl.flock(file, fcntl.LOCK_EX)
+    if "opens" in habits:
+        os.mkfifo("fifo")
+        open("fifo")
     if "exits" in habits:
         sys.exit("has had enough")
 

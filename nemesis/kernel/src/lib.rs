@@ -12,6 +12,7 @@
 //! | `seccomp` | hands chosen system calls of a process to a listener or a tracer |
 //! | `clock` | the kinds of clocks, and the formula by which faults distort them |
 //! | `descriptors`, `fd_limit`, `sockets` | descriptors from other processes; the limit on their number; socket calls that our libraries lack |
+//! | `timer_signal` | sends the signal of a timer |
 //! | `procfs` | reads `/proc` |
 //!
 //! Other systems than Linux get only the ties of `child`. Registers, the vDSO and traced children need x86-64.
@@ -39,6 +40,9 @@ pub mod seccomp;
 #[cfg(target_os = "linux")]
 #[doc(hidden)]
 pub mod sockets;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[doc(hidden)]
+pub mod timer_signal;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #[doc(hidden)]
 pub mod vdso;

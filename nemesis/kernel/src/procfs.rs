@@ -459,8 +459,14 @@ pub fn soft_limit(pid: i32, name: &str) -> Option<u64> {
     limits(pid, name).map(|(soft, _)| soft)
 }
 
+/// What a descriptor of a process leads to, such as `socket:[7]`; empty if it is not open.
+pub fn descriptor_name(pid: i32, descriptor: u32) -> String {
+    let link = fs::read_link(format!("/proc/{pid}/fd/{descriptor}"));
+    link.unwrap_or_default().to_string_lossy().into_owned()
+}
+
 /// The open descriptors of a process.
-pub(crate) fn descriptors(pid: i32) -> Option<BTreeSet<u64>> {
+pub fn descriptors(pid: i32) -> Option<BTreeSet<u64>> {
     let open = fs::read_dir(format!("/proc/{pid}/fd")).ok()?;
     let numbers = open.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
     Some(numbers.collect())

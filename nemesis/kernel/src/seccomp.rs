@@ -26,6 +26,8 @@ pub struct Calls<'a> {
     pub trapped: &'a [c_long],
     /// Each of these is allowed all the same, if the argument at the given position has the given value.
     pub except: &'a [(c_long, usize, c_int)],
+    /// Each of these is trapped only if the argument at the given position has one of the given values.
+    pub only: &'a [(c_long, usize, &'a [c_int])],
 }
 
 /// A program of classic BPF. It is built before the fork, so that installing it allocates nothing.
@@ -70,6 +72,14 @@ impl Filter {
             let mut then = vec![load(std::mem::offset_of!(seccomp_data, args) + 8 * position)];
             then.extend(if_equal(value.cast_unsigned(), &[allow])?);
             then.push(load_number);
+            checks.extend(if_equal(call as u32, &then)?);
+        }
+        for &(call, position, values) in calls.only.iter().filter(|it| calls.trapped.contains(&it.0)) {
+            let mut then = vec![load(std::mem::offset_of!(seccomp_data, args) + 8 * position)];
+            for value in values {
+                then.extend(if_equal(value.cast_unsigned(), &[decide(action)])?);
+            }
+            then.push(allow);
             checks.extend(if_equal(call as u32, &then)?);
         }
         for &call in calls.trapped {

@@ -37,7 +37,8 @@ pub fn packet_socket(interface: i32, protocol: c_int) -> io::Result<OwnedFd> {
     // Without a protocol nothing arrives yet, least of all from other interfaces.
     let socket = socket(AddressFamily::Packet, SockType::Raw, flags, None)?;
     for (option, name) in PACKET_OPTIONS {
-        switch_on(&socket, option)
+        set_option(&socket, (libc::SOL_PACKET, option), &c_int::to_ne_bytes(1))
+            .map_err(io::Error::from)
             .map_err(|error| io::Error::new(error.kind(), format!("{name}: {error}")))?;
     }
     let address = libc::sockaddr_ll {
@@ -56,10 +57,10 @@ pub fn packet_socket(interface: i32, protocol: c_int) -> io::Result<OwnedFd> {
     Ok(socket)
 }
 
-fn switch_on(socket: &OwnedFd, option: c_int) -> io::Result<()> {
-    let on: c_int = 1;
-    let (value, length) = ((&raw const on).cast(), size_of_val(&on) as socklen_t);
+/// Sets the option of this level and name to any bytes. They must hold no pointer, which would mean our memory.
+pub fn set_option(socket: &OwnedFd, (level, name): (c_int, c_int), value: &[u8]) -> nix::Result<()> {
+    let (value, length) = (value.as_ptr().cast(), value.len() as socklen_t);
     #[expect(unsafe_code, reason = "the value has this length, and outlives the call")]
-    let result = unsafe { libc::setsockopt(socket.as_raw_fd(), libc::SOL_PACKET, option, value, length) };
-    Ok(Errno::result(result).map(drop)?)
+    let result = unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, value, length) };
+    Errno::result(result).map(drop)
 }

@@ -23,7 +23,7 @@ use super::supervisor_channel::{Message, Reply, SupervisedNode, tell};
 use super::virtual_cluster::virtual_node;
 use super::{Cluster, ClusterError, folders, system};
 use crate::clock::{SHARED_MEMORY, own_shared_memory};
-use crate::network::{CONTROL, Disturbances, Endpoint, Network, VirtualLinks, address};
+use crate::network::{CONTROL, Disturbances, Endpoint, Network, VirtualLinks, address, namespace_with};
 use crate::node::{Node, Response, Supervised};
 use crate::sandbox::{NetworkKind, Sandbox};
 
@@ -85,10 +85,15 @@ impl Cluster {
         crate::fd_limit::allow_many();
         let run_dir = isolate(run_dir, programs).map_err(system("isolate the servers"))?;
         let servers = (0..names.len()).map(|node| vec![address(Endpoint::Node(node))]);
-        let addresses = servers
+        let addresses: Vec<_> = servers
             .chain([vec![address(Endpoint::Clients), CONTROL]])
             .collect();
-        let supervisor = Supervisor::of_servers(seed, addresses).map_err(system("begin virtual time"))?;
+        let mut supervisor =
+            Supervisor::of_servers(seed, addresses.clone()).map_err(system("begin virtual time"))?;
+        for (node, addresses) in addresses.iter().enumerate() {
+            let namespace = namespace_with(addresses).map_err(system("give a node its network"))?;
+            supervisor.set_namespace(node, namespace);
+        }
         let (supervisor, folders) = (Arc::new(Mutex::new(supervisor)), folders(names, &run_dir)?);
         let node = |index: usize| {
             let supervised = Supervised {

@@ -66,7 +66,13 @@ impl SeccompDisk {
 
 impl SyncInterceptor {
     pub(super) fn new(command: &mut Command, trapped: &[c_long], decide: Decide) -> io::Result<Self> {
-        let socket = child::intercept(command, Calls { trapped, except: &[] })?;
+        let socket = child::intercept(
+            command,
+            Calls {
+                trapped,
+                ..Calls::default()
+            },
+        )?;
         Ok(SyncInterceptor { decide, socket })
     }
 

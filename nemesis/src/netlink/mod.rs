@@ -54,10 +54,24 @@ pub(crate) fn set_master(name: &str, bridge: &str) -> io::Result<()> {
     ask(libc::RTM_NEWLINK, 0, &link)
 }
 
+/// Replaces the random hardware address of an interface.
+pub(crate) fn set_hardware_address(name: &str, address: [u8; 6]) -> io::Result<()> {
+    let mut link = link_header(index_of(name)?, 0);
+    attribute(&mut link, libc::IFLA_ADDRESS, &address);
+    ask(libc::RTM_NEWLINK, 0, &link)
+}
+
 /// Brings an interface up.
 pub(crate) fn set_up(name: &str) -> io::Result<()> {
     let up = u32::try_from(libc::IFF_UP).map_err(io::Error::other)?;
     ask(libc::RTM_NEWLINK, 0, &link_header(index_of(name)?, up))
+}
+
+/// Whether an interface is up, and has a carrier.
+pub(crate) fn is_running(name: &str) -> io::Result<bool> {
+    let link = Netlink::open()?.get(libc::RTM_GETLINK, 0, &link_header(index_of(name)?, 0))?;
+    let flags = link.as_chunks().0.get(2).copied().map_or(0, i32::from_ne_bytes);
+    Ok(flags & libc::IFF_RUNNING != 0)
 }
 
 /// Adds a /24 address to an interface.

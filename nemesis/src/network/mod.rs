@@ -15,6 +15,7 @@ pub(crate) mod stall_connection;
 pub(crate) mod switch;
 mod udp_prober;
 mod verify_packet_faults;
+mod virtual_interfaces;
 mod virtual_links;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +31,7 @@ pub(crate) use netns::{Netns, NetnsBackend, NetnsSetup, join_switch};
 use port_forward::Front;
 pub(crate) use probe_endpoint::PORT;
 pub(crate) use proxy::Proxy;
+pub(crate) use virtual_interfaces::namespace_with;
 pub(crate) use virtual_links::{Disturbances, VirtualLinks};
 
 /// Which of a node's two ports.
@@ -109,7 +111,7 @@ impl Network {
             )]),
             Network::Virtual(_) => BTreeMap::from([(
                 "network".into(),
-                "Partita carries the bytes of TCP in virtual time".into(),
+                "Partita carries TCP and UDP in virtual time".into(),
             )]),
             Network::Attached(_) => BTreeMap::new(),
         }

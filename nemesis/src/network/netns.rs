@@ -434,7 +434,7 @@ fn veths(netns_threads: &[Arc<NetnsThread>], controller: &NetnsThread) -> Vec<Ve
 }
 
 /// The name of the interface in each endpoint.
-const INTERFACE: &str = "eth0";
+pub(super) const INTERFACE: &str = "eth0";
 const BRIDGE: &str = "br0";
 
 /// A bridge in the controller's namespace, so the controller needs no veth pair.

@@ -1,6 +1,6 @@
-//! The links between servers in [virtual time](partita_virtual_time), whose TCP the supervisor carries.
+//! The links between servers in [virtual time](partita_virtual_time), whose TCP and UDP the supervisor carries.
 //!
-//! It has streams and no packets. So a fault of single packets becomes what TCP makes of it: a delay.
+//! Its TCP has streams and no packets. So there a fault of single packets becomes what TCP makes of it: a delay.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use partita_generator::{Random, random};
 use partita_history::counted;
-use partita_virtual_time::Cut;
+use partita_virtual_time::{Cut, Fate};
 
 use super::addresses::address;
 use super::link::{Interference, Link, LinkFault, LinkFaults, Share};
@@ -19,6 +19,8 @@ use crate::fault_evidence::Evidence;
 const RETRANSMISSION: Duration = Duration::from_millis(200);
 /// What is sent at once is lost at most so often in a row.
 const LOSSES_MAX: usize = 10;
+/// Under a limit of the rate, a datagram that would wait for longer is lost, as in real runs.
+const QUEUE: Duration = Duration::from_millis(300);
 
 /// All that is in force, as the controller tells it to the supervisor.
 pub(crate) type InForce = Vec<(Link, Vec<LinkFault>)>;
@@ -126,11 +128,7 @@ impl partita_virtual_time::Links for Disturbances {
         };
         let delay = |fault: &Interference| match *fault {
             Interference::Delay { least, jitter } => least + jitter.draw(random),
-            Interference::Rate(per_second) => {
-                *busy_until =
-                    now.max(*busy_until) + Duration::from_secs_f64(bytes as f64 / per_second.max(1) as f64);
-                *busy_until - now
-            }
+            Interference::Rate(per_second) => queue(busy_until, bytes, per_second, now),
             Interference::Reorder { share, by } if share.draw(random) => by,
             Interference::Loss(share) | Interference::Corrupt(share) => {
                 RETRANSMISSION * (0..LOSSES_MAX).take_while(|_| share.draw(random)).count() as u32
@@ -139,6 +137,45 @@ impl partita_virtual_time::Links for Disturbances {
         };
         faults.iter().map(delay).sum()
     }
+
+    fn fate(&mut self, link: [Ipv4Addr; 2], bytes: usize, now: Duration) -> Fate {
+        let (mut fate, lost) = (
+            Fate::USUAL,
+            Fate {
+                copies: 0,
+                ..Fate::USUAL
+            },
+        );
+        let Some(Disturbed {
+            faults,
+            random,
+            busy_until,
+        }) = self.0.get_mut(&link)
+        else {
+            return fate;
+        };
+        for fault in faults.iter().rev() {
+            match *fault {
+                Interference::Reset | Interference::Stall => return lost,
+                Interference::Loss(share) | Interference::Corrupt(share) if share.draw(random) => {
+                    return lost;
+                }
+                Interference::Duplicate(share) if share.draw(random) => fate.copies += 1,
+                Interference::Reorder { share, by } if share.draw(random) => fate.overtaken_for += by,
+                Interference::Rate(_) if *busy_until > now + QUEUE => return lost,
+                Interference::Rate(per_second) => fate.delay += queue(busy_until, bytes, per_second, now),
+                Interference::Delay { least, jitter } => fate.delay += least + jitter.draw(random),
+                _ => {}
+            }
+        }
+        fate
+    }
+}
+
+/// How long these bytes wait on a link of limited rate.
+fn queue(busy_until: &mut Duration, bytes: usize, per_second: u64, now: Duration) -> Duration {
+    *busy_until = now.max(*busy_until) + Duration::from_secs_f64(bytes as f64 / per_second.max(1) as f64);
+    *busy_until - now
 }
 
 #[cfg(test)]

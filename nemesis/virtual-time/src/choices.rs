@@ -3,6 +3,7 @@
 //! A choice depends on what it is about, and not on how many were made before. So a program that does a little more, such as
 //! printing, leaves all other choices as they were.
 
+use std::net::SocketAddrV4;
 use std::ops::Range;
 
 use partita_generator::random;
@@ -73,6 +74,16 @@ impl Choices {
     /// How long a socket that has sent so many segments waits after a cut.
     pub(crate) fn retransmission(self, socket: usize, segments: u64) -> Time {
         self.within(RETRANSMISSION, 5, socket as u64, segments)
+    }
+
+    /// Which of so many sockets that share a port gets what comes from this address.
+    pub(crate) fn sharer(self, from: SocketAddrV4, sockets: usize) -> usize {
+        self.within(
+            0..sockets as Time,
+            8,
+            from.ip().to_bits().into(),
+            from.port().into(),
+        ) as usize
     }
 
     /// How long a sync takes that begins now.

@@ -28,6 +28,29 @@ pub trait Links: Debug + Send {
 
     /// How much longer than usual these bytes take, which are sent so long after virtual time began.
     fn delay(&mut self, link: [Ipv4Addr; 2], bytes: usize, now: Duration) -> Duration;
+
+    /// The same for a datagram, which nobody sends again. A cut has its say when that arrives.
+    fn fate(&mut self, link: [Ipv4Addr; 2], bytes: usize, now: Duration) -> Fate;
+}
+
+/// What becomes of a datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fate {
+    /// How often it arrives.
+    pub copies: usize,
+    /// How much longer than usual it takes, while later ones stay behind it.
+    pub delay: Duration,
+    /// For how long it is held up after that, while later ones pass.
+    pub overtaken_for: Duration,
+}
+
+impl Fate {
+    /// On a link without faults.
+    pub const USUAL: Fate = Fate {
+        copies: 1,
+        delay: Duration::ZERO,
+        overtaken_for: Duration::ZERO,
+    };
 }
 
 /// Says whether a sync may go on, which has waited for so long.

@@ -9,7 +9,7 @@
 //! - Time stands still while any thread can run, so computing, logging and reading the clock take none. When all threads wait, the
 //!   caller moves the clock to the next moment at which one is due.
 //!
-//! Maelstrom's nodes talk through pipes, which the caller serves. *Servers* talk TCP, which this crate carries. Their clients run in the
+//! Maelstrom's nodes talk through pipes, which the caller serves. *Servers* talk TCP and UDP, which this crate carries. Their clients run in the
 //! *controller*, which is one more node, so that its clocks, threads and sockets repeat as theirs do.
 //!
 //! For example, `sleep 3600` is stopped at its call of `clock_nanosleep`, and is due an hour later. Nothing else is due before, so the
@@ -48,7 +48,8 @@
 //! |---|---|
 //! | `supervisor` | the nodes of a cluster, and when each must run next |
 //! | `traced` | the processes and threads of one node, and their system calls |
-//! | `network` | the connections between servers |
+//! | `network` | the sockets of servers, and what they send |
+//! | `kernel_files` | questions about a node's open files |
 //! | `faults` | what the nemesis is asked about their links, disks and threads |
 //! | `departure` | the calls that were refused or faked |
 //! | `world` | what a running node can reach |
@@ -75,6 +76,7 @@ mod departure;
 mod environment;
 mod faults;
 mod file_stamps;
+mod kernel_files;
 mod launch;
 mod network;
 mod node_clocks;
@@ -92,7 +94,7 @@ pub use self::departure::Departure;
 #[doc(hidden)]
 pub use self::environment::link_folders;
 #[doc(hidden)]
-pub use self::faults::{Cut, Disk, Links, Refusal, Stalls, SyncDelay};
+pub use self::faults::{Cut, Disk, Fate, Links, Refusal, Stalls, SyncDelay};
 #[doc(hidden)]
 pub use self::launch::{Launch, Pipes};
 #[doc(hidden)]
@@ -124,9 +126,6 @@ pub enum Stuck {
          test without --virtual-time"
     )]
     UnknownWait(String),
-    /// It sends datagrams to another node, or expects some.
-    #[error("uses UDP, and virtual time carries only TCP. Let it use TCP, or test without --virtual-time")]
-    Udp,
     /// The thread of this name computes without end.
     #[error(
         "has run for {} s without waiting, in its thread `{}`. No other thread runs meanwhile, so a loop that waits for one never \

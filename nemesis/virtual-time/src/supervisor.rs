@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::net::Ipv4Addr;
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
@@ -140,7 +141,7 @@ impl Supervisor {
         let mut supervisor = Supervisor::new(seed, addresses.len(), true)?;
         supervisor.servers = Some(Servers {
             clock: Clock::default(),
-            network: Network::new(Choices::new(seed, addresses.len(), 0), addresses)?,
+            network: Network::new(Choices::new(seed, addresses.len(), 0), addresses),
             file_stamps: FileStamps::new(node_clocks::start_of_day(seed) + BEGINNING),
         });
         Ok(supervisor)
@@ -214,7 +215,11 @@ impl Supervisor {
             });
         }
         let choices = Choices::new(self.seed, node, host.lives);
-        let (traced, pipes) = Traced::start(launch, self.servers.is_some(), choices, now)?;
+        let start = || Traced::start(launch, self.servers.is_some(), choices, now);
+        let (traced, pipes) = match &self.servers {
+            Some(servers) => servers.network.within(node, start),
+            None => start(),
+        }?;
         let pid = traced.pid();
         (host.traced, host.is_paused) = (Some(traced), false);
         host.lives += 1;
@@ -318,6 +323,13 @@ impl Supervisor {
     /// Call it before the node's first start.
     pub fn set_disk(&mut self, node: usize, disk: Arc<dyn Disk>) {
         self.hosts[node].disk = Some(disk);
+    }
+
+    /// Gives a server the network namespace in which it starts.
+    pub fn set_namespace(&mut self, node: usize, namespace: OwnedFd) {
+        if let Some(servers) = &mut self.servers {
+            servers.network.set_namespace(node, namespace);
+        }
     }
 
     /// Begins or ends the stalls of a server's threads. A stall that has begun lasts as long as was chosen.
@@ -435,7 +447,7 @@ impl Supervisor {
                 host.refused = host.traced.iter().flat_map(Traced::refusals).collect();
                 (host.traced, host.due, host.exit) = (None, None, exit);
             }
-            if let Some(servers) = self.servers.as_mut().filter(|_| has_run) {
+            if let Some(servers) = self.servers.as_mut().filter(|_| exit.is_some()) {
                 servers.network.look_at(node, now);
             }
         }

@@ -115,6 +115,7 @@ fn a_listener_fails_or_allows_the_trapped_calls_and_sees_no_others() {
     let calls = Calls {
         trapped: &[libc::SYS_write],
         except: &[(libc::SYS_write, 0, libc::STDERR_FILENO)],
+        only: &[],
     };
     let pending = intercept(&mut command, calls).unwrap();
     let mut child = command
@@ -178,7 +179,7 @@ fn a_traced_child_has_three_descriptors_and_stops_at_its_filter() {
             standard: [inherited.as_fd(), its_output.as_fd(), its_output.as_fd()],
             calls: Calls {
                 trapped: &[libc::SYS_getppid],
-                except: &[],
+                ..Calls::default()
             },
         };
         command.spawn().map_err(|error| error.kind())

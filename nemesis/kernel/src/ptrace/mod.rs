@@ -192,9 +192,14 @@ impl Tracee {
 
     /// Makes a thread that was not seized stop at a SIGSTOP, which its tracer must not pass on. Any thread may call this.
     pub fn send_stop(self) {
+        self.send_signal(libc::SIGSTOP);
+    }
+
+    /// Sends a signal that no other thread of its process can take.
+    pub fn send_signal(self, signal: c_int) {
         #[expect(unsafe_code, reason = "the call takes only numbers")]
         unsafe {
-            libc::syscall(libc::SYS_tkill, self.0, libc::SIGSTOP);
+            libc::syscall(libc::SYS_tkill, self.0, signal);
         }
     }
 

@@ -20,7 +20,7 @@ const PAGE: u64 = 4_096;
 
 /// How a call names a file: by a descriptor, and the address of a path from there. That may be 0, or the path empty.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Name(u64, u64);
+pub(super) struct Name(pub(super) u64, pub(super) u64);
 
 /// What a call does to the times of files, if it succeeds. Flags are those of `fstatat` or `renameat2`.
 #[derive(Clone, Copy, Debug)]
@@ -220,7 +220,7 @@ impl Call<'_, '_> {
     }
 
     /// The place in `/proc` at which a name begins for the caller, and the rest of it.
-    fn way_to(&self, Name(folder, mut address): Name) -> Option<(PathBuf, PathBuf)> {
+    pub(super) fn way_to(&self, Name(folder, mut address): Name) -> Option<(PathBuf, PathBuf)> {
         let mut text = Vec::new();
         // The next page may not be mapped.
         while address != 0 && !text.contains(&0) && text.len() < libc::PATH_MAX as usize {

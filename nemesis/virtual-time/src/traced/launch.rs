@@ -60,6 +60,7 @@ pub(super) fn launch(launch: &Launch, calls: &[c_long]) -> io::Result<(Tracee, O
         calls: Calls {
             trapped: calls,
             except,
+            only: super::system_calls::ONLY_WITH,
         },
     };
     let child = command.spawn()?.ok_or_else(|| io::Error::other(NOT_ALLOWED))?;

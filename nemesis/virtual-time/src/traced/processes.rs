@@ -8,8 +8,9 @@ use partita_kernel::procfs;
 use partita_kernel::ptrace::{Stop, Tracee};
 
 use super::launch::launch;
+use super::open_file::FileChanges;
 use super::state::{Busy, FIRST_COMPUTED, Process, Thread, Traced, next_stop};
-use super::waits::{Awaited, Wait};
+use super::waits::{Awaited, Progress, Wait};
 use super::{clock_page, file_times, machine_calls, system_calls};
 use crate::choices::Choices;
 use crate::{Launch, Pipes, Time};
@@ -45,6 +46,7 @@ impl Traced {
             processes: BTreeMap::new(),
             timers: BTreeMap::new(),
             signal_files: BTreeMap::new(),
+            file_changes: FileChanges::default(),
             output: output.transpose()?.map(|status| status.st_ino),
             messages: 0,
             random_requests: BTreeMap::new(),
@@ -87,6 +89,8 @@ impl Traced {
             spins: 0,
             is_signalled: true,
             is_call_admitted: false,
+            progress: Progress::default(),
+            set_back: None,
             after: None,
             touch: None,
             computed: FIRST_COMPUTED,
@@ -123,6 +127,7 @@ impl Traced {
                 *wait = Wait::turn(None);
             }
         }
+        self.forget_descriptors(tracee.0);
         let page = clock_page::prepare(tracee, &self.random_bytes(16))?;
         if let Some(process) = self.processes.get_mut(&tracee.0) {
             (process.clock_page, process.clock_set) = (page, None);
@@ -179,6 +184,7 @@ impl Traced {
         let Some(process) = self.processes.remove(&tracee.0) else {
             return;
         };
+        self.forget_descriptors(tracee.0);
         self.timers.retain(|(of, _), _| *of != tracee.0);
         self.signal_files.retain(|_, file| file.process != tracee.0);
         if let Some(parent) = self.processes.get_mut(&process.parent) {

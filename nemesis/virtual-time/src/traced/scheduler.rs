@@ -56,14 +56,26 @@ impl Traced {
             has_run = true;
         }
         while self.exit.is_none() && !self.is_frozen() {
-            has_run |= self.continue_waits();
+            self.follow_sockets(world);
+            self.continue_waits();
             let Some((at, why)) = self.next_thread(self.now) else {
                 break;
             };
             let thread = &mut self.threads[at];
             let tracee = thread.tracee;
-            match thread.wait.take().filter(|wait| !wait.is_handled_anew(why)) {
-                None => self.answer(at, world)?,
+            match thread.wait.take() {
+                Some(Wait {
+                    on: Awaited::Files(files),
+                    ..
+                }) => {
+                    drop(files);
+                    thread.progress.woken = Some(why);
+                    self.handle_call(at, world)?;
+                }
+                None
+                | Some(Wait {
+                    on: Awaited::Slice, ..
+                }) => self.answer(at, world)?,
                 Some(wait) => wait.end(tracee, thread.registers, why, self.now),
             }
             self.turn(tracee, None, world)?;
@@ -84,27 +96,19 @@ impl Traced {
         Ok(())
     }
 
-    /// Goes on with the writes that wait for room, and with the delays of syncs. Returns whether any write got further.
-    fn continue_waits(&mut self) -> bool {
+    /// Goes on with the delays of syncs.
+    fn continue_waits(&mut self) {
         self.update_signal_files();
-        let mut has_written = false;
         for wait in self.threads.iter_mut().filter_map(|thread| thread.wait.as_mut()) {
-            match &mut wait.on {
-                Awaited::Room(write) => {
-                    let before = write.written;
-                    wait.until = write.proceed().then_some(0);
-                    has_written |= write.written > before;
+            if let Awaited::Sync(sync) = &wait.on
+                && wait.until <= Some(self.now)
+            {
+                match (sync.is_over)(duration(self.now - sync.since)) {
+                    true => *wait = Wait::turn(None),
+                    false => wait.until = Some(self.now + MILLISECOND),
                 }
-                Awaited::Sync(sync) if wait.until <= Some(self.now) => {
-                    match (sync.is_over)(duration(self.now - sync.since)) {
-                        true => *wait = Wait::turn(None),
-                        false => wait.until = Some(self.now + MILLISECOND),
-                    }
-                }
-                _ => {}
             }
         }
-        has_written
     }
 
     /// Of the threads that can run, the one that the seed prefers. Those that poll let the others go first.
@@ -127,7 +131,7 @@ impl Traced {
         let thread = &self.threads[at];
         let wait = thread.wait.as_ref()?;
         let is_ready = match &wait.on {
-            Awaited::Files(files) | Awaited::Writable(files) => files.is_ready(),
+            Awaited::Files(files) => files.is_ready(self.count_of_changes()),
             &Awaited::Child(child) => self.can_collect(thread.process, child),
             Awaited::Vfork(child) => !self.processes.contains_key(child),
             _ => false,
@@ -338,7 +342,7 @@ impl Traced {
             return Ok(());
         };
         self.threads[at].registers = registers;
-        let (number, arguments) = (registers.orig_rax as libc::c_long, ptrace::arguments(&registers));
+        let number = registers.orig_rax as libc::c_long;
         if let Some(until) = self
             .delay_by_faults(at, world)
             .or_else(|| self.end_of_slice(number).map(Some))
@@ -346,6 +350,12 @@ impl Traced {
             self.threads[at].wait = Some(Wait::on(Awaited::Slice, until));
             return Ok(());
         }
+        self.handle_call(at, world)
+    }
+
+    fn handle_call(&mut self, at: usize, world: &mut World<'_>) -> Result<(), Stuck> {
+        let (tracee, registers) = (self.threads[at].tracee, self.threads[at].registers);
+        let (number, arguments) = (registers.orig_rax as libc::c_long, ptrace::arguments(&registers));
         let mut call = self.call(at, world);
         let answer = system_calls::handle(&mut call, number, arguments);
         let answer = answer.and_then(|answer| machine_calls::amend(&mut call, number, arguments, answer));
@@ -365,7 +375,6 @@ impl Traced {
                 self.threads[at].after = Some(after);
             }
             Ok(Answer::Unknown(name)) => return Err(Stuck::UnknownWait(name.to_owned())),
-            Ok(Answer::Udp) => return Err(Stuck::Udp),
         }
         Ok(())
     }
@@ -441,6 +450,7 @@ fn is_about_files(number: libc::c_long) -> bool {
         | libc::SYS_fstat
         | libc::SYS_newfstatat
         | libc::SYS_statx
+        | libc::SYS_close
         | libc::SYS_getdents64 => true,
         libc::SYS_write | libc::SYS_writev | libc::SYS_sendfile | libc::SYS_splice => false,
         _ => file_times::WATCHED.contains(&number),

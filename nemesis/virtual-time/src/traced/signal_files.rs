@@ -3,20 +3,38 @@
 //! So the program gets a socket, which we make readable while one of its signals is pending, and a read of that becomes
 //! `rt_sigtimedwait`.
 
+use std::io;
 use std::os::fd::OwnedFd;
 
+use nix::errno::Errno;
 use nix::libc;
 use partita_kernel::procfs;
 use partita_kernel::ptrace::Registers;
+use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketAddrUnix, SocketFlags, SocketType};
 
 use super::state::{Call, SignalFile, Traced};
 use super::waits::{After, Answer};
-use crate::network::unix;
 
 /// The size of `siginfo_t`, and of `signalfd_siginfo`.
 const RECORD: u64 = 128;
-/// A function may keep data in so many bytes below the stack pointer.
-const RED_ZONE: u64 = 128;
+
+/// Connects a program's Unix socket to us, and returns our end. Call it in the network namespace of that socket.
+fn other_end(file: &OwnedFd) -> io::Result<OwnedFd> {
+    let listener = net::socket_with(
+        AddressFamily::UNIX,
+        SocketType::STREAM,
+        SocketFlags::CLOEXEC,
+        None,
+    )?;
+    // The kernel picks an abstract name, which vanishes with the listener.
+    net::bind(&listener, &SocketAddrUnix::new_unnamed())?;
+    net::listen(&listener, 1)?;
+    net::connect(file, &net::getsockname(&listener)?)?;
+    Ok(net::accept_with(
+        &listener,
+        SocketFlags::CLOEXEC | SocketFlags::NONBLOCK,
+    )?)
+}
 
 impl Traced {
     pub(super) fn update_signal_files(&mut self) {
@@ -25,7 +43,7 @@ impl Traced {
                 && !file.is_readable
                 && procfs::signals(file.process).is_some_and(|signals| signals.pending & file.mask != 0)
             {
-                file.is_readable = unix::send(&file.end, &[0]).is_ok();
+                file.is_readable = net::send(&file.end, &[0], SendFlags::NOSIGNAL).is_ok();
             }
         }
     }
@@ -38,7 +56,7 @@ impl Call<'_, '_> {
         }
         let mask = self.tracee.read_words::<1>(mask)?[0].cast_unsigned();
         if descriptor as i32 == -1 {
-            return Ok(self.make_unix_socket(flags, After::SignalFile(mask)));
+            return Ok(self.make_socket(libc::AF_UNIX, flags, After::SignalFile(mask)));
         }
         let inode = self.file_and_status(descriptor)?.1.st_ino;
         let Some(file) = self.node.signal_files.get_mut(&inode) else {
@@ -50,10 +68,12 @@ impl Call<'_, '_> {
 
     pub(super) fn has_made_signal_file(&mut self, descriptor: u64, mask: u64) -> nix::Result<()> {
         let (file, status) = self.file_and_status(descriptor)?;
+        let server = self.world.server.as_ref().ok_or(Errno::ENOSYS)?;
+        let end = server.network.within(server.host, || other_end(&file));
         let file = SignalFile {
             process: self.process,
             mask,
-            end: self.network()?.hub.other_end(&file)?,
+            end: end.map_err(|_| Errno::ENFILE)?,
             is_readable: false,
             may_have_changed: true,
         };
@@ -73,12 +93,11 @@ impl Call<'_, '_> {
         let (Some(signals), &[[buffer, (RECORD..)], ..]) = (signals, pieces) else {
             return Ok(None);
         };
-        unix::drain(file);
+        let _ = net::recv(file, &mut [0], RecvFlags::DONTWAIT);
         (signals.is_readable, signals.may_have_changed) = (false, true);
         // The set, and a timeout of 0.
-        let arguments = registers.rsp - RED_ZONE - 24;
-        self.tracee
-            .write_words(arguments, &[signals.mask.cast_signed(), 0, 0])?;
+        let arguments = [signals.mask.cast_signed(), 0, 0];
+        let arguments = self.push(&arguments)?;
         let registers = Registers {
             orig_rax: libc::SYS_rt_sigtimedwait as u64,
             rdi: arguments,

@@ -15,7 +15,9 @@ use rustix::fs::{Stat, fstat};
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 use super::file_times::Touch;
-use super::waits::{After, Awaited, Wait};
+use super::open_file::{FileChanges, Open};
+use super::timer_targets::Target;
+use super::waits::{After, Awaited, Progress, Wait};
 use crate::choices::Choices;
 use crate::world::World;
 use crate::{Departure, MICROSECOND, MILLISECOND, Refusal, Time, duration};
@@ -55,6 +57,7 @@ pub(crate) struct Traced {
     pub(super) timers: BTreeMap<(i32, TimerId), Timer>,
     /// By the inode of the program's end.
     pub(super) signal_files: BTreeMap<u64, SignalFile>,
+    pub(super) file_changes: FileChanges,
     /// The inode of its standard output, if that is a pipe.
     pub(super) output: Option<u64>,
     pub(super) messages: u64,
@@ -128,6 +131,9 @@ pub(super) struct Thread {
     pub(super) is_signalled: bool,
     /// Whether the faults have had their say about its present call.
     pub(super) is_call_admitted: bool,
+    pub(super) progress: Progress,
+    /// A call that it is to make again, by its place and arguments.
+    pub(super) set_back: Option<([u64; 9], Progress)>,
     /// What is left to do when the kernel has carried out its call.
     pub(super) after: Option<After>,
     pub(super) touch: Option<Touch>,
@@ -138,6 +144,8 @@ pub(super) struct Thread {
 #[derive(Debug)]
 pub(super) struct Process {
     pidfd: OwnedFd,
+    /// Those that it has used.
+    pub(super) descriptors: BTreeMap<u32, Open>,
     pub(super) parent: i32,
     /// Its children that have ended, and may wait to be collected.
     pub(super) ended_children: Vec<i32>,
@@ -154,8 +162,8 @@ pub(super) enum TimerId {
     Alarm,
     /// Of `timer_create`.
     Posix(u32),
-    /// A timerfd, by its descriptor.
-    File(i32),
+    /// A timerfd, by the number that we have given it.
+    File(u32),
 }
 
 #[derive(Debug)]
@@ -164,9 +172,7 @@ pub(super) struct Timer {
     pub(super) due: Option<Time>,
     /// 0 if it fires once.
     pub(super) interval: Time,
-    pub(super) signal: Option<Signal>,
-    /// The eventfd that stands for a timerfd, once it was set.
-    pub(super) counter: Option<OwnedFd>,
+    pub(super) target: Target,
 }
 
 /// The system call of the thread that runs.
@@ -185,6 +191,7 @@ impl Process {
         let pid = rustix::process::Pid::from_raw(pid).ok_or(Errno::ESRCH)?;
         Ok(Process {
             pidfd: pidfd_open(pid, PidfdFlags::empty())?,
+            descriptors: BTreeMap::new(),
             parent,
             ended_children: Vec::new(),
             clock_page,

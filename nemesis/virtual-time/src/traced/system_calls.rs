@@ -9,6 +9,8 @@ use partita_kernel::procfs;
 use partita_kernel::ptrace::Registers;
 
 use super::clock_page::{kind, timespec};
+use super::messages::Message;
+use super::socket_options::{SIOCATMARK, SIOCINQ, SIOCOUTQ, SIOCOUTQNSD};
 use super::state::{Call, RANDOM_MAX, TimerId};
 use super::waits::{After, Answer, Awaited, FileTimes, Wait, error};
 use crate::{MICROSECOND, MILLISECOND, SECOND, Time};
@@ -18,6 +20,16 @@ use crate::{MICROSECOND, MILLISECOND, SECOND, Time};
 const PROCESSORS: u8 = 0b11;
 /// A thread's idle count grows by this much each time that it has used up the readings of its clock page.
 const CLOCK_IDLING: u32 = 8;
+
+/// These calls stop a thread only if the argument at the given position has one of the given values.
+pub(super) const ONLY_WITH: &[(c_long, usize, &[i32])] = &[
+    (
+        libc::SYS_fcntl,
+        1,
+        &[libc::F_SETLKW, libc::F_OFD_SETLKW, libc::F_SETPIPE_SZ],
+    ),
+    (libc::SYS_ioctl, 1, &[SIOCINQ, SIOCOUTQ, SIOCOUTQNSD, SIOCATMARK]),
+];
 
 /// The numbers of system calls: those in libc, and three of Linux 6.7 that it lacks.
 #[expect(non_upper_case_globals, reason = "named as in libc")]
@@ -33,7 +45,7 @@ macro_rules! calls {
     ($list:ident, $handle:ident, $otherwise:expr, |$call:ident| $($($name:ident)|+ ($($argument:pat_param),*) => $answer:expr,)*) => {
         pub(super) const $list: &[c_long] = &[$($(numbers::$name),+),*];
 
-        pub(super) fn $handle($call: &mut Call<'_, '_>, number: c_long, arguments: [u64; 6]) -> nix::Result<Answer> {
+        fn $handle($call: &mut Call<'_, '_>, number: c_long, arguments: [u64; 6]) -> nix::Result<Answer> {
             Ok(match (number, arguments) {
                 $(($(numbers::$name)|+, [$($argument,)* ..]) => $answer,)*
                 _ => $otherwise($call, number, arguments)?,
@@ -42,26 +54,41 @@ macro_rules! calls {
     };
 }
 
-calls! { OF_ALL_NODES, handle, handle_for_server, |call|
+pub(super) fn handle(call: &mut Call<'_, '_>, number: c_long, arguments: [u64; 6]) -> nix::Result<Answer> {
+    call.with_progress(|call| handle_for_any(call, number, arguments))
+}
+
+calls! { OF_ALL_NODES, handle_for_any, handle_for_server, |call|
     SYS_futex(address, operation, value, timeout, _, bits) => call.futex(address, operation as i32, value as u32, timeout, bits as u32)?,
-    SYS_read(file, buffer, length) => call.read(file, Some(&[[buffer, length]]), 0)?,
-    SYS_readv(file, pieces, count) => call.read(file, Some(&call.pieces(pieces, count)?), 0)?,
+    SYS_read(file, buffer, length) => call.read(file, &Message::plain(vec![[buffer, length]]))?,
+    SYS_readv(file, pieces, count) => call.read(file, &Message::plain(call.pieces(pieces, count)?))?,
     SYS_pread64(file, buffer, length, offset) => call.read_at(file, &[[buffer, length]], offset)?,
     SYS_preadv(file, pieces, count, offset) => call.read_at(file, &call.pieces(pieces, count)?, offset)?,
     SYS_preadv2(file, pieces, count, offset, _, flags) => {
         let pieces = call.pieces(pieces, count)?;
         // The offset -1 stands for the file's position, which makes this an ordinary read.
         match offset {
-            u64::MAX if flags as i32 & libc::RWF_NOWAIT != 0 => call.read(file, Some(&pieces), libc::MSG_DONTWAIT)?,
-            u64::MAX => call.read(file, Some(&pieces), 0)?,
+            u64::MAX => call.read(file, &Message::with_file_flags(pieces, flags))?,
             _ => call.read_at(file, &pieces, offset)?,
         }
     },
-    SYS_accept | SYS_accept4(socket, address, length) => call.accept(socket, address, length)?,
-    SYS_recvfrom(socket, _, _, flags) => call.read(socket, None, flags as i32)?,
-    SYS_recvmsg(socket, _, flags) => call.read(socket, None, flags as i32)?,
-    SYS_write(file, buffer, length) => call.write(file, &[[buffer, length]])?,
-    SYS_writev(file, pieces, count) => call.write(file, &call.pieces(pieces, count)?)?,
+    SYS_accept(socket, address, length) => call.accept(socket, address, length, 0)?,
+    SYS_accept4(socket, address, length, flags) => call.accept(socket, address, length, flags as i32)?,
+    SYS_recvfrom(socket, buffer, length, flags, name, size) => call.read(socket, &Message::with_name([buffer, length], flags, [name, size]))?,
+    SYS_recvmsg(socket, header, flags) => call.read(socket, &call.message(header, flags)?)?,
+    SYS_write(file, buffer, length) => call.write(file, &Message::plain(vec![[buffer, length]]))?,
+    SYS_writev(file, pieces, count) => call.write(file, &Message::plain(call.pieces(pieces, count)?))?,
+    SYS_close(file) => call.close(file as u32..=file as u32),
+    SYS_dup2 | SYS_dup3(_, file) => call.close(file as u32..=file as u32),
+    SYS_close_range(first, last) => call.close(first as u32..=last as u32),
+    SYS_flock(_, operation) => call.lock_file(operation as i32),
+    SYS_fcntl(_, command) => {
+        // A pipe may get larger.
+        call.node.file_changes.count += 1;
+        call.lock_range(command as i32)
+    },
+    SYS_semop(_, operations, count) => call.change_semaphores(operations, count, None)?,
+    SYS_semtimedop(_, operations, count, timeout) => call.change_semaphores(operations, count, call.duration(timeout, 1)?)?,
     SYS_epoll_wait(epoll, _, _, timeout) => call.epoll(epoll, milliseconds(timeout), 0)?,
     SYS_epoll_pwait(epoll, _, _, timeout, mask) => call.epoll(epoll, milliseconds(timeout), mask)?,
     SYS_epoll_pwait2(epoll, _, _, timeout, mask) => call.epoll(epoll, call.duration(timeout, 1)?, mask)?,
@@ -94,11 +121,11 @@ calls! { OF_ALL_NODES, handle, handle_for_server, |call|
     SYS_setitimer(which, new, old) => call.set_interval_timer(which as i32, new, old)?,
     SYS_getitimer(which, result) => call.get_timer((which as i32 == libc::ITIMER_REAL).then_some(TimerId::Alarm), result, MICROSECOND)?,
     SYS_timer_gettime(timer, result) => call.get_timer(Some(TimerId::Posix(timer as u32)), result, 1)?,
-    SYS_timerfd_gettime(file, result) => call.get_timer(Some(TimerId::File(file as i32)), result, 1)?,
+    SYS_timerfd_gettime(file, result) => call.get_timer_file(file, result)?,
     SYS_timer_create(clock, event, result) => call.create_timer(clock, event, result)?,
     SYS_timer_settime(timer, flags, new, old) => call.set_posix_timer(timer as u32, flags as i32, new, old)?,
-    SYS_timer_delete(timer) => call.set_posix_timer(timer as u32, 0, 0, 0)?,
-    SYS_timerfd_create(clock, flags) => call.create_timer_file(clock, flags)?,
+    SYS_timer_delete(timer) => call.delete_timer(timer as u32),
+    SYS_timer_getoverrun(timer) => call.overruns(timer as u32),
     SYS_timerfd_settime(file, flags, new, old) => call.set_timer_file(file, flags as i32, new, old)?,
 
     SYS_pause() => Answer::Wait(Wait::on(Awaited::Signal(0), call.until(None))),
@@ -159,19 +186,33 @@ calls! { OF_ALL_NODES, handle, handle_for_server, |call|
 
 calls! { OF_SERVERS, handle_for_server, |_, _, _| nix::Result::Ok(Answer::Pass), |call|
     SYS_socket(domain, kind, protocol) => call.socket(domain as i32, kind as i32, protocol as i32),
-    SYS_bind(socket, address) => call.bind(socket, address)?,
-    SYS_listen(socket) => call.listen(socket)?,
-    SYS_connect(socket, address) => call.connect(socket, address)?,
+    SYS_bind(socket, name, size) => call.bind(socket, [name, size])?,
+    SYS_listen(socket, backlog) => call.listen(socket, backlog as u32)?,
+    SYS_connect(socket, name, size) => call.connect(socket, [name, size])?,
     SYS_getsockname(socket, result, length) => call.socket_address(socket, result, length, true)?,
     SYS_getpeername(socket, result, length) => call.socket_address(socket, result, length, false)?,
-    SYS_setsockopt(socket, level, name, value) => call.set_option(socket, (level as i32, name as i32), value)?,
+    SYS_setsockopt(socket, level, name, value, length) => call.set_option(socket, (level as i32, name as i32), value, length as u32)?,
     SYS_getsockopt(socket, level, name, result, length) => call.get_option(socket, (level as i32, name as i32), result, length)?,
     SYS_shutdown(socket, how) => call.shut_down(socket, how as i32)?,
-    SYS_sendto(socket, buffer, length, flags, address) => call.send_to(socket, &[[buffer, length]], flags as i32, address)?,
-    SYS_sendmsg(socket, header, flags) => call.send_message(socket, header, flags as i32)?,
-    SYS_sendmmsg(socket) => call.refuse_on_socket(socket, "sendmmsg", Errno::ENOSYS)?,
-    SYS_sendfile(socket) => call.refuse_on_socket(socket, "sendfile", Errno::EINVAL)?,
-    SYS_splice(from, _, to) => call.refuse_on_socket(from, "splice", Errno::EINVAL).or_else(|_| call.refuse_on_socket(to, "splice", Errno::EINVAL))?,
+    SYS_ioctl(socket, request, result) => call.control_socket(socket, request as i32, result)?,
+    SYS_epoll_ctl(epoll, operation, file, event) => call.control_epoll(epoll, operation as i32, file, event)?,
+    SYS_sendto(socket, buffer, length, flags, name, size) => call.write(socket, &Message::with_name([buffer, length], flags, [name, size]))?,
+    SYS_sendmsg(socket, header, flags) => call.write(socket, &call.message(header, flags)?)?,
+    SYS_sendmmsg(socket, headers, count, flags) => call.send_many(socket, [headers, count], flags)?,
+    SYS_recvmmsg(socket, headers, count, flags, timeout) => call.receive_many(socket, [headers, count], flags, timeout)?,
+    SYS_pwritev2(file, pieces, count, offset, _, flags) => match offset {
+        u64::MAX => call.write(file, &Message::with_file_flags(call.pieces(pieces, count)?, flags))?,
+        _ => Answer::Pass,
+    },
+    SYS_sendfile(to, from, offset, count) => call.send_file(to, from, offset, count)?,
+    SYS_splice(from, from_offset, to, to_offset, length, flags) => call.splice([from, from_offset], [to, to_offset], length, flags as u32)?,
+    SYS_tee(from, to, length, flags) => call.splice([from, 0], [to, 0], length, flags as u32)?,
+    SYS_vmsplice() => {
+        call.node.file_changes.count += 1;
+        Answer::Pass
+    },
+    SYS_open(path, flags) => call.open_path(libc::AT_FDCWD as u64, path, flags as i32)?,
+    SYS_openat(folder, path, flags) => call.open_path(folder, path, flags as i32)?,
 
     SYS_stat | SYS_lstat | SYS_fstat(_, result) => Answer::Then(None, After::FileStatus(result, FileTimes::STAT)),
     SYS_newfstatat(_, _, result) => Answer::Then(None, After::FileStatus(result, FileTimes::STAT)),
@@ -197,10 +238,21 @@ impl Call<'_, '_> {
     pub(super) fn finish(&mut self, after: After, result: i64) {
         let descriptor = result.cast_unsigned();
         let unchanged = |done: nix::Result<()>| done.map(|()| result);
+        match after {
+            After::Close => self.node.file_changes.may_have_closed = true,
+            After::Connect => self.has_tried_to_connect(),
+            // It may have unlocked.
+            After::Lock if result == 0 => self.node.hasten_retries(),
+            _ => {}
+        }
         let finished = match after {
+            After::Lock | After::Connect | After::Transfer(_) if result == -i64::from(libc::EAGAIN) => {
+                return self.set_back(result);
+            }
+            After::Transfer(wanted) if (1..wanted as i64).contains(&result) => return self.set_back(result),
             _ if result < 0 => Ok(result),
-            After::Nothing => Ok(result),
-            After::Socket => unchanged(self.has_made_socket(descriptor)),
+            After::Nothing | After::Close | After::Lock | After::Connect | After::Transfer(_) => Ok(result),
+            After::Socket(protocol) => unchanged(self.has_made_socket(descriptor, protocol)),
             After::Accept(listener, address, length) => {
                 unchanged(self.has_accepted(listener, descriptor, address, length))
             }
@@ -209,6 +261,7 @@ impl Call<'_, '_> {
             After::SignalFile(mask) => unchanged(self.has_made_signal_file(descriptor, mask)),
             After::Signal(address) => self.has_read_signal(address),
         };
+        self.end_progress();
         let _ = self.tracee.set_registers(Registers {
             rax: finished.unwrap_or_else(|errno| -(errno as i64)).cast_unsigned(),
             ..self.registers()

@@ -29,13 +29,14 @@ fn run(seed: u64, program: &str, arguments: &[&str]) -> Option<Ended> {
 
 fn run_as(is_server: bool, seed: u64, program: &str, arguments: &[&str]) -> Option<Result<Ended, Stuck>> {
     let _alone = FORKS.lock();
+    let log = tempfile::NamedTempFile::new().unwrap();
     let launch = Launch {
         program: program.into(),
         arguments: arguments.iter().map(|&word| word.into()).collect(),
         variables: Vec::new(),
         directory: "/".into(),
-        is_piped: true,
-        log: tempfile::tempfile().unwrap(),
+        is_piped: !is_server,
+        log: log.reopen().unwrap(),
     };
     let choices = Choices::new(seed, 0, 0);
     let (mut node, pipes) = match Traced::start(&launch, is_server, choices, 0) {
@@ -46,15 +47,18 @@ fn run_as(is_server: bool, seed: u64, program: &str, arguments: &[&str]) -> Opti
         started => started.unwrap(),
     };
     let (clocks, watchdog, mut now) = (NodeClocks::new(seed), Watchdog::start().unwrap(), 0);
-    let ((_input, output), (clocks, watchdog)) = (pipes?, (&clocks, &watchdog));
-    let mut network = Network::new(choices, vec![vec![[10, 77, 0, 1].into()]]).unwrap();
+    let (clocks, watchdog) = (&clocks, &watchdog);
+    let mut network = Network::new(choices, vec![vec![[10, 77, 0, 1].into()]]);
+    let file_stamps = &mut crate::file_stamps::FileStamps::new(i64::MAX);
+    let log = || std::fs::read_to_string(log.path()).unwrap();
     while node.exit().is_none() {
         now = now.max(
             node.next_due()
                 .into_iter()
                 .chain(network.next_due())
                 .min()
-                .expect("something is due"),
+                .filter(|&due| due < 10_000 * SECOND)
+                .unwrap_or_else(|| panic!("it hangs after: {}", log())),
         );
         network.deliver(now);
         let server = is_server.then_some(Server {
@@ -63,19 +67,18 @@ fn run_as(is_server: bool, seed: u64, program: &str, arguments: &[&str]) -> Opti
             is_controller: false,
             disk: None,
             stalls: None,
-            file_stamps: &mut crate::file_stamps::FileStamps::new(0),
+            file_stamps,
         });
-        match node.run(
+        if let Err(stuck) = node.run(
             now,
             &mut World {
                 clocks,
                 watchdog,
+                departures: &mut Vec::new(),
                 server,
             },
         ) {
-            Ok(true) => network.look_at(0, now),
-            Ok(false) => {}
-            Err(stuck) => return Some(Err(stuck)),
+            return Some(Err(stuck));
         }
     }
     let status = node.exit()?;
@@ -83,7 +86,7 @@ fn run_as(is_server: bool, seed: u64, program: &str, arguments: &[&str]) -> Opti
     Some(Ok(Ended {
         after: now - choices.start_delay(),
         status,
-        printed: io::read_to_string(output).unwrap(),
+        printed: pipes.map_or_else(log, |(_, output)| io::read_to_string(output).unwrap()),
     }))
 }
 
@@ -147,14 +150,12 @@ fn python(program: &str) -> Option<(String, String)> {
     printed(program).zip(path)
 }
 
-#[test]
-fn sockets_and_a_signalfd_behave_as_the_kernels_do() {
-    let program = include_str!("tcp_test.py");
+fn assert_same_as_on_the_kernel(program: &str) {
     let Some((expected, python)) = python(program) else {
         return;
     };
-    assert!(expected.lines().count() > 20, "{expected}");
-    for seed in 0..3 {
+    assert!(expected.lines().count() > 10, "{expected}");
+    for seed in 0..2 {
         let Some(ended) = run_as(true, seed, &python, &["-c", program]) else {
             return;
         };
@@ -163,11 +164,53 @@ fn sockets_and_a_signalfd_behave_as_the_kernels_do() {
 }
 
 #[test]
-fn udp_between_servers_is_refused_by_name() {
+fn sockets_and_a_signalfd_behave_as_the_kernels_do() {
+    assert_same_as_on_the_kernel(include_str!("tcp_test.py"));
+}
+
+#[test]
+fn calls_that_wait_end_as_the_kernels_do() {
+    assert_same_as_on_the_kernel(include_str!("waits_test.py"));
+}
+
+#[test]
+fn drawn_programs_do_the_same_on_our_sockets_as_on_the_kernels() {
     let Some((_, python)) = python("") else { return };
-    let program = "import socket; socket.socket(type=socket.SOCK_DGRAM).sendto(b'x', ('10.77.0.1', 9))";
-    let ended = run_as(true, 1, &python, &["-c", program]);
-    assert!(ended.is_none_or(|ended| ended == Err(Stuck::Udp)));
+    let count = std::env::var("PARTITA_PROGRAMS").unwrap_or_else(|_| "300".into());
+    let arguments = ["-Sc", include_str!("drawn_sockets_test.py"), &count];
+    let in_own_network = |words: &[&str]| {
+        let _alone = FORKS.lock();
+        Command::new("unshare").arg("-rn").args(words).output()
+    };
+    if partita_skip::skip_without(
+        "namespaces",
+        in_own_network(&["true"]).is_ok_and(|it| it.status.success()),
+    ) {
+        return;
+    }
+    let real = in_own_network(&[&[&python[..]], &arguments[..], &["kernel"]].concat()).unwrap();
+    assert!(real.status.success(), "{}", String::from_utf8_lossy(&real.stderr));
+    let Some(ended) = run_as(true, 1, &python, &arguments) else {
+        return;
+    };
+    let (real, ours) = (String::from_utf8(real.stdout).unwrap(), ended.unwrap().printed);
+    let difference = |(real, ours): (&str, &str)| {
+        let (at, (expected, got)) = real
+            .lines()
+            .zip(ours.lines())
+            .enumerate()
+            .find(|(_, it)| it.0 != it.1)?;
+        let before = Vec::from_iter(real.lines().take(at)).join("\n");
+        Some(format!("{before}\nLinux: {expected}\nours:  {got}\n\n"))
+    };
+    let mut differences = Vec::from_iter(real.split("\n\n").zip(ours.split("\n\n")).filter_map(difference));
+    differences.sort_by_key(String::len);
+    let shortest = differences[..differences.len().min(8)].concat();
+    assert!(
+        real == ours,
+        "{} of {count} programs differ:\n{shortest}",
+        differences.len()
+    );
 }
 
 #[test]

@@ -1,14 +1,18 @@
 //! What a stopped thread waits for, and how its system call ends.
 
-use std::os::fd::{AsFd as _, OwnedFd};
+use std::cell::Cell;
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
 
 use nix::libc;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use partita_kernel::procfs;
 use partita_kernel::ptrace::{Registers, Tracee};
+use rustix::event::{PollFd, PollFlags};
 
 use super::clock_page::timespec;
-use crate::network::SocketId;
+use super::open_file::{Kind, Open};
+use crate::kernel_files::poll_now;
+use crate::network::{Protocol, Readiness, SocketId};
 use crate::{SyncDelay, Time};
 
 /// Where the times of a file are in the result of a call, from its start. Each begins with its seconds, and has 16 bytes.
@@ -44,16 +48,20 @@ pub(super) enum Answer {
     Unknown(&'static str),
     /// It fails with this error, though a real machine has it.
     Refused(&'static str, nix::errno::Errno),
-    Udp,
     /// The kernel carries it out, or the call in these registers in its place. The thread stops again at its end.
     Then(Option<Registers>, After),
 }
 
-/// What to do once a call has succeeded.
+/// What to do once the kernel has carried out a call.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum After {
     Nothing,
-    Socket,
+    Close,
+    /// These three are attempts, which are repeated while they would block. A transfer goes on until it has moved so many bytes.
+    Lock,
+    Connect,
+    Transfer(usize),
+    Socket(Protocol),
     /// The listener, and the addresses for the peer's address and its length.
     Accept(SocketId, u64, u64),
     /// The next two have the address of the result.
@@ -67,6 +75,10 @@ pub(super) enum After {
 
 pub(super) fn error(errno: i32) -> Answer {
     Answer::Return(-i64::from(errno))
+}
+
+pub(super) fn answer(done: nix::Result<()>) -> Answer {
+    done.map_or_else(|errno| error(errno as i32), |()| Answer::Return(0))
 }
 
 #[derive(Debug)]
@@ -91,13 +103,10 @@ pub(super) enum Awaited {
         value: u32,
         bits: u32,
     },
+    /// Its call is handled anew, however the wait ends.
     Files(Files),
-    /// The end of a handshake, or room in a TCP socket. Its call is then handled anew.
-    Writable(Files),
     /// The end of a fault that holds up its sync. That is asked again at each `until`.
     Sync(DelayedSync),
-    /// Room in a pipe for the rest of a write.
-    Room(PipeWrite),
     /// The end of this child, or of any if it is not positive.
     Child(i32),
     /// It has called vfork, and waits until this child starts a program or ends.
@@ -117,68 +126,64 @@ impl std::fmt::Debug for DelayedSync {
     }
 }
 
-/// Our copies of descriptors, one of which must become ready.
+/// What a thread wants of a socket that we carry.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Wanted {
+    Events(PollFlags),
+    NewsAfter(u64),
+}
+
+/// Files, one of which must become ready.
 #[derive(Debug, Default)]
 pub(super) struct Files {
-    pub(super) files: Vec<(OwnedFd, PollFlags)>,
-    /// If none becomes ready in time, the call writes these bytes to these addresses.
-    pub(super) on_timeout: Vec<(u64, Vec<u8>)>,
-    /// For `select`: where it keeps the time that is left, and the unit of its fraction.
-    pub(super) time_left: Option<(u64, Time)>,
-    /// Whether the call is a read, which fails at a timeout, and which the kernel restarts after a signal.
-    pub(super) is_read: bool,
-    /// Whether we must see the call again when a file is ready.
-    pub(super) is_ours: bool,
+    pub(super) sockets: Vec<(Arc<Readiness>, Wanted)>,
+    /// Our copies of the other descriptors, and whether all of them are [predictable](Kind::is_predictable).
+    pub(super) files: Vec<(Arc<OwnedFd>, PollFlags)>,
+    pub(super) is_predictable: bool,
+    /// The node's count of changes when none of those was ready.
+    pub(super) quiet_at: Cell<Option<u64>>,
+    /// Whether the call is also tried again from time to time.
+    pub(super) is_retried: bool,
 }
 
 impl Files {
-    pub(super) fn is_ready(&self) -> bool {
-        let files = self
-            .files
-            .iter()
-            .map(|(file, events)| PollFd::new(file.as_fd(), *events));
-        !self.files.is_empty() && is_ready(&mut Vec::from_iter(files))
-    }
-}
-
-fn is_ready(files: &mut [PollFd<'_>]) -> bool {
-    loop {
-        match poll(files, PollTimeout::ZERO) {
-            Err(nix::errno::Errno::EINTR) => {}
-            ready => return ready != Ok(0),
+    pub(super) fn of_kernel(kind: Kind, file: &Arc<OwnedFd>, events: PollFlags) -> Files {
+        Files {
+            files: vec![(Arc::clone(file), events)],
+            is_predictable: kind.is_predictable(),
+            ..Files::default()
         }
     }
+
+    /// `changes` is the node's count of those, unless we can't see all of them.
+    pub(super) fn is_ready(&self, changes: Option<u64>) -> bool {
+        let has = |(socket, wanted): &(Arc<Readiness>, Wanted)| match *wanted {
+            Wanted::Events(events) => socket.events().intersects(events),
+            Wanted::NewsAfter(seen) => socket.news() > seen,
+        };
+        let is_quiet = self.is_predictable && changes.is_some() && self.quiet_at.get() == changes;
+        let files = self.files.iter().map(|(file, events)| PollFd::new(file, *events));
+        let is_ready = self.sockets.iter().any(has) || !is_quiet && poll_now(&mut Vec::from_iter(files));
+        self.quiet_at.set(changes.filter(|_| !is_ready));
+        is_ready
+    }
 }
 
-/// A write to a pipe or a stream socket, which we carry out in pieces that can't block.
-#[derive(Debug)]
-pub(super) struct PipeWrite {
-    pub(super) pipe: OwnedFd,
-    pub(super) bytes: Vec<u8>,
-    pub(super) written: usize,
-}
-
-impl PipeWrite {
-    /// Writes what fits. Returns whether the write is over.
-    pub(super) fn proceed(&mut self) -> bool {
-        while self.written < self.bytes.len() {
-            if !is_ready(&mut [PollFd::new(self.pipe.as_fd(), PollFlags::POLLOUT)]) {
-                return false;
-            }
-            let rest = &self.bytes[self.written..];
-            match rustix::io::write(&self.pipe, &rest[..rest.len().min(libc::PIPE_BUF)]) {
-                Ok(length) => self.written += length,
-                Err(_) => break,
-            }
-        }
-        true
-    }
-
-    /// The result of a write that is over. `None` if nothing was written: the call then goes to the kernel, which gives the
-    /// caller the error and SIGPIPE.
-    pub(super) fn result(&self) -> Option<i64> {
-        (self.written > 0).then_some(self.written as i64)
-    }
+/// How far a call on files has come.
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    /// Why its last wait has ended, if it has waited.
+    pub(super) woken: Option<Wakeup>,
+    /// When its first wait began, and when its timeout ends.
+    pub(super) since: Time,
+    pub(super) deadline: Option<Time>,
+    pub(super) subject: Option<Open>,
+    /// The whole messages that it has moved, and the bytes of the next.
+    pub(super) messages: u64,
+    pub(super) done: usize,
+    /// Whether its last attempt would have blocked.
+    pub(super) has_failed: bool,
+    pub(super) fifo_ends: Vec<OwnedFd>,
 }
 
 /// Why a wait ends.
@@ -211,19 +216,10 @@ impl Wait {
         Wait::on(Awaited::Turn(result), Some(0))
     }
 
-    /// Whether the call is handled anew when the wait ends for this reason.
-    pub(super) fn is_handled_anew(&self, why: Wakeup) -> bool {
-        match &self.on {
-            Awaited::Slice => true,
-            Awaited::Writable(_) | Awaited::Files(Files { is_ours: true, .. }) => why == Wakeup::Ready,
-            _ => false,
-        }
-    }
-
     pub(super) fn can_be_interrupted(&self) -> bool {
         !matches!(
             self.on,
-            Awaited::Turn(_) | Awaited::Slice | Awaited::Room(_) | Awaited::Vfork(_) | Awaited::Sync(_)
+            Awaited::Turn(_) | Awaited::Slice | Awaited::Vfork(_) | Awaited::Sync(_)
         )
     }
 
@@ -239,24 +235,14 @@ impl Wait {
         })
     }
 
-    /// Ends the call that has these registers. We either give it a result, or leave it to the kernel, which does not block if a file is
-    /// ready or a signal is pending.
+    /// Ends the call that has these registers. We either give it a result, or leave it to the kernel, which does not block if a child
+    /// has ended or a signal is pending.
     pub(super) fn end(self, thread: Tracee, registers: Registers, why: Wakeup, now: Time) {
         let left = timespec(self.until.map_or(0, |until| (until - now).max(0)));
         let failure = |errno: i32| Some(-i64::from(errno));
         // Errors of writes are ignored, so a thread that gave us a bad address still gets its result.
         let result = match (self.on, why) {
             (Awaited::Turn(result), _) => result,
-            (Awaited::Room(write), _) => write.result(),
-            (Awaited::Writable(_), _) => {
-                // The handler runs, and then the instruction `syscall` once more, as with `SA_RESTART`.
-                let again = Registers {
-                    rip: registers.rip - 2,
-                    ..registers
-                };
-                let _ = thread.answer(again, registers.orig_rax.cast_signed());
-                None
-            }
             (Awaited::Sleep(address), Wakeup::Signal) => {
                 let _ = thread.write_words(address, &left);
                 failure(libc::EINTR)
@@ -266,24 +252,9 @@ impl Wait {
             // Without a timeout, `SA_RESTART` decides whether it fails (signal(7)).
             (Awaited::Futex { .. }, _) => self.until.and(failure(libc::EINTR)),
             (Awaited::Signal(_), Wakeup::Timeout) => failure(libc::EAGAIN),
-            (Awaited::Files(files), _) => {
-                if let Some((address, unit)) = files.time_left {
-                    let _ = thread.write_words(address, &[left[0], left[1] / unit]);
-                }
-                match why {
-                    Wakeup::Timeout if files.is_read => failure(libc::EAGAIN),
-                    Wakeup::Timeout => {
-                        for (address, bytes) in &files.on_timeout {
-                            let _ = thread.write(*address, bytes);
-                        }
-                        Some(0)
-                    }
-                    Wakeup::Signal if !files.is_read && self.mask.is_none() => failure(libc::EINTR),
-                    _ => None,
-                }
-            }
             (
                 Awaited::Slice
+                | Awaited::Files(_)
                 | Awaited::Sync(_)
                 | Awaited::Child(_)
                 | Awaited::Vfork(_)
