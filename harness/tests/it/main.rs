@@ -75,5 +75,6 @@ mod twins;
 mod unclear_answers;
 mod unread_data;
 mod upgrades;
+mod virtual_machine;
 mod virtual_servers;
 mod virtual_time;

@@ -430,12 +430,14 @@ impl Supervisor {
                 _ => continue,
             };
             let has_run = traced.run(now, &mut world);
+            let may_have_logged = traced.may_have_logged();
             let (due, exit) = (
                 traced.next_due(),
                 traced.exit().map(|status| (traced.pid(), status)),
             );
             let host = &mut self.hosts[node];
             if has_run != Ok(false)
+                && may_have_logged
                 && let Some(log) = &mut host.log
             {
                 log.note(time_of_day);

@@ -33,6 +33,7 @@ impl Traced {
         exit() -> Option<i32>;
         refusals() -> Vec<Refusal>;
         code() -> Vec<std::path::PathBuf>;
+        may_have_logged() -> bool;
         is_frozen() -> bool;
         begin_catch(Time) -> ();
         end_catch(Time) -> ();

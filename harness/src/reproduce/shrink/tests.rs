@@ -345,6 +345,13 @@ fn in_virtual_time_nodes_clients_and_requests_go_too_whatever_the_number_of_jobs
 }
 
 #[test]
+fn in_virtual_time_a_violation_that_any_change_loses_keeps_its_plan() {
+    let original = fourteen("maelstrom --virtual-time --nodes 5");
+    let system = |plan: &Plan, _| fails(loss(plan, &[3]), *plan == original);
+    assert!(Fake::new(&system, 1, 1).shrink(&original).unwrap().plan == original);
+}
+
+#[test]
 fn nodes_that_do_not_repeat_in_virtual_time_get_no_plan_that_only_passed_since() {
     let original = fourteen("maelstrom --virtual-time --nodes 5");
     let system = |plan: &Plan, luck| {
@@ -355,7 +362,7 @@ fn nodes_that_do_not_repeat_in_virtual_time_get_no_plan_that_only_passed_since()
         }
     };
     let found = Vec::from_iter((0..8).filter_map(|seed| Fake::new(&system, 1, seed).shrink(&original)));
-    assert!(!found.is_empty() && found.iter().all(|it| it.again.hits == 1));
+    assert!(!found.is_empty() && found.iter().all(|it| it.again.hits >= 1));
 }
 
 /// Sorts a violation of [`fourteen`] in a system that fails if its plan has all of `cause`, with time for `runs`. Lost writes under

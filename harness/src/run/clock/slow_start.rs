@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use partita_kernel::procfs;
 
+use crate::plan::Plan;
 use crate::run::progress::Progress;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -13,6 +14,7 @@ pub(super) struct SlowStart<'a> {
     progress: &'a Progress,
     /// It counts processor time, so that a busy machine does not end a run that an idle one completes.
     limit: Duration,
+    remedy: &'static str,
     spent_before: Duration,
     looked: Instant,
     told: Instant,
@@ -27,10 +29,20 @@ fn spent() -> Duration {
 }
 
 impl<'a> SlowStart<'a> {
-    pub(super) fn new(progress: &'a Progress, limit: Duration) -> SlowStart<'a> {
+    pub(super) fn new(progress: &'a Progress, plan: &Plan) -> SlowStart<'a> {
+        let facts = plan.target.facts();
+        let (limit, remedy) = match facts.definition {
+            Some(_) => (facts.start_limit, "raise `start_limit` under [cluster]"),
+            // The user can't raise this one, so it must do for a large cluster too.
+            None => (
+                facts.start_limit.saturating_mul(plan.nodes.len() as u32),
+                "use fewer nodes",
+            ),
+        };
         SlowStart {
             progress,
             limit,
+            remedy,
             spent_before: spent(),
             looked: Instant::now(),
             told: Instant::now(),
@@ -51,9 +63,10 @@ impl<'a> SlowStart<'a> {
         );
         if spent > self.limit {
             return Err(format!(
-                "the nodes were still starting after {state}, and `start_limit` is {}. In virtual time all nodes share one processor: \
-                 raise that limit under [cluster] in the definition, use fewer nodes, or test without --virtual-time",
-                humantime::format_duration(self.limit)
+                "the nodes were still starting after {state}, and the limit is {}. In virtual time all nodes share one processor: \
+                 {}, or test without --virtual-time",
+                humantime::format_duration(self.limit),
+                self.remedy
             ));
         }
         if self.told.elapsed() >= TELL_EVERY {

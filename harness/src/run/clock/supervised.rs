@@ -56,7 +56,7 @@ pub(super) fn supervise(
         .chain(quiet)
         .chain(["--supervised"]);
     let command = (own_executable::path()?, words.map(str::to_owned).collect());
-    let mut start = SlowStart::new(run.progress, run.plan.target.facts().start_limit);
+    let mut start = SlowStart::new(run.progress, run.plan);
     let ended = cluster.supervise(
         command,
         (until, &|| run.progress.is_interrupted()),

@@ -11,6 +11,7 @@ use partita_kernel::ptrace;
 use rustix::fs::{Mode, OFlags};
 
 use super::clock_page::timespec;
+use super::open_file::Open;
 use super::state::Call;
 use super::waits::FileTimes;
 use crate::SECOND;
@@ -101,6 +102,7 @@ impl Call<'_, '_> {
     pub(super) fn watch_files(&mut self, number: c_long, arguments: [u64; 6]) -> Option<Touch> {
         self.world.server.as_ref()?;
         match touch(self, number, arguments)? {
+            Touch::Write(file) if !matches!(self.open(file), Ok(Open::Stored)) => None,
             // Linux too stamps a file before it writes, and so the most frequent call needs no second stop.
             write @ Touch::Write(_) => self.stamp(write, 0).and(None),
             touch => Some(touch),
@@ -130,6 +132,7 @@ impl Call<'_, '_> {
             Touch::Rename(name, ..) => self.path_to_entry(name),
             _ => None,
         };
+        self.node.has_written = true;
         let now = self.world.clocks.read(ClockKind::Wall, self.now);
         let stamps = &mut self.world.server.as_mut()?.file_stamps;
         match (touch, from.as_deref()) {

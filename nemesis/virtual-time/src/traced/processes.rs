@@ -9,6 +9,7 @@ use partita_kernel::ptrace::{Stop, Tracee};
 
 use super::launch::launch;
 use super::open_file::FileChanges;
+use super::scheduler::EXECS;
 use super::state::{Busy, FIRST_COMPUTED, Process, Thread, Traced, next_stop};
 use super::waits::{Awaited, Progress, Wait};
 use super::{clock_page, file_times, machine_calls, system_calls};
@@ -22,7 +23,7 @@ impl Traced {
         choices: Choices,
         now: Time,
     ) -> io::Result<(Traced, Option<Pipes>)> {
-        let mut calls = [system_calls::OF_ALL_NODES, machine_calls::OF_ALL_NODES].concat();
+        let mut calls = [system_calls::OF_ALL_NODES, machine_calls::OF_ALL_NODES, EXECS].concat();
         if is_server {
             calls.extend(
                 [
@@ -55,6 +56,8 @@ impl Traced {
             catch: None,
             exit: None,
             busy: Busy::default(),
+            vain_probes: 0,
+            has_written: false,
             refused: BTreeMap::new(),
         };
         node.add_thread(first, first.0, now + choices.start_delay())?;

@@ -35,6 +35,10 @@ const FIRST_PROBE: Duration = Duration::from_millis(20);
 const SPINS_MAX: u32 = 2_000;
 /// Each time counts like so many polls in vain.
 const SPIN_IDLING: u32 = 6;
+/// A check costs more than `FIRST_PROBE`. So that doubles, up to so often, while a node's threads turn out to compute.
+const VAIN_PROBES_MAX: u32 = 4;
+/// A thread stops at these only so that we know that its id may change.
+pub(super) const EXECS: &[libc::c_long] = &[libc::SYS_execve, libc::SYS_execveat];
 
 impl Traced {
     /// Runs its threads until all wait, or its first process has ended. Returns whether anything happened.
@@ -120,7 +124,16 @@ impl Traced {
                 self.choices.rank(self.threads[at].number, round),
             )
         };
-        let mut order = Vec::from_iter((0..self.threads.len()).map(|at| (rank(at), at)));
+        // Most threads of a server wait on a futex or sleep, and need no rank.
+        let may_run = |&at: &usize| match &self.threads[at].wait {
+            Some(Wait {
+                on: Awaited::Futex { .. } | Awaited::Sleep(_),
+                until,
+                ..
+            }) => self.threads[at].is_signalled || until.is_some_and(|until| until <= now),
+            _ => true,
+        };
+        let mut order = Vec::from_iter((0..self.threads.len()).filter(may_run).map(|at| (rank(at), at)));
         order.sort_unstable();
         order
             .into_iter()
@@ -240,7 +253,9 @@ impl Traced {
         // The controller checks the history as it goes, and may wait for the terminal.
         let is_endless = server.is_controller && process == Some(self.first_process);
         Patience {
-            stop_after: (!is_endless).then(|| FIRST_PROBE.saturating_mul(4_u32.saturating_pow(probes))),
+            stop_after: (!is_endless).then(|| {
+                FIRST_PROBE.saturating_mul(2_u32.saturating_pow((2 * probes).max(self.vain_probes)))
+            }),
             is_endless,
             has_disk: server.disk.is_some(),
         }
@@ -253,6 +268,7 @@ impl Traced {
             std::mem::take(&mut self.threads[at].spins),
         );
         match spin::probe(tracee) {
+            Probed::Computes if spins == 0 => self.vain_probes = VAIN_PROBES_MAX.min(self.vain_probes + 1),
             Probed::Computes => {}
             Probed::Stopped(stop) => return Ok(Some(stop)),
             Probed::Spins if spins >= SPINS_MAX => {
@@ -260,6 +276,7 @@ impl Traced {
                 return Err(Stuck::Loop(thread.map(|it| it.name).unwrap_or_default()));
             }
             Probed::Spins => {
+                self.vain_probes = 0;
                 let until = self.call(at, world).idles(SPIN_IDLING);
                 self.call(at, world).computes_until(until);
                 let thread = &mut self.threads[at];
@@ -297,6 +314,16 @@ impl Traced {
     /// for the first time. A thread that starts a program gets the id of its process, so `running` may change.
     fn next_event(&mut self, running: &mut Tracee, disk: Option<&dyn Disk>) -> Option<Event> {
         let mut has_new_thread = false;
+        // To wait for any thread, the kernel looks at each. But the end of a first thread, and an exec, come only after we have collected
+        // the other threads.
+        let whom = self
+            .position(*running)
+            .map(|at| &self.threads[at])
+            .and_then(|it| {
+                let is_plain =
+                    it.tracee.0 != it.process && !EXECS.contains(&(it.registers.orig_rax as libc::c_long));
+                is_plain.then_some(it.tracee)
+            });
         loop {
             if disk.is_some_and(Disk::is_holding_a_call) {
                 // If the disk has no power, it may be holding the kernel's read-ahead, and not this thread.
@@ -307,7 +334,7 @@ impl Traced {
                 }
                 status.filter(|it| it.is_stopped() || it.has_ended())?;
             }
-            match ptrace::wait(None, ptrace::Wait::TakeOrWake) {
+            match ptrace::wait(whom, ptrace::Wait::TakeOrWake) {
                 Err(Errno::EINTR) => {}
                 Err(_) | Ok(None) => return Some((Stop::Ended(libc::SIGKILL), false)),
                 Ok(Some((tracee, event))) if tracee == *running => return Some((event, has_new_thread)),
@@ -396,7 +423,9 @@ impl Traced {
     /// Until when a thread stands still before its call, if it is caught or stalled there.
     fn delay_by_faults(&mut self, at: usize, world: &World<'_>) -> Option<Option<Time>> {
         let thread = &mut self.threads[at];
-        if std::mem::replace(&mut thread.is_call_admitted, true) {
+        if std::mem::replace(&mut thread.is_call_admitted, true)
+            || is_lookup(thread.registers.orig_rax as libc::c_long)
+        {
             return None;
         }
         match &mut self.catch {
@@ -443,17 +472,26 @@ impl Traced {
     }
 }
 
+/// Whether a program may make this call for each folder of a search path.
+fn is_lookup(number: libc::c_long) -> bool {
+    use libc::{SYS_lstat, SYS_newfstatat, SYS_open, SYS_openat, SYS_stat, SYS_statx};
+    [
+        SYS_stat,
+        SYS_lstat,
+        SYS_newfstatat,
+        SYS_statx,
+        SYS_open,
+        SYS_openat,
+    ]
+    .contains(&number)
+        || EXECS.contains(&number)
+}
+
 fn is_about_files(number: libc::c_long) -> bool {
     match number {
-        libc::SYS_stat
-        | libc::SYS_lstat
-        | libc::SYS_fstat
-        | libc::SYS_newfstatat
-        | libc::SYS_statx
-        | libc::SYS_close
-        | libc::SYS_getdents64 => true,
+        libc::SYS_fstat | libc::SYS_close | libc::SYS_getdents64 => true,
         libc::SYS_write | libc::SYS_writev | libc::SYS_sendfile | libc::SYS_splice => false,
-        _ => file_times::WATCHED.contains(&number),
+        _ => is_lookup(number) || file_times::WATCHED.contains(&number),
     }
 }
 

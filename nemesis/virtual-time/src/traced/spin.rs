@@ -6,7 +6,7 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use nix::libc;
-use partita_kernel::ptrace::{Resume, Stop, Tracee};
+use partita_kernel::ptrace::{Registers, Resume, Stop, Tracee};
 
 use super::state::next_stop;
 
@@ -29,7 +29,8 @@ pub(super) enum Probed {
 pub(super) fn probe(thread: Tracee) -> Probed {
     let (mut states, mut least) = (Vec::new(), None);
     for _ in 0..2 * STEPS_MAX {
-        let Some(state) = state(thread) else { break };
+        let Ok(registers) = thread.registers() else { break };
+        let state = state(thread, &registers);
         if least == Some(state) {
             return Probed::Spins;
         }
@@ -38,7 +39,7 @@ pub(super) fn probe(thread: Tracee) -> Probed {
             least = least_of_cycle(&states);
         }
         if least.is_none() && states.len() == STEPS_MAX
-            || may_block(thread)
+            || may_block(thread, &registers)
             || thread.resume(Resume::OneStep, 0).is_err()
         {
             break;
@@ -52,19 +53,19 @@ pub(super) fn probe(thread: Tracee) -> Probed {
 }
 
 /// Whether its next instruction is a system call, for whose end nobody would watch. An `epoll` that may block stops by itself first.
-fn may_block(thread: Tracee) -> bool {
+fn may_block(thread: Tracee, it: &Registers) -> bool {
     const SYSCALL: [u8; 2] = [0x0f, 0x05];
-    thread.registers().is_ok_and(|it| {
-        let is_epoll = [libc::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&it.rax.cast_signed());
-        !is_epoll
-            && thread
-                .read(it.rip, SYSCALL.len())
-                .is_ok_and(|code| code == SYSCALL)
-    })
+    /// No call has a higher number.
+    const NUMBER_MAX: u32 = 1_023;
+    let is_epoll = [libc::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&it.rax.cast_signed());
+    !is_epoll
+        && it.rax as u32 <= NUMBER_MAX
+        && thread
+            .read(it.rip, SYSCALL.len())
+            .is_ok_and(|code| code == SYSCALL)
 }
 
-fn state(thread: Tracee) -> Option<u64> {
-    let it = thread.registers().ok()?;
+fn state(thread: Tracee, it: &Registers) -> u64 {
     let mut hasher = DefaultHasher::new();
     [
         it.rax, it.rbx, it.rcx, it.rdx, it.rsi, it.rdi, it.rbp, it.rsp, it.rip,
@@ -76,7 +77,7 @@ fn state(thread: Tracee) -> Option<u64> {
         .read(it.rsp.wrapping_sub(STACK), 2 * STACK as usize)
         .ok()
         .hash(&mut hasher);
-    Some(hasher.finish())
+    hasher.finish()
 }
 
 /// The least state of the cycle with which these end, if they end with one twice.

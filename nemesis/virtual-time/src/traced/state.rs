@@ -71,6 +71,10 @@ pub(crate) struct Traced {
     /// The status of the first process, once that has ended.
     pub(super) exit: Option<i32>,
     pub(super) busy: Busy,
+    /// How many checks for spinning in a row have found none.
+    pub(super) vain_probes: u32,
+    /// Whether a server has changed a file, such as its log, since that was last asked.
+    pub(super) has_written: bool,
     /// The calls that it was refused, each with the error and the latest time.
     pub(super) refused: BTreeMap<&'static str, (nix::errno::Errno, Time)>,
 }
@@ -222,6 +226,11 @@ impl Traced {
     /// The status of its first process, if that has ended.
     pub(crate) fn exit(&self) -> Option<i32> {
         self.exit
+    }
+
+    /// Whether its log may have grown since the last call. We don't see a piped node write to that.
+    pub(crate) fn may_have_logged(&mut self) -> bool {
+        std::mem::take(&mut self.has_written) || self.output.is_some() || self.exit.is_some()
     }
 
     /// The programs and libraries of its processes.
