@@ -57,8 +57,12 @@ pub fn packet_socket(interface: i32, protocol: c_int) -> io::Result<OwnedFd> {
     Ok(socket)
 }
 
-/// Sets the option of this level and name to any bytes. They must hold no pointer, which would mean our memory.
+/// Sets the option of this level and name to any bytes. Those of netfilter are refused, as they hold pointers to write to.
 pub fn set_option(socket: &OwnedFd, (level, name): (c_int, c_int), value: &[u8]) -> nix::Result<()> {
+    const IPT_BASE_CTL: c_int = 64;
+    if level == libc::IPPROTO_IP && name >= IPT_BASE_CTL {
+        return Err(Errno::ENOPROTOOPT);
+    }
     let (value, length) = (value.as_ptr().cast(), value.len() as socklen_t);
     #[expect(unsafe_code, reason = "the value has this length, and outlives the call")]
     let result = unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, value, length) };

@@ -83,7 +83,7 @@ impl RunClock {
     pub(crate) fn network(&self, run: Surroundings<'_>) -> String {
         let why = match self {
             RunClock::Supervisor | RunClock::Controller => {
-                return "virtual: Partita carries the bytes of TCP in virtual time".to_owned();
+                return "virtual: Partita carries TCP and UDP in virtual time".to_owned();
             }
             RunClock::Paused(_) => "Partita carries the nodes' messages in virtual time",
             RunClock::Real if run.plan.target.facts().relays_messages => {

@@ -10,7 +10,6 @@ use nix::libc;
 use rustix::event::{PollFlags, epoll};
 use rustix::io::{Result, fcntl_dupfd_cloexec};
 use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, Shutdown, SocketFlags, SocketType, sockopt};
-use rustix::pipe::{PipeFlags, pipe_with};
 
 use crate::kernel_files::errno;
 
@@ -21,7 +20,7 @@ const FILLING: [u8; SMALL_BUFFER / 2 + 1] = [0; _];
 const LASTING: PollFlags = PollFlags::ERR.union(PollFlags::HUP).union(PollFlags::RDHUP);
 
 /// An entry in an epoll.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Interest {
     pub(super) epoll: Weak<OwnedFd>,
     /// The program's descriptor of the socket.
@@ -58,8 +57,18 @@ fn file_with(events: PollFlags) -> Result<(OwnedFd, Option<OwnedFd>)> {
         SocketFlags::CLOEXEC | SocketFlags::NONBLOCK,
     );
     match [PollFlags::ERR, PollFlags::HUP, PollFlags::IN].map(|event| events.contains(event)) {
-        // A datagram was refused. A pipe without a reader has an error, and has not hung up.
-        [true, false, _] => Ok((pipe_with(PipeFlags::CLOEXEC)?.1, None)),
+        // A datagram was refused. An end that disconnects with unread ones gives the other an error, without hanging up.
+        [true, false, is_readable] => {
+            let (file, far) = net::socketpair(family, SocketType::DGRAM, flags, None)?;
+            [&file, &far][..=usize::from(is_readable)]
+                .iter()
+                .try_for_each(|end| send(end, &[0]))?;
+            net::connect_unspec(&far)?;
+            if events.contains(PollFlags::RDHUP) {
+                net::shutdown(&file, Shutdown::Read)?;
+            }
+            Ok((file, None))
+        }
         [false, true, false] => Ok((net::socket_with(family, kind, flags, None)?, None)),
         [has_error, has_hung_up, _] => {
             let (file, far) = net::socketpair(family, kind, flags, None)?;
@@ -91,7 +100,12 @@ impl Beacon {
 
     /// `is_news` gives an edge to a beacon that is readable already.
     pub(super) fn show(&mut self, events: PollFlags, is_news: bool) -> nix::Result<()> {
-        let changed = (self.shown ^ events) & LASTING;
+        let fixed = if self.far.is_some() {
+            LASTING
+        } else {
+            LASTING | PollFlags::IN
+        };
+        let changed = (self.shown ^ events) & fixed;
         // Where the file can follow, it stays: a new entry would be an edge, and would wake a one-shot that has fired.
         match (&self.far, changed) {
             _ if changed.is_empty() => {}
@@ -113,10 +127,12 @@ impl Beacon {
                 _ = sockopt::socket_error(&self.file);
             }
             _ => {
-                let old = std::mem::replace(self, Beacon::new(events)?);
-                for interest in old.interests {
-                    // The program may have closed that epoll.
-                    let _ = self.control(libc::EPOLL_CTL_ADD, interest);
+                let mut old = std::mem::replace(self, Beacon::new(events)?);
+                // The program may have closed an epoll, or changed an entry through another descriptor of that. The latest counts.
+                for interest in std::mem::take(&mut old.interests).into_iter().rev() {
+                    if old.control(libc::EPOLL_CTL_DEL, interest.clone()).is_ok() {
+                        self.control(libc::EPOLL_CTL_ADD, interest)?;
+                    }
                 }
                 return Ok(());
             }

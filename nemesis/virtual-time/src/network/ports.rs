@@ -12,6 +12,7 @@ use crate::{SECOND, Time};
 
 /// Those that Linux gives out by default.
 const EPHEMERAL_PORTS: std::ops::Range<u16> = 32_768..61_000;
+const LINGERING_SKIPPED: usize = 64;
 /// `TCP_TIMEWAIT_LEN`
 const TIME_WAIT: Time = 60 * SECOND;
 
@@ -64,12 +65,12 @@ impl Ports {
         all.filter_map(move |(_, &(claim, until))| (until > now).then_some(claim))
     }
 
-    /// If all linger, one of those is used again, as with `tcp_tw_reuse`.
+    /// If many in a row linger, one of those is used again, as with `tcp_tw_reuse`.
     fn next_free(&mut self, now: Time) -> Option<u16> {
-        (0..2 * EPHEMERAL_PORTS.len()).find_map(|tried| {
+        (0..LINGERING_SKIPPED + EPHEMERAL_PORTS.len()).find_map(|tried| {
             let port = EPHEMERAL_PORTS.start + (self.given % EPHEMERAL_PORTS.len()) as u16;
             self.given += 1;
-            let lingers = tried < EPHEMERAL_PORTS.len() && self.lingering(port, now).next().is_some();
+            let lingers = tried < LINGERING_SKIPPED && self.lingering(port, now).next().is_some();
             (!lingers && self.sockets(port).next().is_none()).then_some(port)
         })
     }
@@ -105,6 +106,8 @@ impl Network {
         if socket.state != State::Unconnected || self.has_port(id) {
             return Err(Errno::EINVAL);
         }
+        // A failure, too, makes it forget the address of an earlier connection.
+        self.sockets[id].local.set_ip(Ipv4Addr::UNSPECIFIED);
         self.check_port(id, address, now)?;
         (self.sockets[id].local, self.sockets[id].chosen) = (address, address);
         if address.port() != 0 {

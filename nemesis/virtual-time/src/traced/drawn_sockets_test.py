@@ -22,6 +22,8 @@ SIOCATMARK, SIOCSIFFLAGS, IP_PKTINFO = 0x8905, 0x8914, 8
 # The shortest timer, that of a delayed acknowledgement, has 40 ms.
 TOO_LONG = 0.03
 libc = ctypes.CDLL(None, use_errno=True)
+# The numbers of descriptors are printed.
+os.closerange(3, 256)
 content = os.memfd_create("content")
 os.write(content, b"0123456789")
 
@@ -123,7 +125,8 @@ class Program:
         self.sockets[number].connect((host, self.ports[port]))
 
     def dissolve(self, number):
-        return libc.connect(self.sockets[number].fileno(), bytes(16), 16)
+        # While the error is pending, our epoll would also call the socket readable.
+        return libc.connect(self.sockets[number].fileno(), bytes(16), 16), self.error(number)
 
     def accept(self, number):
         new, peer = self.sockets[number].accept()
@@ -140,6 +143,8 @@ class Program:
 
     def shutdown(self, number, how):
         self.sockets[number].shutdown(how)
+        # It dissolves a socket that is connecting.
+        return self.error(number)
 
     def option(self, number, name, value):
         self.sockets[number].setsockopt(socket.SOL_SOCKET, name, value)

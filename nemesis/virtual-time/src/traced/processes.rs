@@ -110,8 +110,13 @@ impl Traced {
         self.add_thread(child, if is_thread { parent } else { child.0 }, self.now)?;
         if !is_thread {
             let page = self.processes.get(&parent).map_or(0, |parent| parent.clock_page);
-            self.processes
-                .insert(child.0, Process::new(child.0, parent, page)?);
+            let mut process = Process::new(child.0, parent, page)?;
+            process.descriptors = self
+                .processes
+                .get(&parent)
+                .map(|it| it.descriptors.clone())
+                .unwrap_or_default();
+            self.processes.insert(child.0, process);
         }
         self.threads[at].wait = Some(match event {
             Stop::Vforked => Wait::on(Awaited::Vfork(child.0), None),

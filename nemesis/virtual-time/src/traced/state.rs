@@ -362,7 +362,8 @@ impl Call<'_, '_> {
     /// Our copy of one of the caller's descriptors.
     pub(super) fn file(&self, descriptor: u64) -> nix::Result<OwnedFd> {
         let process = self.node.processes.get(&self.process).ok_or(Errno::ESRCH)?;
-        pidfd_getfd(&process.pidfd, descriptor as i32, PidfdGetfdFlags::empty()).map_err(|_| Errno::EBADF)
+        let descriptor = i32::try_from(descriptor as u32).map_err(|_| Errno::EBADF)?;
+        pidfd_getfd(&process.pidfd, descriptor, PidfdGetfdFlags::empty()).map_err(|_| Errno::EBADF)
     }
 
     /// Records that this call does not do what it does on Linux, as in `call.depart(Departure::faked("getsockopt(TCP_INFO)"))`.

@@ -80,7 +80,10 @@ calls! { OF_ALL_NODES, handle_for_any, handle_for_server, |call|
     SYS_writev(file, pieces, count) => call.write(file, &Message::plain(call.pieces(pieces, count)?))?,
     SYS_close(file) => call.close(file as u32..=file as u32),
     SYS_dup2 | SYS_dup3(_, file) => call.close(file as u32..=file as u32),
-    SYS_close_range(first, last) => call.close(first as u32..=last as u32),
+    SYS_close_range(first, last, flags) => match flags as u32 & libc::CLOSE_RANGE_CLOEXEC {
+        0 => call.close(first as u32..=last as u32),
+        _ => Answer::Pass,
+    },
     SYS_flock(_, operation) => call.lock_file(operation as i32),
     SYS_fcntl(_, command) => {
         // A pipe may get larger.

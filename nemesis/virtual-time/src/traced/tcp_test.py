@@ -39,6 +39,7 @@ def read_all(end):
 listener = socket.create_server(("127.0.0.1", 0))
 say("bind twice", lambda: socket.create_server(listener.getsockname()))
 say("bind elsewhere", lambda: socket.socket().bind(("192.0.2.1", 0)))
+say("no socket", lambda: os.read(-1, 1))
 say("no peer", lambda: socket.socket().getpeername())
 deaf = socket.socket()
 deaf.bind(("127.0.0.1", 0))
