@@ -268,6 +268,29 @@ jobs:
           init-shell: none
       - run: PARTITA_CORPORA=$PWD/target/corpora ci/nightly-tests
 
+  # The sockets of virtual time against the kernel's: CPython's tests, and far more drawn programs than the normal test has.
+  sockets:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: ci/debian-packages iproute2 libpython3.11-testsuite python3 util-linux
+      - run: cargo build --locked
+      - run: /usr/bin/python3 ci/cpython/compare.py target/debug/partita
+      - run: PARTITA_PROGRAMS=5000 cargo test --locked -p partita-virtual-time --lib drawn_programs
+      - name: Results and logs
+        if: failure()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: sockets-${{ github.run_number }}
+          path: runs/cpython
+          retention-days: 30
+
   # The checker against an exhaustive one, with far more random histories than its normal tests have.
   checker:
     runs-on: ubuntu-24.04

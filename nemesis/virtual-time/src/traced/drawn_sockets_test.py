@@ -110,7 +110,7 @@ class Program:
         self.sockets[number].bind((host, self.ports[port]))
 
     def changes_role(self, number, role):
-        """Versions of Linux differ in whether one socket may listen and connect in turn."""
+        """A socket keeps its first role: Linux may refuse to listen after a connect, and hands an early shutdown on to connections."""
         return self.is_tcp and self.roles.setdefault(os.fstat(self.sockets[number].fileno()).st_ino, role) != role
 
     def listen(self, number, backlog):
@@ -142,7 +142,9 @@ class Program:
         self.sockets.pop(number).close()
 
     def shutdown(self, number, how):
-        self.sockets[number].shutdown(how)
+        self.changes_role(number, "is shut down")
+        # Linux notes an urgent byte even in a segment that it refuses, and we don't.
+        self.sockets[number].shutdown(socket.SHUT_WR if self.has_urgent else how)
         # It dissolves a socket that is connecting.
         return self.error(number)
 
