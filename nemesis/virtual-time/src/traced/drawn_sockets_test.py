@@ -22,6 +22,8 @@ SIOCATMARK, SIOCSIFFLAGS, IP_PKTINFO = 0x8905, 0x8914, 8
 # The shortest timer, that of a delayed acknowledgement, has 40 ms.
 TOO_LONG = 0.03
 libc = ctypes.CDLL(None, use_errno=True)
+# The numbers of descriptors are printed.
+os.closerange(3, 256)
 content = os.memfd_create("content")
 os.write(content, b"0123456789")
 
@@ -108,7 +110,7 @@ class Program:
         self.sockets[number].bind((host, self.ports[port]))
 
     def changes_role(self, number, role):
-        """Versions of Linux differ in whether one socket may listen and connect in turn."""
+        """A socket keeps its first role: Linux may refuse to listen after a connect, and hands an early shutdown on to connections."""
         return self.is_tcp and self.roles.setdefault(os.fstat(self.sockets[number].fileno()).st_ino, role) != role
 
     def listen(self, number, backlog):
@@ -123,7 +125,8 @@ class Program:
         self.sockets[number].connect((host, self.ports[port]))
 
     def dissolve(self, number):
-        return libc.connect(self.sockets[number].fileno(), bytes(16), 16)
+        # While the error is pending, our epoll would also call the socket readable.
+        return libc.connect(self.sockets[number].fileno(), bytes(16), 16), self.error(number)
 
     def accept(self, number):
         new, peer = self.sockets[number].accept()
@@ -139,7 +142,11 @@ class Program:
         self.sockets.pop(number).close()
 
     def shutdown(self, number, how):
-        self.sockets[number].shutdown(how)
+        self.changes_role(number, "is shut down")
+        # Linux notes an urgent byte even in a segment that it refuses, and we don't.
+        self.sockets[number].shutdown(socket.SHUT_WR if self.has_urgent else how)
+        # It dissolves a socket that is connecting.
+        return self.error(number)
 
     def option(self, number, name, value):
         self.sockets[number].setsockopt(socket.SOL_SOCKET, name, value)
