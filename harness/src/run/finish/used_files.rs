@@ -72,7 +72,7 @@ pub(crate) fn record_environment(run: &RunContext<'_>, cluster: &Cluster) -> any
     let named = given_and_named(run)?.into_iter().flatten().collect();
     // Only a definition has client programs.
     let inherits_all = !run.plan.has_virtual_servers() || run.target.facts().definition.is_some();
-    Environment::here(cluster.virtual_code(), named, inherits_all).write(&run.directory)
+    Environment::here(cluster.virtual_code(), named, inherits_all, sum).write(&run.directory)
 }
 
 /// The files that the plan gives, and those that the definition names.

@@ -13,7 +13,6 @@ use partita_kernel::procfs;
 use serde::{Deserialize, Serialize};
 
 use crate::os::files;
-use crate::run::cluster::program_fingerprints::sum;
 
 /// In the run directory.
 pub(crate) const FILE: &str = "environment.json";
@@ -42,6 +41,7 @@ impl Environment {
         mut code: BTreeSet<PathBuf>,
         named: BTreeSet<PathBuf>,
         inherits_all: bool,
+        sum: fn(&Path) -> std::io::Result<u32>,
     ) -> Environment {
         let is_script = |path: &PathBuf| SCRIPTS.iter().any(|it| path.extension() == Some(it.as_ref()));
         code.extend(named.into_iter().filter(is_script));
@@ -125,7 +125,7 @@ impl Environment {
         }
         for (run, one, other) in [("first", &sums[0], &sums[1]), ("second", &sums[1], &sums[0])] {
             let alone = one.keys().filter(|name| !other.contains_key(*name));
-            all.extend(alone.map(|name| format!("only the {run} has loaded {name}")));
+            all.extend(alone.map(|name| format!("only the {run} has a checksum of {name}")));
         }
         let paths = SEARCH_PATHS.into_iter();
         let paths = paths.filter(|&name| self.search_paths.get(name) != second.search_paths.get(name));

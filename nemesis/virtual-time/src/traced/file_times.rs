@@ -13,32 +13,12 @@ use rustix::fs::{Mode, OFlags};
 use super::clock_page::timespec;
 use super::open_file::Open;
 use super::state::Call;
+use super::touch::{Name, Touch};
 use super::waits::FileTimes;
 use crate::SECOND;
 
 const HERE: u64 = libc::AT_FDCWD as u64;
 const PAGE: u64 = 4_096;
-
-/// How a call names a file: by a descriptor, and the address of a path from there. That may be 0, or the path empty.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Name(pub(super) u64, pub(super) u64);
-
-/// What a call does to the times of files, if it succeeds. Flags are those of `fstatat` or `renameat2`.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Touch {
-    /// It writes to this descriptor.
-    Write(u64),
-    Modify(Name, u64),
-    Change(Name, u64),
-    Create(Name),
-    /// It creates or empties the file whose descriptor it returns.
-    Open {
-        is_new: bool,
-    },
-    Remove(Name),
-    Link(Name, Name),
-    Rename(Name, Name, u64),
-}
 
 /// Defines the list of the calls that are watched, and what each does.
 macro_rules! touches {

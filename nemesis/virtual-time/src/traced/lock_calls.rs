@@ -9,8 +9,8 @@ use rustix::event::PollFlags;
 use rustix::fs::{FileType, Mode, OFlags};
 use rustix::pipe::{PipeFlags, SpliceFlags, pipe_with, tee};
 
-use super::file_times::Name;
 use super::state::Call;
+use super::touch::Name;
 use super::waits::{After, Answer, Files};
 use crate::Time;
 use crate::kernel_files::{errno, is_ready};

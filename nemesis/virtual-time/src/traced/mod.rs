@@ -7,7 +7,7 @@
 //!   are in [`poll_calls`], [`lock_calls`], [`splice_calls`] and [`socket_options`].
 //! - Only for servers: [`socket_calls`], [`machine_calls`], [`signal_files`], and [`spin`] for a thread that waits without any call.
 //! - [`waits`]: what a thread waits for, and when that is over. [`state`]: the threads and processes.
-//! - [`file_times`] and [`listings`]: what a server learns about its files.
+//! - [`file_times`] and [`listings`]: what a server learns about its files. [`touch`]: how a call changes them.
 //! - [`launch`]: the start of the first process. [`clock_page`]: how a program reads the clock without stopping.
 
 mod blocking;
@@ -37,6 +37,7 @@ mod system_calls;
 mod tests;
 mod timer_targets;
 mod timers;
+mod touch;
 mod waits;
 
 pub(crate) use self::state::Traced;

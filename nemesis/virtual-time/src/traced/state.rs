@@ -14,9 +14,9 @@ use partita_kernel::ptrace::{self, Registers, Stop, Tracee};
 use rustix::fs::{Stat, fstat};
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
-use super::file_times::Touch;
 use super::open_file::{FileChanges, Open};
 use super::timer_targets::Target;
+use super::touch::Touch;
 use super::waits::{After, Awaited, Progress, Wait};
 use crate::choices::Choices;
 use crate::world::World;
