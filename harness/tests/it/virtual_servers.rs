@@ -189,8 +189,15 @@ fn a_violation_is_run_again_and_in_real_time_and_shrinks_to_one_fault() {
     let Some(home) = Home::with_store("skips-deletes") else {
         return;
     };
-    let (told, run) = home.run("map.toml --nemesis kill,pause --time-limit 6s --seed 1");
-    assert_eq!(told["verdict"], "invalid", "{told}");
+    // So short a run may draw no delete, and another build or machine gives a seed another history.
+    let mut runs = (1..=12).map(|seed| {
+        home.run(&format!(
+            "map.toml --nemesis kill,pause --time-limit 6s --seed {seed}"
+        ))
+    });
+    let (told, run) = runs
+        .find(|(told, _)| told["verdict"] == "invalid")
+        .expect("no seed fails");
     let fact = |name: &str| told["facts"][name].as_str().unwrap_or_default().to_owned();
     assert!(fact("second run").starts_with("repeats exactly"), "{told}");
     assert!(
@@ -201,7 +208,7 @@ fn a_violation_is_run_again_and_in_real_time_and_shrinks_to_one_fault() {
     let small = fs::read_to_string(run.join("small-plan.toml")).unwrap();
     assert_eq!(small.matches("[[faults]]").count(), 1, "{small}");
     home.says(&format!("report {} --bug-report bug", run.display()), 0);
-    let page = fs::read_to_string(home.0.path().join("bug/bug-map-1.md")).unwrap();
+    let page = fs::read_to_string(home.0.path().join(format!("bug/bug-map-{}.md", told["seed"]))).unwrap();
     assert!(
         page.contains("the same build of Partita") && page.contains("In real time"),
         "{page}"
