@@ -214,6 +214,15 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
     let plan = Plan::read(&arguments.what.join("plan.toml")).map_err(Failure::Usage)?;
     crate::run::subprocess::use_environment_of(&arguments.what).map_err(Failure::Usage)?;
     let original = Original::read(&arguments.what).map_err(Failure::Usage)?;
+    if original
+        .as_ref()
+        .is_some_and(|it| it.verdict == Verdict::Unknown && !it.anomalies.is_empty())
+    {
+        return Err(usage!(
+            "the verdict of `{}` is unknown, and only an invalid run can be shrunk",
+            arguments.what.display()
+        ));
+    }
     original
         .filter(|it| it.verdict == Verdict::Invalid)
         .ok_or_else(|| {

@@ -29,8 +29,8 @@ const NAMED_MAX: usize = 12;
 #[serde(default)]
 pub(crate) struct Environment {
     search_paths: BTreeMap<String, String>,
-    /// Only their names.
-    other_variables: BTreeSet<String>,
+    /// Only their names, and not even those in a bug report.
+    other_variables: Option<BTreeSet<String>>,
     crc32: BTreeMap<String, u32>,
     machine: BTreeMap<String, String>,
 }
@@ -55,7 +55,7 @@ impl Environment {
             |name: &String| (inherits_all || name == "JAVA_TOOL_OPTIONS") && !SEARCH_PATHS.contains(&&**name);
         Environment {
             search_paths: SEARCH_PATHS.iter().filter_map(value).collect(),
-            other_variables: names.filter(is_other).collect(),
+            other_variables: Some(names.filter(is_other).collect()),
             crc32: code
                 .iter()
                 .filter(|it| it.is_file())
@@ -82,6 +82,7 @@ impl Environment {
             let folders = env::split_paths(value).map(|it| moved(it, home.as_deref(), Some("~".as_ref())));
             *value = Vec::from_iter(folders.map(|it| it.display().to_string())).join(":");
         }
+        self.other_variables = None;
         let files = self.crc32.iter().enumerate();
         self.crc32 = files
             .map(|(at, (path, &sum))| (format!("{at}/{}", file_name(path)), sum))
@@ -131,7 +132,8 @@ impl Environment {
         let paths = paths.filter(|&name| self.search_paths.get(name) != second.search_paths.get(name));
         all.extend(paths.map(|name| format!("{name} has other folders")));
         for (run, one, other) in [("first", self, second), ("second", second, self)] {
-            let alone = one.other_variables.difference(&other.other_variables);
+            let both = one.other_variables.iter().zip(&other.other_variables);
+            let alone = both.flat_map(|(one, other)| one.difference(other));
             all.extend(alone.map(|name| format!("only the {run} has the variable {name}")));
         }
         let more = all.split_off(all.len().min(NAMED_MAX)).len();
