@@ -232,7 +232,7 @@ fn each_node_has_its_own_network_and_faults_hit_its_datagrams() {
     fs::write(definition, text.replace("logged_map.py", "gossip.py")).unwrap();
     for (fault, expected) in [
         ("delay:all", &[][..]),
-        ("partition", &["lost"]),
+        ("partition:n1<>n2", &["lost"]),
         ("loss:all", &["lost"]),
         ("duplicate:all", &["twice"]),
         ("reorder:all", &["overtaken"]),

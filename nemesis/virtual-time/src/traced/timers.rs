@@ -89,7 +89,7 @@ impl Call<'_, '_> {
     pub(super) fn alarm(&mut self, seconds: u32) -> Answer {
         let now = self.now;
         let timer = self.alarm_timer();
-        let left = timer.due.map_or(0, |due| (due - now + SECOND - 1) / SECOND);
+        let left = timer.due.map_or(0, |due| ((due - now + SECOND / 2) / SECOND).max(1));
         (timer.due, timer.interval) = ((seconds > 0).then(|| now + Time::from(seconds) * SECOND), 0);
         Answer::Return(left)
     }
@@ -279,7 +279,9 @@ impl Call<'_, '_> {
             0 => 0,
             _ => self.world.clocks.read(kind(timer.clock), self.now),
         };
-        timer.due = (time > 0).then(|| self.now.saturating_add((time - start).max(MICROSECOND)));
+        // On Linux a signal never comes on the dot, and a program that measures in floats would find that too early.
+        let late = Time::from(id == TimerId::Alarm);
+        timer.due = (time > 0).then(|| (self.now + late).saturating_add((time - start).max(MICROSECOND)));
         timer.interval = if interval > 0 {
             interval.max(INTERVAL_MIN)
         } else {
