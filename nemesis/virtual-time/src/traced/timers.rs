@@ -89,7 +89,9 @@ impl Call<'_, '_> {
     pub(super) fn alarm(&mut self, seconds: u32) -> Answer {
         let now = self.now;
         let timer = self.alarm_timer();
-        let left = timer.due.map_or(0, |due| ((due - now + SECOND / 2) / SECOND).max(1));
+        let left = timer
+            .due
+            .map_or(0, |due| ((due - now + SECOND / 2) / SECOND).max(1));
         (timer.due, timer.interval) = ((seconds > 0).then(|| now + Time::from(seconds) * SECOND), 0);
         Answer::Return(left)
     }
