@@ -12,7 +12,10 @@ import tempfile
 import termios
 import threading
 import time
+import warnings
 
+# Python 3.12 warns of a fork beside a thread that is yet to end.
+warnings.simplefilter("ignore")
 libc = ctypes.CDLL(None, use_errno=True)
 LARGE = bytes(range(251)) * 4_000
 SOON = struct.pack("2q", 0, 20_000)
