@@ -189,8 +189,15 @@ fn a_violation_is_run_again_and_in_real_time_and_shrinks_to_one_fault() {
     let Some(home) = Home::with_store("skips-deletes") else {
         return;
     };
-    let (told, run) = home.run("map.toml --nemesis kill,pause --time-limit 6s --seed 1");
-    assert_eq!(told["verdict"], "invalid", "{told}");
+    // So short a run may draw no delete, and another build or machine gives a seed another history.
+    let mut runs = (1..=12).map(|seed| {
+        home.run(&format!(
+            "map.toml --nemesis kill,pause --time-limit 6s --seed {seed}"
+        ))
+    });
+    let (told, run) = runs
+        .find(|(told, _)| told["verdict"] == "invalid")
+        .expect("no seed fails");
     let fact = |name: &str| told["facts"][name].as_str().unwrap_or_default().to_owned();
     assert!(fact("second run").starts_with("repeats exactly"), "{told}");
     assert!(
@@ -201,7 +208,7 @@ fn a_violation_is_run_again_and_in_real_time_and_shrinks_to_one_fault() {
     let small = fs::read_to_string(run.join("small-plan.toml")).unwrap();
     assert_eq!(small.matches("[[faults]]").count(), 1, "{small}");
     home.says(&format!("report {} --bug-report bug", run.display()), 0);
-    let page = fs::read_to_string(home.0.path().join("bug/bug-map-1.md")).unwrap();
+    let page = fs::read_to_string(home.0.path().join(format!("bug/bug-map-{}.md", told["seed"]))).unwrap();
     assert!(
         page.contains("the same build of Partita") && page.contains("In real time"),
         "{page}"
@@ -220,15 +227,39 @@ fn what_virtual_time_lacks_is_named_and_is_no_finding() {
         let refusal = home.says(&format!("run map.toml --virtual-time {options}"), 254);
         assert!(refusal.contains(why), "{refusal}");
     }
+}
+
+#[test]
+fn each_node_has_its_own_network_and_faults_hit_its_datagrams() {
+    let Some(home) = Home::with_store("none") else {
+        return;
+    };
     let definition = home.0.path().join("map.toml");
-    let udp = "-c 'import socket; socket.socket(type=socket.SOCK_DGRAM).bind((\\\"{host}\\\", 9))'";
-    fs::write(
-        &definition,
-        fs::read_to_string(&definition).unwrap().replace("-BS", udp),
-    )
-    .unwrap();
-    let failure = home.says("run map.toml --virtual-time", 255);
-    assert!(failure.contains("n1 uses UDP"), "{failure}");
+    let text = fs::read_to_string(&definition).unwrap();
+    fs::write(definition, text.replace("logged_map.py", "gossip.py")).unwrap();
+    for (fault, expected) in [
+        ("delay:all", &[][..]),
+        ("partition:n1<>n2", &["lost"]),
+        ("loss:all", &["lost"]),
+        ("duplicate:all", &["twice"]),
+        ("reorder:all", &["overtaken"]),
+    ] {
+        let schedule = format!("[[schedule]]\nfaults = ['{fault}']\nat_ms = 100\nfor_ms = 500");
+        fs::write(home.0.path().join("faults.toml"), schedule).unwrap();
+        let (told, run) = home.run(
+            "map.toml --nodes 2 --rate 5 --schedule faults.toml --time-limit 1s --seed 1 --once --keep-data",
+        );
+        let seen = ["n1", "n2"].map(|node| {
+            fs::read_to_string(run.join(format!("nodes/{node}/data/seen")))
+                .unwrap_or_else(|_| panic!("{told}"))
+        });
+        let kinds = ["lost", "twice", "overtaken"].into_iter();
+        assert_eq!(
+            Vec::from_iter(kinds.filter(|kind| seen.concat().contains(kind))),
+            expected,
+            "{fault}"
+        );
+    }
 }
 
 #[test]

@@ -26,6 +26,8 @@ pub struct Calls<'a> {
     pub trapped: &'a [c_long],
     /// Each of these is allowed all the same, if the argument at the given position has the given value.
     pub except: &'a [(c_long, usize, c_int)],
+    /// Each of these is trapped only if the argument at the given position has one of the given values.
+    pub only: &'a [(c_long, usize, &'a [c_int])],
 }
 
 /// A program of classic BPF. It is built before the fork, so that installing it allocates nothing.
@@ -72,11 +74,23 @@ impl Filter {
             then.push(load_number);
             checks.extend(if_equal(call as u32, &then)?);
         }
+        for &(call, position, values) in calls.only.iter().filter(|it| calls.trapped.contains(&it.0)) {
+            let mut then = vec![load(std::mem::offset_of!(seccomp_data, args) + 8 * position)];
+            for value in values {
+                then.extend(if_equal(value.cast_unsigned(), &[decide(action)])?);
+            }
+            then.push(allow);
+            checks.extend(if_equal(call as u32, &then)?);
+        }
         for &call in calls.trapped {
             checks.extend(if_equal(call as u32, &[decide(action)])?);
         }
         let mut program = vec![load(std::mem::offset_of!(seccomp_data, arch))];
-        program.extend(if_equal(ARCHITECTURE.ok_or(Errno::ENOSYS)?, &checks)?);
+        // A jump with a condition could not get over all checks.
+        let over_next = instruction(libc::BPF_JMP | libc::BPF_JA, 1);
+        program.extend(if_equal(ARCHITECTURE.ok_or(Errno::ENOSYS)?, &[over_next])?);
+        program.push(allow);
+        program.extend(checks);
         program.push(allow);
         Ok(Filter(program))
     }

@@ -1,10 +1,11 @@
 //! The nodes of a cluster in virtual time: starts, kills and pauses them, and runs those that have something to do.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -18,12 +19,13 @@ use tokio::time::Instant;
 
 use super::choices::Choices;
 use super::faults::Refusal;
+use super::file_stamps::{FileStamps, OWN_FOLDER};
 use super::network::Network;
 use super::node_clocks::{self, NodeClocks};
 use super::traced::Traced;
 use super::watchdog::Watchdog;
 use super::world::{Server, World};
-use super::{Disk, Launch, Links, MILLISECOND, Pipes, SECOND, Stalls, Stuck, Time, duration, time};
+use super::{Departure, Disk, Launch, Links, Pipes, SECOND, Stalls, Stuck, Time, duration, time};
 
 /// The nodes get the pids after this one, so that theirs don't depend on how many threads the controller has started.
 const LAST_PID: &str = "999";
@@ -31,8 +33,6 @@ const LAST_PID: &str = "999";
 const LAST_PID_BEFORE_SERVERS: &str = "1999";
 /// When their test begins, however long the controller has taken to prepare it.
 const BEGINNING: Time = 60 * SECOND;
-/// The kernel stamps files with a clock that is up to a tick behind.
-const TICK_MAX: Time = 10 * MILLISECOND;
 
 /// The virtual time at this moment of the runtime's clock.
 pub fn since(origin: Instant, moment: Instant) -> Time {
@@ -47,6 +47,11 @@ impl Clock {
     /// The time since it began.
     pub fn elapsed(&self) -> Duration {
         duration(self.0.load(Relaxed))
+    }
+
+    /// The time since the [test began](Supervisor::begin_test).
+    pub fn of_test(&self) -> Duration {
+        duration(self.0.load(Relaxed) - BEGINNING)
     }
 }
 
@@ -73,7 +78,7 @@ pub struct Supervisor {
 struct Servers {
     clock: Clock,
     network: Network,
-    really_began: i64,
+    file_stamps: FileStamps,
 }
 
 /// A node, with what outlasts its restarts. The time from a start to the next end is a *life*.
@@ -93,6 +98,9 @@ struct Host {
     exit: Option<(i32, i32)>,
     /// The calls that its last life was refused, if that ended by itself.
     refused: Vec<Refusal>,
+    departures: Vec<Departure>,
+    /// The programs and libraries of its earlier lives.
+    code: BTreeSet<PathBuf>,
     log: Option<LogTimes>,
 }
 
@@ -104,6 +112,8 @@ impl Supervisor {
             traced: None,
             lives: 0,
             refused: Vec::new(),
+            departures: Vec::new(),
+            code: BTreeSet::new(),
             is_paused: false,
             is_killed: false,
             disk: None,
@@ -129,11 +139,10 @@ impl Supervisor {
     /// [`advance`](Supervisor::advance). No other program may share our pids.
     pub fn of_servers(seed: u64, addresses: Vec<Vec<Ipv4Addr>>) -> io::Result<Supervisor> {
         let mut supervisor = Supervisor::new(seed, addresses.len(), true)?;
-        let today = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         supervisor.servers = Some(Servers {
             clock: Clock::default(),
-            network: Network::new(Choices::new(seed, addresses.len(), 0), addresses)?,
-            really_began: time(today) - TICK_MAX,
+            network: Network::new(Choices::new(seed, addresses.len(), 0), addresses),
+            file_stamps: FileStamps::new(node_clocks::start_of_day(seed) + BEGINNING),
         });
         Ok(supervisor)
     }
@@ -206,7 +215,11 @@ impl Supervisor {
             });
         }
         let choices = Choices::new(self.seed, node, host.lives);
-        let (traced, pipes) = Traced::start(launch, self.servers.is_some(), choices, now)?;
+        let start = || Traced::start(launch, self.servers.is_some(), choices, now);
+        let (traced, pipes) = match &self.servers {
+            Some(servers) => servers.network.within(node, start),
+            None => start(),
+        }?;
         let pid = traced.pid();
         (host.traced, host.is_paused) = (Some(traced), false);
         host.lives += 1;
@@ -217,6 +230,25 @@ impl Supervisor {
     /// The calls that a node was refused before it ended by itself.
     pub fn take_refusals(&mut self, node: usize) -> Vec<Refusal> {
         std::mem::take(&mut self.hosts[node].refused)
+    }
+
+    /// The calls that were refused or faked in any life of a node, each once.
+    pub fn departures(&self, node: usize) -> &[Departure] {
+        self.hosts.get(node).map_or(&[], |host| &host.departures)
+    }
+
+    /// The programs and libraries of the processes that run, or were killed.
+    pub fn code(&self) -> BTreeSet<PathBuf> {
+        // A thread that a disk holds may have locked the memory map of its process.
+        let running = self
+            .hosts
+            .iter()
+            .flat_map(|host| &host.traced)
+            .filter(|it| !it.is_frozen());
+        let earlier = self.hosts.iter().flat_map(|host| host.code.clone());
+        let all = running.flat_map(Traced::code).chain(earlier);
+        // What the run itself has made may lie on a disk without power.
+        all.filter(|path| !path.starts_with(OWN_FOLDER)).collect()
     }
 
     /// The pid of a node that runs or is paused.
@@ -230,6 +262,9 @@ impl Supervisor {
         let now = self.now();
         let host = &mut self.hosts[node];
         let Some(traced) = &mut host.traced else { return };
+        if signal == Signal::SIGKILL && !traced.is_frozen() {
+            host.code.extend(traced.code());
+        }
         match signal {
             Signal::SIGSTOP => host.is_paused = true,
             Signal::SIGCONT => {
@@ -288,6 +323,13 @@ impl Supervisor {
     /// Call it before the node's first start.
     pub fn set_disk(&mut self, node: usize, disk: Arc<dyn Disk>) {
         self.hosts[node].disk = Some(disk);
+    }
+
+    /// Gives a server the network namespace in which it starts.
+    pub fn set_namespace(&mut self, node: usize, namespace: OwnedFd) {
+        if let Some(servers) = &mut self.servers {
+            servers.network.set_namespace(node, namespace);
+        }
     }
 
     /// Begins or ends the stalls of a server's threads. A stall that has begun lasts as long as was chosen.
@@ -354,11 +396,12 @@ impl Supervisor {
             is_controller,
             disk: host.disk.as_deref(),
             stalls: host.stalls.as_deref(),
-            really_began: servers.really_began,
+            file_stamps: &mut servers.file_stamps,
         });
         let world = World {
             clocks: &host.clocks,
             watchdog: &self.watchdog,
+            departures: &mut host.departures,
             server,
         };
         Some((host.traced.as_mut()?, world))
@@ -387,12 +430,14 @@ impl Supervisor {
                 _ => continue,
             };
             let has_run = traced.run(now, &mut world);
+            let may_have_logged = traced.may_have_logged();
             let (due, exit) = (
                 traced.next_due(),
                 traced.exit().map(|status| (traced.pid(), status)),
             );
             let host = &mut self.hosts[node];
             if has_run != Ok(false)
+                && may_have_logged
                 && let Some(log) = &mut host.log
             {
                 log.note(time_of_day);
@@ -404,7 +449,7 @@ impl Supervisor {
                 host.refused = host.traced.iter().flat_map(Traced::refusals).collect();
                 (host.traced, host.due, host.exit) = (None, None, exit);
             }
-            if let Some(servers) = self.servers.as_mut().filter(|_| has_run) {
+            if let Some(servers) = self.servers.as_mut().filter(|_| exit.is_some()) {
                 servers.network.look_at(node, now);
             }
         }

@@ -1,6 +1,8 @@
 //! What a node's system calls can reach while it runs.
 
+use super::Departure;
 use super::faults::{Disk, Stalls};
+use super::file_stamps::FileStamps;
 use super::network::Network;
 use super::node_clocks::NodeClocks;
 use super::watchdog::Watchdog;
@@ -8,6 +10,7 @@ use super::watchdog::Watchdog;
 pub(crate) struct World<'a> {
     pub(crate) clocks: &'a NodeClocks,
     pub(crate) watchdog: &'a Watchdog,
+    pub(crate) departures: &'a mut Vec<Departure>,
     /// `None` for Maelstrom's nodes.
     pub(crate) server: Option<Server<'a>>,
 }
@@ -19,8 +22,7 @@ pub(crate) struct Server<'a> {
     pub(crate) is_controller: bool,
     pub(crate) disk: Option<&'a dyn Disk>,
     pub(crate) stalls: Option<&'a dyn Stalls>,
-    /// The real time of day at which virtual time began, in nanoseconds since 1970.
-    pub(crate) really_began: i64,
+    pub(crate) file_stamps: &'a mut FileStamps,
 }
 
 impl<'a> World<'a> {

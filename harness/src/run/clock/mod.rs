@@ -1,9 +1,10 @@
 //! What makes the time of a run. All that a run does differently on another [`Clock`] is a method of [`RunClock`].
 //!
 //! - [`paused`] runs Maelstrom's nodes on the clock of the controller's runtime.
-//! - [`supervised`] runs servers, and their controller in a second process.
+//! - [`supervised`] runs servers, and their controller in a second process. [`slow_start`] limits their start.
 
 mod paused;
+mod slow_start;
 pub(super) mod supervised;
 
 use std::future::pending;
@@ -82,7 +83,7 @@ impl RunClock {
     pub(crate) fn network(&self, run: Surroundings<'_>) -> String {
         let why = match self {
             RunClock::Supervisor | RunClock::Controller => {
-                return "virtual: Partita carries the bytes of TCP in virtual time".to_owned();
+                return "virtual: Partita carries TCP and UDP in virtual time".to_owned();
             }
             RunClock::Paused(_) => "Partita carries the nodes' messages in virtual time",
             RunClock::Real if run.plan.target.facts().relays_messages => {

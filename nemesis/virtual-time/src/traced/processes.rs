@@ -8,9 +8,11 @@ use partita_kernel::procfs;
 use partita_kernel::ptrace::{Stop, Tracee};
 
 use super::launch::launch;
-use super::state::{Busy, Process, Thread, Traced, next_stop};
-use super::waits::{Awaited, Wait};
-use super::{clock_page, system_calls};
+use super::open_file::FileChanges;
+use super::scheduler::EXECS;
+use super::state::{Busy, FIRST_COMPUTED, Process, Thread, Traced, next_stop};
+use super::waits::{Awaited, Progress, Wait};
+use super::{clock_page, file_times, machine_calls, system_calls};
 use crate::choices::Choices;
 use crate::{Launch, Pipes, Time};
 
@@ -21,8 +23,20 @@ impl Traced {
         choices: Choices,
         now: Time,
     ) -> io::Result<(Traced, Option<Pipes>)> {
-        let more = if is_server { system_calls::OF_SERVERS } else { &[] };
-        let (first, pipes) = launch(how, &[system_calls::OF_ALL_NODES, more].concat())?;
+        let mut calls = [system_calls::OF_ALL_NODES, machine_calls::OF_ALL_NODES, EXECS].concat();
+        if is_server {
+            calls.extend(
+                [
+                    system_calls::OF_SERVERS,
+                    machine_calls::OF_SERVERS,
+                    file_times::WATCHED,
+                ]
+                .concat(),
+            );
+        }
+        calls.sort_unstable();
+        calls.dedup();
+        let (first, pipes) = launch(how, &calls)?;
         let output = pipes.as_ref().map(|(_, output)| rustix::fs::fstat(output));
         let mut node = Traced {
             first_process: first.0,
@@ -33,6 +47,7 @@ impl Traced {
             processes: BTreeMap::new(),
             timers: BTreeMap::new(),
             signal_files: BTreeMap::new(),
+            file_changes: FileChanges::default(),
             output: output.transpose()?.map(|status| status.st_ino),
             messages: 0,
             random_requests: BTreeMap::new(),
@@ -41,6 +56,8 @@ impl Traced {
             catch: None,
             exit: None,
             busy: Busy::default(),
+            vain_probes: 0,
+            has_written: false,
             refused: BTreeMap::new(),
         };
         node.add_thread(first, first.0, now + choices.start_delay())?;
@@ -75,7 +92,11 @@ impl Traced {
             spins: 0,
             is_signalled: true,
             is_call_admitted: false,
+            progress: Progress::default(),
+            set_back: None,
             after: None,
+            touch: None,
+            computed: FIRST_COMPUTED,
         });
         self.started_threads += 1;
         Ok(())
@@ -92,8 +113,13 @@ impl Traced {
         self.add_thread(child, if is_thread { parent } else { child.0 }, self.now)?;
         if !is_thread {
             let page = self.processes.get(&parent).map_or(0, |parent| parent.clock_page);
-            self.processes
-                .insert(child.0, Process::new(child.0, parent, page)?);
+            let mut process = Process::new(child.0, parent, page)?;
+            process.descriptors = self
+                .processes
+                .get(&parent)
+                .map(|it| it.descriptors.clone())
+                .unwrap_or_default();
+            self.processes.insert(child.0, process);
         }
         self.threads[at].wait = Some(match event {
             Stop::Vforked => Wait::on(Awaited::Vfork(child.0), None),
@@ -109,6 +135,7 @@ impl Traced {
                 *wait = Wait::turn(None);
             }
         }
+        self.forget_descriptors(tracee.0);
         let page = clock_page::prepare(tracee, &self.random_bytes(16))?;
         if let Some(process) = self.processes.get_mut(&tracee.0) {
             (process.clock_page, process.clock_set) = (page, None);
@@ -165,6 +192,7 @@ impl Traced {
         let Some(process) = self.processes.remove(&tracee.0) else {
             return;
         };
+        self.forget_descriptors(tracee.0);
         self.timers.retain(|(of, _), _| *of != tracee.0);
         self.signal_files.retain(|_, file| file.process != tracee.0);
         if let Some(parent) = self.processes.get_mut(&process.parent) {

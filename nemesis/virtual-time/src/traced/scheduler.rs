@@ -11,17 +11,19 @@ use partita_kernel::ptrace::{self, Entry, Resume, Stop, Tracee};
 use super::spin::{self, Probed};
 use super::state::{Busy, Call, Event, Traced};
 use super::waits::{Answer, Awaited, Wait, Wakeup};
-use super::{clock_page, system_calls};
+use super::{clock_page, file_times, machine_calls, system_calls};
 use crate::node_clocks::NodeClocks;
 use crate::watchdog::Patience;
 use crate::world::World;
-use crate::{Disk, MICROSECOND, MILLISECOND, Stuck, Time, duration};
+use crate::{Departure, Disk, MICROSECOND, MILLISECOND, Stuck, Time, duration};
 
 /// How often the threads of a node may stop before all of them have waited once. A start of the JVM takes a few thousand stops.
 const STOPS_MAX: u32 = 250_000;
 /// After this many calls in which no time has passed, the running thread is paused for `SLICE_PAUSE`. It may be polling for another
 /// thread in a way that we don't recognise, as the main thread of V8 does for its garbage collectors.
 const SLICE_CALLS: u32 = 200;
+/// Calls on files count apart, and hardly ever end a slice: how many a program makes depends on its search paths, and on where it lies.
+const SLICE_FILE_CALLS: u32 = 10_000;
 const SLICE_PAUSE: Time = 100 * MICROSECOND;
 /// How often a process may read the clock in one moment without stopping. A thread that is known to poll gets the lower number, so
 /// that time passes for it sooner.
@@ -33,6 +35,10 @@ const FIRST_PROBE: Duration = Duration::from_millis(20);
 const SPINS_MAX: u32 = 2_000;
 /// Each time counts like so many polls in vain.
 const SPIN_IDLING: u32 = 6;
+/// A check costs more than `FIRST_PROBE`. So that doubles, up to so often, while a node's threads turn out to compute.
+const VAIN_PROBES_MAX: u32 = 4;
+/// A thread stops at these only so that we know that its id may change.
+pub(super) const EXECS: &[libc::c_long] = &[libc::SYS_execve, libc::SYS_execveat];
 
 impl Traced {
     /// Runs its threads until all wait, or its first process has ended. Returns whether anything happened.
@@ -54,14 +60,26 @@ impl Traced {
             has_run = true;
         }
         while self.exit.is_none() && !self.is_frozen() {
-            has_run |= self.continue_waits();
+            self.follow_sockets(world);
+            self.continue_waits();
             let Some((at, why)) = self.next_thread(self.now) else {
                 break;
             };
             let thread = &mut self.threads[at];
             let tracee = thread.tracee;
-            match thread.wait.take().filter(|wait| !wait.is_handled_anew(why)) {
-                None => self.answer(at, world)?,
+            match thread.wait.take() {
+                Some(Wait {
+                    on: Awaited::Files(files),
+                    ..
+                }) => {
+                    drop(files);
+                    thread.progress.woken = Some(why);
+                    self.handle_call(at, world)?;
+                }
+                None
+                | Some(Wait {
+                    on: Awaited::Slice, ..
+                }) => self.answer(at, world)?,
                 Some(wait) => wait.end(tracee, thread.registers, why, self.now),
             }
             self.turn(tracee, None, world)?;
@@ -82,27 +100,19 @@ impl Traced {
         Ok(())
     }
 
-    /// Goes on with the writes that wait for room, and with the delays of syncs. Returns whether any write got further.
-    fn continue_waits(&mut self) -> bool {
+    /// Goes on with the delays of syncs.
+    fn continue_waits(&mut self) {
         self.update_signal_files();
-        let mut has_written = false;
         for wait in self.threads.iter_mut().filter_map(|thread| thread.wait.as_mut()) {
-            match &mut wait.on {
-                Awaited::Room(write) => {
-                    let before = write.written;
-                    wait.until = write.proceed().then_some(0);
-                    has_written |= write.written > before;
+            if let Awaited::Sync(sync) = &wait.on
+                && wait.until <= Some(self.now)
+            {
+                match (sync.is_over)(duration(self.now - sync.since)) {
+                    true => *wait = Wait::turn(None),
+                    false => wait.until = Some(self.now + MILLISECOND),
                 }
-                Awaited::Sync(sync) if wait.until <= Some(self.now) => {
-                    match (sync.is_over)(duration(self.now - sync.since)) {
-                        true => *wait = Wait::turn(None),
-                        false => wait.until = Some(self.now + MILLISECOND),
-                    }
-                }
-                _ => {}
             }
         }
-        has_written
     }
 
     /// Of the threads that can run, the one that the seed prefers. Those that poll let the others go first.
@@ -114,7 +124,16 @@ impl Traced {
                 self.choices.rank(self.threads[at].number, round),
             )
         };
-        let mut order = Vec::from_iter((0..self.threads.len()).map(|at| (rank(at), at)));
+        // Most threads of a server wait on a futex or sleep, and need no rank.
+        let may_run = |&at: &usize| match &self.threads[at].wait {
+            Some(Wait {
+                on: Awaited::Futex { .. } | Awaited::Sleep(_),
+                until,
+                ..
+            }) => self.threads[at].is_signalled || until.is_some_and(|until| until <= now),
+            _ => true,
+        };
+        let mut order = Vec::from_iter((0..self.threads.len()).filter(may_run).map(|at| (rank(at), at)));
         order.sort_unstable();
         order
             .into_iter()
@@ -125,7 +144,7 @@ impl Traced {
         let thread = &self.threads[at];
         let wait = thread.wait.as_ref()?;
         let is_ready = match &wait.on {
-            Awaited::Files(files) | Awaited::Writable(files) => files.is_ready(),
+            Awaited::Files(files) => files.is_ready(self.count_of_changes()),
             &Awaited::Child(child) => self.can_collect(thread.process, child),
             Awaited::Vfork(child) => !self.processes.contains_key(child),
             _ => false,
@@ -178,7 +197,7 @@ impl Traced {
                 known = self.probe(at, world)?.map(|stop| (stop, false));
                 continue;
             }
-            (probes, self.busy.stops) = (0, self.busy.stops + 1);
+            (probes, self.busy.stops) = (0, self.busy.stops + u32::from(event != Stop::SystemCall));
             if self.busy.stops > STOPS_MAX {
                 return Err(Stuck::Restless(STOPS_MAX));
             }
@@ -213,9 +232,9 @@ impl Traced {
         world: &World<'_>,
         probes: u32,
     ) -> Result<Option<Event>, Stuck> {
-        let how = match self.threads[at].after {
-            Some(_) => Resume::ToSystemCall,
-            None => Resume::Freely,
+        let how = match self.threads[at].after.is_some() || self.threads[at].touch.is_some() {
+            true => Resume::ToSystemCall,
+            false => Resume::Freely,
         };
         // A thread that was killed from outside can't be resumed. If it is also reaped already, no wait would report its end.
         if tracee.resume(how, signal).is_err() && !procfs::exists(tracee.0) {
@@ -234,7 +253,9 @@ impl Traced {
         // The controller checks the history as it goes, and may wait for the terminal.
         let is_endless = server.is_controller && process == Some(self.first_process);
         Patience {
-            stop_after: (!is_endless).then(|| FIRST_PROBE.saturating_mul(4_u32.saturating_pow(probes))),
+            stop_after: (!is_endless).then(|| {
+                FIRST_PROBE.saturating_mul(2_u32.saturating_pow((2 * probes).max(self.vain_probes)))
+            }),
             is_endless,
             has_disk: server.disk.is_some(),
         }
@@ -247,6 +268,7 @@ impl Traced {
             std::mem::take(&mut self.threads[at].spins),
         );
         match spin::probe(tracee) {
+            Probed::Computes if spins == 0 => self.vain_probes = VAIN_PROBES_MAX.min(self.vain_probes + 1),
             Probed::Computes => {}
             Probed::Stopped(stop) => return Ok(Some(stop)),
             Probed::Spins if spins >= SPINS_MAX => {
@@ -254,7 +276,9 @@ impl Traced {
                 return Err(Stuck::Loop(thread.map(|it| it.name).unwrap_or_default()));
             }
             Probed::Spins => {
+                self.vain_probes = 0;
                 let until = self.call(at, world).idles(SPIN_IDLING);
+                self.call(at, world).computes_until(until);
                 let thread = &mut self.threads[at];
                 (thread.spins, thread.wait) = (spins + 1, Some(Wait::on(Awaited::Turn(None), Some(until))));
             }
@@ -269,14 +293,20 @@ impl Traced {
     fn set_clock_page(&mut self, at: usize, clocks: &NodeClocks) {
         let (thread, now) = (&self.threads[at], self.now);
         if let Some(process) = self.processes.get_mut(&thread.process)
-            && process.clock_set.replace(now) != Some(now)
+            && process.clock_set.replace((now, thread.computed)) != Some((now, thread.computed))
         {
             let readings = match self.catch {
                 Some(_) => 0,
                 None if thread.is_polling() => READINGS_WHILE_POLLING,
                 None => READINGS,
             };
-            clock_page::set(thread.tracee, process.clock_page, clocks, now, readings);
+            clock_page::set(
+                thread.tracee,
+                process.clock_page,
+                clocks,
+                (now, [process.computed, thread.computed]),
+                readings,
+            );
         }
     }
 
@@ -284,6 +314,16 @@ impl Traced {
     /// for the first time. A thread that starts a program gets the id of its process, so `running` may change.
     fn next_event(&mut self, running: &mut Tracee, disk: Option<&dyn Disk>) -> Option<Event> {
         let mut has_new_thread = false;
+        // To wait for any thread, the kernel looks at each. But the end of a first thread, and an exec, come only after we have collected
+        // the other threads.
+        let whom = self
+            .position(*running)
+            .map(|at| &self.threads[at])
+            .and_then(|it| {
+                let is_plain =
+                    it.tracee.0 != it.process && !EXECS.contains(&(it.registers.orig_rax as libc::c_long));
+                is_plain.then_some(it.tracee)
+            });
         loop {
             if disk.is_some_and(Disk::is_holding_a_call) {
                 // If the disk has no power, it may be holding the kernel's read-ahead, and not this thread.
@@ -294,7 +334,7 @@ impl Traced {
                 }
                 status.filter(|it| it.is_stopped() || it.has_ended())?;
             }
-            match ptrace::wait(None, ptrace::Wait::TakeOrWake) {
+            match ptrace::wait(whom, ptrace::Wait::TakeOrWake) {
                 Err(Errno::EINTR) => {}
                 Err(_) | Ok(None) => return Some((Stop::Ended(libc::SIGKILL), false)),
                 Ok(Some((tracee, event))) if tracee == *running => return Some((event, has_new_thread)),
@@ -329,7 +369,7 @@ impl Traced {
             return Ok(());
         };
         self.threads[at].registers = registers;
-        let (number, arguments) = (registers.orig_rax as libc::c_long, ptrace::arguments(&registers));
+        let number = registers.orig_rax as libc::c_long;
         if let Some(until) = self
             .delay_by_faults(at, world)
             .or_else(|| self.end_of_slice(number).map(Some))
@@ -337,11 +377,23 @@ impl Traced {
             self.threads[at].wait = Some(Wait::on(Awaited::Slice, until));
             return Ok(());
         }
-        match system_calls::handle(&mut self.call(at, world), number, arguments) {
+        self.handle_call(at, world)
+    }
+
+    fn handle_call(&mut self, at: usize, world: &mut World<'_>) -> Result<(), Stuck> {
+        let (tracee, registers) = (self.threads[at].tracee, self.threads[at].registers);
+        let (number, arguments) = (registers.orig_rax as libc::c_long, ptrace::arguments(&registers));
+        let mut call = self.call(at, world);
+        let answer = system_calls::handle(&mut call, number, arguments);
+        let answer = answer.and_then(|answer| machine_calls::amend(&mut call, number, arguments, answer));
+        if matches!(answer, Ok(Answer::Pass | Answer::Then(None, _)) | Err(_)) {
+            self.threads[at].touch = call.watch_files(number, arguments);
+        }
+        match answer {
             Ok(Answer::Pass) | Err(_) => {}
             Ok(Answer::Return(result)) => _ = tracee.answer(registers, result),
             Ok(Answer::Refused(call, error)) => {
-                self.refused.insert(call, (error, self.now));
+                self.call(at, world).depart(Departure::refused(call, error));
                 _ = tracee.answer(registers, -(error as i64));
             }
             Ok(Answer::Wait(wait)) => self.threads[at].wait = Some(wait),
@@ -350,14 +402,20 @@ impl Traced {
                 self.threads[at].after = Some(after);
             }
             Ok(Answer::Unknown(name)) => return Err(Stuck::UnknownWait(name.to_owned())),
-            Ok(Answer::Udp) => return Err(Stuck::Udp),
         }
         Ok(())
     }
 
     fn finish_call(&mut self, at: usize, world: &mut World<'_>) {
         let thread = &mut self.threads[at];
-        if let (Some(after), Ok(registers)) = (thread.after.take(), thread.tracee.registers()) {
+        let (after, touch) = (thread.after.take(), thread.touch.take());
+        let Ok(registers) = thread.tracee.registers() else {
+            return;
+        };
+        if let Some(touch) = touch {
+            self.call(at, world).stamp(touch, registers.rax.cast_signed());
+        }
+        if let Some(after) = after {
             self.call(at, world).finish(after, registers.rax.cast_signed());
         }
     }
@@ -365,7 +423,9 @@ impl Traced {
     /// Until when a thread stands still before its call, if it is caught or stalled there.
     fn delay_by_faults(&mut self, at: usize, world: &World<'_>) -> Option<Option<Time>> {
         let thread = &mut self.threads[at];
-        if std::mem::replace(&mut thread.is_call_admitted, true) {
+        if std::mem::replace(&mut thread.is_call_admitted, true)
+            || is_lookup(thread.registers.orig_rax as libc::c_long)
+        {
             return None;
         }
         match &mut self.catch {
@@ -394,11 +454,44 @@ impl Traced {
             libc::SYS_preadv,
             libc::SYS_preadv2,
         ];
-        self.busy.calls += u32::from(!reads.contains(&number));
+        if is_about_files(number) {
+            // Ten of them count as one stop, since a server may well write a large file in small pieces.
+            (self.busy.file_calls, self.busy.stops) =
+                (self.busy.file_calls + 1, self.busy.stops.saturating_sub(1));
+        } else {
+            self.busy.calls += u32::from(!reads.contains(&number));
+        }
+        if self.busy.file_calls > SLICE_FILE_CALLS {
+            (self.busy.calls, self.busy.stops) = (u32::MAX, self.busy.stops + SLICE_FILE_CALLS / 10);
+        }
         (self.busy.calls > SLICE_CALLS).then(|| {
+            self.busy.file_calls = 0;
             (self.busy.calls, self.busy.until) = (0, self.now + SLICE_PAUSE);
             self.busy.until
         })
+    }
+}
+
+/// Whether a program may make this call for each folder of a search path.
+fn is_lookup(number: libc::c_long) -> bool {
+    use libc::{SYS_lstat, SYS_newfstatat, SYS_open, SYS_openat, SYS_stat, SYS_statx};
+    [
+        SYS_stat,
+        SYS_lstat,
+        SYS_newfstatat,
+        SYS_statx,
+        SYS_open,
+        SYS_openat,
+    ]
+    .contains(&number)
+        || EXECS.contains(&number)
+}
+
+fn is_about_files(number: libc::c_long) -> bool {
+    match number {
+        libc::SYS_fstat | libc::SYS_close | libc::SYS_getdents64 => true,
+        libc::SYS_write | libc::SYS_writev | libc::SYS_sendfile | libc::SYS_splice => false,
+        _ => is_lookup(number) || file_times::WATCHED.contains(&number),
     }
 }
 

@@ -14,10 +14,13 @@ use partita_kernel::ptrace::{self, Registers, Stop, Tracee};
 use rustix::fs::{Stat, fstat};
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
-use super::waits::{After, Awaited, Wait};
+use super::open_file::{FileChanges, Open};
+use super::timer_targets::Target;
+use super::touch::Touch;
+use super::waits::{After, Awaited, Progress, Wait};
 use crate::choices::Choices;
 use crate::world::World;
-use crate::{MICROSECOND, MILLISECOND, Refusal, Time, duration};
+use crate::{Departure, MICROSECOND, MILLISECOND, Refusal, Time, duration};
 
 /// A timer fires this much after its time, as on Linux. Programs that round their timeouts down rely on that.
 const TIMER_SLACK: Time = 50 * MICROSECOND;
@@ -25,6 +28,8 @@ const TIMER_SLACK: Time = 50 * MICROSECOND;
 const IDLE_FREE: u32 = 16;
 /// The longest that a thread which polls is delayed.
 const NAP_MAX: Time = 4 * MILLISECOND;
+/// The processor time with which a thread or a process begins. Programs take 0 for an error.
+pub(super) const FIRST_COMPUTED: Time = MICROSECOND;
 /// The most random bytes that one call gets. Callers must expect fewer than they ask for.
 pub(super) const RANDOM_MAX: u64 = 1 << 20;
 
@@ -52,6 +57,7 @@ pub(crate) struct Traced {
     pub(super) timers: BTreeMap<(i32, TimerId), Timer>,
     /// By the inode of the program's end.
     pub(super) signal_files: BTreeMap<u64, SignalFile>,
+    pub(super) file_changes: FileChanges,
     /// The inode of its standard output, if that is a pipe.
     pub(super) output: Option<u64>,
     pub(super) messages: u64,
@@ -65,6 +71,10 @@ pub(crate) struct Traced {
     /// The status of the first process, once that has ended.
     pub(super) exit: Option<i32>,
     pub(super) busy: Busy,
+    /// How many checks for spinning in a row have found none.
+    pub(super) vain_probes: u32,
+    /// Whether a server has changed a file, such as its log, since that was last asked.
+    pub(super) has_written: bool,
     /// The calls that it was refused, each with the error and the latest time.
     pub(super) refused: BTreeMap<&'static str, (nix::errno::Errno, Time)>,
 }
@@ -103,6 +113,8 @@ pub(super) struct Busy {
     pub(super) stops: u32,
     /// The number of system calls in the current slice.
     pub(super) calls: u32,
+    /// The calls on files that are not among those.
+    pub(super) file_calls: u32,
 }
 
 #[derive(Debug)]
@@ -123,19 +135,29 @@ pub(super) struct Thread {
     pub(super) is_signalled: bool,
     /// Whether the faults have had their say about its present call.
     pub(super) is_call_admitted: bool,
+    pub(super) progress: Progress,
+    /// A call that it is to make again, by its place and arguments.
+    pub(super) set_back: Option<([u64; 9], Progress)>,
     /// What is left to do when the kernel has carried out its call.
     pub(super) after: Option<After>,
+    pub(super) touch: Option<Touch>,
+    /// What its clock of processor time has counted.
+    pub(super) computed: Time,
 }
 
 #[derive(Debug)]
 pub(super) struct Process {
     pidfd: OwnedFd,
+    /// Those that it has used.
+    pub(super) descriptors: BTreeMap<u32, Open>,
     pub(super) parent: i32,
     /// Its children that have ended, and may wait to be collected.
     pub(super) ended_children: Vec<i32>,
     pub(super) clock_page: u64,
-    /// When that page was written.
-    pub(super) clock_set: Option<Time>,
+    /// When that page was written, and the processor time of the thread for which it was.
+    pub(super) clock_set: Option<(Time, Time)>,
+    /// The processor time of all its threads.
+    pub(super) computed: Time,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -144,8 +166,8 @@ pub(super) enum TimerId {
     Alarm,
     /// Of `timer_create`.
     Posix(u32),
-    /// A timerfd, by its descriptor.
-    File(i32),
+    /// A timerfd, by the number that we have given it.
+    File(u32),
 }
 
 #[derive(Debug)]
@@ -154,9 +176,7 @@ pub(super) struct Timer {
     pub(super) due: Option<Time>,
     /// 0 if it fires once.
     pub(super) interval: Time,
-    pub(super) signal: Option<Signal>,
-    /// The eventfd that stands for a timerfd, once it was set.
-    pub(super) counter: Option<OwnedFd>,
+    pub(super) target: Target,
 }
 
 /// The system call of the thread that runs.
@@ -175,10 +195,12 @@ impl Process {
         let pid = rustix::process::Pid::from_raw(pid).ok_or(Errno::ESRCH)?;
         Ok(Process {
             pidfd: pidfd_open(pid, PidfdFlags::empty())?,
+            descriptors: BTreeMap::new(),
             parent,
             ended_children: Vec::new(),
             clock_page,
             clock_set: None,
+            computed: FIRST_COMPUTED,
         })
     }
 
@@ -204,6 +226,16 @@ impl Traced {
     /// The status of its first process, if that has ended.
     pub(crate) fn exit(&self) -> Option<i32> {
         self.exit
+    }
+
+    /// Whether its log may have grown since the last call. We don't see a piped node write to that.
+    pub(crate) fn may_have_logged(&mut self) -> bool {
+        std::mem::take(&mut self.has_written) || self.output.is_some() || self.exit.is_some()
+    }
+
+    /// The programs and libraries of its processes.
+    pub(crate) fn code(&self) -> Vec<std::path::PathBuf> {
+        self.processes.keys().flat_map(|&pid| procfs::code(pid)).collect()
     }
 
     /// When a wait or a timer ends next.
@@ -339,7 +371,25 @@ impl Call<'_, '_> {
     /// Our copy of one of the caller's descriptors.
     pub(super) fn file(&self, descriptor: u64) -> nix::Result<OwnedFd> {
         let process = self.node.processes.get(&self.process).ok_or(Errno::ESRCH)?;
-        pidfd_getfd(&process.pidfd, descriptor as i32, PidfdGetfdFlags::empty()).map_err(|_| Errno::EBADF)
+        let descriptor = i32::try_from(descriptor as u32).map_err(|_| Errno::EBADF)?;
+        pidfd_getfd(&process.pidfd, descriptor, PidfdGetfdFlags::empty()).map_err(|_| Errno::EBADF)
+    }
+
+    /// Records that this call does not do what it does on Linux, as in `call.depart(Departure::faked("getsockopt(TCP_INFO)"))`.
+    /// `Answer::Refused` does that by itself.
+    pub(super) fn depart(&mut self, departure: Departure) {
+        // The controller is our own program, and is not under test.
+        if self.process == self.node.first_process
+            && self.world.server.as_ref().is_some_and(|it| it.is_controller)
+        {
+            return;
+        }
+        if let Some(error) = departure.error {
+            self.node.refused.insert(departure.call, (error, self.now));
+        }
+        if !self.world.departures.contains(&departure) {
+            self.world.departures.push(departure);
+        }
     }
 
     /// The caller has done something, so it is not polling in vain.
