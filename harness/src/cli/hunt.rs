@@ -229,7 +229,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         if !is_done {
             log(&format!("violation in episode {episode}: {names}"));
         }
-        if finding.plan.has_virtual_servers() && !shrink_time.is_zero() {
+        if (finding.plan.has_virtual_servers() || finding.plan.has_strict_disks()) && !shrink_time.is_zero() {
             for (name, text) in confirm(&finding, &|| progress.is_interrupted())? {
                 log(&format!("{name}: {text}"));
             }

@@ -47,7 +47,7 @@ pub(super) struct Arguments {
     /// (internal) In virtual time, stop there
     #[arg(long, hide = true, requires = "plan")]
     until: Option<Until>,
-    /// (internal) In virtual time, don't run again after a violation
+    /// (internal) Don't run again after a violation
     #[arg(long, hide = true)]
     once: bool,
     /// (internal) Be the controller of the run in this directory, whose supervisor has started this process
@@ -111,7 +111,7 @@ pub(super) struct Results<'a> {
     pub(super) json: bool,
     pub(super) quiet: bool,
     pub(super) keep_data: bool,
-    /// Whether a violation in virtual time goes without a second run.
+    /// Whether a violation in virtual time or on strict disks goes without a second run.
     pub(super) once: bool,
     /// Whether only the verdict is wanted, as JSON.
     pub(super) no_report: bool,

@@ -42,6 +42,7 @@ mod resolve;
 mod schedule_syntax;
 mod schedule_tables;
 mod scripts;
+mod strict_disks;
 mod target_defaults;
 mod until;
 mod validate_thresholds;
@@ -422,12 +423,6 @@ impl Plan {
             .chain(in_lives)
             .map(|fault| fault.name())
             .collect()
-    }
-
-    /// Whether those disks must promise only what POSIX does.
-    pub(crate) fn has_strict_disks(&self) -> bool {
-        let mut faults = self.planned().map(|(fault, _)| fault).chain(self.life_faults());
-        faults.any(|fault| fault.facts().needs_strict_disks)
     }
 
     /// All that the generator of its operations is told.

@@ -2,11 +2,13 @@
 //!
 //! - [`replay`] runs its plan again. In virtual time, [`exact_replay`] shows that two runs were the same, or where they part.
 //! - [`shrink`] finds the smallest plan, or the smallest history, that still fails.
+//! - [`on_ext4`] says whether a violation on strict disks needs them.
 //! - [`symptom`] says which violations are the same.
 //! - [`bug_report`] packs a page for a tracker, and an archive that repeats the run elsewhere.
 
 pub(crate) mod bug_report;
 pub(crate) mod exact_replay;
+pub(crate) mod on_ext4;
 pub(crate) mod replay;
 pub(crate) mod shrink;
 mod symptom;

@@ -1,10 +1,16 @@
-//! Gets a descriptor from another process: sent over a socket (unix(7)), or copied (pidfd_getfd(2)).
+//! Gets a descriptor from another process: sent over a socket (unix(7)), or copied (pidfd_getfd(2)). Opens files apart from
+//! this process's descriptors.
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
 use std::os::fd::{AsRawFd as _, BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixDatagram;
+use std::path::PathBuf;
+use std::sync::mpsc;
 
+use nix::fcntl::OFlag;
+use nix::libc;
+use nix::sys::stat::Mode;
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage,
     SendFlags, recvmsg, sendmsg,
@@ -13,6 +19,31 @@ use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, getpid, pidfd_getfd, pid
 
 /// The room that one descriptor needs beside a message.
 const ROOM: usize = rustix::cmsg_space!(ScmRights(1));
+
+/// Opens and closes these files on a thread that holds none of our descriptors, and closes the channel then. If we were killed, a
+/// thread that waits for a file system of ours while it holds that one's device would never end. Before Linux 5.9 it does hold them.
+pub fn open_apart(paths: Vec<PathBuf>) -> io::Result<mpsc::Receiver<()>> {
+    let (done, is_done) = mpsc::channel();
+    let open = move || {
+        #[expect(
+            unsafe_code,
+            reason = "it empties only this thread's table, and this thread uses no descriptor of another"
+        )]
+        let _ = unsafe { libc::syscall(libc::SYS_close_range, 0, u32::MAX, libc::CLOSE_RANGE_UNSHARE) };
+        for path in paths {
+            let _ = nix::fcntl::open(
+                &path,
+                OFlag::O_NONBLOCK | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC,
+                Mode::empty(),
+            );
+        }
+        drop(done);
+    };
+    std::thread::Builder::new()
+        .name("open".into())
+        .spawn(open)
+        .map(|_| is_done)
+}
 
 /// Sends a descriptor. It allocates nothing, so a child may call it between fork and exec.
 pub(crate) fn send(socket: &UnixDatagram, descriptor: BorrowedFd<'_>) -> io::Result<()> {

@@ -85,6 +85,10 @@ impl Filter {
     pub(crate) fn install(&self, flags: c_ulong) -> nix::Result<c_long> {
         // Without this only root may install a filter, since a filter could be used to mislead a setuid program.
         prctl::set_no_new_privs()?;
+        self.install_as_we_are(flags)
+    }
+
+    fn install_as_we_are(&self, flags: c_ulong) -> nix::Result<c_long> {
         let program = libc::sock_fprog {
             len: self.0.len() as u16,
             filter: self.0.as_ptr().cast_mut(),
@@ -101,10 +105,15 @@ impl Filter {
     /// Installs it in the calling thread, and returns the descriptor of its listener.
     pub(crate) fn install_with_listener(&self) -> nix::Result<OwnedFd> {
         let flags = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER;
+        // Where we are root, the setuid programs of a node go on working.
+        let install = |flags| match self.install_as_we_are(flags) {
+            Err(Errno::EACCES) => self.install(flags),
+            installed => installed,
+        };
         // Once we have received a call, only a fatal signal interrupts it. Linux before 5.19 refuses that flag, and there any
         // signal restarts the call.
-        let listener = match self.install(flags | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV) {
-            Err(Errno::EINVAL) => self.install(flags),
+        let listener = match install(flags | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV) {
+            Err(Errno::EINVAL) => install(flags),
             installed => installed,
         }?;
         #[expect(unsafe_code, reason = "the kernel has just made this descriptor, for us")]
@@ -122,6 +131,8 @@ pub struct TrappedCall {
     id: u64,
     /// The thread that makes it.
     pub thread: u32,
+    /// Which call it is.
+    pub number: c_long,
     /// Its arguments.
     pub arguments: [u64; 6],
 }
@@ -155,6 +166,7 @@ impl Listener {
                 return Ok(Some(TrappedCall {
                     id: asked.id,
                     thread: asked.pid,
+                    number: asked.data.nr.into(),
                     arguments: asked.data.args,
                 }));
             }

@@ -34,7 +34,16 @@ impl Cluster {
 
     /// Makes the mounted disks [strict](crate::fault::FaultFacts::needs_strict_disks). Call it before the first node is started.
     pub fn make_disks_strict(&self) {
-        self.nodes.iter().for_each(|node| node.make_disk_strict());
+        self.make_disks_strict_with(None);
+    }
+
+    /// The same, for disks that may write fewer bytes than a sector atomically.
+    #[doc(hidden)]
+    pub fn make_disks_strict_with(&self, atomic_bytes: Option<u64>) {
+        let atomic_bytes = atomic_bytes.unwrap_or(disk::SECTOR);
+        self.nodes
+            .iter()
+            .for_each(|node| node.make_disk_strict(atomic_bytes));
     }
 
     /// The search of the crash points on these disks, locked.

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use partita_history::disk_loss::LostChange;
 
 use super::inode::Inode;
-use super::undo_log::FileKey;
-use super::undo_record::{OldData, PAGE, read_up_to};
+use super::rules::{FileKey, PAGE};
+use super::undo_record::{OldData, read_up_to};
 
 /// The pages of a disk whose content is in memory only, and will stay there.
 #[derive(Debug, Default)]
@@ -49,22 +49,28 @@ impl FailedPages {
         pages: &Range<u64>,
         opened_before: u64,
     ) -> io::Result<()> {
-        let writes = || changes.iter().filter(|change| change.is_write);
+        let writes = || changes.iter().filter(|change| change.edit.is_write());
         let mut dirty = BTreeMap::new();
         for write in writes() {
-            dirty.extend(write.pending_pages(pages).map(|page| (page, write.serial)));
+            dirty.extend(
+                write
+                    .edit
+                    .pending_pages(pages)
+                    .map(|page| (page, write.undo.serial)),
+            );
         }
         // A direct write has left no dirty page: it is with the device, and the next fsync flushes it.
-        for write in writes().filter(|write| write.is_direct) {
+        for write in writes().filter(|write| write.edit.is_direct()) {
             write
+                .edit
                 .pending_pages(pages)
                 .for_each(|page| _ = dirty.remove(&page));
         }
         let Some(first) = writes().next().filter(|_| !dirty.is_empty()) else {
             return Ok(());
         };
-        let failed = self.0.entry(first.file.key).or_insert_with(|| FailedFile {
-            file: Arc::clone(&first.file),
+        let failed = self.0.entry(first.undo.file.key).or_insert_with(|| FailedFile {
+            file: Arc::clone(&first.undo.file),
             pages: BTreeMap::new(),
             opened_before: 0,
             told: BTreeSet::new(),
@@ -80,7 +86,7 @@ impl FailedPages {
             on_disk.insert(page, read_page(&failed.file, page)?);
         }
         for write in writes().rev() {
-            for page in write.pending_pages(pages) {
+            for page in write.edit.pending_pages(pages) {
                 on_disk.entry(page).and_modify(|bytes| write.undo_in(bytes, page));
             }
         }
@@ -103,13 +109,13 @@ impl FailedPages {
 
     /// This change is durable in these pages. If it came after their failure, they were dirty again and were written whole.
     pub(super) fn written(&mut self, change: &OldData, pages: &Range<u64>) {
-        if let Some(failed) = self.0.get_mut(&change.file.key)
-            && (change.is_write || change.has_cleared())
+        if let Some(failed) = self.0.get_mut(&change.undo.file.key)
+            && (change.edit.is_write() || change.edit.has_cleared())
         {
-            let rewritten = |_: &u64, page: &mut Page| page.last_write < change.serial;
+            let rewritten = |_: &u64, page: &mut Page| page.last_write < change.undo.serial;
             failed
                 .pages
-                .extract_if(change.pages(pages), rewritten)
+                .extract_if(change.edit.pages(pages), rewritten)
                 .for_each(drop);
         }
     }

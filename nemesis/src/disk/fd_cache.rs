@@ -20,7 +20,7 @@ use nix::unistd::{UnlinkatFlags, unlinkat};
 use parking_lot::Mutex;
 use rustix::fs::{RenameFlags, renameat_with};
 
-use super::undo_log::FileKey;
+use super::rules::FileKey;
 
 /// How many descriptors one disk keeps. Those of five fit into the 1,024 that any process may have.
 pub(super) const OPEN_MAX: usize = 128;

@@ -5,7 +5,7 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -26,11 +26,11 @@ use super::fuse::{FALLOCATE, MKNOD};
 use super::inode::Inode;
 use super::io_faults::{Call, IoFaults, Path as PathOf};
 use super::power_switch::{Power, PowerSwitch};
-use super::undo_log::{Change, FileKey, Moment, UndoLog};
-use super::undo_record::{ALL, OldData, OldName, PAGE, pages_of, read_up_to};
+use super::rules::{ALL, Change, Edit, Event, FileKey, Moment, UndoLog, pages_of};
+use super::undo_record::{OldBytes, OldData, OldName, read_up_to};
 use super::unlinked_files::{Unlinked, UnlinkedFiles};
 
-pub(super) type Log = UndoLog<OldData, OldName>;
+pub(super) type Log = UndoLog<OldBytes, OldName>;
 
 /// An open file, as far as a write depends on it.
 #[derive(Clone, Copy, Debug)]
@@ -129,29 +129,46 @@ impl Volume {
         self.refused.lock().iter().map(refusal).collect()
     }
 
-    fn note(&self, bytes: usize, change: Change<OldData, OldName>) {
-        self.has_new_refusal.store(false, Relaxed);
-        let settled = self.log.lock().push(self.now_ms(), bytes, change);
-        self.forget(settled);
+    /// Brings the log up to date, works on it, and drops the undo records of what has become durable.
+    pub(super) fn with_log<T>(&self, work: impl FnOnce(&mut Log) -> T) -> T {
+        let mut log = self.log.lock();
+        log.advance_to(self.now_ms());
+        let (result, durable) = (work(&mut log), log.take_durable());
+        drop(log);
+        for change in durable {
+            match change {
+                Change::Data(_, old) => self.failed.lock().written(&old, &ALL),
+                Change::Name(old) => old.forget(),
+            }
+        }
+        result
     }
 
-    /// Makes the file's current data durable with the next journal commit.
-    fn add_to_next_commit(&self, inode: &Inode) {
-        let now = self.now_ms();
-        self.log.lock().add_to_next_commit(now, inode.key);
+    fn note_edit(&self, old: OldData) {
+        self.has_new_refusal.store(false, Relaxed);
+        self.with_log(|log| log.push_edit(old.undo.file.key, old.bytes(), old, OldBytes::had_data));
+    }
+
+    pub(super) fn note(&self, inode: &Inode, event: Event) {
+        self.with_log(|log| log.note(inode.key, event));
+    }
+
+    /// What it means to a file that it loses a name.
+    fn unlinking(&self, inode: &Inode) -> io::Result<Event> {
+        let metadata = inode.metadata()?;
+        let has_other_name = !metadata.is_dir() && metadata.nlink() > self.unlinked.names_of(inode) + 1;
+        Ok(if has_other_name {
+            Event::Touched
+        } else {
+            Event::Deleted
+        })
     }
 
     fn note_name(&self, old: OldName) {
         /// The approximate size of the undo record for a name.
         const NAME_BYTES: usize = 256;
         let (directories, is_barrier) = old.directories();
-        let mut log = self.log.lock();
-        directories
-            .into_iter()
-            .for_each(|key| log.place_next(key, is_barrier));
-        let settled = log.push(self.now_ms(), NAME_BYTES, Change::Name(old));
-        drop(log);
-        self.forget(settled);
+        self.with_log(|log| log.push_name(directories, is_barrier, NAME_BYTES, old));
     }
 
     pub(super) fn read(&self, inode: &Inode, offset: u64, size: u32) -> io::Result<Vec<u8>> {
@@ -178,10 +195,13 @@ impl Volume {
         let written = offset..offset + bytes.len() as u64;
         let is_torn = {
             let _change = inode.begin_change();
-            let mut old = OldData::read(inode, written.start, written.end, true)?;
-            old.is_direct = by.flags.contains(OFlag::O_DIRECT);
+            let is_direct = by.flags.contains(OFlag::O_DIRECT);
+            let old = OldData::read(
+                inode,
+                Edit::write(inode.metadata()?.len(), written.clone(), is_direct),
+            )?;
             let can_tear = self.is_armed.load(Relaxed) && is_worth_tearing(&old, bytes);
-            self.note(old.bytes(), Change::Data(inode.key, old));
+            self.note_edit(old);
             inode.data()?.write_all_at(bytes, offset)?;
             can_tear && self.is_armed.swap(false, Relaxed)
         };
@@ -190,7 +210,7 @@ impl Volume {
             self.admit()?;
         }
         if by.flags.contains(OFlag::O_DSYNC) {
-            self.sync_part(inode, by.handle, written, true)
+            self.sync_part(inode, by.handle, written, !by.flags.contains(OFlag::O_SYNC))
         } else {
             Ok(())
         }
@@ -199,20 +219,11 @@ impl Volume {
     pub(super) fn set_size(&self, inode: &Arc<Inode>, size: u64) -> io::Result<()> {
         self.admit()?;
         let _change = inode.begin_change();
-        let old = OldData::read(inode, size, u64::MAX, false)?;
-        self.note(old.bytes(), Change::Data(inode.key, old));
-        self.add_to_next_commit(inode);
-        if size == 0 {
-            inode.is_emptied.store(true, Relaxed);
-        }
-        inode.data()?.set_len(size)
-    }
-
-    /// A descriptor of the file was closed.
-    pub(super) fn closed(&self, inode: &Inode) {
-        if inode.is_emptied.swap(false, Relaxed) {
-            self.add_to_next_commit(inode);
-        }
+        let old = OldData::read(inode, Edit::resize(inode.metadata()?.len(), size))?;
+        inode.data()?.set_len(size)?;
+        self.note_edit(old);
+        self.note(inode, Event::Touched);
+        Ok(())
     }
 
     pub(super) fn allocate(&self, inode: &Arc<Inode>, offset: u64, length: u64, mode: i32) -> io::Result<()> {
@@ -225,21 +236,26 @@ impl Volume {
         }
         let clears = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_ZERO_RANGE;
         let _change = inode.begin_change();
-        // Preallocation changes nothing that could be lost, except the size.
-        let end = if mode.intersects(clears) {
-            offset + length
+        let (size, bytes) = (inode.metadata()?.len(), offset..offset + length);
+        let mut edits = if mode.intersects(clears) {
+            Edit::punch(size, &bytes)
         } else {
-            offset
+            Vec::new()
         };
-        let old = OldData::read(inode, offset, end, false)?;
-        self.note(old.bytes(), Change::Data(inode.key, old));
-        self.add_to_next_commit(inode);
-        Ok(fallocate(
-            inode.data()?,
-            mode,
-            offset.cast_signed(),
-            length.cast_signed(),
-        )?)
+        if !mode.contains(FallocateFlags::FALLOC_FL_PUNCH_HOLE) {
+            edits.push(Edit::reserve(
+                size,
+                &bytes,
+                mode.contains(FallocateFlags::FALLOC_FL_KEEP_SIZE),
+            ));
+        }
+        let old = edits.into_iter().map(|edit| OldData::read(inode, edit));
+        let mut old = old.collect::<io::Result<Vec<_>>>()?;
+        // Zeros are not written into a hole.
+        old.retain(|old| !old.edit.is_write() || !old.undo.pieces.is_empty());
+        fallocate(inode.data()?, mode, offset.cast_signed(), length.cast_signed())?;
+        old.into_iter().for_each(|old| self.note_edit(old));
+        Ok(())
     }
 
     /// Whether an fsync would be held up: then it must not be asked for on a thread that others wait for.
@@ -272,7 +288,6 @@ impl Volume {
             return Err(error.into());
         }
         let data = inode.data()?;
-        let size = data.metadata()?.len().min(pages.end.saturating_mul(PAGE));
         let sync = || {
             if data_only {
                 data.sync_data()
@@ -281,17 +296,13 @@ impl Volume {
             }
         };
         self.sync(inode, sync, |log, begun| {
-            if bytes == ALL {
-                return log.synced_file(key, begun);
+            if bytes != ALL {
+                // A write that is durable only in part stays in the log.
+                let mut failed = self.failed.lock();
+                log.changes_of(key)
+                    .for_each(|(old, _)| failed.written(old, &pages));
             }
-            // The size that a truncation or a preallocation has set is among that metadata.
-            let mut settled = log.synced_up_to(key, |old| !old.is_write);
-            let mut failed = self.failed.lock();
-            settled.extend(log.synced_part(key, begun, |write| {
-                failed.written(write, &pages);
-                write.settle_pages(&pages, size)
-            }));
-            settled
+            log.synced_file(key, &pages, data_only, begun);
         })
     }
 
@@ -299,8 +310,12 @@ impl Volume {
     fn fail_pages(&self, inode: &Inode, pages: &Range<u64>) -> io::Result<()> {
         let _change = inode.begin_change();
         // Taking a truncation as durable is always possible, and leaves the disk one old content for each page.
-        let settled = self.log.lock().synced_up_to(inode.key, OldData::has_cleared);
-        self.forget(settled);
+        self.with_log(|log| {
+            let last = log.changes_of(inode.key).rfind(|(old, _)| old.edit.has_cleared());
+            if let Some((_, after)) = last {
+                log.synced_file(inode.key, &ALL, false, after);
+            }
+        });
         let log = self.log.lock();
         let changes = Vec::from_iter(log.changes_of(inode.key).map(|(old, _)| old));
         self.failed
@@ -333,21 +348,16 @@ impl Volume {
         self.sync(inode, || inode.directory()?.sync_all(), settle)
     }
 
-    /// For sync and syncfs.
-    pub(super) fn sync_everything(&self) -> io::Result<()> {
-        let mut log = self.log.lock();
-        let settled = (self.gate.power() == Power::On).then(|| log.take());
-        drop(log);
-        settled
-            .map(|settled| self.forget(settled))
-            .map_or_else(|| self.admit(), Ok)
+    /// For sync and syncfs. Without power it does nothing.
+    pub(super) fn sync_everything(&self) {
+        self.with_log(|log| (self.gate.power() == Power::On).then(|| log.synced_everything()));
     }
 
     fn sync(
         &self,
         inode: &Inode,
         sync: impl FnOnce() -> io::Result<()>,
-        settle: impl FnOnce(&mut Log, Moment) -> Vec<Change<OldData, OldName>>,
+        settle: impl FnOnce(&mut Log, Moment),
     ) -> io::Result<()> {
         let begun = self.log.lock().now();
         // Only the supervisor can delay one thread in virtual time, and the time that the disk beneath takes would mean nothing.
@@ -357,18 +367,9 @@ impl Volume {
             }
             sync()?;
         }
-        let settled = {
-            let mut log = self.log.lock();
-            // A sync that loses power before it returns has no effect.
-            (self.gate.power() == Power::On).then(|| settle(&mut log, begun))
-        };
-        match settled {
-            Some(settled) => {
-                self.forget(settled);
-                Ok(())
-            }
-            None => self.admit(),
-        }
+        // A sync that loses power before it returns has no effect.
+        let settled = self.with_log(|log| (self.gate.power() == Power::On).then(|| settle(log, begun)));
+        settled.map_or_else(|| self.admit(), Ok)
     }
 
     /// Makes and opens a file; an error if there is one.
@@ -377,6 +378,7 @@ impl Volume {
         let flags = OFlag::O_CREAT | OFlag::O_EXCL | OFlag::O_RDWR | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         let made = openat(directory.handle()?, name, flags, Mode::from_bits_truncate(mode))?;
         self.note_name(OldName::Free(DirEntry::new(directory, name)));
+        self.note(&Inode::at(directory, name)?, Event::Created);
         Ok(made.into())
     }
 
@@ -388,6 +390,7 @@ impl Volume {
         }
         mknodat(directory.handle()?, name, kind, Mode::from_bits_truncate(mode), 0)?;
         self.note_name(OldName::Free(DirEntry::new(directory, name)));
+        self.note(&Inode::at(directory, name)?, Event::Created);
         Ok(())
     }
 
@@ -410,6 +413,7 @@ impl Volume {
         let (cwd, within) = (nix::fcntl::AT_FDCWD, directory.handle()?);
         inode.by_path(|path| Ok(linkat(cwd, path, &within, name, AtFlags::AT_SYMLINK_FOLLOW)?))?;
         self.note_name(OldName::Free(DirEntry::new(directory, name)));
+        self.note(inode, Event::Touched);
         Ok(())
     }
 
@@ -420,16 +424,22 @@ impl Volume {
         if is_directory && inode.entries()?.next().is_some() {
             return Err(Errno::ENOTEMPTY.into());
         }
+        let event = self.unlinking(&inode)?;
         let kept = self.unlinked.take(&place, &inode, is_directory)?;
         self.note_name(OldName::Removed(place, kept));
+        self.note(&inode, event);
         Ok(())
     }
 
     pub(super) fn rename(&self, from: &DirEntry, to: &DirEntry, flags: RenameFlags) -> io::Result<()> {
         self.admit_name(&to.directory, &to.name)?;
+        let moved = Inode::at(&from.directory, &from.name)?;
         if flags == RenameFlags::EXCHANGE {
+            let other = Inode::at(&to.directory, &to.name)?;
             from.rename_with(to, flags, None)?;
             self.note_name(OldName::Exchanged(from.clone(), to.clone()));
+            self.note(&moved, Event::Touched);
+            self.note(&other, Event::Touched);
             return Ok(());
         }
         let target = match Inode::at(&to.directory, &to.name) {
@@ -437,18 +447,18 @@ impl Volume {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(error),
         };
-        let kept = match target {
+        let mut replaced = None;
+        let kept = match &target {
             Some(target) => {
-                let renamed = Inode::at(&from.directory, &from.name)?;
-                if renamed.key == target.key {
+                if moved.key == target.key {
                     // Two names of one file: rename(2) does nothing.
                     return Ok(());
                 }
                 if flags.contains(RenameFlags::NOREPLACE) {
                     return Err(Errno::EEXIST.into());
                 }
-                self.add_to_next_commit(&renamed);
-                Some(self.keep_overwritten(to, &target)?)
+                replaced = Some((target, self.unlinking(target)?));
+                Some(self.keep_overwritten(to, target)?)
             }
             None => None,
         };
@@ -462,6 +472,13 @@ impl Volume {
                 }
                 return Err(error);
             }
+        }
+        match replaced {
+            Some((target, event)) => {
+                self.note(&moved, Event::Replacing);
+                self.note(target, event);
+            }
+            None => self.note(&moved, Event::Touched),
         }
         Ok(())
     }
@@ -483,32 +500,11 @@ impl Volume {
         self.gate.cut();
     }
 
-    /// Takes all changes that are not durable, in order.
-    pub(super) fn take_unsynced(&self) -> Vec<Change<OldData, OldName>> {
-        let (settled, lost) = {
-            let mut log = self.log.lock();
-            (log.write_back(self.now_ms()), log.take())
-        };
-        self.forget(settled);
-        lost
-    }
-
     /// All that was done until now is durable.
     pub(super) fn settle(&self) {
         self.has_new_refusal.store(false, Relaxed);
-        let settled = self.log.lock().take();
+        self.with_log(Log::synced_everything);
         *self.failed.lock() = FailedPages::default();
-        self.forget(settled);
-    }
-
-    /// What is durable needs no undo record.
-    pub(super) fn forget(&self, settled: Vec<Change<OldData, OldName>>) {
-        for change in settled {
-            match change {
-                Change::Data(_, old) => self.failed.lock().written(&old, &ALL),
-                Change::Name(old) => old.forget(),
-            }
-        }
     }
 
     /// How many changes became durable only for lack of memory.
@@ -519,5 +515,5 @@ impl Volume {
 
 /// Whether it shows when the write is torn. Zeros are mostly written over zeros.
 fn is_worth_tearing(old: &OldData, bytes: &[u8]) -> bool {
-    !old.tears().is_empty() && bytes.iter().any(|&byte| byte != 0)
+    !old.edit.tears().is_empty() && bytes.iter().any(|&byte| byte != 0)
 }

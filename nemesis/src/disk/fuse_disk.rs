@@ -5,10 +5,9 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Once};
 
-use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::unistd::{getegid, geteuid};
 use parking_lot::Mutex;
@@ -22,8 +21,10 @@ use super::fuse_request_handler::Passthrough;
 use super::inode_table::InodeTable;
 use super::io_faults::IoFaults;
 use super::power_switch::{Power, PowerSwitch};
-use super::seccomp_disk::{HIDDEN_FROM_FUSE, SyncInterceptor};
-use super::undo_unsynced_writes::{self, Extent, Loss};
+use super::rules::Extent;
+use super::seccomp_disk::{self, SyncInterceptor};
+use super::sync_all::{self, SyncAll};
+use super::undo_unsynced_writes::{self, Loss};
 use crate::fd_limit;
 use crate::namespaces::{self, Unsupported};
 
@@ -192,21 +193,30 @@ impl FuseDisk {
         }
     }
 
-    /// From now on it promises only what POSIX does.
-    pub(crate) fn make_strict(&self) {
-        self.volume.log.lock().make_strict();
+    /// From now on it promises only what POSIX does, and writes only so many bytes atomically.
+    pub(crate) fn make_strict(&self, atomic_bytes: u64) {
+        self.volume.log.lock().make_strict(atomic_bytes);
     }
 
-    /// If it is strict, has the child tell it of sync and syncfs: nothing else would make the names durable that these cover.
+    /// Has the child tell it of sync and syncfs, if seccomp is there. A strict disk can't do without.
     pub(super) fn watch(&self, command: &mut Command) -> io::Result<Option<SyncInterceptor>> {
-        if !self.volume.log.lock().is_strict {
+        let is_strict = self.volume.log.lock().is_strict();
+        if !is_strict && let Some(why) = seccomp_disk::why_unsupported_in_sandbox() {
+            static ONCE: Once = Once::new();
+            ONCE.call_once(|| tracing::warn!("sync and syncfs make nothing durable here: {why}"));
             return Ok(None);
         }
-        let volume = Arc::clone(&self.volume);
-        let decide = move |listener: &Arc<Listener>, call| {
-            listener.answer(call, volume.sync_everything().err().map(|_| Errno::EIO));
-        };
-        SyncInterceptor::new(command, HIDDEN_FROM_FUSE, Box::new(decide)).map(Some)
+        let all = self.sync_all();
+        let decide = move |listener: &Arc<Listener>, call| all.answer(listener, call);
+        SyncInterceptor::new(command, sync_all::CALLS, Box::new(decide)).map(Some)
+    }
+
+    pub(super) fn sync_all(&self) -> SyncAll {
+        SyncAll {
+            volume: Arc::clone(&self.volume),
+            table: Arc::clone(&self.table),
+            mountpoint: self.mountpoint.clone(),
+        }
     }
 
     pub(super) fn volume(&self) -> &Arc<Volume> {

@@ -26,8 +26,8 @@ use super::fuse::{
 use super::inode::Inode;
 use super::inode_table::InodeTable;
 use super::power_switch::Power;
+use super::rules::{ALL, Event, PAGE, SECTOR};
 use super::synced_range;
-use super::undo_record::{ALL, PAGE};
 
 /// A volume, and what the kernel knows of it.
 pub(super) struct Passthrough {
@@ -127,14 +127,24 @@ impl Passthrough {
             Operation::Open => {
                 // The kernel has checked whether it may be opened so; one descriptor serves all.
                 volume.admit()?;
-                self.table.get(inode)?.data()?;
-                Ok(self.opened())
+                let inode = self.table.get(inode)?;
+                inode.data()?;
+                Ok(self.opened(&inode))
             }
             Operation::Create { name, flags, mode } => self.create(request, name, flags, mode),
-            Operation::Read { offset, size } => volume.read(&*self.table.get(inode)?, offset, size),
+            Operation::Read { flags, offset, size } => {
+                let inode = self.table.get(inode)?;
+                if is_misaligned(OFlag::from_bits_truncate(flags), offset, size.into())
+                    && offset < inode.metadata()?.len()
+                {
+                    return Err(Errno::EINVAL.into());
+                }
+                volume.read(&inode, offset, size)
+            }
             Operation::Release => {
                 if let Ok(inode) = self.table.get(inode) {
-                    volume.closed(&inode);
+                    inode.opened.fetch_sub(1, Relaxed);
+                    volume.note(&inode, Event::Closed);
                 }
                 Ok(Vec::new())
             }
@@ -182,7 +192,8 @@ impl Passthrough {
         }
     }
 
-    fn opened(&self) -> Vec<u8> {
+    fn opened(&self, inode: &Inode) -> Vec<u8> {
+        inode.opened.fetch_add(1, Relaxed);
         // The supervisor of virtual time closes a copy of the descriptor at each call, and must never wait for this disk.
         fuse::handle(self.volume.open(), !self.volume.gate.is_in_virtual_time())
     }
@@ -236,7 +247,7 @@ impl Passthrough {
         if let Some(made) = made {
             inode.opened_as(made);
         }
-        Ok(self.attributes(number, &inode)?.created(self.opened()))
+        Ok(self.attributes(number, &inode)?.created(self.opened(&inode)))
     }
 
     fn set_attributes(&self, number: u64, changes: &SetAttributes) -> io::Result<Vec<u8>> {
@@ -258,6 +269,7 @@ impl Passthrough {
             let cwd = nix::fcntl::AT_FDCWD;
             inode.by_path(|path| Ok(utimensat(cwd, path, &times.0, &times.1, follow)?))?;
         }
+        self.volume.note(&inode, Event::Touched);
         Ok(self.attributes(number, &inode)?.alone())
     }
 
@@ -319,6 +331,9 @@ impl Passthrough {
     }
 
     fn write(&self, inode: u64, offset: u64, data: &[u8], by: Descriptor, of_pages: bool, reply: Reply) {
+        if !of_pages && is_misaligned(by.flags, offset, data.len() as u64) {
+            return reply.send(Err(Errno::EINVAL.into()));
+        }
         let (inode, volume) = (self.table.get(inode), Arc::clone(&self.volume));
         let durable = by.flags.contains(OFlag::O_DSYNC);
         let write = move |data: &[u8]| {
@@ -400,6 +415,11 @@ fn at_failpoints<T>(
     perform: impl FnOnce(Option<Failure>) -> io::Result<T>,
 ) -> io::Result<T> {
     volume.io_faults.failpoints.around(&volume.gate, call, perform)
+}
+
+/// Whether ext4 refuses this read or write, since it goes past the page cache and is not of whole sectors.
+fn is_misaligned(flags: OFlag, offset: u64, length: u64) -> bool {
+    flags.contains(OFlag::O_DIRECT) && !(offset.is_multiple_of(SECTOR) && length.is_multiple_of(SECTOR))
 }
 
 fn unless<T>(failure: Option<Failure>, perform: impl FnOnce() -> io::Result<T>) -> io::Result<T> {

@@ -7,21 +7,21 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicI64};
 
 use nix::fcntl::OFlag;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::fd_cache::{FdCache, proc_path};
-use super::undo_log::FileKey;
+use super::rules::FileKey;
 
 pub(super) struct Inode {
     pub(super) fd_cache: Arc<FdCache>,
     pub(super) key: FileKey,
     /// Held from reading the old bytes until the change is logged.
     change: Mutex<()>,
-    /// Whether it was truncated to zero since it was last closed.
-    pub(super) is_emptied: AtomicBool,
+    /// How often it is open. A mapping keeps it open.
+    pub(super) opened: AtomicI64,
     /// Whether it was written through a mapping or with `O_DSYNC`.
     pub(super) is_synced_in_parts: AtomicBool,
 }
@@ -47,7 +47,7 @@ impl Inode {
             fd_cache: Arc::clone(fd_cache),
             key,
             change: Mutex::new(()),
-            is_emptied: AtomicBool::new(false),
+            opened: AtomicI64::new(0),
             is_synced_in_parts: AtomicBool::new(false),
         }
     }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
 
 use super::inode::Inode;
-use super::undo_log::FileKey;
+use super::rules::FileKey;
 
 /// The kernel's number of the root (FUSE_ROOT_ID).
 const ROOT: u64 = 1;
@@ -56,6 +57,15 @@ impl InodeTable {
     /// All inodes that the kernel knows.
     pub(super) fn numbers(&self) -> Vec<u64> {
         self.0.lock().by_number.keys().copied().collect()
+    }
+
+    /// The files that are open or mapped.
+    pub(super) fn open_files(&self) -> Vec<Arc<Inode>> {
+        let numbers = self.0.lock();
+        let all = numbers.by_number.values().map(|known| &known.inode);
+        all.filter(|inode| inode.opened.load(Relaxed) > 0)
+            .cloned()
+            .collect()
     }
 
     /// Takes back all numbers but the root's. The kernel then takes each file for a new one, as after a boot: it has no

@@ -5,24 +5,9 @@
 //! directory beneath, and keeps an undo record for each change until that is durable: until fsync, or until the kernel would
 //! have written it back. A power cut applies the undo records, which leaves what a disk would have kept.
 //!
-//! Durability follows ext4 with default mount options (in Linux's `Documentation/`: `commit`, `data=ordered` and
-//! `auto_da_alloc` in `admin-guide/ext4.rst`; `admin-guide/sysctl/vm.rst`). A real kernel may lose whatever this model loses,
-//! except what only sync or syncfs has written: FUSE is not notified of those.
-//!
-//! - Names and sizes are committed to a journal, all together: by fsync of any file or directory, and else after
-//!   [`Options::commit_age`].
-//! - Data is written by fsync of its file, and else after [`Options::write_back_age`]: so a file may well have its name and
-//!   be empty.
-//! - A write with `O_DSYNC`, and msync, write only their own pages. The pages of a sync that fails are never written, unless
-//!   they are changed again.
-//! - Data goes with the next commit where ext4 ensures that no file is replaced by an empty one: when the file takes
-//!   the name of another, and when it is closed after it was cut down to nothing. We have it do so whenever the size of
-//!   the file is set, which forgives a little more than ext4 does.
-//! - The oldest changes are durable when the undo records need more than [`Options::memory`], as a kernel writes back under
-//!   memory pressure.
-//!
-//! A *strict* disk promises only what POSIX does. An fsync makes durable the data and size of its file, or the names in its
-//! directory, and nothing else; all other changes wait for [`Options::write_back_age`]. It learns of sync and syncfs by seccomp.
+//! Durability follows ext4 with default mount options. A *strict* disk promises only what POSIX does. Both sets of rules are in the
+//! module `rules`. Under either, the oldest changes are durable when the undo records need more than [`Options::memory`], as a
+//! kernel writes back under memory pressure.
 //!
 //! While an fsync is under way the kernel lets nobody write to the same file (`fuse_fsync` holds the lock of the inode).
 //! Modes, owners and times are not rolled back. Extended attributes, `O_TMPFILE` and ioctls are refused, as on file systems
@@ -50,15 +35,17 @@ mod inode_table;
 mod io_error;
 mod io_faults;
 mod power_switch;
-mod scattered_loss;
+mod rules;
 mod seccomp_disk;
+mod sync_all;
 mod synced_range;
-mod undo_log;
 mod undo_record;
 mod undo_unsynced_writes;
 mod unlinked_files;
 mod virtual_disk;
 
+#[cfg(test)]
+mod linux_tests;
 #[cfg(test)]
 mod strict_tests;
 #[cfg(test)]
@@ -85,8 +72,9 @@ pub use fuse_or_seccomp::DiskSupport;
 pub(crate) use fuse_or_seccomp::{Disk, detect, impossible, mechanism, why_not_strict};
 pub(crate) use io_error::IoError;
 pub(crate) use io_faults::{Calls, Hits, IoFault};
+pub(crate) use rules::{Extent, SECTOR};
 pub(crate) use seccomp_disk::SyncInterceptor;
-pub(crate) use undo_unsynced_writes::{Extent, Loss};
+pub(crate) use undo_unsynced_writes::Loss;
 
 /// Where a node keeps its data, in its folder.
 pub(crate) const DATA: &str = "data";

@@ -16,11 +16,15 @@ use partita_kernel::seccomp::{Calls, Listener, TrappedCall};
 use super::crash_point::{DiskCall, FileCall};
 use super::io_faults::{Call, IoFaults};
 use super::power_switch::PowerSwitch;
+use super::sync_all;
 
-/// The system calls that sync by a descriptor, which is their first argument.
-const BY_DESCRIPTOR: &[c_long] = &[libc::SYS_fsync, libc::SYS_fdatasync, libc::SYS_syncfs];
-/// The syncs that the kernel does not pass to FUSE.
-pub(super) const HIDDEN_FROM_FUSE: &[c_long] = &[libc::SYS_sync, libc::SYS_syncfs];
+/// The system calls that sync. The first two have the descriptor of their file as the first argument.
+const SYNCS: &[c_long] = &[
+    libc::SYS_fsync,
+    libc::SYS_fdatasync,
+    libc::SYS_syncfs,
+    libc::SYS_sync,
+];
 
 #[derive(Debug)]
 pub(crate) struct SeccompDisk {
@@ -60,7 +64,7 @@ impl SeccompDisk {
     pub(super) fn watch(&self, command: &mut Command) -> io::Result<SyncInterceptor> {
         let (folder, answers) = (self.folder.clone(), Arc::clone(&self.answers));
         let decide: Decide = Box::new(move |listener, call| answers.decide(listener, call, &folder));
-        SyncInterceptor::new(command, BY_DESCRIPTOR, decide)
+        SyncInterceptor::new(command, SYNCS, decide)
     }
 }
 
@@ -96,16 +100,13 @@ impl SyncInterceptor {
 
 impl SyncHandler {
     fn decide(self: &Arc<Self>, listener: &Arc<Listener>, call: TrappedCall, folder: &Path) {
-        // The file that the thread has open. A thread that has ended since needs no answer.
-        let file = format!("/proc/{}/fd/{}", call.thread, call.arguments[0]);
-        let file = fs::read_link(file).unwrap_or_default();
-        // A node from an image has its folder at the same path below its own root.
-        let root = fs::read_link(format!("/proc/{}/root", call.thread)).unwrap_or_default();
-        let file = Path::new("/").join(file.strip_prefix(root).unwrap_or(&file));
-        let Ok(below) = file.strip_prefix(folder).map(Path::to_owned) else {
+        let Some(below) = synced_path(call, folder) else {
             return listener.answer(call, None);
         };
-        if let Some(refusal) = self.io_faults.refusal(Call::Sync, &|| Some(below.clone())) {
+        // sync(2) can't report an error.
+        if call.number != libc::SYS_sync
+            && let Some(refusal) = self.io_faults.refusal(Call::Sync, &|| Some(below.clone()))
+        {
             return listener.answer(call, Some(refusal));
         }
         if !self.io_faults.is_slow() && !self.io_faults.failpoints.is_armed() {
@@ -130,11 +131,33 @@ impl SyncHandler {
     }
 }
 
+/// What a call syncs in this folder, if anything.
+fn synced_path(call: TrappedCall, folder: &Path) -> Option<PathBuf> {
+    if sync_all::CALLS.contains(&call.number) {
+        return Some(PathBuf::new());
+    }
+    // The file that the thread has open. A thread that has ended since needs no answer.
+    let file = fs::read_link(format!("/proc/{}/fd/{}", call.thread, call.arguments[0])).ok()?;
+    // A node from an image has its folder at the same path below its own root.
+    let root = fs::read_link(format!("/proc/{}/root", call.thread)).unwrap_or_default();
+    let file = Path::new("/").join(file.strip_prefix(root).unwrap_or(&file));
+    file.strip_prefix(folder).ok().map(Path::to_owned)
+}
+
 /// Why syncs can't be intercepted here. Detected once.
 pub(super) fn why_unsupported() -> Option<&'static str> {
+    detect_after(child::reset_sigchld)
+}
+
+/// The same once SIGCHLD was reset, when a runtime may have a handler for it.
+pub(super) fn why_unsupported_in_sandbox() -> Option<&'static str> {
+    detect_after(|| ())
+}
+
+fn detect_after(prepare: fn()) -> Option<&'static str> {
     static FOUND: OnceLock<Option<String>> = OnceLock::new();
     let found = FOUND.get_or_init(|| {
-        child::reset_sigchld();
+        prepare();
         let error = child::try_intercepting().err()?;
         Some(match error.raw_os_error().map(Errno::from_raw) {
             Some(Errno::EBUSY) => "another seccomp listener is already installed".to_owned(),

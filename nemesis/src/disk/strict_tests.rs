@@ -7,14 +7,8 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rustix::fs::RenameFlags;
 
-use super::tests::{FOR_EVER, PLAIN, Setup, contents, make};
-use super::undo_unsynced_writes::Extent;
-
-fn strict() -> Setup {
-    let setup = Setup::new(FOR_EVER);
-    setup.volume.log.lock().make_strict();
-    setup
-}
+use super::rules::Extent;
+use super::tests::{PLAIN, Setup, contents, make, strict};
 
 fn make_directory(setup: &Setup, path: &str) {
     let place = setup.place(path);
@@ -107,11 +101,11 @@ fn a_file_is_replaced_safely_only_with_both_syncs() {
             setup.cut_to(Extent::Scattered(seed));
             std::fs::read_to_string(setup.data().join("state")).unwrap()
         };
-        Vec::from_iter((0..16).map(outcome).collect::<BTreeSet<_>>())
+        Vec::from_iter((0..64).map(outcome).collect::<BTreeSet<_>>())
     };
     assert_eq!(outcomes(true, true), ["new"]);
     assert_eq!(outcomes(true, false), ["new", "old"]);
-    assert_eq!(outcomes(false, true), ["", "new"]);
+    assert_eq!(outcomes(false, true), ["", "\0\0\0", "new"]);
 }
 
 /// Whichever directories were synced, every file has exactly one name, and the one that was synced if it was not moved since.
@@ -175,7 +169,7 @@ fn each_sector_and_the_size_have_a_state_from_after_the_fsync() {
             let (at, kind) = (rng.random_range(0..12_000), rng.random_range(0..10));
             let bytes = vec![step; rng.random_range(1..5000)];
             match kind {
-                0 => volume.set_size(&file, at).unwrap(),
+                0 => volume.set_size(&file, at / 512 * 512).unwrap(),
                 _ => volume.write(&file, at, &bytes, PLAIN).unwrap(),
             }
             if kind == 1 {
@@ -201,4 +195,22 @@ fn each_sector_and_the_size_have_a_state_from_after_the_fsync() {
         mixed += usize::from(!versions.contains(&left));
     }
     assert!(mixed >= 10, "later writes survive earlier ones: {mixed}");
+}
+
+#[test]
+fn a_sector_is_torn_only_if_the_store_expects_that() {
+    for (atomic_bytes, states) in [(512, 2), (2, 2), (1, 4)] {
+        let setup = strict();
+        setup.volume.log.lock().make_strict(atomic_bytes);
+        let file = make(&setup, "header", b"");
+        let left = BTreeSet::from_iter((0..200).map(|seed| {
+            setup.volume.write(&file, 0, b"[[aa]]", PLAIN).unwrap();
+            setup.volume.settle();
+            setup.volume.write(&file, 2, b"bb", PLAIN).unwrap();
+            setup.cut_to(Extent::Scattered(seed));
+            setup.volume.read(&file, 0, 9).unwrap()
+        }));
+        assert!(left.iter().all(|it| it.starts_with(b"[[") && it.ends_with(b"]]")));
+        assert_eq!(left.len(), states, "{left:?}");
+    }
 }

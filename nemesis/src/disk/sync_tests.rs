@@ -10,9 +10,9 @@ use super::file_operations::Descriptor;
 use super::inode::Inode;
 use super::io_error::IoError;
 use super::io_faults::{Calls, IoFault};
+use super::rules::ALL;
+use super::rules::Extent;
 use super::tests::{DSYNC, FOR_EVER, PLAIN, Setup, make};
-use super::undo_record::ALL;
-use super::undo_unsynced_writes::Extent;
 
 const PAGE: usize = 4096;
 
@@ -20,7 +20,7 @@ const PAGE: usize = 4096;
 fn with_log(content: &[u8], is_strict: bool) -> (Setup, Arc<Inode>) {
     let setup = Setup::new(FOR_EVER);
     if is_strict {
-        setup.volume.log.lock().make_strict();
+        setup.volume.log.lock().make_strict(512);
     }
     let file = make(&setup, "log", content);
     setup.volume.settle();
@@ -54,7 +54,7 @@ fn a_second_fsync_does_not_write_what_the_first_failed_to() {
     // One byte makes its whole page dirty again.
     volume.write(&file, PAGE as u64, &[3], PLAIN).unwrap();
     volume.sync_file(&file, true).unwrap();
-    volume.sync_everything().unwrap();
+    volume.sync_everything();
     assert_eq!(volume.read(&file, 100, 5).unwrap(), [2; 5]);
     assert_eq!(
         Vec::from_iter(setup.cut().changes.iter().map(ToString::to_string)),
@@ -113,6 +113,8 @@ fn a_write_with_o_dsync_makes_only_its_own_pages_durable() {
 struct Cache {
     read: Vec<u8>,
     dirty: std::collections::BTreeSet<usize>,
+    /// The dirty pages, and those whose sync has failed.
+    unsynced: std::collections::BTreeSet<usize>,
     on_disk: Vec<u8>,
 }
 
@@ -121,13 +123,18 @@ impl Cache {
         self.read.resize(self.read.len().max(at + bytes.len()), 0);
         self.read[at..at + bytes.len()].copy_from_slice(bytes);
         self.dirty.extend(at / PAGE..(at + bytes.len()).div_ceil(PAGE));
+        self.unsynced.extend(&self.dirty);
     }
 
     fn sync(&mut self, start: usize, end: usize, succeeds: bool) {
         let pages = start / PAGE..end.min(self.read.len()).div_ceil(PAGE);
         let size = self.read.len().min(pages.end * PAGE);
-        if succeeds {
-            self.on_disk.resize(self.on_disk.len().max(size), 0);
+        for page in pages
+            .clone()
+            .filter(|page| succeeds && self.unsynced.remove(page))
+        {
+            self.on_disk
+                .resize(self.on_disk.len().max(size.min((page + 1) * PAGE)), 0);
         }
         for page in pages.filter(|page| self.dirty.remove(page) && succeeds) {
             let bytes = page * PAGE..size.min((page + 1) * PAGE);
@@ -176,6 +183,13 @@ fn a_power_cut_leaves_what_a_page_cache_had_written() {
         }
         if seed % 4 != 3 {
             setup.cut();
+            if seed % 2 == 0 {
+                // ext4 may have committed a size within the last block.
+                let size = cache.on_disk.len();
+                cache
+                    .on_disk
+                    .resize(log(&setup).len().clamp(size, size.next_multiple_of(PAGE)), 0);
+            }
             assert!(log(&setup) == cache.on_disk, "seed {seed}");
             continue;
         }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use nix::libc;
 
-use super::undo_record::ALL;
+use super::rules::ALL;
 
 /// The caller falls asleep as soon as it has sent its request, but may have to wait for a processor to do so.
 const ASLEEP_WITHIN: Duration = Duration::from_secs(1);

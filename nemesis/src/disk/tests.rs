@@ -18,7 +18,8 @@ use super::dir_entry::DirEntry;
 use super::fd_cache::OPEN_MAX;
 use super::file_operations::{Descriptor, Volume};
 use super::inode::Inode;
-use super::undo_unsynced_writes::{Extent, roll_back};
+use super::rules::{Event, Extent};
+use super::undo_unsynced_writes::roll_back;
 
 /// Nothing is written back by age while a test runs.
 pub(super) const FOR_EVER: Options = Options {
@@ -81,6 +82,12 @@ impl Setup {
     }
 }
 
+pub(super) fn strict() -> Setup {
+    let setup = Setup::new(FOR_EVER);
+    setup.volume.log.lock().make_strict(512);
+    setup
+}
+
 /// All that is in a folder: directories without content, files with theirs.
 pub(super) fn contents(folder: &Path) -> BTreeMap<String, Option<Vec<u8>>> {
     fn visit(root: &Path, folder: &Path, found: &mut BTreeMap<String, Option<Vec<u8>>>) {
@@ -100,13 +107,11 @@ pub(super) fn contents(folder: &Path) -> BTreeMap<String, Option<Vec<u8>>> {
     found
 }
 
-/// The current and the durable state of a file system: files by number, names in two trees.
+/// The current and the durable state of a strict disk: files by number, names in two trees.
 #[derive(Clone, Debug, Default)]
 struct Model {
     files: BTreeMap<u64, Vec<u8>>,
     durable_files: BTreeMap<u64, Vec<u8>>,
-    /// The data that the next journal commit makes durable.
-    committing: BTreeMap<u64, Vec<u8>>,
     names: BTreeMap<String, Option<u64>>,
     durable_names: BTreeMap<String, Option<u64>>,
     next: u64,
@@ -115,15 +120,9 @@ struct Model {
 impl Model {
     fn sync_names(&mut self) {
         self.durable_names = self.names.clone();
-        self.durable_files.append(&mut self.committing);
-    }
-
-    fn add_to_next_commit(&mut self, file: u64) {
-        self.committing.insert(file, self.files[&file].clone());
     }
 
     fn sync_file(&mut self, file: u64) {
-        self.sync_names();
         self.durable_files.insert(file, self.files[&file].clone());
     }
 
@@ -135,7 +134,6 @@ impl Model {
             self.files.entry(*file).or_default();
         }
         self.durable_files = self.files.clone();
-        self.committing.clear();
     }
 
     fn contents(&self) -> BTreeMap<String, Option<Vec<u8>>> {
@@ -222,7 +220,6 @@ fn step(setup: &Setup, model: &mut Model, rng: &mut Random) -> String {
             volume.set_size(&setup.inode(&path), size as u64).unwrap();
             let file = model.names[&path].unwrap();
             model.files.get_mut(&file).unwrap().resize(size, 0);
-            model.add_to_next_commit(file);
             format!("truncate {path} to {size}")
         }
         66..72 => {
@@ -255,10 +252,7 @@ fn step(setup: &Setup, model: &mut Model, rng: &mut Random) -> String {
                 .rename(&setup.place(&from), &setup.place(&to), none)
                 .unwrap();
             let file = model.names.remove(&from).unwrap();
-            let replaced = model.names.insert(to.clone(), file);
-            if replaced.is_some_and(|replaced| Some(replaced) != Some(file)) {
-                model.add_to_next_commit(file.unwrap());
-            }
+            model.names.insert(to.clone(), file);
             format!("rename {from} to {to}")
         }
         85..93 => {
@@ -271,8 +265,11 @@ fn step(setup: &Setup, model: &mut Model, rng: &mut Random) -> String {
         }
         93..97 => {
             volume.sync_directory(&volume.root).unwrap();
+            for (path, _) in model.names.iter().filter(|(_, file)| file.is_none()) {
+                volume.sync_directory(&setup.inode(path)).unwrap();
+            }
             model.sync_names();
-            "fsync of the folder".into()
+            "fsync of all folders".into()
         }
         _ => {
             setup.cut();
@@ -298,7 +295,7 @@ fn evict_descriptors(setup: &Setup) {
 #[test]
 fn files_whose_descriptors_were_closed_are_undone_as_well() {
     for seed in 0..3 {
-        let (setup, mut model) = (Setup::new(FOR_EVER), Model::default());
+        let (setup, mut model) = (strict(), Model::default());
         let mut rng = random(seed, "closed files");
         let mut story = Vec::new();
         for _ in 0..100 {
@@ -383,7 +380,7 @@ fn descriptors_do_not_grow_with_the_files() {
 #[test]
 fn a_power_cut_leaves_exactly_the_durable_state() {
     for seed in 0..20 {
-        let (setup, mut model) = (Setup::new(FOR_EVER), Model::default());
+        let (setup, mut model) = (strict(), Model::default());
         let mut rng = random(seed, "files");
         let mut story = Vec::new();
         for _ in 0..120 {
@@ -424,8 +421,8 @@ fn a_cut_undoes_data_that_is_older_than_the_last_commit() {
     let emptied = make(&setup, "emptied", b"before");
     setup.volume.set_size(&emptied, 0).unwrap();
     setup.volume.write(&emptied, 0, b"after", PLAIN).unwrap();
-    setup.volume.closed(&emptied);
-    setup.volume.write(&emptied, 5, b" that", PLAIN).unwrap();
+    setup.volume.note(&emptied, Event::Closed);
+    setup.volume.write(&emptied, 0, b"later", PLAIN).unwrap();
     std::thread::sleep(10 * commit_age);
     let loss = setup.cut();
     assert_eq!((loss.writes, loss.names), (3, 0), "one of them was replaced");

@@ -1,6 +1,5 @@
 //! Undo records: how one change of data or of names is reversed.
 
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -15,178 +14,96 @@ use rustix::fs::RenameFlags;
 
 use super::dir_entry::DirEntry;
 use super::inode::Inode;
-use super::undo_log::FileKey;
+use super::rules::{Edit, FileKey, PAGE, Record};
 use super::unlinked_files::Unlinked;
 
-/// The unit in which disks write: a write that the power cut short keeps whole sectors.
-pub(super) const SECTOR: u64 = 512;
-/// The unit in which the kernel knows what is still to be written.
-pub(super) const PAGE: u64 = 4096;
-/// All bytes of a file, or all its pages.
-pub(super) const ALL: Range<u64> = 0..u64::MAX;
+/// A change of a file, with what it has replaced.
+pub(super) type OldData = Record<OldBytes>;
 
-/// The pages that hold these bytes.
-pub(super) fn pages_of(bytes: &Range<u64>) -> Range<u64> {
-    match bytes.is_empty() {
-        true => 0..0,
-        false => bytes.start / PAGE..bytes.end.div_ceil(PAGE),
+#[derive(Debug)]
+pub(super) struct OldBytes {
+    pub(super) file: Arc<Inode>,
+    /// In order, and without ranges of zeros.
+    pub(super) pieces: Vec<(u64, Vec<u8>)>,
+    /// Later changes of a file have higher ones.
+    pub(super) serial: u64,
+}
+
+impl OldBytes {
+    /// Whether this page holds anything but zeros, or did before the change. A write must not have been made yet.
+    pub(super) fn had_data(&self, page: u64) -> bool {
+        let mut bytes = [0; PAGE as usize];
+        let read = self
+            .file
+            .data()
+            .and_then(|data| read_up_to(&data, &mut bytes, page * PAGE));
+        self.copy_into(&mut bytes, page * PAGE);
+        read.is_ok() && bytes != [0; PAGE as usize]
+    }
+
+    fn copy_into(&self, bytes: &mut [u8], at: u64) {
+        for (start, old) in &self.pieces {
+            copy_overlap(bytes, at, old, *start);
+        }
     }
 }
 
-/// The data and size of a file before a change.
-#[derive(Debug)]
-pub(super) struct OldData {
-    pub(super) file: Arc<Inode>,
-    /// The start of the changed range.
-    pub(super) start: u64,
-    /// Its end. Beyond it, only the size changed.
-    pub(super) end: u64,
-    pub(super) old_size: u64,
-    /// The old bytes, without ranges of zeros.
-    pub(super) old: Vec<(u64, Vec<u8>)>,
-    /// Whether bytes were written, which a disk may have kept in part.
-    pub(super) is_write: bool,
-    /// Whether they went past the page cache (`O_DIRECT`).
-    pub(super) is_direct: bool,
-    /// Later changes of a file have higher ones.
-    pub(super) serial: u64,
-    /// The pages of a write that the sync of a part of the file has made durable.
-    durable: BTreeSet<u64>,
-}
-
 impl OldData {
-    /// To be called before the change of `start..end`.
-    pub(super) fn read(file: &Arc<Inode>, start: u64, end: u64, is_write: bool) -> io::Result<OldData> {
+    /// To be called before the change.
+    pub(super) fn read(file: &Arc<Inode>, edit: Edit) -> io::Result<OldData> {
         static SERIAL: AtomicU64 = AtomicU64::new(0);
-        let data = file.data()?;
-        let old_size = file.metadata()?.len();
-        Ok(OldData {
+        let undo = OldBytes {
             file: Arc::clone(file),
-            start,
-            end,
-            old_size,
-            old: pieces(&data, start, end.min(old_size))?,
-            is_write,
-            is_direct: false,
+            pieces: pieces(
+                &*file.data()?,
+                edit.bytes.start,
+                edit.bytes.end.min(edit.old_size),
+            )?,
             serial: SERIAL.fetch_add(1, Relaxed),
-            durable: BTreeSet::new(),
-        })
+        };
+        Ok(OldData { edit, undo })
     }
 
     /// The size of the undo record in memory, in bytes.
     pub(super) fn bytes(&self) -> usize {
-        128 + self.old.iter().map(|(_, bytes)| bytes.len()).sum::<usize>()
+        128 + self
+            .undo
+            .pieces
+            .iter()
+            .map(|(_, bytes)| bytes.len())
+            .sum::<usize>()
     }
 
-    /// How many bytes were written, and are not durable.
-    pub(super) fn written(&self) -> u64 {
-        let parts = self.durable.iter().map(|&page| self.part_in(page));
-        let durable: u64 = parts.map(|part| part.end - part.start).sum();
-        if self.is_write {
-            self.end - self.start - durable
-        } else {
-            0
-        }
-    }
-
-    /// Whether it has cut data off, or made a hole of it.
-    pub(super) fn has_cleared(&self) -> bool {
-        !self.is_write && self.start < self.end.min(self.old_size)
-    }
-
-    /// Those of these pages that it has changed.
-    pub(super) fn pages(&self, among: &Range<u64>) -> Range<u64> {
-        let own = pages_of(&(self.start..self.end));
-        let start = own.start.max(among.start);
-        start..own.end.min(among.end).max(start)
-    }
-
-    /// Those of these pages in which a write is not durable.
-    pub(super) fn pending_pages(&self, among: &Range<u64>) -> impl Iterator<Item = u64> {
-        self.pages(among).filter(|page| !self.durable.contains(page))
-    }
-
-    pub(super) fn is_durable_at(&self, offset: u64) -> bool {
-        self.durable.contains(&(offset / PAGE))
-    }
-
-    /// These pages of the file are durable, and so is this much of its size. Returns whether a part of the write is not.
-    pub(super) fn settle_pages(&mut self, pages: &Range<u64>, size: u64) -> bool {
-        self.durable.extend(self.pages(pages));
-        self.old_size = self.old_size.max(size);
-        self.pending_pages(&ALL).next().is_some()
-    }
-
-    fn part_in(&self, page: u64) -> Range<u64> {
-        self.start.max(page * PAGE)..self.end.min((page + 1) * PAGE)
+    fn old(&self, part: &Range<u64>) -> Vec<u8> {
+        let mut bytes = vec![0; (part.end - part.start) as usize];
+        self.undo.copy_into(&mut bytes, part.start);
+        bytes
     }
 
     /// Undoes a write in a copy of one of its pages.
     pub(super) fn undo_in(&self, bytes: &mut [u8], page: u64) {
-        let part = self.part_in(page);
-        let at = page * PAGE;
-        bytes[(part.start - at) as usize..(part.end - at) as usize].fill(0);
-        for (start, old) in &self.old {
-            copy_overlap(bytes, at, old, *start);
+        for part in self.edit.pending.within(&(page * PAGE..(page + 1) * PAGE)) {
+            copy_overlap(bytes, page * PAGE, &self.old(&part), part.start);
         }
     }
 
-    pub(super) fn undo(&self) -> io::Result<()> {
-        self.undo_from(self.start)
-    }
-
-    /// Undoes all but the first `start..from` of a write.
-    pub(super) fn undo_from(&self, from: u64) -> io::Result<()> {
-        let data = self.file.data()?;
-        let size = if from > self.start {
-            self.old_size.max(from)
-        } else {
-            self.old_size
+    /// Undoes what is pending of it, in a file that has this size already. Later changes must have been undone.
+    pub(super) fn undo_below(&self, size: u64) -> io::Result<()> {
+        let data = self.undo.file.data()?;
+        let restore = |range: Range<u64>| {
+            let mut parts = self.edit.pending.within(&(range.start..range.end.min(size)));
+            parts.try_for_each(|part| data.write_all_at(&self.old(&part), part.start))
         };
-        if !self.durable.is_empty() {
-            for page in self.pending_pages(&pages_of(&(from..self.end))) {
-                let part = self.part_in(page);
-                self.undo_part(part.start.max(from)..part.end)?;
-            }
-            return data.set_len(size);
+        if self.edit.is_write() {
+            return restore(self.edit.bytes.clone());
         }
-        // What lies beyond the present end is zeros once the file has grown.
-        let present = data.metadata()?.len();
-        let end = self.end.min(self.old_size);
-        let mut at = from;
-        while at < end.min(present) {
-            let part = (end.min(present) - at).min(PART);
-            let mut bytes = vec![0; part as usize];
-            for (start, old) in &self.old {
-                copy_overlap(&mut bytes, at, old, *start);
-            }
-            data.write_all_at(&bytes, at)?;
-            at += part;
-        }
-        for (start, old) in &self.old {
-            let skipped = at.saturating_sub(*start).min(old.len() as u64);
-            data.write_all_at(&old[skipped as usize..], start + skipped)?;
-        }
-        data.set_len(size)
-    }
-
-    /// Undoes this small part of a write, and leaves the size.
-    pub(super) fn undo_part(&self, part: Range<u64>) -> io::Result<()> {
-        let mut bytes = vec![0; (part.end - part.start) as usize];
-        for (start, old) in &self.old {
-            copy_overlap(&mut bytes, part.start, old, *start);
-        }
-        self.file.data()?.write_all_at(&bytes, part.start)
-    }
-
-    /// Where a write may be torn: at a sector, after its first byte and before its last.
-    pub(super) fn tears(&self) -> Vec<u64> {
-        let first = (self.start / SECTOR + 1) * SECTOR;
-        (first..self.end).step_by(SECTOR as usize).collect()
+        // What it has cleared is zeros, and may be huge.
+        let mut pieces = self.undo.pieces.iter();
+        pieces.try_for_each(|(start, old)| restore(*start..start + old.len() as u64))
     }
 }
 
-/// How much is written at a time.
+/// How much is read at a time.
 const PART: u64 = 1 << 20;
 /// Up to this size, reading is faster than seeking holes: to find one, the kernel scans every page before it, and a
 /// preallocated log has thousands.

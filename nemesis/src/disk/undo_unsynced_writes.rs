@@ -4,15 +4,13 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use partita_generator::random;
 use partita_history::disk_loss::LostChange;
 use serde::{Deserialize, Serialize};
 
 use super::file_operations::Volume;
 use super::inode::Inode;
-use super::scattered_loss::ScatteredLoss;
-use super::undo_log::{Change, FileKey};
-use super::undo_record::{ALL, OldData, OldName, PAGE, pages_of, read_up_to};
+use super::rules::{ALL, Change, Cut, Extent, FileKey, PAGE, pages_of};
+use super::undo_record::{OldBytes, OldData, OldName, read_up_to};
 
 /// The data that a power cut lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +19,7 @@ pub(crate) struct Loss {
     pub(crate) writes: usize,
     /// How many bytes they had written.
     pub(crate) bytes: u64,
-    /// How many bytes that were not synced are still there, if the loss was scattered.
+    /// How many bytes that were not synced are still there, unless a write was torn.
     pub(crate) kept_bytes: u64,
     /// Changes of names that are gone.
     pub(crate) names: usize,
@@ -33,59 +31,36 @@ pub(crate) struct Loss {
     pub(crate) failed: Vec<String>,
 }
 
-/// How much of the un-synced is lost.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Extent {
-    /// All of it.
-    All,
-    /// The last write, from a sector that the number selects. The disk has kept everything before it.
-    Tail(u64),
-    /// Any sectors or pages, and the latest changes of names in each directory; the number decides which. For a strict disk.
-    Scattered(u64),
-}
-
 /// Undoes what is not durable. Nobody may use the disk meanwhile.
 pub(super) fn roll_back(volume: &Volume, extent: Extent) -> Loss {
-    if let Extent::Scattered(seed) = extent {
-        let rng = &mut random(seed, "directories");
-        let written = volume.log.lock().write_back_some_directories(rng);
-        volume.forget(written);
-    }
-    let mut unsynced = volume.take_unsynced();
-    volume.failed.lock().look();
-    let mut loss = match extent {
-        Extent::All => undo(unsynced, |old| old.undo().map(|()| Some(old.written()))),
-        Extent::Scattered(seed) => {
-            let written = |change: &Change<OldData, OldName>| match change {
-                Change::Data(_, old) => old.written(),
-                Change::Name(_) => 0,
-            };
-            let written: u64 = unsynced.iter().map(written).sum();
-            let mut scattered = ScatteredLoss::new(seed);
-            let loss = undo(unsynced, |old| {
-                let lost = scattered.undo(old)?;
-                if lost.is_none() {
-                    volume.failed.lock().written(old, &ALL);
-                }
-                Ok(lost)
+    let cut = volume.with_log(|log| log.cut(extent));
+    let (mut failed, mut torn) = (volume.failed.lock(), None);
+    failed.look();
+    for change in &cut.lost {
+        let Change::Data(_, old) = change else { continue };
+        let bytes = &old.edit.bytes;
+        let lost_from = old
+            .edit
+            .pending
+            .within(&ALL)
+            .next()
+            .map_or(bytes.end, |part| part.start);
+        if let Extent::Tail(_) = extent {
+            failed.written(old, &pages_of(&(bytes.start..lost_from)));
+            torn = (lost_from < bytes.end).then(|| LostChange::Torn {
+                path: old.undo.file.name(),
+                bytes: bytes.end - bytes.start,
+                kept: lost_from - bytes.start,
             });
-            Loss {
-                kept_bytes: written - loss.bytes,
-                ..loss
-            }
+        } else if old.edit.pending.is_empty() {
+            failed.written(old, &ALL);
         }
-        Extent::Tail(choice) => {
-            let is_write =
-                |change: &Change<OldData, OldName>| matches!(change, Change::Data(_, old) if old.is_write);
-            let last = unsynced.iter().rposition(is_write);
-            let last = last.map(|at| unsynced.remove(at));
-            volume.forget(unsynced);
-            match last {
-                Some(Change::Data(_, write)) => tear(volume, &write, choice),
-                _ => Loss::default(),
-            }
-        }
-    };
+    }
+    drop(failed);
+    let mut loss = undo(cut);
+    if let Some(torn) = torn {
+        loss.changes = vec![torn];
+    }
     let (lost, errors) = std::mem::take(&mut *volume.failed.lock()).lose();
     loss.changes.extend(lost);
     loss.failed.extend(errors);
@@ -101,37 +76,39 @@ pub(super) fn roll_back(volume: &Volume, extent: Extent) -> Loss {
     }
 }
 
-/// Undoes all changes of names. `undo_data` gets those of data, the latest first, and says how many written bytes it took back;
-/// `None` if it left the change as it is.
-fn undo(
-    unsynced: Vec<Change<OldData, OldName>>,
-    mut undo_data: impl FnMut(&OldData) -> io::Result<Option<u64>>,
-) -> Loss {
-    let mut loss = Loss::default();
+fn undo(cut: Cut<OldBytes, OldName>) -> Loss {
+    let mut loss = Loss {
+        kept_bytes: cut.kept_bytes,
+        ..Loss::default()
+    };
     let mut touched: BTreeMap<FileKey, Touched> = BTreeMap::new();
-    for change in &unsynced {
+    for change in &cut.lost {
         match change {
             Change::Data(key, old) => {
                 let touched = touched.entry(*key).or_insert_with(|| Touched::new(old));
-                touched.start = touched.start.min(old.start);
-                touched.end = touched.end.max(old.end);
+                touched.start = touched.start.min(old.edit.bytes.start);
+                touched.end = touched.end.max(old.edit.bytes.end);
             }
             Change::Name(_) => loss.names += 1,
         }
     }
-    for touched in touched.values_mut() {
+    for (key, touched) in &mut touched {
         touched.before = touched.look();
+        if let Err(error) = touched.file.data().and_then(|data| data.set_len(cut.sizes[key])) {
+            loss.failed.push(format!("{}: {error}", touched.file.name()));
+        }
     }
     let mut names = Vec::new();
-    for change in unsynced.into_iter().rev() {
+    for change in cut.lost.into_iter().rev() {
         let undone = match change {
-            Change::Data(key, old) => undo_data(&old)
-                .map(|bytes| {
-                    loss.writes += usize::from(bytes.is_some());
-                    loss.bytes += bytes.unwrap_or(0);
-                    touched.entry(key).and_modify(|it| it.bytes += bytes.unwrap_or(0));
-                })
-                .map_err(|error| (old.file.name(), error)),
+            Change::Data(key, old) => {
+                let bytes = old.edit.written();
+                loss.writes += usize::from(bytes > 0 || !old.edit.is_write());
+                loss.bytes += bytes;
+                touched.entry(key).and_modify(|it| it.bytes += bytes);
+                old.undo_below(cut.sizes[&key])
+                    .map_err(|error| (old.undo.file.name(), error))
+            }
             Change::Name(old) => {
                 let (text, named) = (format!("{old:?}"), old.named());
                 let undone = old.undo().map(|()| names.extend(named));
@@ -142,7 +119,10 @@ fn undo(
             loss.failed.push(format!("{what}: {error}"));
         }
     }
-    loss.changes = touched.values().filter_map(Touched::named).collect();
+    // The numbers of inodes differ from run to run.
+    let mut touched = Vec::from_iter(touched.into_values());
+    touched.sort_by_cached_key(|it| it.file.path());
+    loss.changes = touched.iter().filter_map(Touched::named).collect();
     loss.changes.extend(noticeable(names.into_iter().rev()));
     loss
 }
@@ -170,33 +150,6 @@ fn noticeable(changes: impl Iterator<Item = LostChange>) -> impl Iterator<Item =
     kept.into_iter().flatten()
 }
 
-fn tear(volume: &Volume, write: &OldData, choice: u64) -> Loss {
-    let tears = write.tears();
-    let cut = match u64::try_from(tears.len()) {
-        // It lies within one sector, which is either old or new.
-        Ok(0) | Err(_) => write.start,
-        Ok(count) => tears[(choice % count) as usize],
-    };
-    volume
-        .failed
-        .lock()
-        .written(write, &pages_of(&(write.start..cut)));
-    let mut loss = Loss {
-        writes: 1,
-        bytes: write.end - cut,
-        changes: vec![LostChange::Torn {
-            path: write.file.name(),
-            bytes: write.end - write.start,
-            kept: cut - write.start,
-        }],
-        ..Loss::default()
-    };
-    if let Err(error) = write.undo_from(cut) {
-        loss.failed.push(format!("{}: {error}", write.file.name()));
-    }
-    loss
-}
-
 /// A file that is changed, and the part of it that is.
 struct Touched {
     file: Arc<Inode>,
@@ -217,10 +170,10 @@ struct Checksum {
 impl Touched {
     fn new(old: &OldData) -> Touched {
         Touched {
-            file: Arc::clone(&old.file),
+            file: Arc::clone(&old.undo.file),
             bytes: 0,
-            start: old.start,
-            end: old.end,
+            start: old.edit.bytes.start,
+            end: old.edit.bytes.end,
             before: Err(io::ErrorKind::NotFound.into()),
         }
     }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::dir_entry::DirEntry;
 use super::inode::Inode;
-use super::undo_log::FileKey;
+use super::rules::FileKey;
 
 /// How many links each file has in the directory of unlinked files. They are hidden from the node.
 #[derive(Debug, Default)]

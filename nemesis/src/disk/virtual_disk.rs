@@ -39,6 +39,8 @@ impl partita_virtual_time::Disk for Disk {
     }
 
     fn sync_everything(&self) {
-        let _ = self.mounted().map(|mounted| mounted.volume().sync_everything());
+        if let Some(mounted) = self.mounted() {
+            mounted.sync_all().sync();
+        }
     }
 }

@@ -7,7 +7,7 @@ use partita_history::disk_loss::{DiskLoss, LostChange};
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use super::{Category, Injected};
+use super::{Allowed, Category, Injected, Setting};
 use crate::disk::{self, DiskSupport, Extent, Loss};
 
 pub(super) const POWER_CUT: Builtin = Builtin {
@@ -35,6 +35,7 @@ pub(super) const STRICT_POWER_CUT: Builtin = Builtin {
         FaultRole::AtCrashPoints,
         FaultRole::StrictCrash,
     ],
+    settings: &[RULES],
     impossible: disk::why_not_strict,
     inject: |hit| {
         let seed = hit.seed;
@@ -44,8 +45,17 @@ pub(super) const STRICT_POWER_CUT: Builtin = Builtin {
     ..POWER_CUT
 };
 
+/// The plan reads it, since a disk has its rules from the start.
+const RULES: Setting = Setting {
+    name: "rules",
+    summary: "whose rules limit what survives; those of POSIX, unless all strict power cuts of the run name ext4",
+    allowed: Allowed::Word(&["posix", "ext4"]),
+};
+
 async fn inject(hit: Hit<'_>) -> Injection {
-    Ok(cut_power(&hit, hit.running()?, |_| Extent::All).await)
+    let seed = hit.seed;
+    let extent = move |node| Extent::Unwritten(seed.wrapping_add(node as u64));
+    Ok(cut_power(&hit, hit.running()?, extent).await)
 }
 
 /// Cuts the power of the nodes' disks, kills the nodes, and undoes this much of what each had not synced.

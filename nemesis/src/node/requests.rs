@@ -176,7 +176,7 @@ requests! {
     /// Puts its data on a disk that can be made to fail. Call it before the first start.
     fn mount_disk(support: DiskSupport, options: disk::Options) -> Result<(), OsError> => failed;
     /// Makes that disk promise only what POSIX does. Call it before the first start, too.
-    fn make_disk_strict() -> ();
+    fn make_disk_strict(atomic_bytes: u64) -> ();
     /// Which faults its disk supports; `None` if none was mounted.
     fn disk_support() -> Option<DiskSupport>;
     /// The path of its data on its machine, bypassing disk faults.

@@ -143,6 +143,7 @@ fn overview(out: &mut String, run: &Report<'_>, attached: &Attachments) {
         ("Upgraded to", "other program"),
         ("A second run in virtual time", "second run"),
         ("In real time", "in real time"),
+        ("On ext4", "on ext4"),
     ] {
         summary
             .facts

@@ -393,6 +393,9 @@ pub struct RunDefaults {
     /// The writes to its ordered map that may bypass its log, if they are not the usual ones.
     #[doc(hidden)]
     pub bypass_log: Option<&'static [String]>,
+    /// How many bytes it expects a disk to write whole or not at all, if it says so.
+    #[doc(hidden)]
+    pub atomic_bytes: Option<u64>,
 }
 
 /// How a process is run: its directory, environment and stop signal.

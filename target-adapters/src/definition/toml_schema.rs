@@ -209,6 +209,8 @@ pub(super) struct Run {
     pub(super) durability: Option<Durability>,
     #[serde(alias = "bypass-log")]
     pub(super) bypass_log: Option<Spanned<Vec<String>>>,
+    #[serde(alias = "atomic-bytes")]
+    pub(super) atomic_bytes: Option<Spanned<i64>>,
     #[serde(default, alias = "without-faults")]
     pub(super) without_faults: Vec<String>,
 }

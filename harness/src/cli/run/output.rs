@@ -13,7 +13,7 @@ use super::super::{print, print_painted, say, terminal, units};
 use crate::maelstrom::store::{self, Store};
 use crate::os::files;
 use crate::os::own_executable::quoted;
-use crate::reproduce::exact_replay;
+use crate::reproduce::{exact_replay, on_ext4};
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory;
 use crate::run::finish::after_verdict;
@@ -82,6 +82,20 @@ impl Output<'_> {
             (summary.facts).extend(exact_replay::confirm(&run.directory, run.plan, &|| {
                 run.progress.is_interrupted()
             }));
+        }
+        if run.plan.has_strict_disks()
+            && !self.once
+            && explained.is_ok()
+            && summary.verdict == Verdict::Invalid
+        {
+            let _lap = run.times.lap(on_ext4::FACT);
+            run.progress
+                .on_terminal("still to come: runs under the rules of ext4, the report");
+            verdict::write(&run.directory, &summary)?;
+            let is_cancelled = || run.progress.is_interrupted();
+            summary
+                .facts
+                .extend(on_ext4::confirm(&run.directory, run.plan, &is_cancelled));
         }
         let phases = times(&self.run.times.phases());
         summary.facts.insert("time taken".to_owned(), phases);
@@ -201,7 +215,7 @@ impl Output<'_> {
             }
         }
         self.print_part(&report, Part::Story);
-        for name in exact_replay::FACTS {
+        for name in exact_replay::FACTS.into_iter().chain([on_ext4::FACT]) {
             if let Some(fact) = run.summary.facts.get(name).filter(|_| !self.json) {
                 print(&terminal::fitted(&format!("  {name:<14}{fact}\n")));
             }

@@ -87,10 +87,18 @@ pub(crate) fn prepare_hosts(
         let options = disk::Options::default();
         let disks = match cluster.mount_disks(options)? {
             disk::DiskSupport::Everything if plan.has_strict_disks() => {
-                cluster.make_disks_strict();
+                let atomic_bytes = plan.target.facts().run_defaults.atomic_bytes;
+                cluster.make_disks_strict_with(atomic_bytes);
+                let torn = atomic_bytes.map(|bytes| {
+                    format!(
+                        "; writes are atomic in units of {}",
+                        partita_history::counted(bytes, "byte")
+                    )
+                });
                 format!(
-                    "strict: the controller can undo data for {} s unless its file was synced, and names unless their directory was",
-                    options.write_back_age.as_secs()
+                    "strict: the controller can undo data for {} s unless its file was synced, and names unless their directory was{}",
+                    options.write_back_age.as_secs(),
+                    torn.unwrap_or_default()
                 )
             }
             disk::DiskSupport::Everything => format!(

@@ -6,8 +6,8 @@ use std::time::Duration;
 use partita_reports::run::Summary;
 
 use super::run_episodes::Finding;
-use crate::reproduce::exact_replay;
 use crate::reproduce::shrink::{self, Options, Progress, Shrunk};
+use crate::reproduce::{exact_replay, on_ext4};
 
 /// How often the schedule is run again, if there is time.
 const REPLAYS: u64 = 5;
@@ -63,7 +63,8 @@ pub(crate) fn reproduce(
     })
 }
 
-/// For a finding in virtual time: runs it again, and in real time. Adds what that has shown to the facts of its run, and returns it.
+/// Runs a finding in virtual time again and in real time, and one on strict disks under the rules of ext4.
+/// Adds what that has shown to the facts of its run, and returns it.
 ///
 /// # Errors
 /// When these can't be read or written.
@@ -72,7 +73,11 @@ pub(crate) fn confirm(
     is_interrupted: &dyn Fn() -> bool,
 ) -> anyhow::Result<Vec<(String, String)>> {
     let run = &finding.outcome.run_dir;
-    let facts = exact_replay::confirm(run, &finding.plan, is_interrupted);
+    let mut facts = Vec::new();
+    if finding.plan.has_virtual_servers() {
+        facts = exact_replay::confirm(run, &finding.plan, is_interrupted);
+    }
+    facts.extend(on_ext4::confirm(run, &finding.plan, is_interrupted));
     let mut summary: Summary = crate::os::files::read_json(&run.join("verdict.json"))?;
     summary.facts.extend(facts.clone());
     crate::verdict::write(run, &summary)?;

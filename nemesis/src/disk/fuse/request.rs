@@ -71,6 +71,7 @@ pub(crate) enum Operation<'a> {
     },
     Open,
     Read {
+        flags: i32,
         offset: u64,
         size: u32,
     },
@@ -207,7 +208,12 @@ impl<'a> Operation<'a> {
             14 => Operation::Open,
             15 => {
                 let (_, offset, size) = fields.range()?;
-                Operation::Read { offset, size }
+                let [_, _, _, flags] = fields.u32s()?;
+                Operation::Read {
+                    flags: flags.cast_signed(),
+                    offset,
+                    size,
+                }
             }
             16 => {
                 let (handle, offset, size) = fields.range()?;

@@ -46,9 +46,9 @@ impl LocalNode {
         self.disk.set(disk).map_err(is_mounted)
     }
 
-    pub(in crate::node) fn make_disk_strict(&self) {
+    pub(in crate::node) fn make_disk_strict(&self, atomic_bytes: u64) {
         if let Some(disk) = self.fuse_disk() {
-            disk.make_strict();
+            disk.make_strict(atomic_bytes);
         }
     }
 

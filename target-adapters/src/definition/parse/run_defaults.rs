@@ -57,6 +57,14 @@ impl Source<'_> {
             .as_ref()
             .map(|it| self.bypass_log(it))
             .transpose()?;
+        let divides_a_sector = |&bytes: &i64| match bytes > 0 && 512 % bytes == 0 {
+            true => Ok(bytes.unsigned_abs()),
+            false => Err("it must be a power of two from 1 to 512, which is a sector".to_owned()),
+        };
+        let atomic_bytes = table.atomic_bytes.as_ref();
+        defaults.atomic_bytes = atomic_bytes
+            .map(|it| self.parse(it, divides_a_sector))
+            .transpose()?;
         Ok(defaults)
     }
 

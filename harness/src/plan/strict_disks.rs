@@ -1,0 +1,57 @@
+//! Whether a plan has strict disks, and the same plan under the rules of ext4.
+
+use partita_generator::settings::{Settings, Value};
+use partita_nemesis::fault;
+
+use super::{Plan, RunRequest, Step};
+use crate::verdict::groups::need::Need;
+
+/// The setting by which a fault does without the strict disks that it usually needs.
+const RULES: &str = "rules";
+const EXT4: &str = "ext4";
+
+fn is_strict(name: &str, settings: &Settings) -> bool {
+    fault::find(name).is_some_and(|it| it.facts().needs_strict_disks) && settings.text(RULES) != Some(EXT4)
+}
+
+impl Plan {
+    /// Whether its disks must promise only what POSIX does.
+    pub(crate) fn has_strict_disks(&self) -> bool {
+        let in_lives = match &self.steps {
+            Some(steps) => steps
+                .iter()
+                .any(|step| matches!(step, Step::Fault(it) if is_strict(&it.fault, &it.settings))),
+            None => self.life_faults().iter().any(|it| it.facts().needs_strict_disks),
+        };
+        in_lives || self.planned().any(|(_, it)| is_strict(&it.fault, &it.settings))
+    }
+}
+
+impl RunRequest {
+    /// Puts its strict power cuts under the rules of ext4. In variation 0 they lose all that is not durable, and in each other a part.
+    pub(crate) fn put_on_ext4(&mut self, variation: u64) {
+        let in_steps = self.steps.iter_mut().flatten().filter_map(|step| match step {
+            Step::Fault(it) => Some((&mut it.fault, &mut it.settings, &mut it.seed)),
+            Step::Call(_) => None,
+        });
+        let planned = self
+            .faults
+            .iter_mut()
+            .map(|it| (&mut it.fault, &mut it.settings, &mut it.seed));
+        for (name, settings, seed) in in_steps.chain(planned).filter(|it| is_strict(it.0, it.1)) {
+            let mut rules = None;
+            match Need::Fault(name.clone()).and_milder().nth(1) {
+                Some(Need::Fault(milder)) if variation == 0 => *name = milder,
+                _ => rules = Some((RULES, Value::Text(EXT4.into()))),
+            }
+            // In a life, the lowest bits of a seed choose the restart that follows.
+            *seed ^= variation.saturating_sub(1) << 8;
+            let others = settings.iter().filter(|(name, _)| *name != RULES);
+            *settings = others
+                .map(|(name, value)| (name, value.clone()))
+                .chain(rules)
+                .collect();
+        }
+        self.name_faults();
+    }
+}

@@ -1,0 +1,79 @@
+//! Finds out whether a violation on strict disks shows under the rules of ext4 too.
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, ensure};
+use partita_checker::Verdict;
+use partita_history::counted;
+use partita_reports::run::Summary;
+
+use super::symptom::Symptom;
+use crate::os::files;
+use crate::plan::Plan;
+use crate::run::subprocess;
+
+/// The fact that says so.
+pub(crate) const FACT: &str = "on ext4";
+/// In a run's directory, the folder of the run that has shown it.
+const FOLDER: &str = "ext4";
+/// One run loses all that was not synced, and the others a part.
+const RUNS_MIN: u64 = 2;
+const RUNS_MAX: u64 = 12;
+/// No run beyond the minimum begins after this time.
+const TIME: Duration = Duration::from_secs(10);
+
+/// The [fact](FACT) about the violation of this run, if it had strict disks.
+pub(crate) fn confirm(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> Option<(String, String)> {
+    let told = plan.has_strict_disks().then(|| try_it(run, is_cancelled))?;
+    Some((
+        FACT.to_owned(),
+        told.unwrap_or_else(|error| format!("not known: {error:#}")),
+    ))
+}
+
+fn try_it(run: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<String> {
+    let summary = |run: &Path| files::read_json::<Summary>(&run.join("verdict.json"));
+    let symptom = Symptom::of_run(&summary(run)?).context("the violation has no kind to look for")?;
+    // The file has the faults as they really came.
+    let plan = Plan::read(&run.join("plan.toml"))?;
+    let (folder, began, mut runs, mut passes) = (run.join(FOLDER), Instant::now(), 0, 0);
+    while runs < RUNS_MIN || runs < RUNS_MAX && began.elapsed() < TIME {
+        let mut request = plan.to_request();
+        request.single_out_failed_life();
+        request.put_on_ext4(runs);
+        let plan = Plan::of(request)?;
+        ensure!(
+            !plan.has_strict_disks(),
+            "the plan does not list the faults that struck"
+        );
+        ensure!(!is_cancelled(), "it was interrupted");
+        let outcome = subprocess::run(&plan, &folder, &[], Duration::MAX, is_cancelled)?;
+        ensure!(!is_cancelled(), "it was interrupted");
+        ensure!(outcome.verdict != Verdict::HarnessFailure, "{}", outcome.reason);
+        if outcome.verdict == Verdict::Invalid {
+            let is_same = !symptom.in_run(&summary(&outcome.run_dir)?).is_empty();
+            let what = if is_same {
+                "this kind of violation too"
+            } else {
+                "another violation"
+            };
+            let found = outcome.findings().join(", ");
+            return Ok(format!(
+                "the rules of ext4 show {what}: {found}. That run is in the folder {FOLDER} of this run"
+            ));
+        }
+        let _ = fs::remove_dir_all(&folder);
+        runs += 1;
+        passes += u64::from(outcome.verdict == Verdict::Valid);
+    }
+    ensure!(
+        passes > 0,
+        "{runs} runs under the rules of ext4 were neither valid nor invalid"
+    );
+    Ok(format!(
+        "the rules of ext4 did not show it in {} of the same plan. It may need another file system, or a rarer loss",
+        counted(passes, "run")
+    ))
+}

@@ -1,0 +1,106 @@
+//! Makes a sequence of calls on our disk, and cuts its power.
+
+use std::ops::Range;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use nix::fcntl::OFlag;
+use nix::libc::{FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE};
+use rustix::fs::RenameFlags;
+
+use super::calls::{CELL, Call, How, Sequence, State, byte};
+use crate::disk::file_operations::Descriptor;
+use crate::disk::rules::{Event, Extent};
+use crate::disk::tests::{FOR_EVER, PLAIN, Setup, contents, strict};
+
+pub(super) fn bytes(cells: usize) -> u64 {
+    (cells * CELL) as u64
+}
+
+pub(super) fn flags(how: How) -> OFlag {
+    match how {
+        How::Plain | How::Zeros => OFlag::empty(),
+        How::Dsync => OFlag::O_DSYNC,
+        How::Direct => OFlag::O_DIRECT,
+    }
+}
+
+/// What is in a folder, whose files were created with these inodes. `None` if the sectors of a cell differ.
+pub(super) fn look(folder: &Path, inodes: &[u64]) -> Option<State> {
+    let mut state = State::default();
+    for (name, content) in contents(folder) {
+        let inode = folder.join(&name).metadata().unwrap().ino();
+        let file = content
+            .as_ref()
+            .map(|_| inodes.iter().position(|&it| it == inode).unwrap());
+        if let Some((file, content)) = file.zip(content) {
+            let cells = content
+                .chunks(CELL)
+                .map(|cell| (cell == [cell[0]; CELL]).then_some(cell[0]));
+            state.files.insert(file, cells.collect::<Option<_>>()?);
+        }
+        state.names.insert(name, file);
+    }
+    Some(state)
+}
+
+pub(super) fn cut(sequence: &Sequence, is_strict: bool, extent: Extent) -> Option<State> {
+    let setup = if is_strict { strict() } else { Setup::new(FOR_EVER) };
+    let (volume, mut files) = (&setup.volume, Vec::new());
+    volume.log.lock().set_ticking(sequence.is_ticking);
+    for (position, (call, state)) in sequence.calls.iter().zip(&sequence.states).enumerate() {
+        let (file, place) = (|name| &files[state.file(name)], |name| setup.place(name));
+        let allocate = |name, cells: Range<usize>, mode| {
+            volume.allocate(file(name), bytes(cells.start), bytes(cells.len()), mode)
+        };
+        let note = |name, event| {
+            volume.note(file(name), event);
+            Ok(())
+        };
+        let done = match call.clone() {
+            Call::Create(name) => {
+                let place = place(name);
+                volume
+                    .create(&place.directory, &place.name, 0o644)
+                    .map(|_| files.push(setup.inode(name)))
+            }
+            Call::Mkdir(name) => volume.make_directory(&volume.root, name.as_ref(), 0o755),
+            Call::Rmdir(name) => volume.remove(&volume.root, name.as_ref(), true),
+            Call::Unlink(name) => volume.remove(&place(name).directory, &place(name).name, false),
+            Call::Link(from, to) => volume.make_link(file(from), &place(to).directory, &place(to).name),
+            Call::Rename(from, to) => volume.rename(&place(from), &place(to), RenameFlags::empty()),
+            Call::Exchange(one, other) => volume.rename(&place(one), &place(other), RenameFlags::EXCHANGE),
+            Call::Write(name, cells, how) => {
+                let by = Descriptor {
+                    flags: flags(how),
+                    ..PLAIN
+                };
+                volume.write(
+                    file(name),
+                    bytes(cells.start),
+                    &vec![byte(position, how); cells.len() * CELL],
+                    by,
+                )
+            }
+            Call::Truncate(name, size) => volume.set_size(file(name), bytes(size)),
+            Call::Allocate(name, cells) => allocate(name, cells, 0),
+            Call::Reserve(name, cells) => allocate(name, cells, FALLOC_FL_KEEP_SIZE),
+            Call::Punch(name, cells) => allocate(name, cells, FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE),
+            Call::Chmod(name) => note(name, Event::Touched),
+            Call::Close(name) => note(name, Event::Closed),
+            Call::Fsync(name) => volume.sync_file(file(name), false),
+            Call::Fdatasync(name) => volume.sync_file(file(name), true),
+            Call::SyncDirectory(name) => volume.sync_directory(&setup.inode(name)),
+            Call::Syncfs => {
+                volume.sync_everything();
+                Ok(())
+            }
+        };
+        done.unwrap();
+    }
+    setup.cut_to(extent);
+    look(
+        &setup.data(),
+        &Vec::from_iter(files.iter().map(|file| file.key.1)),
+    )
+}
