@@ -59,9 +59,8 @@ fn try_it(run: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<String>
             } else {
                 "another violation"
             };
-            let found = outcome.findings().join(", ");
             return Ok(format!(
-                "the rules of ext4 show {what}: {found}. That run is in the folder {FOLDER} of this run"
+                "the rules of ext4 show {what}; see the folder {FOLDER} of this run"
             ));
         }
         let _ = fs::remove_dir_all(&folder);

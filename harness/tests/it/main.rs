@@ -17,6 +17,7 @@ mod control_characters;
 mod controller_killed;
 mod defects;
 mod definitions;
+mod disk_rules;
 mod disks;
 mod doc_commands;
 mod doc_links;

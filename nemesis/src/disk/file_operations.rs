@@ -302,7 +302,7 @@ impl Volume {
                 log.changes_of(key)
                     .for_each(|(old, _)| failed.written(old, &pages));
             }
-            log.synced_file(key, &pages, data_only, begun);
+            log.synced_file(key, &bytes, data_only, begun);
         })
     }
 

@@ -113,8 +113,8 @@ fn a_write_with_o_dsync_makes_only_its_own_pages_durable() {
 struct Cache {
     read: Vec<u8>,
     dirty: std::collections::BTreeSet<usize>,
-    /// The dirty pages, and those whose sync has failed.
-    unsynced: std::collections::BTreeSet<usize>,
+    /// The size that the syncs have promised. A disk may have up to the end of that page.
+    promised: usize,
     on_disk: Vec<u8>,
 }
 
@@ -123,18 +123,17 @@ impl Cache {
         self.read.resize(self.read.len().max(at + bytes.len()), 0);
         self.read[at..at + bytes.len()].copy_from_slice(bytes);
         self.dirty.extend(at / PAGE..(at + bytes.len()).div_ceil(PAGE));
-        self.unsynced.extend(&self.dirty);
     }
 
     fn sync(&mut self, start: usize, end: usize, succeeds: bool) {
         let pages = start / PAGE..end.min(self.read.len()).div_ceil(PAGE);
         let size = self.read.len().min(pages.end * PAGE);
-        for page in pages
-            .clone()
-            .filter(|page| succeeds && self.unsynced.remove(page))
-        {
-            self.on_disk
-                .resize(self.on_disk.len().max(size.min((page + 1) * PAGE)), 0);
+        if succeeds {
+            self.on_disk.resize(self.on_disk.len().max(size), 0);
+            let written = self.read[..size.min(end)].iter().rposition(|&byte| byte != 0);
+            self.promised = self
+                .promised
+                .max(written.filter(|&at| at >= start).map_or(0, |at| at + 1));
         }
         for page in pages.filter(|page| self.dirty.remove(page) && succeeds) {
             let bytes = page * PAGE..size.min((page + 1) * PAGE);
@@ -183,19 +182,16 @@ fn a_power_cut_leaves_what_a_page_cache_had_written() {
         }
         if seed % 4 != 3 {
             setup.cut();
-            if seed % 2 == 0 {
-                // ext4 may have committed a size within the last block.
-                let size = cache.on_disk.len();
-                cache
-                    .on_disk
-                    .resize(log(&setup).len().clamp(size, size.next_multiple_of(PAGE)), 0);
-            }
+            let size = log(&setup)
+                .len()
+                .clamp(cache.promised, cache.on_disk.len().next_multiple_of(PAGE));
+            cache.on_disk.resize(size, 0);
             assert!(log(&setup) == cache.on_disk, "seed {seed}");
             continue;
         }
         setup.cut_to(Extent::Scattered(seed));
         let left = log(&setup);
-        assert!(left.len() >= cache.on_disk.len(), "seed {seed}");
+        assert!(left.len() >= cache.promised, "seed {seed}");
         versions.push(cache.on_disk.clone());
         versions
             .iter_mut()

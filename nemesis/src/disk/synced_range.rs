@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use nix::libc;
 
-use super::rules::ALL;
+use super::rules::{ALL, PAGE};
 
 /// The caller falls asleep as soon as it has sent its request, but may have to wait for a processor to do so.
 const ASLEEP_WITHIN: Duration = Duration::from_secs(1);
@@ -41,7 +41,10 @@ fn of_call(call: &str, maps: impl FnOnce() -> Option<String>, inode: u64) -> Opt
     match words.next()?.parse().ok()? {
         libc::SYS_msync => {
             let (start, length) = (hexadecimal(words.next()?)?, hexadecimal(words.next()?)?);
-            let (maps, addresses) = (maps()?, start..start.checked_add(length)?);
+            let (maps, addresses) = (
+                maps()?,
+                start..start.checked_add(length)?.checked_next_multiple_of(PAGE)?,
+            );
             let parts = maps.lines().filter_map(|line| mapped(line, &addresses, inode));
             parts.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
         }

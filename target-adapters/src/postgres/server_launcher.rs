@@ -156,11 +156,12 @@ pub(super) fn run(arguments: &[String]) -> io::Result<u8> {
     Err(command.exec())
 }
 
-/// A crash during a start can leave the lock file empty. PostgreSQL then refuses to start on purpose, and leaves it to an operator.
+/// A crash during a start can leave the lock file empty, or full of zeros. PostgreSQL then refuses to start on purpose,
+/// and leaves it to an operator.
 fn remove_empty_lock_file(database: &Path) -> io::Result<()> {
     let file = database.join("postmaster.pid");
-    match fs::metadata(&file) {
-        Ok(found) if found.len() == 0 => fs::remove_file(file),
+    match fs::read(&file) {
+        Ok(found) if found.iter().all(|&byte| byte == 0) => fs::remove_file(file),
         _ => Ok(()),
     }
 }
@@ -267,7 +268,7 @@ mod tests {
         let database = tempfile::tempdir().unwrap();
         let file = database.path().join("postmaster.pid");
         remove_empty_lock_file(database.path()).unwrap();
-        for (content, stays) in [("7\n", true), ("", false)] {
+        for (content, stays) in [("7\n", true), ("", false), ("\0\0", false)] {
             fs::write(&file, content).unwrap();
             remove_empty_lock_file(database.path()).unwrap();
             assert_eq!(file.exists(), stays);

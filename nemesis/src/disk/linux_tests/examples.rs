@@ -82,3 +82,14 @@ fn sizes_and_data_survive_apart() {
     assert_eq!(left(&append, true), "oooooooo oooooooo. ooooooooA");
     assert_eq!(left(&append, false), "oooooooo ooooooooA");
 }
+
+#[test]
+fn a_write_with_o_dsync_promises_nothing_beyond_its_bytes() {
+    let left = |calls, name| left(calls, name, true, Extent::Unwritten, 1);
+    let (grown, shrunk) = (
+        [Write("b", 8..9, Plain), Write("b", 2..5, Dsync)],
+        [Truncate("a", 6), Write("a", 8..9, Dsync)],
+    );
+    assert_eq!(left(&grown, "b"), "ooBBB", "as on ext4");
+    assert_eq!(left(&shrunk, "a"), "ooooooooB", "as on XFS");
+}

@@ -49,6 +49,7 @@ fn compare(test: &str, kind: &'static str, usual: Range<u64>) {
         parsed.expect("PARTITA_DISK_SEEDS must be a range, such as 0..2000")
     });
     let (count, mut harsher, mut repeated, mut wrong) = (seeds.clone().count(), 0, 0, 0);
+    let mut unsound = 0;
     for seed in seeds {
         let sequence = Sequence::draw(seed);
         let agrees = (0..TRIES).position(|_| {
@@ -60,6 +61,12 @@ fn compare(test: &str, kind: &'static str, usual: Range<u64>) {
                     &sequence.calls[PRELUDE.len()..]
                 )
             };
+            // ext4 can lose the end of a write with `O_DSYNC` that lies in the last block, if an unsynced write lies beyond it.
+            if let Some(part) = sequence.broken_promise(&real, kind == "ext4") {
+                unsound += 1;
+                tell(&format!("{kind} itself breaks a promise about {part:?}"));
+                return true;
+            }
             let plain = if kind == "ext4" {
                 plain_agrees(&sequence, &real)
             } else {
@@ -79,9 +86,10 @@ fn compare(test: &str, kind: &'static str, usual: Range<u64>) {
         repeated += usize::from(agrees > Some(0));
     }
     println!(
-        "{kind}: of {count} sequences, {wrong} disagree, {repeated} agree only when repeated, and power-cut loses more in {harsher}"
+        "{kind}: of {count} sequences, {wrong} disagree, {repeated} agree only when repeated, power-cut loses more in {harsher}, \
+         and {kind} itself breaks a promise in {unsound}"
     );
-    assert_eq!(wrong, 0);
+    assert!(wrong == 0 && unsound <= count.div_ceil(500));
     // Losing all that is not promised would pass the rest, and be a strict disk.
     assert!(harsher <= 2 + count / 8);
 }
@@ -125,7 +133,7 @@ fn plain_agrees(sequence: &Sequence, real: &State) -> Result<Option<State>, Stri
     let cut = |extent| ours::cut(sequence, false, extent).expect("whole cells");
     let least = cut(Extent::All);
     let scattered = ours::cut(sequence, false, Extent::Scattered(sequence.calls.len() as u64));
-    for left in [real, &least].into_iter().chain(&scattered) {
+    for left in [&least].into_iter().chain(&scattered) {
         if let Some(part) = sequence.broken_promise(left, true) {
             return Err(format!("{part:?} breaks a promise in {}", left.listing()));
         }

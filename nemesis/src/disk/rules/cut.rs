@@ -206,7 +206,8 @@ impl<D, N> UndoLog<D, N> {
             Vec::from_iter(resizes.map(|(it, after)| (after.0 - 1, it.edit.new_size() != it.edit.old_size)));
         let last = resizes.iter().rposition(|_| rng.random_bool(chance));
         let (kept, lost) = resizes.split_at(last.map_or(0, |at| at + 1));
-        kept.iter().for_each(|&(number, _)| self.settle(number));
+        kept.iter()
+            .for_each(|&(number, _)| self.settle_resize(key, number));
         lost.iter().find(|it| it.1).map_or(self.next, |it| it.0)
     }
 

@@ -45,7 +45,7 @@ pub(super) enum Size {
 }
 
 impl Size {
-    const SAME: Size = Size::AtLeast(0);
+    pub(super) const SAME: Size = Size::AtLeast(0);
 
     pub(super) fn after(self, before: u64) -> u64 {
         match self {
@@ -167,10 +167,7 @@ impl Edit {
     }
 
     /// Those of these pages in which it is not durable.
-    pub(in crate::disk) fn pending_pages(
-        &self,
-        among: &Range<u64>,
-    ) -> impl DoubleEndedIterator<Item = u64> + use<'_> {
+    pub(in crate::disk) fn pending_pages(&self, among: &Range<u64>) -> impl Iterator<Item = u64> + use<'_> {
         self.pending
             .within(&bytes_of(among))
             .flat_map(|part| pages_of(&part))

@@ -104,6 +104,13 @@ impl Inode {
         }
     }
 
+    fn end_of_new(&self, pages: &Range<u64>) -> u64 {
+        self.new
+            .within(pages)
+            .next_back()
+            .map_or(0, |last| self.size.min(last.end * PAGE))
+    }
+
     fn write_out(&mut self, pages: &Range<u64>) {
         self.new.move_to(&mut self.in_place, pages);
         self.under_way.move_to(&mut self.in_place, pages);
@@ -233,7 +240,7 @@ impl Inodes {
         if inode.without_blocks(inode.new.clone()).is_empty() {
             return None;
         }
-        let size = inode.size.min(inode.new.within(&ALL).next_back()?.end * PAGE);
+        let size = inode.end_of_new(&ALL);
         inode.new.move_to(&mut inode.under_way, &ALL);
         inode.journal(Size::AtLeast(size), now);
         inode.reshape(now);
@@ -254,12 +261,15 @@ impl Inodes {
         })
     }
 
+    /// The size that the file gets at least when these pages are written. Only a new block moves it.
+    pub(super) fn end_of_new(&self, key: FileKey, pages: &Range<u64>) -> u64 {
+        self.all.get(&key).map_or(0, |inode| inode.end_of_new(pages))
+    }
+
     /// These pages are durable, as far as they were dirty.
     pub(super) fn written(&mut self, key: FileKey, pages: &Range<u64>) {
         if let Some(inode) = self.all.get_mut(&key) {
-            if let Some(last) = inode.new.within(pages).next_back() {
-                inode.journal_size = inode.journal_size.max(inode.size.min(last.end * PAGE));
-            }
+            inode.journal_size = inode.journal_size.max(inode.end_of_new(pages));
             inode.write_out(pages);
         }
     }

@@ -292,15 +292,37 @@ impl<D, N> UndoLog<D, N> {
                 if edit.is_write() {
                     self.inodes.written(*key, &pages_of(&part));
                 }
-                // Undoing an earlier change must not bring back what this one has replaced.
-                for earlier in self.numbers_of(*key, Moment(number)) {
-                    if let Some(earlier) = self.edit_mut(earlier) {
-                        earlier.pending.remove(&part);
-                    }
-                }
+                self.replace(*key, &part, Moment(number));
             }
         }
         self.durable.push(change);
+    }
+
+    /// These bytes are durable as they were at that moment, so undoing an earlier change must leave them.
+    fn replace(&mut self, key: FileKey, bytes: &Range<u64>, moment: Moment) {
+        for number in self.numbers_of(key, moment) {
+            if let Some(earlier) = self.edit_mut(number) {
+                earlier.pending.remove(bytes);
+            }
+        }
+    }
+
+    /// Makes a truncation, a hole or a preallocation durable without the file's data. On XFS, the zeros that a truncation puts
+    /// into the rest of its last page are such data.
+    pub(super) fn settle_resize(&mut self, key: FileKey, number: u64) {
+        let is_strict = self.is_strict();
+        let Some(edit) = self.edit_mut(number) else { return };
+        let freed = edit.bytes.start.next_multiple_of(PAGE)..edit.bytes.end;
+        if !is_strict || !edit.pending.meets(&(0..freed.start)) {
+            return self.settle(number);
+        }
+        edit.pending.remove(&freed);
+        edit.old_size = edit.new_size();
+        let size = std::mem::replace(&mut edit.size, Size::SAME);
+        self.files
+            .entry(key)
+            .and_modify(|file| file.set_size(number, size));
+        self.replace(key, &freed, Moment(number));
     }
 
     pub(super) fn settle_file(&mut self, key: FileKey, before: Moment) {
@@ -309,21 +331,19 @@ impl<D, N> UndoLog<D, N> {
         }
     }
 
-    /// Makes the writes to these pages durable, and the file so long that it has them, but no longer than `size`.
+    /// Makes these pages durable, and the file so long that it has those which were written, but no longer than `size`.
     fn settle_pages(&mut self, key: FileKey, pages: &Range<u64>, before: Moment, size: u64) {
         for number in self.numbers_of(key, before) {
-            let Some(edit) = self.edit_mut(number).filter(|edit| edit.is_write()) else {
-                continue;
-            };
-            let Some(last) = edit.pending_pages(pages).next_back() else {
+            let Some(edit) = self.edit_mut(number).filter(|edit| !edit.pages(pages).is_empty()) else {
                 continue;
             };
             edit.pending.remove(&bytes_of(pages));
-            let is_done = edit.pending.is_empty();
-            if let Some(file) = self.files.get_mut(&key) {
-                file.size = file.size.max(size.min((last + 1) * PAGE));
-            }
-            if is_done {
+            let (end, is_done, own) = (edit.pages(pages).end * PAGE, edit.pending.is_empty(), edit.size);
+            let Some(file) = self.files.get_mut(&key) else {
+                continue;
+            };
+            file.size = file.size.max(size.min(end));
+            if is_done && own.after(file.size) == file.size {
                 self.settle(number);
             }
         }
@@ -358,28 +378,31 @@ impl<D, N> UndoLog<D, N> {
         Moment(self.next)
     }
 
-    /// A sync of these pages of a file, begun at that moment, is done. They are durable, and so is the metadata by which they are found.
+    /// A sync of these bytes of a file, begun at that moment, is done. Their pages are durable, and so is the metadata by which
+    /// the bytes are found.
     pub(in crate::disk) fn synced_file(
         &mut self,
         key: FileKey,
-        pages: &Range<u64>,
+        bytes: &Range<u64>,
         data_only: bool,
         begun: Moment,
     ) {
+        let pages = &pages_of(bytes);
         let waits = |since: Stamp| since.number >= self.committed && !self.is_old(since);
         if !self.is_strict() && self.inodes.commits(key, pages, data_only, waits) {
             self.commit(begun);
         }
-        if bytes_of(pages) == ALL {
+        if *bytes == ALL {
             return self.settle_file(key, begun);
         }
         for number in self.numbers_of(key, begun) {
             if self.edit_mut(number).is_some_and(|edit| !edit.is_write()) {
-                self.settle(number);
+                self.settle_resize(key, number);
             }
         }
         let size = self.files.get(&key).map_or(0, |file| file.seen_size);
-        self.settle_pages(key, pages, begun, size);
+        let end = bytes.end.max(self.inodes.end_of_new(key, pages));
+        self.settle_pages(key, pages, begun, size.min(end));
         self.inodes.written(key, pages);
     }
 
