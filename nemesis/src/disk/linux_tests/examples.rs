@@ -24,6 +24,10 @@ fn a_sync_commits_other_names_only_if_its_own_inode_waits() {
         (&[Write("a", 0..1, Plain), Fdatasync("a")], false),
         (&[Write("a", 0..1, Dsync)], false),
         (&[Write("d/c", 0..1, Plain), Fdatasync("d/c")], false),
+        (
+            &[Write("a", 9..10, Plain), Truncate("a", 8), Fdatasync("a")],
+            false,
+        ),
         (&[Rename("a", "x"), Fdatasync("x")], false),
         (&[Rename("a", "x"), Fsync("x")], true),
         (&[Write("a", 0..1, Plain), Fsync("a")], true),
@@ -92,4 +96,15 @@ fn a_write_with_o_dsync_promises_nothing_beyond_its_bytes() {
     );
     assert_eq!(left(&grown, "b"), "ooBBB", "as on ext4");
     assert_eq!(left(&shrunk, "a"), "ooooooooB", "as on XFS");
+}
+
+#[test]
+fn a_sync_may_find_its_pages_written_with_their_neighbours() {
+    let calls = [
+        Write("a", 8..16, Plain),
+        Write("a", 8..9, Dsync),
+        Unlink("b"),
+        Fdatasync("a"),
+    ];
+    assert_eq!(left(&calls, "b", false, Extent::Unwritten, 1), "ooooo");
 }

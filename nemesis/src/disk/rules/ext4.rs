@@ -12,6 +12,8 @@ use super::ranges::Ranges;
 
 /// File times advance in ticks of the kernel, which are this long at 250 Hz. A second write in one tick leaves the inode as it is.
 const TICK_MS: u64 = 4;
+/// The kernel writes pages back in folios, of up to so many.
+const FOLIO_MAX: u64 = 512;
 
 /// Something that happens to a file, and changes neither its content nor its size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +64,8 @@ struct Inode {
     in_place: Ranges,
     /// The dirty pages that the journal must tell of once they are written.
     new: Ranges,
+    /// Such pages that the sync of a neighbour may have written and committed, so that their own sync commits nothing.
+    perhaps_written: Ranges,
     /// Such pages that are being written.
     under_way: Ranges,
     /// The pages that were preallocated.
@@ -97,6 +101,7 @@ impl Inode {
         for set in [
             &mut self.in_place,
             &mut self.new,
+            &mut self.perhaps_written,
             &mut self.under_way,
             &mut self.reserved,
         ] {
@@ -114,6 +119,7 @@ impl Inode {
     fn write_out(&mut self, pages: &Range<u64>) {
         self.new.move_to(&mut self.in_place, pages);
         self.under_way.move_to(&mut self.in_place, pages);
+        self.perhaps_written.remove(pages);
     }
 
     /// Those of these pages that have no block of any kind.
@@ -172,6 +178,11 @@ impl Inodes {
                         if !inode.under_way.contains(page) {
                             inode.new.insert(page..page + 1);
                         }
+                        if end > edit.old_size
+                            && (inode.under_way.contains(page) || inode.perhaps_written.contains(page))
+                        {
+                            inode.reshape(now);
+                        }
                     } else if end > edit.old_size {
                         // No allocation will follow that could set the size. So a log can be left with zeros at its end.
                         inode.journal(Size::AtLeast(end), now);
@@ -184,7 +195,8 @@ impl Inodes {
                 }
             }
             Kind::Clear(pages) => {
-                if edit.has_cleared() || inode.reserved.meets(pages) {
+                // A truncation may cut off only what the journal has never heard of.
+                if edit.has_cleared() && edit.size == Size::SAME || inode.reserved.meets(pages) {
                     inode.reshape(now);
                 }
                 inode.free(pages);
@@ -257,8 +269,20 @@ impl Inodes {
     ) -> bool {
         self.all.get(&key).is_some_and(|inode| {
             let last = if data_only { inode.reshaped } else { inode.changed };
-            inode.new.meets(pages) || last.is_some_and(waits)
+            let mut new = inode.new.within(pages).flatten();
+            new.any(|page| !inode.perhaps_written.contains(page)) || last.is_some_and(waits)
         })
+    }
+
+    /// A sync of these pages has committed the journal.
+    pub(super) fn committed_by(&mut self, key: FileKey, pages: &Range<u64>) {
+        if let Some(inode) = self.all.get_mut(&key) {
+            let folios = pages.start / FOLIO_MAX * FOLIO_MAX..pages.end.next_multiple_of(FOLIO_MAX);
+            inode
+                .new
+                .within(&folios)
+                .for_each(|new| inode.perhaps_written.insert(new));
+        }
     }
 
     /// The size that the file gets at least when these pages are written. Only a new block moves it.

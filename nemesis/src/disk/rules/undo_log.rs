@@ -391,6 +391,7 @@ impl<D, N> UndoLog<D, N> {
         let waits = |since: Stamp| since.number >= self.committed && !self.is_old(since);
         if !self.is_strict() && self.inodes.commits(key, pages, data_only, waits) {
             self.commit(begun);
+            self.inodes.committed_by(key, pages);
         }
         if *bytes == ALL {
             return self.settle_file(key, begun);
