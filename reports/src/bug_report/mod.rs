@@ -144,6 +144,7 @@ fn overview(out: &mut String, run: &Report<'_>, attached: &Attachments) {
         ("A second run in virtual time", "second run"),
         ("In real time", "in real time"),
         ("Unlike Linux", "unlike Linux"),
+        ("On ext4", "on ext4"),
     ] {
         summary
             .facts
