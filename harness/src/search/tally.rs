@@ -81,6 +81,8 @@ impl Summary {
             aside => format!(" ({aside})"),
         };
         let nothing = match tally.known {
+            // Such a try may have an anomaly that virtual time has caused.
+            0 if tally.unjudged > 0 => format!("no violation was established in {tries}{aside}"),
             0 => format!("nothing was violated in {tries}{aside}"),
             known => format!("only known violations came, in {known} of {tries}{aside}"),
         };
