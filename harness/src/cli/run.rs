@@ -51,6 +51,9 @@ pub(super) struct Arguments {
     /// (internal) Don't run again after a violation
     #[arg(long, hide = true)]
     once: bool,
+    /// (internal) This repeats a violation that counts, so real time need not confirm it
+    #[arg(long, hide = true)]
+    confirmed: bool,
     /// (internal) Be the controller of the run in this directory, whose supervisor has started this process
     #[arg(long, hide = true)]
     supervised: Option<PathBuf>,
@@ -92,6 +95,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         quiet: arguments.quiet,
         keep_data: arguments.keep_data,
         once: arguments.once,
+        is_confirmed: arguments.confirmed,
         no_report: arguments.no_report,
         name: arguments.run_name.as_deref(),
         store: None,
@@ -114,6 +118,8 @@ pub(super) struct Results<'a> {
     pub(super) keep_data: bool,
     /// Whether a violation in virtual time or on strict disks goes without a second run.
     pub(super) once: bool,
+    /// Whether a violation in virtual time counts, whichever calls were refused or faked.
+    pub(super) is_confirmed: bool,
     /// Whether only the verdict is wanted, as JSON.
     pub(super) no_report: bool,
     /// The name of the run directory, if it is not the usual one.
@@ -164,6 +170,7 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
         quiet: results.quiet,
         keep_data: results.keep_data,
         once: results.once,
+        is_confirmed: results.is_confirmed,
         no_report: results.no_report,
         store: results.store,
     };

@@ -67,7 +67,7 @@ pub(crate) fn confirm(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) 
     let first = summary(run).unwrap_or_default();
     // A run whose verdict depended on real time has asked that already.
     let known = first.facts.get(REAL_TIME).cloned();
-    let second = run_again(run, plan, known.is_some(), is_cancelled);
+    let second = run_again(run, plan, is_cancelled);
     let ask = || run_in_real_time(run, &first, plan, is_cancelled).0;
     let real = known.or_else(|| plan.has_virtual_servers().then(ask));
     let texts = [Some(second), real].into_iter().flatten();
@@ -135,19 +135,19 @@ fn is_same_violation(first: &Summary, second: &Summary) -> bool {
     Symptom::of_run(first).is_some_and(|symptom| !symptom.in_run(second).is_empty())
 }
 
-/// Runs the plan of a run that has failed once more, and says whether that went the same way. With `is_bare`, that run writes no
-/// report, and so makes no run in real time of its own.
-fn run_again(run: &Path, plan: &Plan, is_bare: bool, is_cancelled: &dyn Fn() -> bool) -> String {
+/// Runs the plan of a run that has failed once more, and says whether that went the same way.
+fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String {
     let (folder, file) = (run.join(FOLDER), run.join("plan.toml"));
     let again = || -> anyhow::Result<PathBuf> {
-        let mut words = vec![
+        let words = [
             "run".as_ref(),
             "--once".as_ref(),
+            "--confirmed".as_ref(),
             "--keep-data".as_ref(),
             "--plan".as_ref(),
             file.as_os_str(),
         ];
-        words.extend(is_bare.then_some(std::ffi::OsStr::new("--no-report")));
+
         let (program, timeout) = (subprocess::partita()?, subprocess::run_timeout(plan));
         let second = subprocess::run_program(program, &words, timeout, &folder, is_cancelled)?;
         anyhow::ensure!(!is_cancelled(), "it was interrupted");

@@ -23,6 +23,8 @@ const RUNS_MIN: u64 = 2;
 const RUNS_MAX: u64 = 12;
 /// No run beyond the minimum begins after this time.
 const TIME: Duration = Duration::from_secs(10);
+/// A longer run is not repeated, since its report waits for that.
+const DURATION_MAX_MS: u64 = 120_000;
 
 /// The [fact](FACT) about the violation of this run, if it had strict disks.
 pub(crate) fn confirm(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> Option<(String, String)> {
@@ -35,7 +37,12 @@ pub(crate) fn confirm(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) 
 
 fn try_it(run: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<String> {
     let summary = |run: &Path| files::read_json::<Summary>(&run.join("verdict.json"));
-    let symptom = Symptom::of_run(&summary(run)?).context("the violation has no kind to look for")?;
+    let first = summary(run)?;
+    ensure!(
+        first.duration_ms <= DURATION_MAX_MS,
+        "the run is too long to repeat; shrink it, and run the small plan"
+    );
+    let symptom = Symptom::of_run(&first).context("the violation has no kind to look for")?;
     // The file has the faults as they really came.
     let plan = Plan::read(&run.join("plan.toml"))?;
     let (folder, began, mut runs, mut passes) = (run.join(FOLDER), Instant::now(), 0, 0);

@@ -81,14 +81,16 @@ pub(crate) fn replay(
     let plan = Plan::read(&file).map_err(Failure::Usage)?;
     subprocess::use_environment_of(&run).map_err(Failure::Usage)?;
     let original = Original::read(&run).map_err(Failure::Usage)?;
-    let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
+    let mut words = vec![
+        "run".as_ref(),
+        "--once".as_ref(),
+        "--plan".as_ref(),
+        file.as_os_str(),
+    ];
     // Each is compared with the original instead, for which its messages must stay.
-    words.extend(
-        ["--once", "--keep-data"]
-            .map(OsStr::new)
-            .into_iter()
-            .filter(|_| plan.virtual_time),
-    );
+    words.extend(plan.virtual_time.then_some(OsStr::new("--keep-data")));
+    let was_invalid = original.as_ref().is_some_and(|it| it.verdict == Verdict::Invalid);
+    words.extend(was_invalid.then_some(OsStr::new("--confirmed")));
     let timeout = subprocess::run_timeout(&plan);
     let (mut counts, mut runs) = (Counts::default(), Vec::new());
     counts.compared = exact_replay::what_was_compared(&run, &plan);

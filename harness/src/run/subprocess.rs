@@ -131,12 +131,7 @@ impl Outcome {
 /// A command that starts this program. The child ends when we do, even if we are killed.
 pub(crate) fn partita() -> anyhow::Result<Command> {
     let mut command = Command::new(own_executable::path()?);
-    for (name, value) in RECORDED.get().into_iter().flat_map(Environment::variables) {
-        match value {
-            Some(value) => command.env(name, value),
-            None => command.env_remove(name),
-        };
-    }
+    command.envs(RECORDED.get().into_iter().flat_map(Environment::variables));
     Ok(ours(command, &[]))
 }
 

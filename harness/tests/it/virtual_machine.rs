@@ -169,7 +169,13 @@ fn a_violation_after_a_refused_call_counts_only_if_real_time_has_it_or_the_call_
         ("io_uring exits", 255, ["without --virtual-time", refused]),
     ] {
         let Some(home) = Home::new(cases) else { return };
-        let text = home.run("--operation-timeout 20s", &[], code);
+        // On a busy machine, real time may need long for a write and a read.
+        let limit = if cases == "io_uring forgets" { "20s" } else { "1s" };
+        let text = home.run(
+            &format!("--operation-timeout 20s --on-violation stop --time-limit {limit}"),
+            &[],
+            code,
+        );
         assert!(words.iter().all(|it| text.contains(it)), "{text}");
         assert_eq!(text.contains("INVALID"), code == 1, "{text}");
     }

@@ -47,11 +47,17 @@ def times():
     }
     for name, step in steps.items():
         time.sleep(0.06)
-        # The kernel's stamps are up to a tick behind.
-        before = time.time() - 0.03
+        # The kernel takes its stamps from the coarse clock, for which Python has no name.
+        before = time.clock_gettime(5) - 0.001
         step()
         print(name, [int(before < stamp <= time.time() + 0.01) for stamp in stamps()])
     print(os.stat("d/g").st_mtime)
+    with open("lease", "wb", buffering=0) as old:
+        write("next")
+        os.rename("next", "lease")
+        time.sleep(0.06)
+        old.write(b"late")
+        print("only the replaced file has changed:", os.stat(old.fileno()).st_mtime > os.stat("lease").st_mtime)
     for clock in time.process_time, time.thread_time:
         before = clock()
         time.sleep(0.2)

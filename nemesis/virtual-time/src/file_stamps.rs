@@ -10,6 +10,8 @@ use crate::{MILLISECOND, SECOND, Time, time};
 
 /// All that is below it was made for this run.
 pub(crate) const OWN_FOLDER: &str = "/dev/shm";
+/// What `/proc` adds to the path of an open file that no longer has it.
+pub(crate) const REMOVED: &str = " (deleted)";
 /// The kernel stamps files with a clock that is up to a tick behind.
 const TICK_MAX: Time = 10 * MILLISECOND;
 /// How long before virtual time the run's own files may have been made.
@@ -106,11 +108,25 @@ impl FileStamps {
         self.modify(path.parent().unwrap_or(path), now);
     }
 
+    pub(crate) fn remove(&mut self, path: &Path, now: i64) {
+        self.change_name(path, now);
+        self.set_aside(path);
+    }
+
+    /// Whoever still has this file open must not move the times of the next one with its name.
+    fn set_aside(&mut self, path: &Path) {
+        let mut name = path.as_os_str().to_owned();
+        name.push(REMOVED);
+        self.names
+            .extend(self.names.get(path).map(|&at| (name.into(), at)));
+    }
+
     /// In each pair, what had the first name has the second now. So has all that is below it.
     pub(crate) fn link(&mut self, pairs: &[[&Path; 2]], now: i64) {
         let mut names = Vec::new();
         for &[from, to] in pairs {
             self.position(from);
+            self.set_aside(to);
             let later = self.names.range(from.to_owned()..);
             names.extend(later.map_while(|(name, &at)| Some((to.join(name.strip_prefix(from).ok()?), at))));
         }

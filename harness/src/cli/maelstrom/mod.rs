@@ -115,6 +115,7 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
         quiet: flags.quiet,
         keep_data: false,
         once: false,
+        is_confirmed: false,
         no_report: false,
         name: Some(&store.name),
         store: Some(&store),

@@ -54,6 +54,7 @@ pub(super) struct Output<'a> {
     pub(super) quiet: bool,
     pub(super) keep_data: bool,
     pub(super) once: bool,
+    pub(super) is_confirmed: bool,
     pub(super) no_report: bool,
     pub(super) store: Option<&'a Store>,
 }
@@ -77,9 +78,7 @@ impl Output<'_> {
                     .map(|text| (departures::FACT.to_owned(), text)),
             );
         }
-        // Servers run without a report only to show whether a violation that counts comes again.
-        let is_repeat = self.no_report && run.plan.has_virtual_servers();
-        let is_doubted = summary.verdict == Verdict::Invalid && departures.cast_doubt() && !is_repeat;
+        let is_doubted = summary.verdict == Verdict::Invalid && departures.cast_doubt() && !self.is_confirmed;
         let explained = ran.map_err(|error| departures.add_to(error)).and_then(|pending| {
             let Some(pending) = pending else { return Ok(None) };
             if !is_doubted {

@@ -97,7 +97,7 @@ impl Runner for ChildRuns<'_> {
             if plan.virtual_time {
                 keep_to_processor(job, jobs);
             }
-            let outcome = subprocess::run(plan, runs_dir, &["--no-report"], left, &is_late)?;
+            let outcome = subprocess::run(plan, runs_dir, &["--no-report", "--confirmed"], left, &is_late)?;
             if outcome.ended == EndReason::Interrupted || is_late() {
                 return Ok(Tried::NoTime);
             }

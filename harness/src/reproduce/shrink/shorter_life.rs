@@ -114,7 +114,14 @@ fn plainer(plan: &Plan, steps: &[Step], at: usize) -> Vec<Vec<Step>> {
     let Step::Fault(step) = &steps[at] else {
         return Vec::new();
     };
-    let with = |fault: &str, settings| {
+    // The other settings, such as the rules of a strict disk, belong to its own fault.
+    let with = |fault: &str, aim: Settings| {
+        let own = step
+            .settings
+            .iter()
+            .filter(|it| fault == step.fault && it.0 != Failpoint::SETTING);
+        let settings = own.chain(aim.iter().filter(|it| it.0 == Failpoint::SETTING));
+        let settings = settings.map(|(name, value)| (name, value.clone())).collect();
         Step::Fault(FaultStep {
             fault: fault.into(),
             seed: step.seed,

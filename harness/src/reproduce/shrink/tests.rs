@@ -124,6 +124,7 @@ fn loss(plan: &Plan, needed: &[u64]) -> Option<Sighting> {
         ended_ms: it.at_ms + it.for_ms,
     };
     Some(Sighting {
+        run: Default::default(),
         story: String::new(),
         names: vec!["lost write".into()],
         certain_ms: last_ms + 400,

@@ -75,13 +75,9 @@ impl Environment {
         file.exists().then(|| files::read_json(&file)).transpose()
     }
 
-    /// Its text for another machine, with `~` for the user's home, and only the names of files.
+    /// Its text for another machine, without any folder: their names may be private.
     pub(crate) fn portable(mut self) -> serde_json::Result<String> {
-        let home = env::home_dir().filter(|home| home.parent().is_some());
-        for value in self.search_paths.values_mut() {
-            let folders = env::split_paths(value).map(|it| moved(it, home.as_deref(), Some("~".as_ref())));
-            *value = Vec::from_iter(folders.map(|it| it.display().to_string())).join(":");
-        }
+        self.search_paths.clear();
         self.other_variables = None;
         let files = self.crc32.iter().enumerate();
         self.crc32 = files
@@ -90,14 +86,11 @@ impl Environment {
         serde_json::to_string_pretty(&self)
     }
 
-    /// The values that a replay gives to variables; `None` unsets one. On another machine the programs may lie elsewhere, so where a folder
+    /// The values that a replay gives to variables. On another machine the programs may lie elsewhere, so where a folder
     /// is missing, our own follow.
-    pub(crate) fn variables(&self) -> Vec<(&'static str, Option<OsString>)> {
-        let home = env::home_dir();
+    pub(crate) fn variables(&self) -> Vec<(&'static str, OsString)> {
         let value = |name: &str| {
-            let recorded = env::split_paths(self.search_paths.get(name)?);
-            let mut folders =
-                Vec::from_iter(recorded.map(|it| moved(it, Some("~".as_ref()), home.as_deref())));
+            let mut folders = Vec::from_iter(env::split_paths(self.search_paths.get(name)?));
             let own = env::var_os(name);
             if name == "PATH" || folders.iter().any(|it| it.is_absolute() && !it.exists()) {
                 if name == JAVA_HOME {
@@ -108,7 +101,10 @@ impl Environment {
             }
             env::join_paths(folders).ok()
         };
-        SEARCH_PATHS.map(|name| (name, value(name))).into()
+        SEARCH_PATHS
+            .into_iter()
+            .filter_map(|name| Some((name, value(name)?)))
+            .collect()
     }
 
     /// A sentence on what a second run had that this one had not, the likeliest causes first.
@@ -128,7 +124,7 @@ impl Environment {
             let alone = one.keys().filter(|name| !other.contains_key(*name));
             all.extend(alone.map(|name| format!("only the {run} has a checksum of {name}")));
         }
-        let paths = SEARCH_PATHS.into_iter();
+        let paths = SEARCH_PATHS.into_iter().filter(|_| !self.search_paths.is_empty());
         let paths = paths.filter(|&name| self.search_paths.get(name) != second.search_paths.get(name));
         all.extend(paths.map(|name| format!("{name} has other folders")));
         for (run, one, other) in [("first", self, second), ("second", second, self)] {
@@ -157,11 +153,6 @@ impl Environment {
 
 fn file_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
-}
-
-fn moved(path: PathBuf, from: Option<&Path>, to: Option<&Path>) -> PathBuf {
-    let moved = || Some(to?.join(path.strip_prefix(from?).ok()?));
-    moved().unwrap_or(path)
 }
 
 /// What nodes see of the machine as it is.

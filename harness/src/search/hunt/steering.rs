@@ -154,7 +154,7 @@ mod tests {
             let asked = asked(&format!(
                 "raft --nodes {nodes} --nemesis restart-storm,power-cut,pause --time-limit 200s"
             ));
-            let faults = with_aimed_crashes(asked.unwrap()).faults;
+            let faults = with_aimed_crashes(asked.unwrap()).to_request().faults;
             let told = faults
                 .iter()
                 .map(|it| format!("{} {}", it.fault, failpoints::searches(it)));

@@ -51,6 +51,8 @@ pub(super) struct Stamp {
 
 #[derive(Debug, Default)]
 struct Inode {
+    /// The number of the change that has made it.
+    created: u64,
     /// The last change for which fsync waits.
     changed: Option<Stamp>,
     /// The last change for which fdatasync waits too: one of its size or its blocks.
@@ -234,6 +236,7 @@ impl Inodes {
         match event {
             Event::Created => {
                 *inode = Inode {
+                    created: now.number,
                     modified_ms: Some(now.ms),
                     ..Inode::default()
                 };
@@ -304,8 +307,15 @@ impl Inodes {
             .is_some_and(|inode| inode.in_place.contains(page))
     }
 
-    pub(super) fn forget(&mut self, key: FileKey) {
-        self.all.remove(&key);
+    /// A newer file may have got the key since.
+    pub(super) fn forget(&mut self, key: FileKey, deleted: Stamp) {
+        if self
+            .all
+            .get(&key)
+            .is_some_and(|inode| inode.created <= deleted.number)
+        {
+            self.all.remove(&key);
+        }
     }
 
     /// A power cut has left the file with this size.

@@ -1,23 +1,25 @@
 //! A set of bytes or of pages.
 
+use std::collections::VecDeque;
 use std::ops::Range;
 
-/// The ranges are in order, and neither empty nor adjacent.
+/// The ranges are in order, and neither empty nor adjacent. A log grows at its end, and a cut walks it backwards, so both ends
+/// must be cheap.
 #[derive(Clone, Debug, Default)]
-pub(in crate::disk) struct Ranges(Vec<Range<u64>>);
+pub(in crate::disk) struct Ranges(VecDeque<Range<u64>>);
 
 impl Ranges {
     pub(super) fn of(range: Range<u64>) -> Ranges {
-        Ranges(Vec::from_iter((!range.is_empty()).then_some(range)))
+        Ranges(VecDeque::from_iter((!range.is_empty()).then_some(range)))
     }
 
     pub(super) fn insert(&mut self, range: Range<u64>) {
         if !range.is_empty() {
             let first = self.0.partition_point(|it| it.end < range.start);
             let end = self.0.partition_point(|it| it.start <= range.end);
-            let join = |all: Range<u64>, it: &Range<u64>| all.start.min(it.start)..all.end.max(it.end);
-            let joined = self.0[first..end].iter().fold(range, join);
-            self.0.splice(first..end, [joined]);
+            let join = |all: Range<u64>, it: Range<u64>| all.start.min(it.start)..all.end.max(it.end);
+            let joined = self.0.drain(first..end).fold(range, join);
+            self.0.insert(first, joined);
         }
     }
 
@@ -28,8 +30,10 @@ impl Ranges {
                 self.0[met.start].start..range.start,
                 range.end..self.0[met.end - 1].end,
             ];
-            self.0
-                .splice(met, rests.into_iter().filter(|rest| !rest.is_empty()));
+            self.0.drain(met.clone());
+            for rest in rests.into_iter().rev().filter(|rest| !rest.is_empty()) {
+                self.0.insert(met.start, rest);
+            }
         }
     }
 
@@ -51,7 +55,7 @@ impl Ranges {
         range: &Range<u64>,
     ) -> impl DoubleEndedIterator<Item = Range<u64>> + use<'_> {
         let (start, end) = (range.start, range.end);
-        let met = self.0[self.overlapping(range)].iter();
+        let met = self.0.range(self.overlapping(range));
         met.map(move |it| it.start.max(start)..it.end.min(end))
     }
 

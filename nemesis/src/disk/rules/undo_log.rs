@@ -300,9 +300,14 @@ impl<D, N> UndoLog<D, N> {
 
     /// These bytes are durable as they were at that moment, so undoing an earlier change must leave them.
     fn replace(&mut self, key: FileKey, bytes: &Range<u64>, moment: Moment) {
+        let sized_by = self.files.get(&key).map_or(0, |file| file.sized_by);
         for number in self.numbers_of(key, moment) {
             if let Some(earlier) = self.edit_mut(number) {
                 earlier.pending.remove(bytes);
+                // Nothing is left to undo, and each later truncation would visit it again.
+                if earlier.is_write() && earlier.pending.is_empty() && number < sized_by {
+                    self.settle(number);
+                }
             }
         }
     }
@@ -363,7 +368,7 @@ impl<D, N> UndoLog<D, N> {
                     }
                 }
                 Item::Page(key, page) => _ = pages.insert((key, page)),
-                Item::Deletion(key) => self.inodes.forget(key),
+                Item::Deletion(key) => self.inodes.forget(key, since),
             }
         }
         for (key, page) in pages {

@@ -16,6 +16,7 @@ use super::state::Call;
 use super::touch::{Name, Touch};
 use super::waits::FileTimes;
 use crate::SECOND;
+use crate::file_stamps::REMOVED;
 
 const HERE: u64 = libc::AT_FDCWD as u64;
 const PAGE: u64 = 4_096;
@@ -64,11 +65,9 @@ touches! { |call|
     SYS_renameat2(old, from, new, to, flags) => Touch::Rename(Name(old, from), Name(new, to), flags),
 }
 
-/// The path behind a link in `/proc` to an open file; `None` for a pipe or the like.
+/// The path behind a link in `/proc` to an open file; `None` for a pipe or the like. It ends in [`REMOVED`] if the file has lost it.
 fn behind(link: impl AsRef<Path>) -> Option<PathBuf> {
-    let path = std::fs::read_link(link).ok().filter(|it| it.is_absolute())?;
-    let removed = path.as_os_str().as_bytes().strip_suffix(b" (deleted)");
-    Some(removed.map(|it| OsStr::from_bytes(it).into()).unwrap_or(path))
+    std::fs::read_link(link).ok().filter(|it| it.is_absolute())
 }
 
 /// A path without links and dots. The file itself is not opened, so a disk with faults counts no call.
@@ -120,7 +119,7 @@ impl Call<'_, '_> {
                 stamps.modify(&path, now)
             }
             (Touch::Change(..), _) => stamps.change(&path, now),
-            (Touch::Remove(_), _) => stamps.change_name(&path, now),
+            (Touch::Remove(_), _) => stamps.remove(&path, now),
             (Touch::Rename(.., flags), Some(from)) => {
                 let ways = if flags as u32 & libc::RENAME_EXCHANGE == 0 {
                     1
@@ -183,7 +182,9 @@ impl Call<'_, '_> {
 
     /// The path of the file behind one of the caller's descriptors.
     pub(super) fn path_of_descriptor(&self, descriptor: u64) -> Option<PathBuf> {
-        self.path_to_file(Name(descriptor, 0), 0)
+        let path = self.path_to_file(Name(descriptor, 0), 0)?;
+        let removed = path.as_os_str().as_bytes().strip_suffix(REMOVED.as_bytes());
+        Some(removed.map(|it| OsStr::from_bytes(it).into()).unwrap_or(path))
     }
 
     fn path_to_file(&self, name: Name, flags: u64) -> Option<PathBuf> {

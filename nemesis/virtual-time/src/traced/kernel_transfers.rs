@@ -213,6 +213,9 @@ impl Call<'_, '_> {
         flags: i32,
     ) -> nix::Result<Answer> {
         let piece = if matches!(kind, Kind::Socket { is_stream: false, .. }) {
+            if rustix::net::sockopt::socket_send_buffer_size(file).is_ok_and(|most| wanted > most) {
+                return Err(Errno::EMSGSIZE);
+            }
             wanted
         } else {
             PIECE
