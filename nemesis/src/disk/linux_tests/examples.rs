@@ -108,3 +108,11 @@ fn a_sync_may_find_its_pages_written_with_their_neighbours() {
     ];
     assert_eq!(left(&calls, "b", false, Extent::Unwritten, 1), "ooooo");
 }
+
+#[test]
+fn the_end_of_a_hole_can_survive_alone_as_on_xfs() {
+    assert_eq!(
+        left(&[Punch("b", 0..6)], "b", true, Extent::Scattered, 50),
+        "..... oooo. ooooo"
+    );
+}

@@ -22,7 +22,7 @@ const INSIDE: &str = "PARTITA_DISK_TEST_INSIDE";
 const MOUNTED: &str = "the image is mounted";
 /// With so many seeds, `power-cut` and a strict disk may try to leave what the real one has.
 const PLAIN_SEEDS: u64 = 12;
-const STRICT_SEEDS: u64 = 5000;
+const STRICT_SEEDS: u64 = 50_000;
 /// A `sync` by any process of the machine reaches the image too, so a difference counts only if it comes so many times.
 const TRIES: usize = 3;
 

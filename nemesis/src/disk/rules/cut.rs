@@ -233,9 +233,11 @@ fn pick<T: Copy>(choices: &[T], rng: &mut Random) -> T {
 
 /// The parts of a file in which this change can reach the disk by itself.
 fn pieces(edit: &Edit, unit: u64, is_strict: bool, rng: &mut Random) -> Vec<Range<u64>> {
-    // A truncation writes zeros to the rest of its last page.
+    // A truncation writes zeros to the rest of its last page. On XFS, so does a hole that reaches the end of the file.
+    let is_hole = edit.size == Size::SAME && edit.bytes.start.is_multiple_of(PAGE);
     let dirty = match edit.is_write() {
         true => ALL,
+        false if is_strict && is_hole => edit.bytes.end / PAGE * PAGE..edit.bytes.end,
         false if is_strict => 0..edit.bytes.start.next_multiple_of(PAGE),
         false => 0..0,
     };
