@@ -179,8 +179,10 @@ pub(crate) fn run_timeout(plan: &Plan) -> Duration {
         .checker_time_ms
         .saturating_add(plan.operation_timeout_ms)
         .saturating_add(restarts);
+    // A violation on strict disks is tried twice more, under the rules of ext4.
+    let runs = if plan.has_strict_disks() { 3 } else { 1 };
     Duration::from_millis(plan.longest_ms())
-        .saturating_mul(plan.clock().slowdown())
+        .saturating_mul(runs * plan.clock().slowdown())
         .saturating_add(OVERHEAD)
         .saturating_add(settling::longest(plan))
         .saturating_add(Duration::from_millis(its_own))
