@@ -11,7 +11,7 @@ pub struct Departure {
     pub call: &'static str,
     /// What the node was told; `None` if the call seemed to succeed.
     pub error: Option<Errno>,
-    /// Whether it is [routine](Departure::routine).
+    /// Whether it is routine.
     pub is_routine: bool,
 }
 
