@@ -363,7 +363,9 @@ fn nodes_that_do_not_repeat_in_virtual_time_get_no_plan_that_only_passed_since()
         }
     };
     let found = Vec::from_iter((0..8).filter_map(|seed| Fake::new(&system, 1, seed).shrink(&original)));
-    assert!(!found.is_empty() && found.iter().all(|it| it.again.hits >= 1));
+    // Only the unchanged plan is also run at the start.
+    let has_failed = |it: &Failing| it.again.hits == 1 || it.plan == original && it.again.hits == 2;
+    assert!(!found.is_empty() && found.iter().all(has_failed));
 }
 
 /// Sorts a violation of [`fourteen`] in a system that fails if its plan has all of `cause`, with time for `runs`. Lost writes under
