@@ -20,7 +20,7 @@ use crate::verdict::groups::need::{Need, STOP};
 
 /// The lives have so many of the last steps before the violation. A longer one would not shrink in time.
 const LENGTHS: [usize; 3] = [40, 160, 1_000];
-/// So many later calls follow, since a failpoint may come later than it did. As many puts follow those, which may all be reads.
+/// So many later calls follow, since a failpoint may come later than it did. They may all be reads, so as many puts are added.
 const AFTERWARDS: usize = 30;
 /// Most lives leave out earlier reads, since they read all after each restart. One keeps them, as a read may fill a cache.
 const LAST_READS_MS: u64 = 30;
