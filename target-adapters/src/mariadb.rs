@@ -135,7 +135,7 @@ impl Target for MariaDb {
         usual_nodes: if self.is_cluster { 3 } else { 1 },
         // Incremental and full state transfers use ports of their own.
         needs_own_addresses: self.is_cluster,
-        start_limit: if self.is_cluster { CLUSTER_START_LIMIT } else { crate::DEFAULT_LIMIT },
+        start_limit: crate::server_launcher_common::FIRST_START_LIMIT,
         recovery_limit: if self.is_cluster { CLUSTER_START_LIMIT } else { crate::DEFAULT_LIMIT },
         // A node without data gets all of it from another.
         administers: if self.is_cluster { &[Capability::EmptyDisks] } else { &[] },

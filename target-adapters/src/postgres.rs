@@ -88,7 +88,7 @@ impl Target for Postgres {
         has_leader: self.patroni.is_some(),
         usual_nodes: if self.patroni.is_some() { 3 } else { 1 },
         needs_own_addresses: self.patroni.is_some(),
-        start_limit: if self.patroni.is_some() { patroni::LIMIT } else { crate::DEFAULT_LIMIT },
+        start_limit: crate::server_launcher_common::FIRST_START_LIMIT,
         recovery_limit: if self.patroni.is_some() { patroni::LIMIT } else { crate::DEFAULT_LIMIT },
         // PostgreSQL's "read uncommitted" is the same as "read committed".
         isolations: &["serializable", "repeatable-read", "read-committed"],

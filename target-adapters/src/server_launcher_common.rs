@@ -4,6 +4,10 @@ use std::io::{self, Write as _};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, ExitStatus};
 
+/// How long a database may take to start. It first makes its system tables, which on our file system and a busy machine takes many
+/// times as long as any later start.
+pub(crate) const FIRST_START_LIMIT: std::time::Duration = std::time::Duration::from_secs(120);
+
 /// The arguments of a helper process: options as `--name VALUE` or `--name=VALUE`, then `--` and a command.
 pub(crate) struct Arguments<'a> {
     options: Vec<(&'a str, &'a str)>,

@@ -14,7 +14,7 @@ use partita_history::disk_loss::LostChange;
 
 use super::inode::Inode;
 use super::rules::{FileKey, PAGE};
-use super::undo_record::{OldData, read_up_to};
+use super::undo_record::{OldData, is_zero, read_up_to};
 
 /// The pages of a disk whose content is in memory only, and will stay there.
 #[derive(Debug, Default)]
@@ -167,8 +167,4 @@ fn read_page(file: &Inode, number: u64) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; PAGE as usize];
     read_up_to(&*file.data()?, &mut bytes, number * PAGE)?;
     Ok(bytes)
-}
-
-fn is_zero(bytes: &[u8]) -> bool {
-    bytes.iter().all(|&byte| byte == 0)
 }

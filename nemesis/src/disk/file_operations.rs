@@ -27,7 +27,7 @@ use super::inode::Inode;
 use super::io_faults::{Call, IoFaults, Path as PathOf};
 use super::power_switch::{Power, PowerSwitch};
 use super::rules::{ALL, Change, Edit, Event, FileKey, Moment, UndoLog, pages_of};
-use super::undo_record::{OldBytes, OldData, OldName, read_up_to};
+use super::undo_record::{OldBytes, OldData, OldName, is_zero, read_up_to};
 use super::unlinked_files::{Unlinked, UnlinkedFiles};
 
 pub(super) type Log = UndoLog<OldBytes, OldName>;
@@ -57,6 +57,9 @@ pub(super) struct Volume {
     refused: Mutex<BTreeMap<&'static str, (Errno, Duration)>>,
     /// Whether nothing has changed since one of them was made for the first time.
     has_new_refusal: AtomicBool,
+    /// Whether the node's first start is over. Until then a sync does not wait for the disk beneath: a database that makes its
+    /// system tables syncs a thousand times.
+    has_settled: AtomicBool,
     /// Whether the next write that can be torn cuts the power.
     pub(super) is_armed: AtomicBool,
 }
@@ -76,6 +79,7 @@ impl Volume {
             next_handle: AtomicU64::new(0),
             gate: PowerSwitch::new(),
             io_faults: IoFaults::default(),
+            has_settled: AtomicBool::new(false),
             is_armed: AtomicBool::new(false),
         })
     }
@@ -365,7 +369,9 @@ impl Volume {
             if self.io_faults.delay_sync(&self.gate, &|| inode.path()) {
                 self.admit()?;
             }
-            sync()?;
+            if self.has_settled.load(Relaxed) {
+                sync()?;
+            }
         }
         // A sync that loses power before it returns has no effect.
         let settled = self.with_log(|log| (self.gate.power() == Power::On).then(|| settle(log, begun)));
@@ -502,6 +508,7 @@ impl Volume {
 
     /// All that was done until now is durable.
     pub(super) fn settle(&self) {
+        self.has_settled.store(true, Relaxed);
         self.has_new_refusal.store(false, Relaxed);
         self.with_log(Log::synced_everything);
         *self.failed.lock() = FailedPages::default();
@@ -515,5 +522,5 @@ impl Volume {
 
 /// Whether it shows when the write is torn. Zeros are mostly written over zeros.
 fn is_worth_tearing(old: &OldData, bytes: &[u8]) -> bool {
-    !old.edit.tears().is_empty() && bytes.iter().any(|&byte| byte != 0)
+    !old.edit.tears().is_empty() && !is_zero(bytes)
 }

@@ -150,7 +150,13 @@ fn piece(file: &File, start: u64, end: u64) -> io::Result<Option<(u64, Vec<u8>)>
     let mut bytes = vec![0; end.saturating_sub(start) as usize];
     let length = read_up_to(file, &mut bytes, start)?;
     bytes.truncate(length);
-    Ok(bytes.iter().any(|&byte| byte != 0).then_some((start, bytes)))
+    Ok((!is_zero(&bytes)).then_some((start, bytes)))
+}
+
+/// It compares whole pages, as a loop over the bytes of a preallocated log takes seconds without optimisation.
+pub(super) fn is_zero(bytes: &[u8]) -> bool {
+    static ZEROS: [u8; PAGE as usize] = [0; PAGE as usize];
+    bytes.chunks(ZEROS.len()).all(|page| *page == ZEROS[..page.len()])
 }
 
 /// Reads until the end of the buffer or of the file.

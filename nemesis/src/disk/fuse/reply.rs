@@ -98,7 +98,7 @@ pub(super) fn invalidate(device: &File, inode: u64) -> io::Result<()> {
     send(device, INVALIDATE_INODE, 0, &body.0)
 }
 
-/// What is known of an inode. The kernel keeps none of it: after a power cut all may be different.
+/// What is known of an inode. The kernel keeps no name, and nothing of a file: after a power cut all may be different.
 #[derive(Debug)]
 pub(crate) struct Attributes {
     pub(crate) inode: u64,
@@ -107,14 +107,21 @@ pub(crate) struct Attributes {
 }
 
 impl Attributes {
+    /// For how many seconds the kernel may keep them. It would ask for those of each directory on a path, to check the permissions.
+    /// A power cut leaves these as they are, and each look-up brings the others up to date.
+    fn lifetime(&self) -> u64 {
+        if self.metadata.is_dir() { 1 << 20 } else { 0 }
+    }
+
     /// The answer to GETATTR and SETATTR.
     pub(crate) fn alone(&self) -> Vec<u8> {
-        self.append(Words::default().u64s(&[0, 0])).0
+        self.append(Words::default().u64s(&[self.lifetime(), 0])).0
     }
 
     /// The answer to LOOKUP, and to requests that make a name.
     pub(crate) fn entry(&self) -> Vec<u8> {
-        self.append(Words::default().u64s(&[self.inode, 0, 0, 0, 0])).0
+        self.append(Words::default().u64s(&[self.inode, 0, 0, self.lifetime(), 0]))
+            .0
     }
 
     /// The answer to CREATE, with that to OPEN.
