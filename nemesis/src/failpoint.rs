@@ -7,7 +7,7 @@ use std::time::Duration;
 use partita_generator::settings::Settings;
 use partita_history::printable;
 
-use crate::disk::{ChosenCall, DiskSupport, FileCall, FilePattern, Files, Previous, Words};
+use crate::disk::{ChosenCall, DiskSupport, FileCall, FilePattern, Files, Previous, RecordedCall, Words};
 
 const WITHIN: Duration = Duration::from_secs(10);
 pub(crate) const SYNTAX: &str = "a failpoint is written as in \"before write of *.wal\" or \"at any crash point\", or in full: \
@@ -59,6 +59,36 @@ impl Failpoint {
             within: WITHIN,
             then: Vec::new(),
         }
+    }
+
+    /// The one that holds this call, if it begins to count with the earlier ones.
+    #[doc(hidden)]
+    pub fn at(earlier: &[RecordedCall], call: &RecordedCall, is_after: bool) -> Failpoint {
+        let point = &call.point;
+        let counts = |it: &&RecordedCall| {
+            it.point.call == point.call && [&it.point.kind, &it.old_kind].contains(&&point.kind)
+        };
+        // After `of file`, a number is expected.
+        let pattern = if point.kind == "file" { "fil?" } else { &point.kind };
+        Failpoint {
+            place: Place::Call(ChosenCall {
+                is_after,
+                call: point.call,
+                number: 1 + earlier.iter().filter(counts).count(),
+                files: Files::Matching(FilePattern::new(pattern)),
+                previous: None,
+            }),
+            ..Failpoint::any_crash_point()
+        }
+    }
+
+    /// The same with one more crash, in the restart.
+    #[doc(hidden)]
+    pub fn and_then(mut self, next: Failpoint) -> Failpoint {
+        if let Place::Call(call) = next.place {
+            self.then.push(call);
+        }
+        self
     }
 
     /// The name of the fault that is injected first, to make the node write.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Cluster;
-use crate::crash_points::{LIFE, LOAD};
+use crate::crash_points::{LIFE, LOAD, RecordedDisk};
 
 /// How faults fit in with the load.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +39,11 @@ impl Cluster {
 
     pub(crate) fn tempo(&self) -> Tempo {
         *self.tempo.lock()
+    }
+
+    /// The node's disk, if it can be recorded.
+    pub fn recorded_disk(&self) -> Option<RecordedDisk<'_>> {
+        self.node(0).local()?.recorded_disk()
     }
 
     /// The node has begun a new life, which its earlier crashes can't have harmed.

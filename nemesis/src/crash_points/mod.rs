@@ -11,11 +11,13 @@
 //! 3. The fault (`fault/disk_call_trigger.rs`) strikes while the call is held. What was seen and visited is added to the counts, and
 //!    the restart is searched in the same way.
 //!
-//! A life is over too soon for the delays of that first step, so `in_lives.rs` takes its place there.
+//! Lives choose among the calls of a recording instead, by the `contexts.rs` that each point still lacks. Where there is none, as in
+//! virtual time, `in_lives.rs` takes the place of the first step.
 //!
 //! A hunt adds up the counts of its episodes, so each goes on where those before it ended.
 
 pub(crate) mod candidates;
+mod contexts;
 pub(crate) mod in_lives;
 
 use std::collections::BTreeMap;
@@ -23,8 +25,11 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
+pub use self::contexts::Context;
+use self::contexts::Contexts;
 use crate::disk::{CRASH_POINTS_MAX, CrashPoint};
 use crate::failpoint::Failpoint;
+pub use crate::node::{Place, RecordedDisk, StateFolder};
 
 /// The activity of a node that only serves its clients. If a fault such as `snapshot` sets it to work, the activity has that name.
 pub(crate) const LOAD: &str = "load";
@@ -48,6 +53,8 @@ pub(crate) struct Counts {
     pub(crate) after: BTreeMap<String, u64>,
     /// How long other crash points were passed over for this one in vain.
     pub(crate) awaited_ms: u64,
+    #[serde(default, skip_serializing_if = "Contexts::is_empty")]
+    pub(crate) contexts: Contexts,
 }
 
 impl Counts {
@@ -112,6 +119,7 @@ impl CrashPoints {
         for (point, theirs) in &other.0 {
             self.update(point, |ours| {
                 ours.awaited_ms = both(ours.awaited_ms, theirs.awaited_ms);
+                ours.contexts.unite(&theirs.contexts);
                 let ours = [&mut ours.seen, &mut ours.before, &mut ours.after];
                 for (ours, theirs) in ours
                     .into_iter()

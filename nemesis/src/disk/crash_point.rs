@@ -62,11 +62,14 @@ impl FileCall {
 }
 
 /// A call that a node makes.
+#[derive(Clone, Debug)]
 pub(super) struct DiskCall {
     pub(super) call: FileCall,
     /// The paths of its file: the old and the new one of a rename, and none if the file is unlinked.
     pub(super) names: Vec<PathBuf>,
     pub(super) syncs_directory: bool,
+    /// How much it writes.
+    pub(super) bytes: usize,
 }
 
 impl DiskCall {
@@ -75,6 +78,7 @@ impl DiskCall {
             call,
             names: Vec::from_iter(names),
             syncs_directory: false,
+            bytes: 0,
         }
     }
 }

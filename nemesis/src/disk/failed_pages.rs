@@ -120,6 +120,15 @@ impl FailedPages {
         }
     }
 
+    /// Each page by its file and its number, with what the disk has.
+    pub(super) fn on_disk(&self) -> Vec<(FileKey, u64, Vec<u8>)> {
+        let bytes = |page: &Page| page.on_disk.clone().unwrap_or_else(|| vec![0; PAGE as usize]);
+        let files = self.0.iter();
+        Vec::from_iter(
+            files.flat_map(|(&key, file)| file.pages.iter().map(move |(&at, page)| (key, at, bytes(page)))),
+        )
+    }
+
     /// Notes what the node could read last. Call it before anything is undone.
     pub(super) fn look(&mut self) {
         for failed in self.0.values_mut() {

@@ -9,7 +9,7 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use nix::errno::Errno;
 use nix::fcntl::{AtFlags, FallocateFlags, OFlag, fallocate, openat};
@@ -26,8 +26,9 @@ use super::fuse::{FALLOCATE, MKNOD};
 use super::inode::Inode;
 use super::io_faults::{Call, IoFaults, Path as PathOf};
 use super::power_switch::{Power, PowerSwitch};
+use super::recording::{Entry, Recording};
 use super::rules::{ALL, Change, Edit, Event, FileKey, Moment, UndoLog, pages_of};
-use super::undo_record::{OldBytes, OldData, OldName, is_zero, read_up_to};
+use super::undo_record::{NAME_BYTES, OldBytes, OldData, OldName, is_zero, read_up_to};
 use super::unlinked_files::{Unlinked, UnlinkedFiles};
 
 pub(super) type Log = UndoLog<OldBytes, OldName>;
@@ -48,6 +49,8 @@ pub(super) struct Volume {
     pub(super) log: Mutex<Log>,
     /// Locked after the log.
     pub(super) failed: Mutex<FailedPages>,
+    /// Locked after the log, too.
+    pub(super) recording: Mutex<Option<Recording>>,
     /// By file: how many bytes of mapped pages the kernel brought when there was no power any more.
     pub(super) late_pages: Mutex<BTreeMap<FileKey, (Arc<Inode>, u64)>>,
     next_handle: AtomicU64,
@@ -75,6 +78,7 @@ impl Volume {
             has_new_refusal: AtomicBool::new(false),
             log: Mutex::new(UndoLog::new(options)),
             failed: Mutex::default(),
+            recording: Mutex::default(),
             late_pages: Mutex::default(),
             next_handle: AtomicU64::new(0),
             gate: PowerSwitch::new(),
@@ -148,13 +152,41 @@ impl Volume {
         result
     }
 
-    fn note_edit(&self, old: OldData) {
+    fn note_edit(&self, old: OldData, data: &[u8]) {
         self.has_new_refusal.store(false, Relaxed);
-        self.with_log(|log| log.push_edit(old.undo.file.key, old.bytes(), old, OldBytes::had_data));
+        let (key, undo_bytes) = (old.undo.file.key, old.bytes());
+        self.with_log(|log| {
+            self.record_in(log, || Entry::Edit {
+                key,
+                edit: old.edit.clone(),
+                data: data.to_vec(),
+                undo_bytes,
+                time: SystemTime::now(),
+            });
+            log.push_edit(key, undo_bytes, old, OldBytes::had_data);
+        });
     }
 
     pub(super) fn note(&self, inode: &Inode, event: Event) {
-        self.with_log(|log| log.note(inode.key, event));
+        self.with_log(|log| {
+            self.record_in(log, || Entry::Event(inode.key, event));
+            log.note(inode.key, event);
+        });
+    }
+
+    fn note_sync(&self, log: &mut Log, key: FileKey, bytes: Range<u64>, data_only: bool, begun: Moment) {
+        log.synced_file(key, &bytes, data_only, begun);
+        self.record_in(log, || Entry::SyncedFile {
+            key,
+            bytes,
+            data_only,
+            begun,
+        });
+    }
+
+    fn note_sync_of_all(&self, log: &mut Log) {
+        log.synced_everything();
+        self.record_in(log, || Entry::SyncedEverything);
     }
 
     /// What it means to a file that it loses a name.
@@ -169,10 +201,15 @@ impl Volume {
     }
 
     fn note_name(&self, old: OldName) {
-        /// The approximate size of the undo record for a name.
-        const NAME_BYTES: usize = 256;
-        let (directories, is_barrier) = old.directories();
-        self.with_log(|log| log.push_name(directories, is_barrier, NAME_BYTES, old));
+        let ((directories, is_barrier), links) = (old.directories(), self.links_after(&old));
+        self.with_log(|log| {
+            self.record_in(log, || Entry::Names {
+                links,
+                directories,
+                is_barrier,
+            });
+            log.push_name(directories, is_barrier, NAME_BYTES, old);
+        });
     }
 
     pub(super) fn read(&self, inode: &Inode, offset: u64, size: u32) -> io::Result<Vec<u8>> {
@@ -205,7 +242,7 @@ impl Volume {
                 Edit::write(inode.metadata()?.len(), written.clone(), is_direct),
             )?;
             let can_tear = self.is_armed.load(Relaxed) && is_worth_tearing(&old, bytes);
-            self.note_edit(old);
+            self.note_edit(old, bytes);
             inode.data()?.write_all_at(bytes, offset)?;
             can_tear && self.is_armed.swap(false, Relaxed)
         };
@@ -225,7 +262,7 @@ impl Volume {
         let _change = inode.begin_change();
         let old = OldData::read(inode, Edit::resize(inode.metadata()?.len(), size))?;
         inode.data()?.set_len(size)?;
-        self.note_edit(old);
+        self.note_edit(old, &[]);
         self.note(inode, Event::Touched);
         Ok(())
     }
@@ -258,7 +295,7 @@ impl Volume {
         // Zeros are not written into a hole.
         old.retain(|old| !old.edit.is_write() || !old.undo.pieces.is_empty());
         fallocate(inode.data()?, mode, offset.cast_signed(), length.cast_signed())?;
-        old.into_iter().for_each(|old| self.note_edit(old));
+        old.into_iter().for_each(|old| self.note_edit(old, &[]));
         Ok(())
     }
 
@@ -306,7 +343,7 @@ impl Volume {
                 log.changes_of(key)
                     .for_each(|(old, _)| failed.written(old, &pages));
             }
-            log.synced_file(key, &bytes, data_only, begun);
+            self.note_sync(log, key, bytes, data_only, begun);
         })
     }
 
@@ -317,7 +354,7 @@ impl Volume {
         self.with_log(|log| {
             let last = log.changes_of(inode.key).rfind(|(old, _)| old.edit.has_cleared());
             if let Some((_, after)) = last {
-                log.synced_file(inode.key, &ALL, false, after);
+                self.note_sync(log, inode.key, ALL, false, after);
             }
         });
         let log = self.log.lock();
@@ -348,13 +385,16 @@ impl Volume {
 
     pub(super) fn sync_directory(&self, inode: &Inode) -> io::Result<()> {
         self.admit_call(Call::Sync, &|| inode.path())?;
-        let settle = |log: &mut Log, begun| log.synced_directory(inode.key, begun);
+        let settle = |log: &mut Log, begun| {
+            log.synced_directory(inode.key, begun);
+            self.record_in(log, || Entry::SyncedDirectory(inode.key, begun));
+        };
         self.sync(inode, || inode.directory()?.sync_all(), settle)
     }
 
     /// For sync and syncfs. Without power it does nothing.
     pub(super) fn sync_everything(&self) {
-        self.with_log(|log| (self.gate.power() == Power::On).then(|| log.synced_everything()));
+        self.with_log(|log| (self.gate.power() == Power::On).then(|| self.note_sync_of_all(log)));
     }
 
     fn sync(
@@ -369,7 +409,8 @@ impl Volume {
             if self.io_faults.delay_sync(&self.gate, &|| inode.path()) {
                 self.admit()?;
             }
-            if self.has_settled.load(Relaxed) {
+            // Crashes need no time to hit a recorded sync.
+            if self.has_settled.load(Relaxed) && !self.is_recording() {
                 sync()?;
             }
         }
@@ -510,7 +551,7 @@ impl Volume {
     pub(super) fn settle(&self) {
         self.has_settled.store(true, Relaxed);
         self.has_new_refusal.store(false, Relaxed);
-        self.with_log(Log::synced_everything);
+        self.with_log(|log| self.note_sync_of_all(log));
         *self.failed.lock() = FailedPages::default();
     }
 

@@ -21,6 +21,7 @@ use super::fuse_request_handler::Passthrough;
 use super::inode_table::InodeTable;
 use super::io_faults::IoFaults;
 use super::power_switch::{Power, PowerSwitch};
+use super::recording::{Entry, Recording};
 use super::rules::Extent;
 use super::seccomp_disk::{self, SyncInterceptor};
 use super::sync_all::{self, SyncAll};
@@ -162,13 +163,29 @@ impl FuseDisk {
         })
     }
 
-    /// Undoes what is not durable and has not yet been undone, if it has no power.
-    pub(super) fn roll_back_the_rest(&self) {
-        if let Some(loss) = self.roll_back(Extent::All)
-            && !loss.failed.is_empty()
-        {
-            tracing::error!("what was not synced can't be undone: {}", loss.failed.join("; "));
+    /// The node is about to start. If the disk has no power, it undoes what is not durable and has not yet been undone.
+    pub(super) fn node_starts(&self) {
+        if let Some(loss) = self.roll_back(Extent::All) {
+            if !loss.failed.is_empty() {
+                tracing::error!("what was not synced can't be undone: {}", loss.failed.join("; "));
+            }
+            self.volume.record_whole();
         }
+        self.volume.record(|| Entry::Start);
+    }
+
+    pub(crate) fn begin_recording(&self) {
+        self.volume.begin_recording();
+    }
+
+    pub(crate) fn mark(&self) -> Option<usize> {
+        self.volume.mark()
+    }
+
+    pub(crate) fn finish_recording(&self) -> Recording {
+        // Only then does it know whether the node has written through a mapping.
+        self.sync_all().fetch_mapped_pages();
+        self.volume.recording.lock().take().unwrap_or_default()
     }
 
     /// Has the kernel read all files anew when they are next read, and not take what it has kept of them.

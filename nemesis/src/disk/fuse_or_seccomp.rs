@@ -150,7 +150,7 @@ impl Disk {
     /// Gives it power, after undoing what is not durable and has not yet been undone.
     pub(crate) fn power_on(&self) {
         if let Some(mounted) = self.mounted() {
-            mounted.roll_back_the_rest();
+            mounted.node_starts();
         }
         self.io_faults().failpoints.node_starts();
         self.gate().power_on();

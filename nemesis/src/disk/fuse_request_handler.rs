@@ -26,6 +26,7 @@ use super::fuse::{
 use super::inode::Inode;
 use super::inode_table::InodeTable;
 use super::power_switch::Power;
+use super::recording::Entry;
 use super::rules::{ALL, Event, PAGE, SECTOR};
 use super::synced_range;
 
@@ -223,7 +224,7 @@ impl Passthrough {
     ) -> io::Result<Vec<u8>> {
         let directory = self.table.get(request.inode)?;
         make(&directory)?;
-        hand_over(&directory, name, mode, request)?;
+        hand_over(&self.volume, &directory, name, mode, request)?;
         self.entry(request.inode, name)
     }
 
@@ -231,7 +232,7 @@ impl Passthrough {
         let directory = self.table.get(request.inode)?;
         let made = match self.volume.create(&directory, name, mode) {
             Ok(made) => {
-                hand_over(&directory, name, Some(mode), request)?;
+                hand_over(&self.volume, &directory, name, Some(mode), request)?;
                 Some(made)
             }
             // Another thread created it first, which the caller allows.
@@ -269,6 +270,7 @@ impl Passthrough {
             let cwd = nix::fcntl::AT_FDCWD;
             inode.by_path(|path| Ok(utimensat(cwd, path, &times.0, &times.1, follow)?))?;
         }
+        self.volume.record_access(|| inode.metadata());
         self.volume.note(&inode, Event::Touched);
         Ok(self.attributes(number, &inode)?.alone())
     }
@@ -335,6 +337,9 @@ impl Passthrough {
             return reply.send(Err(Errno::EINVAL.into()));
         }
         let (inode, volume) = (self.table.get(inode), Arc::clone(&self.volume));
+        if of_pages && let Some(recording) = &mut *volume.recording.lock() {
+            recording.has_mapped_writes = true;
+        }
         let durable = by.flags.contains(OFlag::O_DSYNC);
         let write = move |data: &[u8]| {
             let written = inode
@@ -349,7 +354,14 @@ impl Passthrough {
                     // Mapped pages are written by the kernel, whatever becomes of the process.
                     match of_pages {
                         true => write(None),
-                        false => at_failpoints(&volume, &DiskCall::new(FileCall::Write, inode.path()), write),
+                        false => at_failpoints(
+                            &volume,
+                            &DiskCall {
+                                bytes: data.len(),
+                                ..DiskCall::new(FileCall::Write, inode.path())
+                            },
+                            write,
+                        ),
                     }
                 });
             // The kernel writes a dying process's mapped pages back. They are lost with the power, but an error would outlive
@@ -414,7 +426,12 @@ fn at_failpoints<T>(
     call: &DiskCall,
     perform: impl FnOnce(Option<Failure>) -> io::Result<T>,
 ) -> io::Result<T> {
-    volume.io_faults.failpoints.around(&volume.gate, call, perform)
+    let began = volume.record(|| Entry::Call(call.clone()));
+    let result = volume.io_faults.failpoints.around(&volume.gate, call, perform);
+    if let Some(began) = began {
+        volume.record(|| Entry::Return(began));
+    }
+    result
 }
 
 /// Whether ext4 refuses this read or write, since it goes past the page cache and is not of whole sectors.
@@ -474,12 +491,13 @@ fn kind(kind: std::fs::FileType) -> u32 {
 /// What was made belongs to who made it, and has the mode that the kernel gave it: ours was a thread with an owner and a
 /// umask of its own. `mode` is `None` for a symbolic link, which has none.
 fn hand_over(
-    directory: &Inode,
+    volume: &Volume,
+    parent: &Inode,
     name: &OsStr,
     mode: Option<u32>,
     request: &FuseRequest<'_>,
 ) -> io::Result<()> {
-    let directory = directory.handle()?;
+    let directory = parent.handle()?;
     let inherits = directory.metadata()?.mode() & Mode::S_ISGID.bits() != 0;
     let owner = Uid::from_raw(request.user);
     let group = (!inherits).then(|| Gid::from_raw(request.group));
@@ -495,6 +513,7 @@ fn hand_over(
         let mode = Mode::from_bits_truncate(mode) | passed_on;
         fchmodat(&directory, name, mode, FchmodatFlags::FollowSymlink)?;
     }
+    volume.record_access(|| parent.by_path(|path| path.join(name).symlink_metadata()));
     Ok(())
 }
 

@@ -9,6 +9,8 @@
 //! module `rules`. Under either, the oldest changes are durable when the undo records need more than [`Options::memory`], as a
 //! kernel writes back under memory pressure.
 //!
+//! A disk can also keep a `recording`, from which those rules give what a crash at any earlier moment would have left.
+//!
 //! While an fsync is under way the kernel lets nobody write to the same file (`fuse_fsync` holds the lock of the inode).
 //! Modes, owners and times are not rolled back. Extended attributes, `O_TMPFILE` and ioctls are refused, as on file systems
 //! without them. The run notes each refusal that it sees. It does not see reads of attributes, `FIEMAP`, `FICLONE`,
@@ -35,6 +37,7 @@ mod inode_table;
 mod io_error;
 mod io_faults;
 mod power_switch;
+mod recording;
 mod rules;
 mod seccomp_disk;
 mod sync_all;
@@ -73,7 +76,11 @@ pub use fuse_or_seccomp::DiskSupport;
 pub(crate) use fuse_or_seccomp::{Disk, detect, impossible, mechanism, why_not_strict};
 pub(crate) use io_error::IoError;
 pub(crate) use io_faults::{Calls, Hits, IoFault};
-pub(crate) use rules::{Extent, SECTOR};
+#[doc(hidden)]
+pub use recording::{RecordedCall, Recording, Replay, Tree};
+#[doc(hidden)]
+pub use rules::Extent;
+pub(crate) use rules::SECTOR;
 pub(crate) use seccomp_disk::SyncInterceptor;
 pub(crate) use undo_unsynced_writes::Loss;
 

@@ -58,7 +58,7 @@ impl SyncAll {
 
     /// Only the kernel has what was written through a mapping. It writes a file's pages back before it drops them, which it does
     /// whenever the file is opened without `FOPEN_KEEP_CACHE`.
-    fn fetch_mapped_pages(&self) {
+    pub(super) fn fetch_mapped_pages(&self) {
         let open = self.table.open_files().into_iter();
         let paths = Vec::from_iter(open.filter_map(|file| Some(self.mountpoint.join(file.path()?))));
         let is_done = match partita_kernel::descriptors::open_apart(paths) {

@@ -173,6 +173,9 @@ pub(super) fn read_up_to(file: &File, buffer: &mut [u8], offset: u64) -> io::Res
     Ok(length)
 }
 
+/// The approximate size of the undo record for a name.
+pub(super) const NAME_BYTES: usize = 256;
+
 /// The state of names before a change.
 #[derive(Debug)]
 pub(super) enum OldName {

@@ -11,7 +11,7 @@ use super::builtin_definition::Builtin;
 use super::disk_call_trigger::now;
 use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::kill::{self, Killed};
-use super::power_cut::{POWER_CUT, cut_power};
+use super::power_cut::{POWER_CUT, STRICT_POWER_CUT, cut_power, loss};
 use super::{Allowed, Category, Context, Setting, graceful_stop};
 use crate::disk::{DiskSupport, Extent, Failure, FileCall, IoError};
 use crate::fault_evidence::Evidence;
@@ -43,7 +43,12 @@ const SHORT_THEN_ERROR: &str = "short-then-error";
 const THEN: Setting = Setting {
     name: failpoints::THEN,
     summary: "how the node is ended before its restart; by default it is killed",
-    allowed: Allowed::Word(&[kill::KILL.name, POWER_CUT.name, graceful_stop::STOP.name]),
+    allowed: Allowed::Word(&[
+        kill::KILL.name,
+        POWER_CUT.name,
+        graceful_stop::STOP.name,
+        STRICT_POWER_CUT.name,
+    ]),
 };
 
 async fn inject(hit: Hit<'_>) -> Injection {
@@ -82,13 +87,14 @@ async fn inject(hit: Hit<'_>) -> Injection {
         return Err("no node was held in the call any more".into());
     }
     let then = hit.settings.text(THEN.name).unwrap_or(kill::KILL.name).to_owned();
+    let extent = loss(&then, hit.seed, true);
     let injected = hit.injected(
         nodes.iter().map(|it| it.0).collect(),
         evidence,
         move |context, _| async move {
             let mut evidence = Evidence::default();
             for (node, pid) in nodes {
-                evidence = evidence.and(restart(&context, id, node, pid, &then).await);
+                evidence = evidence.and(restart(&context, id, node, pid, &then, extent).await);
             }
             evidence
         },
@@ -97,14 +103,21 @@ async fn inject(hit: Hit<'_>) -> Injection {
 }
 
 /// Ends the node as `then` says, unless it has exited, and starts it again. `pid` is the process whose call failed.
-async fn restart(context: &Context, id: u64, node: usize, pid: Option<i32>, then: &str) -> Evidence {
+async fn restart(
+    context: &Context,
+    id: u64,
+    node: usize,
+    pid: Option<i32>,
+    then: &str,
+    extent: Option<Extent>,
+) -> Evidence {
     let cluster = &*context.cluster;
     let planned = now(POWER_CUT.name, cluster.name(node), id, 0);
     let is_same =
         cluster.status(node).pid().is_none_or(|now| Some(now) == pid) && !kill::is_kept_down(cluster, node);
     let aimed = Hit::aim(&POWER_CUT, None, ExplicitVictims::Node, context, &planned).await;
-    if let Some(hit) = aimed.ok().filter(|_| then == POWER_CUT.name && is_same) {
-        let cut = cut_power(&hit, vec![node], |_| Extent::All).await;
+    if let Some((hit, extent)) = aimed.ok().zip(extent).filter(|_| is_same) {
+        let cut = cut_power(&hit, vec![node], move |_| extent).await;
         cluster.node(node).expect_exit(id, None);
         let evidence = Evidence::new(true, format!("its power was cut: {}", cut.evidence));
         let healed = cut.heal(context).await.into_iter();

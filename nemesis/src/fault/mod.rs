@@ -85,6 +85,8 @@ pub use self::facts::FaultFacts;
 pub use self::injection_result::{Healed, Injected};
 pub use self::membership::restore_members;
 pub use self::named_sets::{SETS, Set};
+#[doc(hidden)]
+pub use self::power_cut::loss;
 pub use self::registry::{add, all, find, find_with};
 #[doc(hidden)]
 pub use self::roles::{possible, roles};

@@ -58,6 +58,16 @@ async fn inject(hit: Hit<'_>) -> Injection {
     Ok(cut_power(&hit, hit.running()?, extent).await)
 }
 
+/// What the fault of this name takes from the disk of a single node, if it is a power cut.
+pub fn loss(fault: &str, seed: u64, follows_failed_call: bool) -> Option<Extent> {
+    match fault {
+        _ if fault == STRICT_POWER_CUT.name => Some(Extent::Scattered(seed)),
+        _ if fault != POWER_CUT.name => None,
+        _ if follows_failed_call => Some(Extent::All),
+        _ => Some(Extent::Unwritten(seed)),
+    }
+}
+
 /// Cuts the power of the nodes' disks, kills the nodes, and undoes this much of what each had not synced.
 pub(super) async fn cut_power(
     hit: &Hit<'_>,

@@ -21,7 +21,9 @@ use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
 
-pub use local::{CommandEnd, DATA_AT_CRASH, EARLIER_CRASHES, KeptData, ProcessThreads};
+pub use local::{
+    CommandEnd, DATA_AT_CRASH, EARLIER_CRASHES, KeptData, Place, ProcessThreads, RecordedDisk, StateFolder,
+};
 pub(crate) use local::{LocalNode, Pipes, Resource, Root, Supervised, poll, read_from, tail, tied_to_thread};
 pub(crate) use local::{run_bounded, unpack_kept_data};
 pub use process_spec::{CommandSpec, Exit, ProcessState, UnexpectedExit};
@@ -32,6 +34,11 @@ pub(crate) use virtual_node::VirtualNode;
 pub(crate) trait Node: fmt::Debug + Send + Sync + 'static {
     /// Blocks until the request is done. The error says why this node can't serve it at all.
     fn handle(&self, request: Request) -> Result<Response, String>;
+
+    /// Itself, if this process runs it in real time.
+    fn local(&self) -> Option<&LocalNode> {
+        None
+    }
 
     /// Whether it ends with the run.
     fn is_ours(&self) -> bool {

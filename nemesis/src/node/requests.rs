@@ -50,6 +50,10 @@ macro_rules! requests {
         }
 
         impl Node for LocalNode {
+            fn local(&self) -> Option<&LocalNode> {
+                Some(self)
+            }
+
             fn handle(&self, request: Request) -> Result<Response, String> {
                 Ok(match request {
                     $(Request::$name { $($arg),* } => Response::$name(self.$name($($arg),*)),)*

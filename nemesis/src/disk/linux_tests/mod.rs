@@ -36,18 +36,22 @@ fn a_strict_disk_can_leave_what_xfs_does() {
     compare("a_strict_disk_can_leave_what_xfs_does", "xfs", 0..20);
 }
 
+fn seeds(usual: Range<u64>) -> Range<u64> {
+    std::env::var("PARTITA_DISK_SEEDS").map_or(usual, |text| {
+        let parsed = text
+            .split_once("..")
+            .and_then(|(from, to)| Some(from.parse().ok()?..to.parse().ok()?));
+        parsed.expect("PARTITA_DISK_SEEDS must be a range, such as 0..2000")
+    })
+}
+
 fn compare(test: &str, kind: &'static str, usual: Range<u64>) {
     if std::env::var_os(INSIDE).is_none() {
         return run_apart(test, kind);
     }
     let image = Image::mount(kind, &std::env::temp_dir()).unwrap_or_else(|error| panic!("{error}"));
     println!("{MOUNTED}");
-    let seeds = std::env::var("PARTITA_DISK_SEEDS").map_or(usual, |text| {
-        let parsed = text
-            .split_once("..")
-            .and_then(|(from, to)| Some(from.parse().ok()?..to.parse().ok()?));
-        parsed.expect("PARTITA_DISK_SEEDS must be a range, such as 0..2000")
-    });
+    let seeds = seeds(usual);
     let (count, mut harsher, mut repeated, mut wrong) = (seeds.clone().count(), 0, 0, 0);
     let mut unsound = 0;
     for seed in seeds {

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::sync::Arc;
 
 use nix::fcntl::OFlag;
 use nix::libc::{FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE};
@@ -10,6 +11,8 @@ use rustix::fs::RenameFlags;
 
 use super::calls::{CELL, Call, How, Sequence, State, byte};
 use crate::disk::file_operations::Descriptor;
+use crate::disk::inode::Inode;
+use crate::disk::recording::Replay;
 use crate::disk::rules::{Event, Extent};
 use crate::disk::tests::{FOR_EVER, PLAIN, Setup, contents, strict};
 
@@ -44,11 +47,16 @@ pub(super) fn look(folder: &Path, inodes: &[u64]) -> Option<State> {
     Some(state)
 }
 
-pub(super) fn cut(sequence: &Sequence, is_strict: bool, extent: Extent) -> Option<State> {
+fn disk(sequence: &Sequence, is_strict: bool) -> Setup {
     let setup = if is_strict { strict() } else { Setup::new(FOR_EVER) };
-    let (volume, mut files) = (&setup.volume, Vec::new());
-    volume.log.lock().set_ticking(sequence.is_ticking);
-    for (position, (call, state)) in sequence.calls.iter().zip(&sequence.states).enumerate() {
+    setup.volume.log.lock().set_ticking(sequence.is_ticking);
+    setup
+}
+
+/// Makes so many of the calls. Returns the files that they create, and the position after each if the disk is recorded.
+fn make(setup: &Setup, sequence: &Sequence, count: usize) -> (Vec<Arc<Inode>>, Vec<usize>) {
+    let (volume, mut files, mut marks) = (&setup.volume, Vec::new(), Vec::new());
+    for (position, (call, state)) in sequence.calls[..count].iter().zip(&sequence.states).enumerate() {
         let (file, place) = (|name| &files[state.file(name)], |name| setup.place(name));
         let allocate = |name, cells: Range<usize>, mode| {
             volume.allocate(file(name), bytes(cells.start), bytes(cells.len()), mode)
@@ -97,10 +105,47 @@ pub(super) fn cut(sequence: &Sequence, is_strict: bool, extent: Extent) -> Optio
             }
         };
         done.unwrap();
+        marks.extend(volume.mark());
     }
+    (files, marks)
+}
+
+pub(super) fn cut(sequence: &Sequence, is_strict: bool, extent: Extent) -> Option<State> {
+    let setup = disk(sequence, is_strict);
+    let (files, _) = make(&setup, sequence, sequence.calls.len());
     setup.cut_to(extent);
     look(
         &setup.data(),
         &Vec::from_iter(files.iter().map(|file| file.key.1)),
     )
+}
+
+#[test]
+fn a_recording_gives_what_a_crash_of_the_disk_itself_leaves() {
+    let copy = tempfile::tempdir().unwrap();
+    for seed in super::seeds(0..100) {
+        let (sequence, is_strict) = (Sequence::draw(seed), seed % 2 == 0);
+        let (recorded, count) = (disk(&sequence, is_strict), sequence.calls.len());
+        recorded.volume.begin_recording();
+        let (_, marks) = make(&recorded, &sequence, count);
+        let recording = recorded.volume.recording.lock().take().unwrap();
+        for (calls, loss) in [
+            (count, None),
+            (count, Some(Extent::Unwritten(seed))),
+            (count, Some(Extent::Scattered(seed))),
+            (count - 3, Some(Extent::Scattered(!seed))),
+        ] {
+            let setup = disk(&sequence, is_strict);
+            make(&setup, &sequence, calls);
+            loss.into_iter().for_each(|extent| drop(setup.cut_to(extent)));
+            let tree = Replay::new(&recording).crash(marks[calls - 1], loss);
+            tree.write_to(copy.path()).unwrap();
+            let is_same = contents(copy.path()) == contents(&setup.data());
+            assert!(
+                is_same,
+                "seed {seed}: {loss:?} after {:?}",
+                &sequence.calls[..calls]
+            );
+        }
+    }
 }

@@ -20,7 +20,7 @@ const PIECES_MAX: u64 = 512;
 
 /// How much of the un-synced is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Extent {
+pub enum Extent {
     /// All of it.
     All,
     /// All of it, but the number decides about each file that ext4 had begun to write before its last commit.

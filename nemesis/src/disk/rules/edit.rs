@@ -150,7 +150,7 @@ impl Edit {
         !self.is_write() && !self.bytes.is_empty()
     }
 
-    pub(super) fn new_size(&self) -> u64 {
+    pub(in crate::disk) fn new_size(&self) -> u64 {
         self.size.after(self.old_size)
     }
 

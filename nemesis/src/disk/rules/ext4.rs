@@ -49,7 +49,7 @@ pub(super) struct Stamp {
     pub(super) ms: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Inode {
     /// The number of the change that has made it.
     created: u64,
@@ -135,7 +135,7 @@ impl Inode {
 }
 
 /// What ext4 knows of each file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Inodes {
     all: BTreeMap<FileKey, Inode>,
     pub(super) tick_ms: u64,

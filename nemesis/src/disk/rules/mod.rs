@@ -15,7 +15,7 @@ mod ranges;
 mod undo_log;
 
 pub(super) use cut::Cut;
-pub(crate) use cut::Extent;
+pub use cut::Extent;
 pub(crate) use edit::SECTOR;
 pub(super) use edit::{ALL, Edit, FileKey, PAGE, pages_of};
 pub(super) use ext4::Event;

@@ -9,14 +9,14 @@ use super::ext4::{Event, Inodes, Item, Stamp};
 use crate::disk::Options;
 
 /// An edit, with whatever is needed to undo it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::disk) struct Record<D> {
     pub(in crate::disk) edit: Edit,
     pub(in crate::disk) undo: D,
 }
 
 /// A change, of data or of names.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::disk) enum Change<D, N> {
     /// A change of this file's data or size.
     Data(FileKey, Record<D>),
@@ -24,7 +24,7 @@ pub(in crate::disk) enum Change<D, N> {
     Name(N),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Entry<D, N> {
     /// When it was made, in milliseconds.
     at_ms: u64,
@@ -34,7 +34,7 @@ pub(super) struct Entry<D, N> {
 }
 
 /// A file that has changes which are not durable.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct File {
     pub(super) changes: BTreeSet<u64>,
     /// The size that is durable.
@@ -66,7 +66,7 @@ pub(super) struct NameChange {
 }
 
 /// The changes that are not yet durable, each known by its number. They are numbered as they happened.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::disk) struct UndoLog<D, N> {
     pub(super) entries: BTreeMap<u64, Entry<D, N>>,
     pub(super) files: BTreeMap<FileKey, File>,
@@ -122,6 +122,25 @@ impl<D, N> UndoLog<D, N> {
             memory: options.memory,
             spilled: 0,
         }
+    }
+
+    /// The same log for other undo records. All its changes must be durable.
+    pub(in crate::disk) fn without_changes<E, O>(&self) -> UndoLog<E, O> {
+        UndoLog {
+            committed: self.committed,
+            inodes: self.inodes.clone(),
+            atomic_bytes: self.atomic_bytes,
+            next: self.next,
+            now_ms: self.now_ms,
+            commit_age_ms: self.commit_age_ms,
+            write_back_age_ms: self.write_back_age_ms,
+            memory: self.memory,
+            ..UndoLog::new(Options::default())
+        }
+    }
+
+    pub(in crate::disk) fn now_ms(&self) -> u64 {
+        self.now_ms
     }
 
     /// From now on there is no journal that commits more than was synced, and only so many bytes are written atomically.

@@ -152,6 +152,10 @@ impl Process {
         self.inner.lock().exits.clone()
     }
 
+    pub(super) fn set_exits(&self, exits: Exits) {
+        self.inner.lock().exits = exits;
+    }
+
     /// Sets or withdraws a fault's reason for the process to exit.
     pub(super) fn expect_exit(&self, fault: u64, expected: Option<ExpectedExit>) {
         self.inner.lock().expected.set(fault, expected);

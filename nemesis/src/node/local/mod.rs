@@ -5,6 +5,7 @@
 mod child;
 mod clock_requests;
 mod crash_copy;
+mod crash_states;
 mod data_directory_requests;
 mod diagnostics_requests;
 mod disk_requests;
@@ -34,6 +35,7 @@ pub(crate) use self::child::{Pipes, Root, tied_to_thread};
 pub(super) use self::clock_requests::describe_offset;
 pub(crate) use self::crash_copy::unpack_kept_data;
 pub use self::crash_copy::{DATA_AT_CRASH, KeptData};
+pub use self::crash_states::{Place, RecordedDisk, StateFolder};
 pub(crate) use self::diagnostics_requests::run_bounded;
 pub use self::diagnostics_requests::{CommandEnd, ProcessThreads};
 pub use self::earlier_crashes::EARLIER_CRASHES;
@@ -66,6 +68,8 @@ pub(crate) struct LocalNode {
     disk: OnceLock<Arc<Disk>>,
     /// Whether `failed-call` has hit its last process.
     has_failed_call: AtomicBool,
+    /// Whether a [`StateFolder`] is mounted.
+    is_on_crash_states: AtomicBool,
     damage_turns: Mutex<DamageTurns>,
     crashes: Mutex<crash_copy::Crashes>,
     root: OnceLock<Root>,
@@ -112,6 +116,7 @@ impl LocalNode {
             tracer_turn: Arc::default(),
             disk: OnceLock::new(),
             has_failed_call: AtomicBool::new(false),
+            is_on_crash_states: AtomicBool::new(false),
             damage_turns: Mutex::default(),
             crashes: Mutex::new(crash_copy::Crashes::new(folder)),
             root: OnceLock::new(),
@@ -162,8 +167,12 @@ impl LocalNode {
             .lock()
             .first_start
             .get_or_insert_with(SystemTime::now);
+        let is_on_its_disk = !self.is_on_crash_states.load(Relaxed);
         // A supervisor sees all system calls itself.
-        let watched = self.disk.get().filter(|_| self.process.supervised.is_none());
+        let watched = self
+            .disk
+            .get()
+            .filter(|_| is_on_its_disk && self.process.supervised.is_none());
         let interceptor = watched.map(|disk| disk.watch(&mut command));
         let interceptor = interceptor.transpose()?.flatten();
         if self.state().pid().is_none()
@@ -175,7 +184,9 @@ impl LocalNode {
                 self.settle_disk();
             }
         }
-        self.keep_data_after_crash();
+        if is_on_its_disk {
+            self.keep_data_after_crash();
+        }
         self.clock.put_into(&mut command);
         let ahead = self.uptime_shift();
         if ahead != 0 {
