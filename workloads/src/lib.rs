@@ -194,10 +194,14 @@ pub fn shortfalls_on_map(history: &History, least: u64) -> Vec<String> {
             .sum::<u64>()
     };
     let kinds = [
-        ("writes", sum(&["put", "batch", "multi-batch", "load"]), least),
+        (
+            "writes",
+            sum(&["put", "batch", "multi-batch", "load"]) + sum(&ordered_map::keyed::STORING),
+            least,
+        ),
         (
             "reads",
-            sum(&["get", "scan", "range", "reverse-range", "spaces"]),
+            sum(&["get", "scan", "range", "reverse-range", "spaces", "read"]),
             least.min(1),
         ),
     ];

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
 use partita_checker::Model;
 use partita_checker::transactions::Level;
+use partita_workloads::ordered_map::has_lives;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -81,6 +83,17 @@ pub(super) fn doubtful_final_reads(path: &Path) -> Option<FinalReads> {
     })
 }
 
+/// Whether the lives of a killed run have keys such as `life-1/k1`. Its plan does not say that they are on no map.
+fn is_on_other_objects(history: &Path) -> bool {
+    let lines = fs::File::open(history)
+        .into_iter()
+        .flat_map(|it| BufReader::new(it).lines());
+    let mut events = lines.map_while(|line| partita_history::Value::from_json(&line.ok()?).ok());
+    events
+        .find_map(|event| Some(event.get("key")?.to_string()))
+        .is_some_and(|key| key.contains('/'))
+}
+
 impl RunSettings {
     /// Reads the settings from the directory of a history file.
     pub(crate) fn beside(history: &Path) -> RunSettings {
@@ -93,6 +106,7 @@ impl RunSettings {
         let mut checks: Vec<String> = stored.map(|check| check.model.clone()).collect();
         if checks.is_empty() {
             let workload = name_lookup::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
+            let workload = workload.filter(|it| !has_lives(*it) || !is_on_other_objects(history));
             let at_level = |name| match (Model::by_name(name), planned.consistency) {
                 (Some(model), Some(Consistency::Object(level))) => model.at(level).unwrap_or(model).name,
                 (Some(model), Some(level @ Consistency::StrongSessionCausal)) if level.concerns(model) => {

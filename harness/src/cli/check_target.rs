@@ -56,6 +56,7 @@ pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
     let mut without_object = Vec::new();
     for workload in own.into_iter().chain(name_lookup::workloads()) {
         let name = name_lookup::spelling("workloads", workload.name());
+        let workload = crate::plan::form_for(workload, target, &[]);
         let offered = target.functions(workload.object());
         let mut missing = workload
             .functions()

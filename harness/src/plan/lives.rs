@@ -1,4 +1,4 @@
-//! What a plan with a workload on an ordered map needs, and the steps of a life as `plan.toml` has them.
+//! What a plan with lives or an ordered map needs, and the steps of a life as `plan.toml` has them.
 
 use std::fmt;
 
@@ -6,12 +6,17 @@ use anyhow::{Context, bail, ensure};
 use partita_generator::Op;
 use partita_generator::possible_fault::FaultRole;
 use partita_generator::settings::Settings;
+use partita_history::Value;
 use partita_history::ordered_map::{self, MAINTAIN, REOPEN, SPACE};
-use partita_history::{Value, object};
 use partita_nemesis::fault::{self, Fault};
-use partita_workloads::ordered_map::is_on_map;
+use partita_target::padding::Padding;
+use partita_targets::Target;
+use partita_workloads::Workload;
+use partita_workloads::ordered_map::life::Offer;
+use partita_workloads::ordered_map::{LIVES, has_lives, is_on_map, keyed};
 use serde::{Deserialize, Serialize};
 
+use super::life_keys::KeysInSteps;
 use super::{Plan, failpoints};
 use crate::registry::target_and_fault_lookup::check_settings;
 
@@ -40,7 +45,7 @@ pub(crate) struct FaultStep {
 
 impl Step {
     pub(crate) fn of(op: &Op) -> Step {
-        Step::Call(ordered_map::written(op.f, &op.value))
+        Step::Call(keyed::written(op).unwrap_or_else(|| ordered_map::written(op.f, &op.value)))
     }
 
     pub(crate) fn reopen() -> Step {
@@ -55,9 +60,36 @@ impl Step {
     /// Its call, if it is a valid one.
     pub(crate) fn call(&self) -> Option<Op> {
         let Step::Call(text) = self else { return None };
-        let (f, value) = ordered_map::parse(text).ok()?;
-        Some(Op { f, key: None, value })
+        parse(text).ok()
     }
+}
+
+fn parse(text: &str) -> Result<Op, String> {
+    keyed::parse(text)
+        .unwrap_or_else(|| ordered_map::parse(text).map(|(f, value)| Op { f, key: None, value }))
+}
+
+/// What runs for a workload on this target. Lives are on the best of its objects that has the functions of these steps.
+pub(crate) fn form_for(
+    workload: &'static dyn Workload,
+    target: &dyn Target,
+    steps: &[Step],
+) -> &'static dyn Workload {
+    if !has_lives(workload) {
+        return workload;
+    }
+    let calls = Vec::from_iter(steps.iter().filter_map(|step| match step {
+        Step::Call(text) => keyed::parse(text)?.ok(),
+        Step::Fault(_) => None,
+    }));
+    let mut fitting = LIVES.into_iter().filter(|it| {
+        let offered = target.functions(it.object());
+        it.functions().iter().all(|f| offered.contains(f)) && (is_on_map(*it) || target.has_keys(it.object()))
+    });
+    let best = fitting.clone().next().unwrap_or(workload);
+    fitting
+        .find(|it| calls.iter().all(|op| it.functions().contains(&op.f)))
+        .unwrap_or(best)
 }
 
 impl fmt::Display for Step {
@@ -87,6 +119,17 @@ impl Plan {
             Faults::default()
         } else {
             faults
+        }
+    }
+
+    /// What a life with these values may ask of the store. With larger ones, its scans could outgrow an answer.
+    pub(crate) fn offer(&self, padding: Option<Padding>) -> Offer<'static> {
+        let keys = self.target.facts().keys;
+        Offer {
+            functions: self.functions(),
+            longest_key: keys.longest,
+            has_binary_keys: keys.are_binary,
+            value_bytes: padding.map_or(0, Padding::mean),
         }
     }
 
@@ -124,7 +167,7 @@ impl Plan {
             self.steps.is_none() || self.has_lives(),
             "`steps` are for the workload `short-lives`, and not for `{name}`"
         );
-        if !is_on_map(self.workload) {
+        if !is_on_map(self.workload) && !self.has_lives() {
             return Ok(());
         }
         ensure!(
@@ -151,16 +194,31 @@ impl Plan {
                 steps.join(", ")
             );
         }
+        let mut keys = KeysInSteps::default();
         for (number, step) in (1..).zip(self.steps.iter().flatten()) {
-            let checked = self.check_step(step).map_err(anyhow::Error::msg);
+            let checked = self.check_step(step, &mut keys).map_err(anyhow::Error::msg);
             checked.with_context(|| format!("step {number}, `{step}`"))?;
         }
-        Ok(())
+        keys.check_order().map_err(anyhow::Error::msg)
     }
 
-    fn check_step(&self, step: &Step) -> Result<(), String> {
-        let (f, argument) = match step {
-            Step::Call(text) => ordered_map::parse(text)?,
+    fn check_step(&self, step: &Step, keys: &mut KeysInSteps) -> Result<(), String> {
+        let (object, functions) = (self.workload.object(), self.workload.functions());
+        let other_call = || {
+            format!(
+                "this life is on a {object}, and its calls are: {}, {MAINTAIN}, {REOPEN}",
+                functions.join(", ")
+            )
+        };
+        let Op {
+            f, value: argument, ..
+        } = match step {
+            Step::Call(text) if is_on_map(self.workload) => parse(text)?,
+            Step::Call(text) => match (keyed::parse(text).transpose()?, step.call()) {
+                (Some(op), _) if functions.contains(&op.f) => op,
+                (_, Some(op)) if [MAINTAIN, REOPEN].contains(&op.f) => op,
+                _ => return Err(other_call()),
+            },
             Step::Fault(step) => {
                 let fault = fault::find(&step.fault).filter(|it| is_step(*it));
                 let fault = fault.ok_or("a life has no such fault")?;
@@ -169,7 +227,8 @@ impl Plan {
             }
         };
         check_argument(f, &argument)?;
-        let offered = self.target.functions(object::ORDERED_MAP.name);
+        keys.add(&argument, self.target.facts().keys)?;
+        let offered = self.target.functions(object);
         let is_offered = match (f, argument.member("call")) {
             (MAINTAIN, Value::Str(call)) => self.target.facts().maintenance.contains(&call.as_str()),
             _ => f == REOPEN || offered.contains(&f),
@@ -187,6 +246,7 @@ impl Plan {
 /// Refuses what no life draws, as a correct store need not take it.
 fn check_argument(f: &str, argument: &Value) -> Result<(), String> {
     let is_word = |it: &Value| matches!(it, Value::Str(text) if !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric()));
+    let is_key = |it: &Value| matches!(it, Value::Str(text) if !text.is_empty());
     let is_number = |it: &Value| matches!(it, Value::Int(0..));
     let all = |names: &[&str], holds: &dyn Fn(&Value) -> bool| {
         names.iter().filter_map(|name| argument.get(name)).all(holds)
@@ -194,7 +254,9 @@ fn check_argument(f: &str, argument: &Value) -> Result<(), String> {
     let is_write = |write: &Value| match write.items().split_last() {
         Some((value, names)) => {
             names.len() == 1 + usize::from(f == "multi-batch")
-                && names.iter().all(is_word)
+                && names
+                    .split_last()
+                    .is_some_and(|(key, space)| is_key(key) && space.iter().all(is_word))
                 && (is_number(value) || value.is_null() && f != "load")
         }
         None => false,
@@ -204,7 +266,7 @@ fn check_argument(f: &str, argument: &Value) -> Result<(), String> {
         ["batch", "multi-batch", "load"].contains(&f),
     );
     let writes = value.items();
-    let wrong = if !all(&[SPACE, "key", "from", "to"], &is_word) {
+    let wrong = if !all(&[SPACE], &is_word) || !all(&["key", "from", "to"], &is_key) {
         "a key or a space is a text of letters and digits"
     } else if !all(&["snapshot"], &is_number) || f == "put" && !is_number(value) {
         "a value or a snapshot is an integer from 0; `value_size` makes values larger"
@@ -240,7 +302,7 @@ mod tests {
         }
         for (wrong, expected) in [
             (r#"put("a", "1")"#, "an integer"),
-            (r#"get("a/b")"#, "letters and digits"),
+            (r#"get("a/b", "a")"#, "letters and digits"),
             (r#"range("b", "b")"#, "less than"),
             ("batch(5)", "one or more writes"),
             (r#"load([["a",null]])"#, "one or more writes"),

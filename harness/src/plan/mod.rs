@@ -13,7 +13,7 @@
 //! - [`nemesis_syntax`]: how faults are named. [`faults_by_role`]: faults that are aimed at a role.
 //! - [`flip_flop`]: the tracks and shapes of `--nemesis-flip-flop`.
 //! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the calls to a disk at which faults strike.
-//! - [`variables`]: the values of a definition's variables. [`lives`]: a run whose faults are steps.
+//! - [`variables`]: the values of a definition's variables. [`lives`]: a run whose faults are steps. [`life_keys`]: the keys in those.
 //! - [`needs`]: the parts of a plan that a violation may need.
 //! - [`file`](mod@file): plans that are read from files. [`until`]: where a replay stops.
 
@@ -29,6 +29,7 @@ mod flip_flop;
 mod hosts;
 mod kind;
 mod left_out;
+mod life_keys;
 mod lives;
 mod needs;
 mod nemesis;
@@ -69,7 +70,7 @@ use serde::{Serialize, Serializer};
 pub(crate) use self::attach_syntax::AttachedNode;
 pub(crate) use self::kind::{Clock, Load};
 pub(crate) use self::left_out::LeftOut;
-pub(crate) use self::lives::{FaultStep, Step, is_crash, is_step};
+pub(crate) use self::lives::{FaultStep, Step, form_for, is_crash, is_step};
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::nemesis_syntax::is_asked;
@@ -325,7 +326,7 @@ impl Plan {
     /// A message for each function with too few ok operations.
     pub(crate) fn shortfalls(&self, history: &History) -> Vec<String> {
         let least = self.min_ok.map_or(partita_workloads::OK_MIN, u64::from);
-        if partita_workloads::ordered_map::is_on_map(self.workload) {
+        if partita_workloads::ordered_map::is_on_map(self.workload) || self.has_lives() {
             return partita_workloads::shortfalls_on_map(history, least);
         }
         // A user's workload may call a function only after the load.

@@ -9,7 +9,7 @@ use partita_generator::settings::Settings;
 use partita_history::Value;
 use partita_history::ordered_map::{MAINTAIN, REOPEN, SPACE, argument};
 use partita_nemesis::fault::{self, Failpoint};
-use partita_workloads::ordered_map::is_on_map;
+use partita_workloads::ordered_map::{is_on_map, keyed};
 
 use super::{FaultStep, Plan, RunRequest, Step, nemesis_syntax, variables};
 use crate::verdict::groups::need::{Need, Needs, STOP, with_milder, without_milder};
@@ -17,7 +17,7 @@ use crate::verdict::groups::need::{Need, Needs, STOP, with_milder, without_milde
 impl Plan {
     /// The functions of its object that the load may call.
     pub(crate) fn functions(&self) -> &'static [&'static str] {
-        let offered = self.target.functions(self.workload.object());
+        let offered = self.offered();
         if self.without_calls.is_empty() {
             return offered;
         }
@@ -31,6 +31,13 @@ impl Plan {
         .leak()
     }
 
+    fn offered(&self) -> &'static [&'static str] {
+        match self.has_lives() && !is_on_map(self.workload) {
+            true => self.workload.functions(),
+            false => self.target.functions(self.workload.object()),
+        }
+    }
+
     /// The calls that must change nothing, as far as the load makes them.
     pub(crate) fn maintenance(&self) -> Vec<&'static str> {
         let offered = self.target.facts().maintenance.iter().copied();
@@ -41,11 +48,13 @@ impl Plan {
         self.without_calls.iter().all(|name| name != called(f))
     }
 
-    /// Whether no test of an ordered map can do without this function.
+    /// Whether no life, and no other test of an ordered map, can do without this function.
     fn is_basic(&self, f: &str) -> bool {
         let offered = self.target.functions(self.workload.object());
         let read = ["scan", "range", "get"].into_iter().find(|f| offered.contains(f));
-        ["put", "create-space", "spaces"].contains(&f) || Some(f) == read
+        ["put", "create-space", "spaces", keyed::READ].contains(&f)
+            || keyed::STORING.contains(&f)
+            || Some(f) == read
     }
 
     /// The same workload without one function, and that function: `plain-register` has no `cas`, nor `create`, which is a `cas` from nothing.
@@ -101,8 +110,11 @@ impl Plan {
     }
 
     fn optional_calls(&self) -> Vec<String> {
-        let offered = self.target.functions(self.workload.object()).iter().copied();
-        let offered = offered.filter(|f| is_on_map(self.workload) && !self.is_basic(f) && self.makes_call(f));
+        let (offered, is_mixed) = (
+            self.offered().iter().copied(),
+            is_on_map(self.workload) || self.has_lives(),
+        );
+        let offered = offered.filter(|f| is_mixed && !self.is_basic(f) && self.makes_call(f));
         let Some(steps) = &self.steps else {
             let offered = offered.filter(|f| self.draws_steps() || !["clear", "drop-space"].contains(f));
             let calls = offered

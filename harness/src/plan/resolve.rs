@@ -200,6 +200,7 @@ fn workload(
         None => usual?.to_owned(),
     };
     let workload = name_lookup::workload_or_script(options.workload.insert(name))?;
+    let workload = super::form_for(workload, target, options.steps.as_deref().unwrap_or_default());
     if let Some(model) = target
         .facts()
         .run_defaults
@@ -213,6 +214,13 @@ fn workload(
 
 fn check_fit(workload: &dyn Workload, target: &dyn Target) -> anyhow::Result<()> {
     if let Some(missing) = missing_function(workload, target) {
+        if Load::of(workload) == Load::Lives {
+            bail!(
+                "workload `{}` needs an ordered map, lists, sets or registers, which target `{}` does not have",
+                workload.name(),
+                target.name()
+            );
+        }
         bail!(
             "workload `{}` needs `{missing}` on a {}, which target `{}` does not have",
             name_lookup::spelling("workloads", workload.name()),

@@ -22,7 +22,7 @@ const OPERATIONS_PER_KEY: usize = 150;
 const ELEMENTS: usize = 10;
 /// The default of `--max-writes-per-key`.
 const WRITES_PER_KEY: u32 = 64;
-/// The most keys of a space in a life.
+/// The most keys of a space in a life. One with thousands is drawn only if its values are small.
 const KEYS_IN_A_LIFE: usize = 340;
 /// How many values a poll may return when it catches up, or a scan of all that several clients have written.
 const POLLED: usize = 2048;
@@ -107,7 +107,7 @@ impl Plan {
             _ if workload.name() == "g-set" => Err("its one set would outgrow any answer"),
             name if !self.target.has_keys(name) => Err("the target has no second object to try them on"),
             "register" | "write-once-register" | "multi-register" => Ok(1),
-            "set" if workload.functions().contains(&"remove") => Ok(ELEMENTS),
+            "set" if workload.functions().contains(&"remove") && !self.has_lives() => Ok(ELEMENTS),
             "list" | "set" | "queue" => Ok(OPERATIONS_PER_KEY),
             "multi-list" => Ok(writes),
             "ordered-map" if self.has_lives() => Ok(KEYS_IN_A_LIFE),

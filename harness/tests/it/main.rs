@@ -40,6 +40,7 @@ mod json_output;
 mod known_bugs;
 mod late_or_lost;
 mod library;
+mod life_calls;
 mod life_cycle;
 mod logs;
 mod longer_runs;

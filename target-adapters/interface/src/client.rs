@@ -7,6 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::BoxFuture;
 
+/// The function by which the server of an ordered map opens a second store, reads it and closes it. Its argument is `{"directory": PATH}`.
+/// Its result has a pair for each space: the name, or null without spaces, and the entries as a `scan` returns them.
+#[doc(hidden)]
+pub const RECOVER: &str = "recover";
+
 /// One logical client. It performs one operation at a time.
 pub trait Client: Send {
     /// Performs one operation. Returns when it has ended, or at the client's timeout.

@@ -122,6 +122,8 @@ mod cluster_options;
 mod command_fault;
 mod deprecated;
 mod diagnostics;
+#[doc(hidden)]
+pub mod keys;
 mod node_role;
 #[doc(hidden)]
 pub mod padding;
@@ -139,6 +141,8 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 
 pub use administrator::{Administrator, Capability, Change, Changed, Maintenance};
+#[doc(hidden)]
+pub use client::RECOVER;
 pub use client::{Client, ClientOptions, Completion, Reads, Request};
 pub use cluster_options::{ClusterOptions, LatencyDistribution};
 pub use command_fault::{CommandFault, FaultCommands};

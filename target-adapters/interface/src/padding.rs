@@ -22,6 +22,16 @@ const STARTS: [&str; 3] = [START, "UGFkX", "IlBhZF"];
 /// Needs no escaping in JSON, a URL or SQL. Without vowels it never spells a word that could be taken for an error.
 const ALPHABET: &[u8; 52] = b"bcdfghjklmnpqrstvwxyzBCDFGHJKLMNPQRSTVWXYZ0123456789";
 
+/// The letter for each random byte.
+static LETTERS: [u8; 256] = {
+    let (mut letters, mut byte) = ([0; 256], 0);
+    while byte < letters.len() {
+        letters[byte] = ALPHABET[byte % ALPHABET.len()];
+        byte += 1;
+    }
+    letters
+};
+
 /// The sizes of padded values, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Padding {
@@ -70,12 +80,22 @@ impl Padding {
         let size = (self.least as f64 * self.ratio().powf(share)) as usize;
         let size = size.clamp(self.least, self.most);
         let mut text = format!("{START}{value}_");
-        text.reserve(size);
-        while text.len() < size {
-            for byte in split_mix(&mut state).to_le_bytes() {
-                text.push(char::from(ALPHABET[usize::from(byte) % ALPHABET.len()]));
-            }
+        // Every value of every scan comes through here, so a byte costs no call even in a build that is not optimised.
+        let mut words = vec![[0; 8]; (size - text.len()).div_ceil(8)];
+        for word in &mut words {
+            let [a, b, c, d, e, f, g, h] = split_mix(&mut state).to_le_bytes();
+            *word = [
+                LETTERS[a as usize],
+                LETTERS[b as usize],
+                LETTERS[c as usize],
+                LETTERS[d as usize],
+                LETTERS[e as usize],
+                LETTERS[f as usize],
+                LETTERS[g as usize],
+                LETTERS[h as usize],
+            ];
         }
+        text.push_str(str::from_utf8(words.as_flattened()).expect("the alphabet is ASCII"));
         text.truncate(size - 1);
         text.push(END);
         text

@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::panic::RefUnwindSafe;
 use std::time::Duration;
 
+use crate::keys::Keys;
 use crate::{
     BoxFuture, Capability, CommandFault, DEFAULT_LIMIT, DEFAULT_NODES, Node, ProcessEnv, Role, RunDefaults,
 };
@@ -91,6 +92,15 @@ pub struct TargetFacts<'a> {
     /// The names of its calls that must change nothing.
     #[doc(hidden)]
     pub maintenance: &'static [&'static str],
+    /// Whether the client of its ordered map has the function `recover`, which is not among those that workloads call.
+    #[doc(hidden)]
+    pub recovers: bool,
+    /// The patterns of the files in which a flipped bit must give an error or the right answer.
+    #[doc(hidden)]
+    pub checksums: &'a [String],
+    /// The keys that its ordered map takes.
+    #[doc(hidden)]
+    pub keys: Keys,
     /// Whether its nodes serve only after steps that follow their first start.
     #[doc(hidden)]
     pub has_setup_steps: bool,
@@ -210,6 +220,9 @@ impl Default for TargetFacts<'_> {
             diagnostics: None,
             variables: &[],
             maintenance: &[],
+            recovers: false,
+            checksums: &[],
+            keys: Keys::default(),
             has_setup_steps: false,
             least_nodes: 1,
             url: None,

@@ -3,6 +3,7 @@
 //! They are guesses, so they never make an operation `ok` or `fail`. They only keep an error from being taken for an
 //! acknowledgement or a corrupt value. The definition's own rules take precedence.
 
+use partita_target::padding;
 use serde_json::Value as Json;
 
 /// Members that hold an error, unless they are empty.
@@ -52,6 +53,10 @@ const NO_SUCH_KEY: &[&str] = &[
 
 /// So that `Timed out`, `TIMED_OUT` and `timedOut` are the same.
 fn letters(text: &str) -> String {
+    // A padded value spells no word, and is long.
+    if text.starts_with(padding::START) && text.ends_with(padding::END) && !text.contains(' ') {
+        return padding::START.to_owned();
+    }
     let letters = text.chars().filter(char::is_ascii_alphanumeric);
     letters.map(|letter| letter.to_ascii_lowercase()).collect()
 }
@@ -84,7 +89,9 @@ pub(super) fn is_error(answer: &Json) -> bool {
         is_doubt(remark) || is_page || letters(remark.as_str().unwrap_or_default()).contains("fail")
     };
     // Corrupt JSON is parsed as a string, and the names of its members must not be taken for an error.
-    let is_damaged = answer.as_str().is_some_and(|text| text.contains(['{', '}']));
+    let is_damaged = answer
+        .as_str()
+        .is_some_and(|text| text.contains('{') || text.contains('}'));
     members(answer, ERROR_MEMBERS).any(is_set)
         || members(answer, REMARKS).any(is_bad)
         || (!is_damaged && is_bad(answer))

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use partita_history::object::{self, Contents};
 use partita_history::{Cause, Value};
-use partita_target::padding;
+use partita_target::{RECOVER, padding};
 use serde::Deserialize as _;
 use serde_json::Value as Json;
 
@@ -15,6 +15,12 @@ pub(super) use self::pointer::{Condition, Lookup, Pointer, fill_known};
 use super::error_heuristics;
 use crate::micro_ops::{self, with_reads};
 use crate::{Completion, Request, kafka_micro_ops};
+
+/// The signature by which the response to a function is read. A `recover` answers like a `scan`.
+pub(super) fn signature_in(object: &str, f: &str) -> object::Signature {
+    let is_recovery = (object, f) == (object::ORDERED_MAP.name, RECOVER);
+    object::signature_in(object, if is_recovery { "scan" } else { f })
+}
 
 /// A response as JSON. Invalid JSON becomes a string.
 pub(super) fn json(bytes: &[u8]) -> Json {

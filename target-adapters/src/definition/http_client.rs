@@ -29,6 +29,9 @@ pub(super) const PLACEHOLDERS: &[&str] = &["key", "value", "from", "to", "client
 /// Those that only the calls of an ordered map have.
 pub(super) const MAP_PLACEHOLDERS: &[&str] = &["space", "snapshot"];
 
+/// That of `recover`. It has no quotes in a body.
+pub(super) const DIRECTORY: &str = "directory";
+
 /// The call for a compare-and-set whose expected value is null.
 pub(super) const CREATE: &str = "create";
 
@@ -389,6 +392,9 @@ impl HttpClient {
                 _ => argument(self.object, request, name),
             };
             match value.unwrap_or(&Value::Null) {
+                value if name == DIRECTORY && location == Location::Body => {
+                    written(value, form, Location::Header)
+                }
                 value if name != "key" && padding::is_padded(value) => {
                     self.padded(call, name, value, form, location)
                 }

@@ -9,11 +9,11 @@ use std::borrow::Cow;
 use std::sync::atomic::Ordering::Relaxed;
 
 use partita_history::Cause;
-use partita_history::object::{self, signature_in};
+use partita_history::object;
 use serde_json::Value as Json;
 
 use super::error_heuristics;
-use super::extract_from_response::{self, Condition, Pointer};
+use super::extract_from_response::{self, Condition, Pointer, signature_in};
 use super::http_client::{Attempt, Call, ResponseMatcher, describe, only_reads};
 use crate::http::HttpResponse;
 use crate::{Completion, Request};

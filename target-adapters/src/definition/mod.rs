@@ -298,6 +298,9 @@ impl Target for DefinedTarget {
         diagnostics: self.definition.diagnostics.as_ref().map(|_| self as _),
         variables: &self.definition.variables,
         maintenance: self.definition.maintenance,
+        recovers: self.definition.store.recovers,
+        checksums: &self.definition.store.checksums,
+        keys: self.definition.store.keys,
         has_setup_steps: !self.definition.bootstrap.is_empty() || !self.definition.setup.is_empty(),
     }
 
@@ -498,7 +501,7 @@ impl Target for DefinedTarget {
         let serving = from_node
             .find(|&at| self.role(at).serves_clients)
             .ok_or("no node serves clients")?;
-        Ok(match &self.definition.clients {
+        let client: Box<dyn Client> = match &self.definition.clients {
             Clients::Program(command) => {
                 Box::new(self.program_client(command, cluster, (serving, name), options)?)
             }
@@ -520,7 +523,8 @@ impl Target for DefinedTarget {
                 };
                 client.into_client(options.timeout)
             }
-        })
+        };
+        Ok(self.definition.store.keys.around(options.object, client))
     }
 
     fn observer(

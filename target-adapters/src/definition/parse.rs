@@ -10,6 +10,7 @@ mod probes_and_admin;
 mod roles;
 mod run_defaults;
 mod setup_steps;
+mod store;
 mod variables;
 mod variants;
 
@@ -156,7 +157,7 @@ impl Source<'_> {
         let later = [of_node.as_slice(), &saved].concat();
 
         let (faults, fault_commands) = self.faults(&tables.fault, &later)?;
-        let (clients, functions) = self.clients(tables, &of_node, &saved)?;
+        let (clients, mut functions) = self.clients(tables, &of_node, &saved)?;
         let words = Words {
             at_start: &of_node,
             bootstrapped: &bootstrapped,
@@ -213,6 +214,7 @@ impl Source<'_> {
                 .transpose()?,
             reads_locally: reads_locally(tables, &clients),
             clients,
+            store: self.store(&tables.run, &mut functions)?,
             functions,
             maintenance: self.maintenance(tables)?,
             status: (tables.status.as_ref().map(|it| self.status(it, &later))).transpose()?,

@@ -211,6 +211,11 @@ pub(super) struct Run {
     pub(super) bypass_log: Option<Spanned<Vec<String>>>,
     #[serde(alias = "atomic-bytes")]
     pub(super) atomic_bytes: Option<Spanned<i64>>,
+    pub(super) checksums: Option<Spanned<toml::Value>>,
+    #[serde(alias = "key-size")]
+    pub(super) key_size: Option<Spanned<toml::Value>>,
+    #[serde(alias = "binary-keys")]
+    pub(super) binary_keys: Option<Spanned<bool>>,
     #[serde(default, alias = "without-faults")]
     pub(super) without_faults: Vec<String>,
 }

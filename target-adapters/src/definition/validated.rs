@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use partita_target::keys::Keys;
 use partita_target::{Url, Variable};
 use reqwest::header::HeaderName;
 
@@ -75,6 +76,7 @@ pub(super) struct Definition {
     pub(super) authority: Option<Template>,
     pub(super) clients: Clients,
     pub(super) functions: Functions,
+    pub(super) store: Store,
     /// The calls that must change nothing.
     pub(super) maintenance: &'static [&'static str],
     pub(super) reads_locally: bool,
@@ -82,6 +84,13 @@ pub(super) struct Definition {
     pub(super) status: Option<StatusSpec>,
     pub(super) sum: Option<ChecksumSpec>,
     pub(super) changes: Changes,
+}
+
+/// The [facts](crate::TargetFacts) of the same names.
+pub(super) struct Store {
+    pub(super) recovers: bool,
+    pub(super) checksums: Vec<String>,
+    pub(super) keys: Keys,
 }
 
 /// Software that has to be installed.

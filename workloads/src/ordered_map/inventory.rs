@@ -3,17 +3,21 @@
 //! A step may have become impossible because a crash has undone an earlier one, or because `shrink` has taken that out.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use partita_generator::Op;
 use partita_history::Value;
 use partita_history::ordered_map::SPACE;
 
+use super::keyed;
 use super::mix::{self, call};
+use super::spelling::BINARY_BOUNDS;
 
 /// So many keys are also read one by one at the end of a life: a look-up takes other ways through a store than a scan.
 const GETS_MAX: usize = 12;
 
 /// The spaces and snapshots that exist, and the keys that were written.
+#[derive(Clone)]
 pub struct Inventory {
     offered: &'static [&'static str],
     /// Null is the one space of a store without spaces.
@@ -21,7 +25,9 @@ pub struct Inventory {
     /// All that a call has tried to create.
     created: BTreeSet<Value>,
     snapshots: BTreeSet<Value>,
-    written: BTreeSet<(Value, Value)>,
+    /// Clones share it, as it may have thousands of keys.
+    written: Arc<BTreeSet<(Value, Value)>>,
+    has_binary_keys: bool,
 }
 
 impl Inventory {
@@ -32,7 +38,8 @@ impl Inventory {
             spaces: mix::spaces(offered, 0).into_iter().collect(),
             created: BTreeSet::new(),
             snapshots: BTreeSet::new(),
-            written: BTreeSet::new(),
+            written: Arc::default(),
+            has_binary_keys: false,
         }
     }
 
@@ -64,7 +71,17 @@ impl Inventory {
     /// A call has ended, with this result if it succeeded.
     pub fn note(&mut self, op: &Op, result: Option<&Value>) {
         let (space, snapshot) = (op.value.member(SPACE), op.value.member("snapshot"));
-        self.written.extend(mix::stored(op.f, &op.value));
+        let mut stored = mix::stored(op.f, &op.value);
+        stored.extend(
+            op.key
+                .clone()
+                .filter(|_| keyed::is_offered(self.offered))
+                .map(|key| (Value::Null, key)),
+        );
+        for place in stored {
+            self.has_binary_keys |= matches!(&place.1, Value::Str(key) if key.starts_with(['%', '~']));
+            Arc::make_mut(&mut self.written).insert(place);
+        }
         match (op.f, result) {
             ("create-space", _) => {
                 self.created.insert(space.clone());
@@ -93,21 +110,30 @@ impl Inventory {
 
     /// The calls that read all entries. The last time, some keys are also looked up.
     pub fn reads(&self, is_last: bool) -> Vec<Op> {
-        let scans = self
-            .spaces
-            .iter()
-            .filter_map(|it| mix::read_space(self.offered, it));
-        let scans = Vec::from_iter(scans);
+        if keyed::is_offered(self.offered) {
+            // A store without any must still show that it serves.
+            let keys = self.written.iter().map(|(_, key)| key.clone());
+            let keys = keys.chain(self.written.is_empty().then(|| keyed::key(0)));
+            return keys.map(|key| Op::new(keyed::READ, key, Value::Null)).collect();
+        }
+        let scan = |space: &Value| match mix::read_space(self.offered, space) {
+            Some(Op { f: "range", .. }) if self.has_binary_keys => Some(call(
+                "range",
+                [space.clone()].into_iter().chain(BINARY_BOUNDS.map(Value::from)),
+            )),
+            read => read,
+        };
+        let scans = Vec::from_iter(self.spaces.iter().filter_map(scan));
         let keys = self
             .written
             .iter()
             .filter(|(space, _)| self.spaces.contains(space));
-        let gets = keys.map(|(space, key)| call("get", [space.clone(), key.clone()]));
+        let get = |(space, key): &(Value, Value)| call("get", [space.clone(), key.clone()]);
         match (scans.is_empty(), is_last && self.offered.contains(&"get")) {
-            (true, _) => gets.collect(),
+            (true, _) => keys.map(get).collect(),
             (false, true) => {
-                let gets = gets.step_by(self.written.len().div_ceil(GETS_MAX).max(1));
-                scans.into_iter().chain(gets).collect()
+                let keys = keys.step_by(self.written.len().div_ceil(GETS_MAX).max(1));
+                scans.into_iter().chain(keys.map(get)).collect()
             }
             (false, false) => scans,
         }

@@ -3,13 +3,16 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use partita_generator::{Op, Random};
+use partita_generator::{Op, Random, random};
 use partita_history::Value;
 use partita_history::ordered_map::{MAINTAIN, REOPEN};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
+use super::bulk::Bulk;
+use super::keyed;
 use super::mix::{self, Mix, call};
+use super::spelling::Spelling;
 
 /// One step of a life.
 #[derive(Clone, Debug, PartialEq)]
@@ -18,6 +21,19 @@ pub enum Step<Fault> {
     Call(Op),
     /// A fault, which the caller has drawn.
     Fault(Fault),
+}
+
+/// What a life may ask of its store.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Offer<'a> {
+    /// Those of an ordered map, a list, a set or a register.
+    pub functions: &'a [&'a str],
+    /// The most bytes of a key, if long ones are allowed.
+    pub longest_key: Option<usize>,
+    /// Whether keys may have any bytes.
+    pub has_binary_keys: bool,
+    /// The mean size of a value in this life.
+    pub value_bytes: usize,
 }
 
 /// The sizes of a life.
@@ -52,6 +68,12 @@ const SIZES: [Size; 4] = [
         keys: &[84, 340],
     },
 ];
+/// One life in so many has thousands of keys, if the store has the calls for that.
+const LARGE_ONE_IN: u32 = 25;
+const LARGE_KEYS: Range<usize> = 1_000..5_000;
+const LARGE_CALLS: Range<usize> = 50..120;
+/// The most bytes of its keys and values. All are read after each restart, in one answer.
+const LARGE_BYTES: usize = 2 << 20;
 /// After so many calls the mix changes, so that a long life fills the store, thins it out, and leaves old keys alone.
 const CALLS_PER_MIX: usize = 150;
 /// A long life makes so many calls between two that empty a space, on average. Otherwise it would stay small.
@@ -65,25 +87,46 @@ const MAINTENANCE_PERCENT: [u32; 4] = [0, 0, 4, 15];
 
 /// The steps of a life. `fault` draws a fault, or none for a clean reopen.
 pub fn draw<Fault>(
-    offered: &[&str],
+    offer: Offer<'_>,
     maintenance: &[&str],
     mut fault: impl FnMut(&mut Random) -> Option<Fault>,
     rng: &mut Random,
 ) -> Vec<Step<Fault>> {
+    let offered = offer.functions;
+    // A stream of its own, so that a seed gives much the same lives with and without `key_size` and `binary_keys`.
+    let of_keys = &mut random(rng.clone().random(), "keys");
+    let is_large = of_keys.random_ratio(1, LARGE_ONE_IN);
+    let spelling = Spelling::draw(offer.longest_key, offer.has_binary_keys, of_keys);
+    let many = of_keys
+        .random_range(LARGE_KEYS)
+        .min(LARGE_BYTES / (offer.value_bytes + spelling.longest).max(1));
+    let mut bulk = (is_large && LARGE_KEYS.contains(&many))
+        .then(|| Bulk::new(offered, many, of_keys))
+        .flatten();
     let size = SIZES.choose_weighted(rng, |it| it.weight).unwrap_or(&SIZES[0]);
-    let (calls, keys) = (
-        rng.random_range(size.calls.clone()),
-        size.keys[rng.random_range(0..size.keys.len())],
-    );
+    let (calls, keys, spaces) = match bulk {
+        Some(_) => (rng.random_range(LARGE_CALLS), many, 1),
+        None => (
+            rng.random_range(size.calls.clone()),
+            size.keys[rng.random_range(0..size.keys.len())],
+            SPACES_MAX,
+        ),
+    };
+    let mut keyed = keyed::is_offered(offered).then(|| keyed::draw(offered, calls, keys, rng).into_iter());
     let mut life = Drawn {
         mix: Mix::new(offered, keys, rng),
-        spaces: mix::spaces(offered, rng.random_range(1..=SPACES_MAX)),
+        spaces: mix::spaces(offered, rng.random_range(1..=spaces)),
         existing: BTreeSet::from([Value::Null]),
         dropped: BTreeSet::new(),
         snapshots: Vec::new(),
         last_snapshot: 0,
         steps: Vec::new(),
     };
+    life.mix.respell(&spelling, of_keys);
+    let first_space = life.spaces[0].clone();
+    if bulk.is_some() && !first_space.is_null() {
+        life.add("create-space", rng);
+    }
     let percents = |rng: &mut Random| {
         Vec::from_iter(
             maintenance
@@ -101,7 +144,16 @@ pub fn draw<Fault>(
         }
         let f = life.mix.function(rng);
         let empties = matches!(f, "clear" | "drop-space");
-        if !empties || calls < CALLS_PER_MIX || rng.random_ratio(10, CALLS_PER_CLEAR) {
+        if let Some(keyed) = &mut keyed {
+            life.steps.extend(keyed.next().map(Step::Call));
+        } else if let Some(op) = bulk
+            .as_mut()
+            .and_then(|it| it.next(&mut life.mix, &first_space, rng))
+        {
+            life.steps.push(Step::Call(op));
+        } else if !empties
+            || bulk.is_none() && (calls < CALLS_PER_MIX || rng.random_ratio(10, CALLS_PER_CLEAR))
+        {
             life.add(f, rng);
         }
         for (&name, &percent) in maintenance.iter().zip(&maintenance_percents) {
@@ -174,14 +226,17 @@ impl<Fault> Drawn<Fault> {
 
 #[cfg(test)]
 mod tests {
-    use partita_generator::random;
     use partita_history::object::ORDERED_MAP;
     use partita_history::ordered_map::{parse, written};
 
     use super::*;
 
     fn calls(offered: &[&str], seed: u64) -> Vec<Op> {
-        let steps = draw(offered, &["flush"], |_| None::<()>, &mut random(seed, "life"));
+        let offer = Offer {
+            functions: offered,
+            ..Offer::default()
+        };
+        let steps = draw(offer, &["flush"], |_| None::<()>, &mut random(seed, "life"));
         let calls = steps.into_iter().map(|step| match step {
             Step::Call(op) => op,
             Step::Fault(()) => unreachable!("none is drawn"),

@@ -9,6 +9,8 @@ use partita_history::ordered_map::argument;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 
+use super::spelling::Spelling;
+
 /// The functions that are drawn, each with its usual weight. The others come when these need them.
 const WEIGHTS: [(&str, u32); 19] = [
     ("put", 12),
@@ -62,6 +64,8 @@ pub(super) struct Mix {
     weights: Vec<(&'static str, u32)>,
     /// In ascending order.
     keys: Vec<String>,
+    /// It is greater than all of them.
+    end: &'static str,
     pattern: Pattern,
     /// Where the pattern is among the keys.
     position: usize,
@@ -80,6 +84,7 @@ impl Mix {
         let mut mix = Mix {
             weights: Vec::new(),
             keys: all,
+            end: END,
             pattern: Pattern::Uniform,
             position: 0,
             prefix: String::new(),
@@ -87,6 +92,12 @@ impl Mix {
         };
         mix.change(offered, rng);
         mix
+    }
+
+    pub(super) fn respell(&mut self, spelling: &Spelling, rng: &mut Random) {
+        self.keys = self.keys.iter().map(|word| spelling.key(word, rng)).collect();
+        self.keys.sort();
+        self.end = spelling.end();
     }
 
     /// Draws other functions, weights and a pattern.
@@ -169,7 +180,7 @@ impl Mix {
                 vec![
                     space,
                     self.named(&self.keys[from]),
-                    self.named(to.map_or(END, String::as_str)),
+                    self.named(to.map_or(self.end, String::as_str)),
                 ]
             }
             "snapshot" | "release" => vec![snapshot],
@@ -182,6 +193,10 @@ impl Mix {
 
     fn named(&self, key: &str) -> Value {
         Value::Str(format!("{}{key}", self.prefix))
+    }
+
+    pub(super) fn key_at(&self, position: usize) -> Value {
+        self.named(&self.keys[position])
     }
 
     fn any_key(&self, rng: &mut Random) -> Value {
@@ -201,7 +216,7 @@ impl Mix {
     }
 
     /// Each value is written once, so a read shows which write it saw.
-    fn value(&mut self) -> Value {
+    pub(super) fn value(&mut self) -> Value {
         self.last_value += 1;
         Value::Int(self.last_value)
     }

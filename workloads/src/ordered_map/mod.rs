@@ -3,17 +3,21 @@
 //! - `mix`: draws calls from a random part of those that the store offers.
 //! - `concurrent`: the generator of `ordered-map`. `races`: which of its writes overlap.
 //! - [`life`]: draws the steps of one life. [`inventory`]: which of them are possible by then, and how the whole store is read.
+//! - `bulk`: lives with thousands of keys. `spelling`: long and binary keys. [`keyed`]: lives on lists, sets and registers.
 
+mod bulk;
 mod concurrent;
 pub mod inventory;
+pub mod keyed;
 pub mod life;
 mod mix;
 mod races;
+mod spelling;
 
 use partita_history::object;
 
-use crate::Workload;
 use crate::builtin_definition::Builtin;
+use crate::{Workload, list_append, register, set};
 
 pub(crate) const ORDERED_MAP: Builtin = Builtin {
     name: "ordered-map",
@@ -34,9 +38,28 @@ pub(crate) const SHORT_LIVES: Builtin = Builtin {
     ..ORDERED_MAP
 };
 
+/// The forms of `short-lives`, the best first. A list never overwrites, so it hides no loss.
+pub const LIVES: [&dyn Workload; 6] = [
+    &SHORT_LIVES,
+    &in_lives(list_append::LIST_APPEND),
+    &in_lives(set::SET),
+    &in_lives(register::REGISTER),
+    &in_lives(register::PLAIN),
+    &in_lives(set::GROWING),
+];
+
+const fn in_lives(workload: Builtin) -> Builtin {
+    Builtin {
+        name: SHORT_LIVES.name,
+        summary: SHORT_LIVES.summary,
+        ..workload
+    }
+}
+
 /// Whether a workload is on an ordered map.
 pub fn is_on_map(workload: &dyn Workload) -> bool {
     [ORDERED_MAP.name, SHORT_LIVES.name].contains(&workload.name())
+        && workload.object() == object::ORDERED_MAP.name
 }
 
 /// Whether it consists of lives.

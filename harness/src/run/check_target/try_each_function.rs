@@ -6,8 +6,9 @@ use std::time::Duration;
 use anyhow::Context;
 use futures_util::future::OptionFuture;
 use partita_generator::Op;
-use partita_history::{Value, object, ordered_map};
+use partita_history::{Outcome, Value, object, ordered_map};
 use partita_nemesis::Cluster;
+use partita_target::RECOVER;
 use partita_targets::Remark;
 use tokio::time::{Instant, sleep};
 
@@ -113,6 +114,11 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
             ..attempt
         });
     }
+    if target.facts().recovers && run.plan.placement.is_local() && target.facts().image.is_none() {
+        let (attempt, doubt) = try_recover(&mut caller, homes[0]).await?;
+        tried.push(attempt);
+        unconfirmed.extend(doubt);
+    }
     if let Some(stages) = target.facts().stages {
         let settled = async || {
             OptionFuture::from(stages.settle(nodes, cluster.control_source()))
@@ -143,6 +149,43 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
         tried,
         unconfirmed,
     })
+}
+
+/// Tries `recover` on an empty directory. An error is only a doubt, since the store may need the files of its setup.
+async fn try_recover(caller: &mut Caller<'_>, node: usize) -> anyhow::Result<(Attempt, Option<String>)> {
+    let (map, directory) = (
+        object::ORDERED_MAP.name,
+        std::path::absolute(caller.run.directory.join(RECOVER))?,
+    );
+    std::fs::create_dir(&directory).context("can't create a directory for `recover`")?;
+    let value = Value::map([("directory".into(), Value::Str(directory.display().to_string()))]);
+    let mut attempt = caller
+        .call(
+            map,
+            node,
+            &Op {
+                f: RECOVER,
+                key: None,
+                value,
+            },
+            Some(""),
+        )
+        .await?;
+    let has_failed = attempt.completion.outcome != Outcome::Ok;
+    let is_empty = |space: &Value| {
+        space
+            .as_pair()
+            .is_some_and(|(_, entries)| entries.items().is_empty())
+    };
+    if has_failed {
+        attempt.expected = None;
+    } else if attempt.expected.is_some() || !attempt.completion.value.items().iter().all(is_empty) {
+        attempt.expected = Some("no entries, as the directory is empty: [], or {} with spaces".into());
+    }
+    Ok((
+        attempt,
+        has_failed.then(|| "`recover` did not succeed on an empty directory".to_owned()),
+    ))
 }
 
 /// A sentence for each of these functions that has no attempt.

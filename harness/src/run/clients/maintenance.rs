@@ -63,6 +63,28 @@ pub(crate) async fn perform(client: &mut dyn Client, call: &str) -> Completion {
     client.perform(request).await
 }
 
+/// Adds a call of a life whose history has no place for it.
+pub(crate) fn append(
+    run: &Path,
+    call: &str,
+    node: &str,
+    [began, ended]: [u64; 2],
+    completion: &Completion,
+) -> anyhow::Result<()> {
+    let made = Made {
+        call: call.to_owned(),
+        node: node.to_owned(),
+        began,
+        ended,
+        outcome: completion.outcome,
+        error: completion.error.clone(),
+    };
+    let line = serde_json::to_string(&made)? + "\n";
+    let file = File::options().create(true).append(true).open(run.join(FILE));
+    file.and_then(|mut it| it.write_all(line.as_bytes()))
+        .with_context(|| format!("can't write {FILE}"))
+}
+
 /// Makes calls until `stop` becomes true. Returns for each how often it was made, and how often it succeeded.
 pub(crate) async fn work(
     plan: &Plan,

@@ -143,7 +143,14 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
         spent: super::spent::of(plan, &run.history.faults, &run.summary.phases),
         capacity: Capacity::of(plan, &run.history),
         lives: if plan.has_lives() {
-            run.history.key_groups().len() as u64
+            // The objects of a life have keys such as `life-3/k1`.
+            let keys = Vec::from_iter(
+                run.history
+                    .operations()
+                    .filter_map(|it| Some(it.key?.to_string())),
+            );
+            keys.chunk_by(|a, b| a.split('/').next() == b.split('/').next())
+                .count() as u64
         } else {
             0
         },

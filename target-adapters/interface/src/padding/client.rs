@@ -108,8 +108,17 @@ impl Client for PaddedClient {
     fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
         Box::pin(async move {
             let value = &self.padding.argument(request.f, request.value);
-            let completion = self.client.perform(Request { value, ..request }).await;
-            self.padding.completion(completion)
+            let mut completion = self.client.perform(Request { value, ..request }).await;
+            if completion.value != *value {
+                return self.padding.completion(completion);
+            }
+            // The argument needs no verifying.
+            completion.value = Value::Null;
+            let mut completion = self.padding.completion(completion);
+            if completion.value.is_null() {
+                completion.value = request.value.clone();
+            }
+            completion
         })
     }
 

@@ -1,19 +1,23 @@
 //! Turns what a store answers to a call on an ordered map into the result that the history has.
 
 use partita_history::{Value, object};
+use partita_target::RECOVER;
 use serde_json::Value as Json;
 
-use super::{SHOWN_BYTES, is_item, no_result, shown, value};
+use super::{SHOWN_BYTES, is_item, no_result, shown, signature_in, value};
 use crate::{Completion, Request};
 
 /// The completion of a call that happened. `raw` is the whole response.
 pub(super) fn done(request: Request<'_>, result: Option<&Json>, raw: &[u8]) -> Completion {
-    if !object::signature_in(object::ORDERED_MAP.name, request.f).has_result {
+    if !signature_in(object::ORDERED_MAP.name, request.f).has_result {
         return Completion::ok(request.value.clone());
     }
     let Some(result) = result else {
         return no_result(request, &shown(raw));
     };
+    if request.f == RECOVER {
+        return recovered(request, result, raw);
+    }
     let understood = match (request.f, result) {
         ("get" | "snapshot-get", _) => Some(value(result)).filter(|it| it.is_null() || is_item(it)),
         // Go writes an empty list so.
@@ -22,16 +26,31 @@ pub(super) fn done(request: Request<'_>, result: Option<&Json>, raw: &[u8]) -> C
         (_, Json::Array(entries)) => entries.iter().map(entry).collect::<Option<_>>().map(Value::List),
         _ => None,
     };
-    let is_wrong = |it: &&Json| request.f != "spaces" && entry(it).is_none();
-    match (
-        understood,
-        result.as_array().and_then(|all| all.iter().find(is_wrong)),
-    ) {
-        (Some(result), _) => Completion::ok(result),
-        // The beginning of a long answer would not show it.
-        (None, Some(wrong)) if raw.len() > SHOWN_BYTES => Completion::unreadable(wrong.to_string()),
-        (None, _) => Completion::unreadable(raw),
+    if let Some(result) = understood {
+        return Completion::ok(result);
     }
+    let is_wrong = |it: &&Json| request.f != "spaces" && entry(it).is_none();
+    match result.as_array().and_then(|all| all.iter().find(is_wrong)) {
+        // The beginning of a long answer would not show it.
+        Some(wrong) if raw.len() > SHOWN_BYTES => Completion::unreadable(wrong.to_string()),
+        _ => Completion::unreadable(raw),
+    }
+}
+
+fn recovered(request: Request<'_>, result: &Json, raw: &[u8]) -> Completion {
+    let spaces = match result {
+        Json::Object(spaces) => Vec::from_iter(spaces.iter().map(|(name, it)| (name.as_str().into(), it))),
+        entries => vec![(Value::Null, entries)],
+    };
+    let mut pairs = Vec::new();
+    for (space, entries) in spaces {
+        let scanned = done(Request { f: "scan", ..request }, Some(entries), raw);
+        if scanned.value.as_unreadable().is_some() {
+            return scanned;
+        }
+        pairs.push(Value::pair(space, scanned.value));
+    }
+    Completion::ok(Value::List(pairs))
 }
 
 fn text(json: &Json) -> Option<Value> {

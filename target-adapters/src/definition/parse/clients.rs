@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use partita_history::Value;
 use partita_history::object::{self, ORDERED_MAP, ObjectType, REGISTER};
+use partita_target::RECOVER;
 use toml::Spanned;
 
 use super::{Source, setup_steps};
 use crate::definition::extract_from_response::{Condition, Pointer};
-use crate::definition::http_client::{self, Call, Calls, HttpRequest, MAP_PLACEHOLDERS};
+use crate::definition::http_client::{self, Call, Calls, DIRECTORY, HttpRequest, MAP_PLACEHOLDERS};
 use crate::definition::template::Template;
 use crate::definition::toml_schema;
 use crate::definition::validated::{Clients, Functions};
@@ -38,8 +39,13 @@ impl Source<'_> {
                 };
                 let mut call = match is_map {
                     true => {
-                        let parsed =
-                            self.call(None, call, &tables.client, &[saved, MAP_PLACEHOLDERS].concat())?;
+                        let own: &[&str] = if f == RECOVER { &[DIRECTORY] } else { &[] };
+                        let parsed = self.call(
+                            None,
+                            call,
+                            &tables.client,
+                            &[saved, MAP_PLACEHOLDERS, own].concat(),
+                        )?;
                         self.check_map_call(f, &parsed, table.contains_key("create-space"), call.span())?;
                         parsed
                     }
@@ -151,6 +157,12 @@ impl Source<'_> {
 
     fn function(&self, object: &ObjectType, f: &Spanned<String>) -> Result<&'static str, String> {
         let ObjectType { name, functions, .. } = object;
+        let functions = Vec::from_iter(
+            functions
+                .iter()
+                .copied()
+                .chain((*name == ORDERED_MAP.name).then_some(RECOVER)),
+        );
         self.parse(f, |f| {
             let known = functions.iter().copied().find(|known| known == f);
             known.ok_or_else(|| format!("a {name} has no `{f}`; it has: {}. For other functions, give the type of object a name of your own", functions.join(", ")))

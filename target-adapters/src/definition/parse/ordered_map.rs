@@ -3,10 +3,12 @@
 use std::ops::Range;
 
 use partita_history::ordered_map::{SPACE, WRITES, parameters};
+use partita_target::RECOVER;
 use toml::Spanned;
 
 use super::Source;
-use crate::definition::http_client::Call;
+use crate::definition::http_client::{Call, DIRECTORY};
+use crate::definition::template::Template;
 
 /// Each function, and those of which it needs one.
 const NEEDS: [(&str, &[&str]); 9] = [
@@ -58,6 +60,20 @@ impl Source<'_> {
         has_spaces: bool,
         at: Range<usize>,
     ) -> Result<(), String> {
+        if f == RECOVER {
+            let is_json = |body: &Template| body.fill(|_, _| "x".into()).trim_start().starts_with(['{', '[']);
+            let is_bare = |body: &Template| {
+                let filled = body.fill(|name, _| if name == DIRECTORY { "/" } else { "1" }.into());
+                is_json(body) && serde_json::from_str::<serde_json::Value>(&filled).is_err()
+            };
+            if !call.says(DIRECTORY) {
+                let message = "`recover` does not send its {directory}: put it into the path or the body, and give no variable that name";
+                return Err(self.wrong(at, message));
+            }
+            if call.ask.body.as_ref().is_some_and(is_bare) {
+                return Err(self.wrong(at, "{directory} is the plain path: in JSON, put it in quotes"));
+            }
+        }
         let is_given =
             |name: &str| parameters(f).unwrap_or_default().contains(&name) && (has_spaces || name != SPACE);
         let names = [SPACE, "snapshot", "key", "value", "from", "to"];

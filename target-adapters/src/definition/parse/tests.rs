@@ -354,7 +354,7 @@ get = { get = "/{key}" }
         (
             "",
             "[variables]\ncache = { values = [1], change = true }",
-            "a variable is a text, a list",
+            "a variable is a text, a number",
         ),
     ] {
         let wrong = definition(&format!("{map}{line}\n{variables}")).err().unwrap();

@@ -9,7 +9,8 @@ use toml::de::{DeTable, DeValue};
 
 use super::Source;
 
-const EXAMPLE: &str = "a variable is a text, a list of values, or { values = [...], changes = true }";
+const EXAMPLE: &str =
+    "a variable is a text, a number, true or false, a list of values, or { values = [...], changes = true }";
 
 impl Source<'_> {
     /// Leaves one text for each variable in the file: that in `chosen`, or else its first. Returns all variables.
@@ -41,7 +42,9 @@ impl Source<'_> {
     fn variable(&self, name: &str, value: &Spanned<DeValue<'_>>) -> Result<Variable, String> {
         let wrong = || self.wrong(value.span(), EXAMPLE);
         let (values, changes) = match value.get_ref() {
-            DeValue::String(_) => (std::slice::from_ref(value), false),
+            DeValue::String(_) | DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_) => {
+                (std::slice::from_ref(value), false)
+            }
             DeValue::Array(values) => (&values[..], false),
             DeValue::Table(table)
                 if table

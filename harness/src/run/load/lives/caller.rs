@@ -1,11 +1,14 @@
 //! The one client of a life: it makes calls, and records them and the restarts between them.
+//!
+//! The store gets the same keys in every life. In the history, the key of a map is `life-3`, and that of another object `life-3/k1`.
 
 use std::collections::BTreeSet;
 
 use anyhow::Context;
 use partita_generator::Op;
-use partita_history::ordered_map::{MAINTAIN, RESTART};
+use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART};
 use partita_history::{Event, EventType, OpEvent, Outcome, Value};
+use partita_target::padding::Padding;
 use partita_targets::{Client, Completion, Request};
 
 use crate::plan::Plan;
@@ -17,10 +20,14 @@ pub(super) struct Caller<'a> {
     live: &'a LiveCluster,
     /// It names the life.
     key: Value,
+    /// Only the models of a map know restarts, and calls that must change nothing.
+    is_on_map: bool,
+    /// That of the clients which are made from now on.
+    pub(super) padding: Option<Padding>,
     process: u64,
     /// How many clients were made.
     clients: u64,
-    /// The client for the map, and that for the calls that must change nothing. A restart has closed their connections.
+    /// The client for the objects, and that for the calls that must change nothing. A restart has closed their connections.
     idle: [Option<Box<dyn Client>>; 2],
     restarts: Restarts,
     restart_argument: Value,
@@ -43,6 +50,8 @@ impl<'a> Caller<'a> {
         Caller {
             live,
             key: Value::Null,
+            is_on_map: plan.records_restarts(),
+            padding: live.clients.factory.padding,
             process: 0,
             clients: 0,
             idle: [None, None],
@@ -75,36 +84,120 @@ impl<'a> Caller<'a> {
     /// Records a restart or a reopen.
     pub(super) fn restarted(&mut self, f: &str) -> anyhow::Result<()> {
         self.knows_the_process();
+        self.disconnect();
+        self.events_of(f).into_iter().try_for_each(|it| self.record(it))
+    }
+
+    /// The events that a crash adds to the history.
+    pub(super) fn restart_events(&self) -> Vec<OpEvent> {
+        self.events_of(RESTART)
+    }
+
+    fn events_of(&self, restart: &str) -> Vec<OpEvent> {
+        match self.is_on_map {
+            true => restarts::events(restart, Some(&self.key), &self.restart_argument).into(),
+            false => Vec::new(),
+        }
+    }
+
+    /// The next calls get new connections.
+    pub(super) fn disconnect(&mut self) {
         self.idle = [None, None];
-        restarts::events(f, Some(&self.key), &self.restart_argument)
-            .into_iter()
-            .try_for_each(|it| self.record(it))
+    }
+
+    /// Records the first events of an earlier life as those of this one. A call that they leave open has an unknown outcome.
+    pub(super) fn record_again(&mut self, events: &[OpEvent]) -> anyhow::Result<()> {
+        let mut open = Vec::new();
+        for event in events {
+            let key = event.key.as_ref().map(Value::to_string).unwrap_or_default();
+            let object = key.split_once('/').map(|(_, object)| Value::from(object));
+            let is_call = ![RESTART, REOPEN].contains(&event.f.as_str());
+            let event = OpEvent {
+                key: Some(self.key_of(object.as_ref())),
+                process: if is_call { self.process } else { event.process },
+                ..event.clone()
+            };
+            // A restart may lie within a call.
+            match event.kind {
+                EventType::Invoke => open.push((is_call, event.clone())),
+                _ => drop(open.pop()),
+            }
+            self.record(event)?;
+        }
+        open.into_iter().rev().try_for_each(|(is_call, event)| {
+            self.record(OpEvent {
+                kind: if is_call { EventType::Info } else { EventType::Ok },
+                error: is_call.then(|| "the store crashed before it answered".to_owned()),
+                ..event
+            })
+        })
+    }
+
+    /// Makes a call and records nothing. Also returns the two events that a history would have.
+    pub(super) async fn ask(&mut self, op: &Op) -> anyhow::Result<(Completion, [OpEvent; 2])> {
+        let client = self.client(op).await?;
+        let completion = self.perform(client, op).await;
+        let events = [
+            self.event(op, EventType::Invoke, &op.value),
+            self.ending(op, &completion),
+        ];
+        Ok((completion, events))
     }
 
     pub(super) async fn call(&mut self, op: &Op) -> anyhow::Result<Completion> {
-        let (factory, slot) = (&self.live.clients.factory, usize::from(op.f == MAINTAIN));
-        let mut client = match self.idle[slot].take() {
-            Some(client) => client,
-            None => {
-                self.clients += 1;
-                match op.f {
-                    MAINTAIN => maintenance::client(factory, 0, self.clients)?,
-                    _ => factory.create(0, self.clients)?,
-                }
-            }
+        let (client, live) = (self.client(op).await?, self.live);
+        let (is_in_history, began) = (self.is_on_map || op.f != MAINTAIN, live.recorder.now());
+        if is_in_history {
+            self.record(self.event(op, EventType::Invoke, &op.value))?;
+        }
+        let completion = self.perform(client, op).await;
+        if self.restarts.is_due(completion.outcome == Outcome::Ok) {
+            self.restarted(RESTART)?;
+        }
+        if is_in_history {
+            self.record(self.ending(op, &completion))?;
+        } else {
+            let (call, node) = (
+                op.value.member("call").to_string(),
+                &live.clients.factory.nodes[0].name,
+            );
+            maintenance::append(
+                &live.launcher.directory,
+                &call,
+                node,
+                [began, live.recorder.now()],
+                &completion,
+            )?;
+        }
+        if completion.outcome == Outcome::Ok && completion.value.as_unreadable().is_none() {
+            self.worked.insert(name(op));
+        }
+        Ok(completion)
+    }
+
+    /// A client that is ready for this call.
+    async fn client(&mut self, op: &Op) -> anyhow::Result<Box<dyn Client>> {
+        let (factory, idle) = (
+            &self.live.clients.factory,
+            self.idle[usize::from(op.f == MAINTAIN)].take(),
+        );
+        self.clients += u64::from(idle.is_none());
+        let unpadded = || factory.unpadded(0, &format!("client-{}", self.clients), factory.options);
+        let mut client = match (idle, self.padding) {
+            (Some(client), _) => client,
+            _ if op.f == MAINTAIN => maintenance::client(factory, 0, self.clients)?,
+            (_, Some(padding)) => padding.around(unpadded()?),
+            (_, None) => unpadded()?,
         };
         client.disable_failover();
         client.ready().await;
-        let (key, node, process) = (self.key.clone(), &factory.nodes[0].name, self.process);
-        let event = |kind, value: &Value| OpEvent {
-            key: Some(key.clone()),
-            node: Some(node.clone()),
-            ..OpEvent::new(process, kind, op.f, value.clone())
-        };
-        self.record(event(EventType::Invoke, &op.value))?;
+        Ok(client)
+    }
+
+    async fn perform(&mut self, mut client: Box<dyn Client>, op: &Op) -> Completion {
         let request = Request {
             f: op.f,
-            key: Some(&key),
+            key: op.key.as_ref(),
             value: &op.value,
         };
         let completion = match op.value.get("call") {
@@ -114,25 +207,36 @@ impl<'a> Caller<'a> {
             },
             _ => client.perform(request).await,
         };
-        if self.restarts.is_due(completion.outcome == Outcome::Ok) {
-            self.restarted(RESTART)?;
+        self.idle[usize::from(op.f == MAINTAIN)] = (completion.outcome != Outcome::Info).then_some(client);
+        completion
+    }
+
+    fn key_of(&self, object: Option<&Value>) -> Value {
+        object.map_or_else(
+            || self.key.clone(),
+            |object| Value::Str(format!("{}/{object}", self.key)),
+        )
+    }
+
+    fn event(&self, op: &Op, kind: EventType, value: &Value) -> OpEvent {
+        OpEvent {
+            key: Some(self.key_of(op.key.as_ref())),
+            node: Some(self.live.clients.factory.nodes[0].name.clone()),
+            ..OpEvent::new(self.process, kind, op.f, value.clone())
         }
-        self.record(OpEvent {
+    }
+
+    fn ending(&self, op: &Op, completion: &Completion) -> OpEvent {
+        OpEvent {
             error: completion.error.clone(),
-            ..event(completion.outcome.into(), &completion.value)
-        })?;
-        match completion.outcome {
-            // The call may still take effect, so its process must not make another.
-            Outcome::Info => self.process += 1,
-            _ => self.idle[slot] = Some(client),
+            observed: completion.observed.clone(),
+            ..self.event(op, completion.outcome.into(), &completion.value)
         }
-        if completion.outcome == Outcome::Ok && completion.value.as_unreadable().is_none() {
-            self.worked.insert(name(op));
-        }
-        Ok(completion)
     }
 
     fn record(&mut self, event: OpEvent) -> anyhow::Result<()> {
+        // The call may still take effect, so its process must not make another.
+        self.process += u64::from(event.kind == EventType::Info);
         self.events
             .push(self.live.recorder.operation(event).context(CANNOT_RECORD)?);
         Ok(())

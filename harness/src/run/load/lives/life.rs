@@ -335,6 +335,9 @@ impl<'a> Life<'a> {
                 self.retried += 1;
                 let members = members.entries().iter().cloned();
                 op.value = Value::map(members.chain([("value".into(), self.retried.into())]));
+            } else if standing::stores(op.f) {
+                self.retried += 1;
+                op.value = self.retried.into();
             }
         }
     }

@@ -100,8 +100,7 @@ async fn one_after_another(
                 return anyhow::Ok((trouble, culprit));
             }
             // The next life would find this one's data, and blame the store.
-            let is_write =
-                |event: &Event| matches!(event, Event::Op(it) if it.kind == EventType::Ok && it.f == "put");
+            let is_write = |event: &Event| matches!(event, Event::Op(it) if it.kind == EventType::Ok && standing::stores(&it.f));
             let is_elsewhere = plan.placement.is_local()
                 && unused_disks::has_no_file(&cluster.data(0))
                 && life.caller.events().iter().any(is_write);
@@ -194,7 +193,7 @@ fn name(life: u64) -> Value {
 
 fn drawn_steps(plan: &Plan, life: u64) -> Vec<Step> {
     let steps = draw(
-        plan.functions(),
+        plan.offer(plan.padding()),
         &plan.maintenance(),
         |rng| faults::draw(plan, rng),
         &mut random(plan.seed, &format!("life {life}")),

@@ -1,13 +1,14 @@
 //! Where a store stands since its last start, and what follows from the outcome of a call. It does no I/O.
 
 use partita_history::ordered_map::MAINTAIN;
+use partita_workloads::ordered_map::keyed;
 
 use crate::run::clients::maintenance::VERIFY;
 
 /// The calls that read entries.
-pub(super) const READS: [&str; 4] = ["get", "scan", "range", "reverse-range"];
-/// A store that keeps a read or one of these failing without a fault is broken. It may have its reasons to refuse any other call.
-const MUST_WORK: [&str; 3] = ["put", "spaces", VERIFY];
+pub(super) const READS: [&str; 5] = [keyed::READ, "get", "scan", "range", "reverse-range"];
+/// A store that keeps a read, its plain write or one of these failing without a fault is broken. It may have its reasons to refuse any other call.
+const MUST_WORK: [&str; 2] = ["spaces", VERIFY];
 /// After a failed call to its disk, a store that answers so many calls with errors is restarted.
 const ERRORS_MAX: u32 = 3;
 /// A life ends early after so many other calls have failed. Each may still take effect, and the check must follow all that.
@@ -82,8 +83,13 @@ impl Standing {
     }
 }
 
+/// Whether it is the plain write of its object.
+pub(super) fn stores(f: &str) -> bool {
+    f == "put" || keyed::STORING.contains(&f)
+}
+
 fn must_work(f: &str) -> bool {
-    READS.contains(&f) || MUST_WORK.contains(&f)
+    READS.contains(&f) || stores(f) || MUST_WORK.contains(&f)
 }
 
 #[cfg(test)]

@@ -1,9 +1,12 @@
 //! The workloads that the episodes of a hunt may have, and how often each comes.
 
-use partita_workloads::ordered_map::{has_lives, is_on_map};
+use partita_nemesis::fault;
+use partita_targets::Reads;
+use partita_workloads::ordered_map::{LIVES, has_lives, is_on_map};
 use partita_workloads::{Workload, covered_by};
 
-use crate::plan::{Plan, fitting_workloads};
+use crate::plan::{Plan, fitting_workloads, is_crash};
+use crate::verdict::groups::need::STOP;
 
 /// A workload weighs as much as it has functions, up to this number: more kinds of calls reach more code. The known bugs of etcd need
 /// its workloads with compactions and watches, and none needs one of the many that only make transactions.
@@ -25,22 +28,53 @@ pub(super) fn lives_and_others(
     let mut all = [plan.workload].into_iter().chain(others.clone());
     let lives = all.find(|it| has_lives(*it)).map(|it| it.name());
     others.retain(|it| Some(it.name()) != lives);
-    (lives, others)
+    (
+        lives.or_else(|| (is_varied && has_lives_without_map(plan)).then(|| LIVES[0].name())),
+        others,
+    )
+}
+
+/// Whether a system that offers lists, sets or registers gets lives unasked. Its definition was not written with them in mind, so
+/// they must demand nothing that the other episodes don't.
+fn has_lives_without_map(plan: &Plan) -> bool {
+    let facts = plan.target.facts();
+    // The systems that we ship take seconds to start, and so would each life.
+    let is_own_store = partita_targets::is_definition(plan.target_as_named())
+        && facts.roles.is_empty()
+        && facts.image.is_none()
+        && !facts.works_in_background;
+    // What it keeps elsewhere would last into the next life.
+    let can_be_emptied = facts
+        .definition
+        .is_some_and(|it| it.contains("{data}") && !it.contains("{shared}"));
+    let must_survive_restarts = plan
+        .asked()
+        .iter()
+        .any(|(name, _)| fault::find(name).is_some_and(is_crash))
+        && facts.run_defaults.without_faults.iter().all(|it| it != STOP);
+    let has_our_checks = plan.model.is_none() && partita_workloads::find(plan.workload.name()).is_some();
+    is_own_store
+        && can_be_emptied
+        && must_survive_restarts
+        && has_our_checks
+        && with_workload(plan, LIVES[0])
+            .is_some_and(|it| it.consistency.is_none() && it.reads != Reads::Local)
+}
+
+/// `None` if the workload does not fit the options.
+fn with_workload(plan: &Plan, workload: &dyn Workload) -> Option<Plan> {
+    let plan = plan.varied(|request| {
+        (request.workload, request.model) = (Some(workload.name().to_owned()), None);
+        // Those of an episode are chosen for its workload.
+        (request.nemesis, request.faults) = Default::default();
+    });
+    plan.ok()
 }
 
 /// The workloads that fit besides the plan's own, without those that ask nothing that another doesn't.
 fn other_workloads(plan: &Plan) -> Vec<&'static dyn Workload> {
-    // Planning fails for a workload that does not fit the options.
-    let can_run = |workload: &&dyn Workload| {
-        let plan = plan.varied(|request| {
-            (request.workload, request.model) = (Some(workload.name().to_owned()), None);
-            // Those of an episode are chosen for its workload.
-            (request.nemesis, request.faults) = Default::default();
-        });
-        plan.is_ok()
-    };
     let mut fitting = fitting_workloads(plan.target, plan.placement.is_attached()).unwrap_or_default();
-    fitting.retain(can_run);
+    fitting.retain(|it| with_workload(plan, *it).is_some());
     // A model or a workload of the user's may promise less of that object than ours check.
     let is_own = plan.model.is_some() || partita_workloads::find(plan.workload.name()).is_none();
     fitting.retain(|it| !is_own || it.object() != plan.workload.object() || it.remembers() || is_on_map(*it));
