@@ -17,6 +17,8 @@ pub(crate) const HUNT: &str = "corpus.json";
 
 /// The crash points that a run, or the shards of a hunt, have seen and visited.
 pub(crate) const CRASH_POINTS: &str = "crash-points.json";
+/// What the lives of a run have tried.
+pub(crate) const LIVES: &str = "lives.json";
 
 /// The folder that marks a run of `maelstrom test`, for the same reason.
 pub(crate) const NODE_LOGS: &str = "node-logs";

@@ -106,6 +106,7 @@ impl RunRequest {
             && self.snapshot_entries != Some(0)
             && self.requests.is_none()
             && self.steps.is_none()
+            && self.drawn_by_lives.is_empty()
             && self.without_calls.is_empty()
             && self.crash_points.is_empty()
             && self
@@ -173,6 +174,7 @@ impl RunRequest {
             seed,
             requests: _,
             steps: _,
+            drawn_by_lives: _,
             without_calls: _,
             failed_life: _,
             crash_points: _,

@@ -13,11 +13,14 @@ pub(crate) const SUSPECTS: usize = 3;
 
 /// These settings with this failpoint.
 pub(crate) fn with(settings: &Settings, failpoint: String) -> Settings {
-    let others = settings.iter().filter(|(name, _)| *name != Failpoint::SETTING);
+    with_word(settings, Failpoint::SETTING, failpoint)
+}
+
+/// These settings with another value for one.
+pub(crate) fn with_word(settings: &Settings, name: &str, word: String) -> Settings {
+    let others = settings.iter().filter(|it| it.0 != name);
     let others = others.map(|(name, value)| (name, value.clone()));
-    others
-        .chain([(Failpoint::SETTING, Value::Text(failpoint))])
-        .collect()
+    others.chain([(name, Value::Text(word))]).collect()
 }
 
 /// The failpoint that this fault waits for with these settings. One that fails a call always has one.

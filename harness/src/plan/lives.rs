@@ -20,6 +20,9 @@ use super::life_keys::KeysInSteps;
 use super::{Plan, failpoints};
 use crate::registry::target_and_fault_lookup::check_settings;
 
+/// The fault that can end a life of a store with checksums.
+pub(crate) const BIT_ROT: &str = "bit-rot";
+
 /// A step of a life.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(
@@ -55,6 +58,10 @@ impl Step {
     /// Whether it is a fault that waits for a call to the disk.
     pub(crate) fn is_aimed(&self) -> bool {
         matches!(self, Step::Fault(it) if failpoints::of(&it.fault, &it.settings).is_some())
+    }
+
+    pub(crate) fn flips_a_bit(&self) -> bool {
+        matches!(self, Step::Fault(it) if it.fault == BIT_ROT)
     }
 
     /// Its call, if it is a valid one.
@@ -138,6 +145,15 @@ impl Plan {
         is_on_map(self.workload) && self.nodes.len() == 1 && self.placement.is_local()
     }
 
+    /// Whether a life on its target can end with a flipped bit.
+    pub(crate) fn can_flip_bits(&self) -> bool {
+        !self.target.facts().checksums.is_empty() && !self.virtual_time
+    }
+
+    fn has_step(&self, fault: &dyn Fault) -> bool {
+        is_step(fault) || fault.name() == BIT_ROT && self.can_flip_bits()
+    }
+
     /// The faults that its lives draw from, or that its steps have.
     pub(crate) fn life_faults(&self) -> Vec<&'static dyn Fault> {
         let asked = self.asked();
@@ -147,7 +163,10 @@ impl Plan {
                 .any(|step| matches!(step, Step::Fault(it) if it.fault == fault.name())),
             None => self.has_lives() && asked.iter().any(|(name, _)| *name == fault.name()),
         };
-        fault::all().filter(|it| is_step(*it)).filter(is_used).collect()
+        fault::all()
+            .filter(|it| self.has_step(*it))
+            .filter(is_used)
+            .collect()
     }
 
     /// Whether the faults of its lives can wait for a call to the disk.
@@ -186,8 +205,8 @@ impl Plan {
             self.schedule_file.is_none() && self.schedule.is_empty() && self.faults.is_empty(),
             "in workload `{name}` faults are steps, so it takes no schedule: name them with --nemesis"
         );
-        if let Some(other) = self.asked_by_name().find(|it| !is_step(*it)) {
-            let steps = Vec::from_iter(fault::all().filter(|it| is_step(*it)).map(|it| it.name()));
+        if let Some(other) = self.asked_by_name().find(|it| !self.has_step(*it)) {
+            let steps = Vec::from_iter(fault::all().filter(|it| self.has_step(*it)).map(|it| it.name()));
             bail!(
                 "workload `{name}` has no fault `{}`; it has: {}",
                 other.name(),
@@ -219,8 +238,16 @@ impl Plan {
                 (_, Some(op)) if [MAINTAIN, REOPEN].contains(&op.f) => op,
                 _ => return Err(other_call()),
             },
+            Step::Fault(FaultStep { settings, .. }) if step.flips_a_bit() => {
+                let is_last = self.steps.iter().flatten().last() == Some(step);
+                return match (self.can_flip_bits(), is_last && settings.is_empty()) {
+                    (false, _) => Err("it needs `checksums` under [run], and real time".into()),
+                    (_, false) => Err("it must be the last step, and has no settings".into()),
+                    _ => Ok(()),
+                };
+            }
             Step::Fault(step) => {
-                let fault = fault::find(&step.fault).filter(|it| is_step(*it));
+                let fault = fault::find(&step.fault).filter(|it| self.has_step(*it));
                 let fault = fault.ok_or("a life has no such fault")?;
                 let obstacle = (self.obstacle)(fault).or_else(|| fault.impossible_with(&step.settings));
                 return obstacle.map_or_else(|| check_settings(fault, &step.settings), Err);

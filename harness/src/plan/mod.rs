@@ -30,6 +30,7 @@ mod hosts;
 mod kind;
 mod left_out;
 mod life_keys;
+mod life_options;
 mod lives;
 mod needs;
 mod nemesis;
@@ -70,7 +71,8 @@ use serde::{Serialize, Serializer};
 pub(crate) use self::attach_syntax::AttachedNode;
 pub(crate) use self::kind::{Clock, Load};
 pub(crate) use self::left_out::LeftOut;
-pub(crate) use self::lives::{FaultStep, Step, form_for, is_crash, is_step};
+pub(crate) use self::life_options::DrawnByLives;
+pub(crate) use self::lives::{BIT_ROT, FaultStep, Step, form_for, is_crash, is_step};
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::nemesis_syntax::is_asked;
@@ -340,6 +342,7 @@ impl Plan {
     /// What decides which faults are possible.
     fn constraints(&self, obstacle: Obstacle) -> Constraints<'_> {
         Constraints {
+            lives_flip_bits: self.has_lives() && self.can_flip_bits(),
             nodes: &self.nodes,
             target: self.target,
             network: self.network,

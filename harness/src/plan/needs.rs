@@ -11,7 +11,7 @@ use partita_history::ordered_map::{MAINTAIN, REOPEN, SPACE, argument};
 use partita_nemesis::fault::{self, Failpoint};
 use partita_workloads::ordered_map::{is_on_map, keyed};
 
-use super::{FaultStep, Plan, RunRequest, Step, nemesis_syntax, variables};
+use super::{FaultStep, Plan, RunRequest, Step, failpoints, nemesis_syntax, variables};
 use crate::verdict::groups::need::{Need, Needs, STOP, with_milder, without_milder};
 
 impl Plan {
@@ -89,7 +89,11 @@ impl Plan {
         if steps().any(|it| *it == Step::reopen()) || self.draws_steps() && self.makes_call(REOPEN) {
             needs.insert(Need::Fault(STOP.into()));
         }
-        let unusual = self.variables.iter().filter(|it| self.is_unusual(it));
+        let unusual = self
+            .variables
+            .iter()
+            .chain(&self.drawn_by_lives.variables)
+            .filter(|it| self.is_unusual(it));
         needs.extend(unusual.cloned().map(Need::Variable));
         let has_own_size = self.target.facts().run_defaults.value_size.is_some();
         needs.extend((self.padding().is_some() && !has_own_size).then_some(Need::LargeValues));
@@ -183,6 +187,7 @@ impl Plan {
         });
         let is_allowed = |it: &String| !self.is_unusual(it) || allowed.contains(&Need::Variable(it.clone()));
         request.variables.retain(is_allowed);
+        request.drawn_by_lives.variables.retain(is_allowed);
         if self.needs().contains(&Need::LargeValues) && !allowed.contains(&Need::LargeValues) {
             request.value_size = None;
         }
@@ -235,11 +240,23 @@ impl Plan {
             kept.map(|(name, value)| (name, value.clone())).collect()
         };
         if is_allowed(name) && (is_aimed(name) || !fails_a_call(name)) {
-            let has_then = settings.text(THEN).is_none_or(is_allowed);
-            return Some((
-                name.into(),
-                with(&|it| (it != THEN || has_then) && (it != Failpoint::SETTING || is_aimed(name))),
-            ));
+            let then = settings
+                .text(THEN)
+                .into_iter()
+                .flat_map(|it| Need::Fault(it.into()).and_milder());
+            // Without the setting, it ends with a kill.
+            let then = then.filter_map(|need| match need {
+                Need::Fault(it) if is_allowed(&it) => Some(it),
+                _ => None,
+            });
+            let is_kept = |it: &String| {
+                Some(&**it) == settings.text(THEN) || fault::find(it).is_some_and(|it| it.facts().needs_disks)
+            };
+            let kept: Settings = with(&|it| it != THEN && (it != Failpoint::SETTING || is_aimed(name)));
+            return Some(match then.take(1).find(is_kept) {
+                Some(then) => (name.into(), failpoints::with_word(&kept, THEN, then)),
+                None => (name.into(), kept),
+            });
         }
         // A store that exits at a failed call has crashed there, whatever restarts it.
         let mut milder = Need::Fault(

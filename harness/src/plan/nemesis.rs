@@ -29,6 +29,8 @@ pub(super) struct Constraints<'a> {
     /// The network as asked for.
     pub(super) network: NetworkChoice,
     pub(super) has_other_program: bool,
+    /// Whether `bit-rot` is a step of lives, for which one node is enough.
+    pub(super) lives_flip_bits: bool,
     pub(super) clock: Clock,
     pub(super) placement: &'a Placement,
     pub(super) obstacle: Obstacle,
@@ -144,10 +146,15 @@ impl Constraints<'_> {
             return Some("it needs another program for the nodes: --binary-b".into());
         }
         let of_all_shapes = match shape {
+            _ if self.flips_in_lives(fault) => None,
             Some(_) if !fault.facts().runs_twins => None,
             _ => fault::why_no_shape(fault, self.nodes.len(), self.target.facts().has_leader),
         };
         of_all_shapes.or_else(|| self.obstacle_at_nodes(fault))
+    }
+
+    fn flips_in_lives(&self, fault: &dyn Fault) -> bool {
+        self.lives_flip_bits && fault.name() == super::BIT_ROT
     }
 
     /// Why the machines of the nodes can't inject a fault, as far as that is known.
@@ -293,7 +300,9 @@ impl Constraints<'_> {
         let (shape, role) = shape.map(fault::split_role).unzip();
         let shape = shape.filter(|shape| !shape.is_empty() || role == Some(None));
         let grudge = shape.and_then(|shape| Some((shape, fault::grudge(fault, shape, self.nodes)?)));
-        if let Some((links, sense)) = grudge {
+        if self.flips_in_lives(fault) {
+            shapes = self.nodes.to_vec();
+        } else if let Some((links, sense)) = grudge {
             sense.map_err(|wrong| anyhow!("fault `{}`: {wrong}", fault.name()))?;
             shapes = vec![links.to_owned()];
         } else if let Some(shape) = shape {

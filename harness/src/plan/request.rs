@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::option_values::{
     self, KEY_COUNTS, RANDOM, READ_PERCENTS, TXN_LENGTHS, USUAL, WRITES_PER_KEY, or_unset, program,
 };
-use super::{AttachedNode, ScheduleTable, Step, ValueSize, nemesis_syntax};
+use super::{AttachedNode, DrawnByLives, ScheduleTable, Step, ValueSize, nemesis_syntax};
 use crate::registry::consistency::Consistency;
 use crate::text::units;
 
@@ -256,7 +256,11 @@ pub(crate) struct RunRequest {
     #[arg(skip)]
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) without_calls: BTreeSet<String>,
-    /// In virtual time, a run lists them here instead, since it repeats only with the lives before. They have no effect on a run.
+    /// The options that each life draws, after the first. A hunt lists them.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "DrawnByLives::is_empty")]
+    pub(crate) drawn_by_lives: DrawnByLives,
+    /// In virtual time, a run lists the steps here instead, since it repeats only with the lives before. They have no effect on a run.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) failed_life: Option<Vec<Step>>,
@@ -334,6 +338,7 @@ impl Default for RunRequest {
             seed: None,
             requests: None,
             steps: None,
+            drawn_by_lives: DrawnByLives::default(),
             without_calls: BTreeSet::new(),
             failed_life: None,
             crash_points: CrashPoints::default(),

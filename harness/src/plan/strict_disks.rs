@@ -1,9 +1,10 @@
 //! Whether a plan has strict disks, and the same plan under the rules of ext4.
 
+use partita_generator::failpoints::THEN;
 use partita_generator::settings::{Settings, Value};
 use partita_nemesis::fault;
 
-use super::{Plan, RunRequest, Step};
+use super::{Plan, RunRequest, Step, failpoints};
 use crate::verdict::groups::need::Need;
 
 /// The setting by which a fault does without the strict disks that it usually needs.
@@ -11,7 +12,8 @@ const RULES: &str = "rules";
 const EXT4: &str = "ext4";
 
 fn is_strict(name: &str, settings: &Settings) -> bool {
-    fault::find(name).is_some_and(|it| it.facts().needs_strict_disks) && settings.text(RULES) != Some(EXT4)
+    fault::find(settings.text(THEN).unwrap_or(name)).is_some_and(|it| it.facts().needs_strict_disks)
+        && settings.text(RULES) != Some(EXT4)
 }
 
 impl Plan {
@@ -40,7 +42,15 @@ impl RunRequest {
             .map(|it| (&mut it.fault, &mut it.settings, &mut it.seed));
         for (name, settings, seed) in in_steps.chain(planned).filter(|it| is_strict(it.0, it.1)) {
             let mut rules = None;
-            match Need::Fault(name.clone()).and_milder().nth(1) {
+            let then = settings.text(THEN).map(str::to_owned);
+            match Need::Fault(then.clone().unwrap_or_else(|| name.clone()))
+                .and_milder()
+                .nth(1)
+            {
+                // The cut after a failed call has no rules of its own.
+                Some(Need::Fault(milder)) if then.is_some() => {
+                    *settings = failpoints::with_word(settings, THEN, milder)
+                }
                 Some(Need::Fault(milder)) if variation == 0 => *name = milder,
                 _ => rules = Some((RULES, Value::Text(EXT4.into()))),
             }

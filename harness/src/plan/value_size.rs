@@ -78,6 +78,11 @@ impl From<ValueSize> for String {
 }
 
 impl ValueSize {
+    /// Whether a system that takes the other takes this.
+    pub(super) fn is_within(self, other: ValueSize) -> bool {
+        self.0.most() <= other.0.most() && self.0.mean() <= other.0.mean()
+    }
+
     /// The target's default, if it has one.
     pub(super) fn of_target(target: &dyn Target) -> anyhow::Result<Option<ValueSize>> {
         let size = target.facts().run_defaults.value_size.map(str::parse).transpose();

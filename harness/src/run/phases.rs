@@ -130,7 +130,7 @@ impl Test {
         // 6. The history is complete, so it can be checked while the nodes are compared.
         self.tap = live.clients.operations.untap();
         on_complete_history(observed);
-        if observed.ended != EndReason::Violation {
+        if observed.ended != EndReason::Violation && !run.plan.has_lives() {
             let _lap = run.times.lap("comparison of the nodes");
             let is_invalid = recovery::is_invalid(&live, &watchers.online);
             replica_catch_up::inspect(run, &live, applied.checksums, is_invalid, observed).await;

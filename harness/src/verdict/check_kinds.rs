@@ -83,6 +83,8 @@ pub(crate) enum CheckKind {
     Messages,
     MedianLatency,
     StableLatency,
+    /// The store was right on the crash states of its lives.
+    CrashStates,
     /// The faults of disks had files to hit.
     Disks,
     /// The run did all that was planned.
@@ -94,7 +96,7 @@ pub(crate) enum CheckKind {
 }
 
 impl CheckKind {
-    const ALL: [Self; 19] = [
+    const ALL: [Self; 20] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,
@@ -109,6 +111,7 @@ impl CheckKind {
         Self::Messages,
         Self::MedianLatency,
         Self::StableLatency,
+        Self::CrashStates,
         Self::Disks,
         Self::Exercised,
         Self::Faults,
@@ -133,6 +136,7 @@ impl CheckKind {
             Self::Messages => "max-msgs-per-op",
             Self::MedianLatency => "max-median-latency",
             Self::StableLatency => "max-stable-latency",
+            Self::CrashStates => "crash-states",
             Self::Disks => "disks",
             Self::Exercised => "exercised",
             Self::Faults => "faults",

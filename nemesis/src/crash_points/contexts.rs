@@ -58,13 +58,6 @@ impl TryFrom<String> for Contexts {
     }
 }
 
-impl RecordedCall {
-    /// Its crash point, in words.
-    pub fn point(&self) -> String {
-        self.point.clone().into()
-    }
-}
-
 impl Search {
     /// A life has made so many calls like this one.
     pub fn saw(&mut self, call: &RecordedCall, count: u64) {

@@ -121,7 +121,7 @@ impl fmt::Display for Previous {
 /// A place in what a system does to its disk. It is stored as a failpoint names it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
-pub(crate) struct CrashPoint {
+pub struct CrashPoint {
     pub(crate) kind: String,
     pub(crate) call: FileCall,
     pub(crate) previous: Previous,

@@ -63,7 +63,9 @@ use serde::{Deserialize, Serialize};
 #[expect(deprecated, reason = "the old paths stay")]
 pub use crate::deprecated::{Reach, why_no_disk_faults as obstacle};
 pub(crate) use corruption::{Damage, DamageKind, files};
-pub(crate) use crash_point::{CrashPoint, FileCall, Previous, Words};
+#[doc(hidden)]
+pub use crash_point::CrashPoint;
+pub(crate) use crash_point::{FileCall, Previous, Words};
 pub(crate) use damage_in_turn::DamageTurns;
 pub(crate) use failpoints::{
     Awaited, CRASH_POINTS_MAX, Candidate, Candidates, ChosenCall, Failure, Files, Progress, Reached, Seen,

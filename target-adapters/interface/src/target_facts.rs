@@ -158,6 +158,8 @@ pub struct Variable {
     pub values: Vec<String>,
     /// Whether it may have another value after a restart.
     pub changes: bool,
+    /// Whether only the commands of nodes use it, so that a node without data can take any value.
+    pub is_only_in_commands: bool,
 }
 
 /// A command that is run for each node.

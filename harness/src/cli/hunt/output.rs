@@ -167,6 +167,7 @@ fn details(summary: &HuntSummary<'_>) -> String {
         0 => "\n".to_owned(),
         starved => format!("; too few in {}\n", counted(starved, "episode")),
     };
+    text += &corpus.states_text();
     if corpus.unchecked > 0 {
         let episodes = counted(corpus.unchecked, "episode");
         text += &format!("  unchecked: a check could not be made in {episodes}\n");
@@ -333,6 +334,8 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "crash_points": corpus.crash_point_coverage(),
         "error_points": corpus.error_point_coverage(),
         "lives": corpus.lives,
+        "crash_states": corpus.crash_states,
+        "flipped_bits": corpus.flipped_bits,
         "never_called": summary.unused.never_called,
         "never_ok": summary.unused.never_ok,
         "never_drawn": summary.unused.never_drawn,

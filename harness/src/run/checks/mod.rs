@@ -3,6 +3,7 @@
 //! Most are functions of the history and the [`Observations`]. Five need the running nodes, so their phase leaves their
 //! result among the observations. The [`online_checker`] follows the history while it grows.
 
+mod crash_states;
 pub(super) mod election_safety;
 mod failed_assertions;
 mod fallbacks;
@@ -34,7 +35,7 @@ use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, EndReason};
 type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
-const CHECKS: [(CheckKind, Check); 19] = [
+const CHECKS: [(CheckKind, Check); 20] = [
     (CheckKind::Answers, unparsed_read_responses::check),
     (CheckKind::Values, large_values),
     (CheckKind::Invariants, |run| run.observed.invariants.clone()),
@@ -52,6 +53,7 @@ const CHECKS: [(CheckKind, Check); 19] = [
     (CheckKind::Messages, thresholds::messages),
     (CheckKind::MedianLatency, thresholds::median_latency),
     (CheckKind::StableLatency, thresholds::stable_latency),
+    (CheckKind::CrashStates, crash_states::check),
     (CheckKind::Disks, unused_disks::check),
     (CheckKind::Exercised, ran_as_planned::check),
     (CheckKind::Faults, fallbacks::faults),

@@ -36,7 +36,7 @@ pub(super) fn check(
     let names = plan.life_faults().into_iter().map(|fault| fault.name());
     missing.extend(
         names
-            .filter(|name| !took(name))
+            .filter(|name| !took(name) && !observed.lives.faults.contains(*name))
             .map(|name| format!("no `{name}` took effect")),
     );
 

@@ -56,13 +56,18 @@ impl Launcher {
     /// # Errors
     /// When the target has no command, or that can't be run.
     pub(crate) fn start(&self, cluster: &Cluster, node: usize) -> anyhow::Result<Option<i32>> {
-        let pid = cluster.start(node, self.command(node, Start::Member)?)?;
-        if !self.later_targets.is_empty() {
-            let in_turn = self.later_targets.iter().chain([&self.target]);
-            let commands = in_turn.map(|target| self.command_for(target, node, Start::Member));
-            cluster.set_commands_in_turn(node, commands.collect::<anyhow::Result<_>>()?);
-        }
-        Ok(pid)
+        start_in_turn(cluster, node, &self.commands_in_turn(node)?)
+    }
+
+    /// The commands of a member's first start, its second, and so on. After the last comes the first again.
+    pub(crate) fn commands_in_turn(&self, node: usize) -> anyhow::Result<Vec<CommandSpec>> {
+        let targets = [&self.target].into_iter().chain(&self.later_targets);
+        targets.map(|target| self.member_command(target, node)).collect()
+    }
+
+    /// The command of a member, for the target with other values of its variables.
+    pub(crate) fn member_command(&self, target: &ClusterTarget, node: usize) -> anyhow::Result<CommandSpec> {
+        self.command_for(target, node, Start::Member)
     }
 
     fn command_for(&self, target: &ClusterTarget, node: usize, start: Start) -> anyhow::Result<CommandSpec> {
@@ -126,6 +131,19 @@ impl Launcher {
     pub(crate) fn data(&self, node: usize) -> PathBuf {
         directory::node_directory(&self.directory, &self.nodes[node].name).join("data")
     }
+}
+
+/// Starts a node with the first of these commands, and lets its restarts take the next in turn. Returns its pid.
+pub(super) fn start_in_turn(
+    cluster: &Cluster,
+    node: usize,
+    commands: &[CommandSpec],
+) -> anyhow::Result<Option<i32>> {
+    let pid = cluster.start(node, commands[0].clone())?;
+    if commands.len() > 1 {
+        cluster.set_commands_in_turn(node, [&commands[1..], &commands[..1]].concat());
+    }
+    Ok(pid)
 }
 
 /// The operator of a cluster.

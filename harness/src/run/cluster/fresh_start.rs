@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use partita_nemesis::fault;
+use partita_nemesis::{Cluster, CommandSpec, fault};
 use tokio::time::Instant;
 
-use super::cluster_operator::Launcher;
+use super::cluster_operator::{Launcher, start_in_turn};
 use super::first_data;
 use super::setup::RunContext;
 
@@ -43,13 +43,24 @@ pub(crate) async fn start_anew(
     launcher: &Launcher,
     context: &fault::Context,
 ) -> anyhow::Result<bool> {
-    let cluster = &context.cluster;
+    empty(launcher, &context.cluster).await?;
+    start_first(run, context, &launcher.commands_in_turn(0)?).await
+}
+
+/// Kills the node if it runs, and waits until it is gone.
+pub(crate) async fn end(cluster: &Cluster) -> anyhow::Result<()> {
     if let Some(pid) = cluster.kill(0) {
         ensure!(
             cluster.wait_for_exit(0, pid, LIMIT).await.is_some(),
             "pid {pid} was killed and is not gone"
         );
     }
+    Ok(())
+}
+
+/// Ends the node, and gives it its first data.
+pub(crate) async fn empty(launcher: &Launcher, cluster: &Cluster) -> anyhow::Result<()> {
+    end(cluster).await?;
     cluster
         .wipe(0, LIMIT)
         .await
@@ -57,16 +68,40 @@ pub(crate) async fn start_anew(
     // Through its disk, or the kernel would remember names that are not there.
     first_data::restore(cluster, &launcher.data(0))?;
     cluster.settle_disks();
-    let pid = launcher.start(cluster, 0)?;
-    cluster.forget_crashes();
-    let deadline = Instant::now() + run.target.facts().start_limit;
+    Ok(())
+}
+
+/// The first [`start`] on that data.
+pub(crate) async fn start_first(
+    run: &RunContext<'_>,
+    context: &fault::Context,
+    commands: &[CommandSpec],
+) -> anyhow::Result<bool> {
+    let answers = start(run, context, commands).await?;
+    context.cluster.forget_crashes();
+    // As at the start of any run, the store has promised nothing so far.
+    context.cluster.settle_disks();
+    Ok(answers)
+}
+
+/// Starts the node, with these commands in turn. Returns whether it answers.
+pub(crate) async fn start(
+    run: &RunContext<'_>,
+    context: &fault::Context,
+    commands: &[CommandSpec],
+) -> anyhow::Result<bool> {
+    let (cluster, began) = (&context.cluster, Instant::now());
+    let pid = start_in_turn(cluster, 0, commands)?;
     while !context.observer.answers(cluster.name(0)).await {
-        if cluster.status(0).pid() != pid || Instant::now() >= deadline || run.progress.is_interrupted() {
+        let waited = began.elapsed();
+        if cluster.status(0).pid() != pid
+            || waited >= run.target.facts().start_limit
+            || run.progress.is_interrupted()
+        {
             return Ok(false);
         }
-        tokio::time::sleep(POLL).await;
+        // Each question takes the processor from a store that starts slowly.
+        tokio::time::sleep((waited / 8).clamp(POLL, 50 * POLL)).await;
     }
-    // As at the start of any run, the store has promised nothing so far.
-    cluster.settle_disks();
     Ok(true)
 }

@@ -34,6 +34,7 @@ pub(crate) struct Observations {
     pub(crate) recovering_since: Option<u64>,
     /// The steps of the life that went wrong, if they are yet to be stored.
     pub(crate) failed_life: Option<Vec<Step>>,
+    pub(crate) lives: super::lives::Tried,
     /// How many snapshots the nodes installed, if they report it.
     pub(crate) snapshots_installed: Option<u64>,
     /// What the target noticed about its nodes, and what their disks refused.

@@ -94,7 +94,13 @@ pub(super) fn run(plan: &Plan, runs: &Path, is_cancelled: &dyn Fn() -> bool) -> 
     }
     let run = partita_reports::load(&outcome.run_dir)?;
     let messages = message_diagram::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
+    let lives = outcome.run_dir.join(files::LIVES);
     let result = EpisodeResult {
+        lives: lives
+            .exists()
+            .then(|| files::read_json(&lives))
+            .transpose()?
+            .unwrap_or_default(),
         called: offered::called(plan, &run.history, &outcome.run_dir),
         ..result(plan, &run, &messages)
     };
@@ -142,18 +148,7 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
         roles,
         spent: super::spent::of(plan, &run.history.faults, &run.summary.phases),
         capacity: Capacity::of(plan, &run.history),
-        lives: if plan.has_lives() {
-            // The objects of a life have keys such as `life-3/k1`.
-            let keys = Vec::from_iter(
-                run.history
-                    .operations()
-                    .filter_map(|it| Some(it.key?.to_string())),
-            );
-            keys.chunk_by(|a, b| a.split('/').next() == b.split('/').next())
-                .count() as u64
-        } else {
-            0
-        },
+        lives: Default::default(),
         took_in_lives: in_lives.map(|event| event.f.clone()).collect(),
         called: BTreeMap::new(),
     }

@@ -42,7 +42,7 @@ use self::choices::search_space;
 use self::directory::HuntDir;
 use self::saved_state::{Corpus, Schedule};
 use crate::os::own_executable::command;
-use crate::plan::{OnViolation, Plan, RunRequest, node_names, variables};
+use crate::plan::{DrawnByLives, OnViolation, Plan, RunRequest, node_names, variables};
 use crate::search::tally::Tally;
 use crate::text::units::stamp;
 use crate::verdict::CheckKind;
@@ -282,8 +282,27 @@ impl Hunt {
         options.name_faults();
         if self.space.lives.is_some() && options.workload == self.space.lives {
             options.faults.clear();
+            // In virtual time, the plan must stay as it is after a life has failed.
+            if !self.plan.virtual_time {
+                options.drawn_by_lives = DrawnByLives {
+                    variables: self.values_for_lives(),
+                    value_size: value_size.is_some(),
+                };
+            }
         }
         options
+    }
+
+    /// The values that the user has left open, of the variables on which the first data of a life can't depend.
+    fn values_for_lives(&self) -> Vec<String> {
+        let facts = self.plan.target.facts();
+        let is_open =
+            |name: &str| self.space.variables.iter().any(|it| it.name == name) && !facts.has_setup_steps;
+        let free = facts
+            .variables
+            .iter()
+            .filter(|it| is_open(&it.name) && (it.changes || it.is_only_in_commands));
+        Vec::from_iter(free.flat_map(|it| it.values.iter().map(|value| format!("{}={value}", it.name))))
     }
 
     /// The schedule of the episode with this number.
@@ -334,6 +353,7 @@ impl Hunt {
         let names: BTreeSet<&str> = kinds
             .chain(&self.space.strict_crash)
             .chain(&self.space.failed_call)
+            .chain(&self.space.flipped_bit)
             .map(|fault| fault.name.as_str())
             .collect();
         let took = |name: &str| {

@@ -58,6 +58,7 @@ pub(crate) fn like_run(file: &Path, typed: RunRequest, names_faults: bool) -> an
         steps: None,
         failed_life: None,
         crash_points: Default::default(),
+        drawn_by_lives: Default::default(),
         without_calls: Default::default(),
         min_ok: run.min_ok.filter(|_| run.steps.is_none()),
         availability: None,

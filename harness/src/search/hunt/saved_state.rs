@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use super::capacity::Capacity;
 use super::coverage::{Observation, ObservationKind};
 use super::crash_point_coverage::{CrashPointCoverage, ErrorPointCoverage};
+use crate::run::observe::lives::Tried;
+use crate::text::units::counted;
 use crate::verdict::groups::Case;
 
 /// The version of `corpus.json`.
@@ -82,6 +84,11 @@ pub(crate) struct Corpus {
     /// The lives in episodes without a violation.
     #[serde(default)]
     pub(crate) lives: u64,
+    /// The crash states and the flipped bits that those episodes have tried beside their lives.
+    #[serde(default)]
+    pub(crate) crash_states: u64,
+    #[serde(default)]
+    pub(crate) flipped_bits: u64,
     #[serde(default, skip_serializing_if = "Capacity::is_unknown")]
     pub(crate) capacity: Capacity,
     /// From this the search learns what wastes time.
@@ -177,7 +184,7 @@ pub(crate) struct EpisodeResult {
     pub(crate) took: BTreeSet<u64>,
     /// In lives, their names instead.
     pub(crate) took_in_lives: BTreeSet<String>,
-    pub(crate) lives: u64,
+    pub(crate) lives: Tried,
     /// How often each function ended ok.
     pub(crate) called: BTreeMap<String, u64>,
     pub(crate) capacity: Capacity,
@@ -233,6 +240,22 @@ impl Corpus {
         Ok(serde_json::from_str(text)?)
     }
 
+    /// A line for the result of a hunt, if its lives have had crash states.
+    pub(crate) fn states_text(&self) -> String {
+        let counts = [
+            (self.crash_states, "crash state"),
+            (self.flipped_bits, "flipped bit"),
+        ];
+        let counts = Vec::from_iter(counts.iter().filter(|it| it.0 > 0).map(|it| counted(it.0, it.1)));
+        match counts.is_empty() {
+            true => String::new(),
+            false => format!(
+                "  also tried: {}, a sample of those that the lives allow\n",
+                counts.join(" and ")
+            ),
+        }
+    }
+
     /// The names of the run directories to keep.
     pub(crate) fn runs(&self) -> impl Iterator<Item = &str> {
         let found = self.found.iter().map(|found| found.run.as_str());
@@ -254,15 +277,17 @@ impl Corpus {
     /// Counts the values, functions and faults of an episode, whatever its verdict. Returns the faults that took effect.
     pub(crate) fn note_use(&mut self, schedule: &Schedule, result: &EpisodeResult) -> Vec<String> {
         self.padded = self.padded.map(|padded| padded + u64::from(result.is_padded));
-        self.drawn.extend(schedule.variables.iter().cloned());
+        self.drawn
+            .extend(schedule.variables.iter().chain(&result.lives.drawn).cloned());
         for (function, ok) in &result.called {
             *self.called.entry(function.clone()).or_default() += ok;
         }
         // Each counts once, however often it is in the schedule.
         let mut planned: BTreeMap<String, bool> = BTreeMap::new();
         for fault in &schedule.faults {
-            *planned.entry(named(&fault.fault, &fault.shape)).or_default() |=
-                result.took.contains(&fault.id) || result.took_in_lives.contains(&fault.fault);
+            *planned.entry(named(&fault.fault, &fault.shape)).or_default() |= result.took.contains(&fault.id)
+                || result.took_in_lives.contains(&fault.fault)
+                || result.lives.faults.contains(&fault.fault);
         }
         for (name, &took) in &planned {
             let tally = self.faults.entry(name.clone()).or_default();
@@ -286,7 +311,9 @@ impl Corpus {
             (gap.episodes, gap.what) = (gap.episodes + 1, what);
         }
         self.operations += result.operations;
-        self.lives += result.lives;
+        self.lives += result.lives.lives;
+        self.crash_states += result.lives.crash_states;
+        self.flipped_bits += result.lives.flipped_bits;
         self.capacity.add(result.capacity);
         self.effort.add(&schedule, result.spent);
         let mut unseen = result.observations;

@@ -86,7 +86,8 @@ pub struct RecordedCall {
     pub positions: Range<usize>,
     /// How much it writes.
     pub bytes: usize,
-    pub(crate) point: CrashPoint,
+    /// What tells it from other calls.
+    pub point: CrashPoint,
     /// The kind that its file had before, which differs only for a rename.
     pub(crate) old_kind: String,
 }

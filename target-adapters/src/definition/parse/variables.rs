@@ -28,8 +28,11 @@ impl Source<'_> {
                 all.push(variable);
             }
         }
-        for Variable { name, .. } in all.iter().filter(|it| it.changes) {
-            if let Some(at) = use_outside_of_starts(root, &format!("{{{name}}}"), &mut Vec::new()) {
+        for variable in &mut all {
+            let (name, placeholder) = (&variable.name, format!("{{{}}}", variable.name));
+            let outside = |keys: &[&str]| use_outside_of(keys, root, &placeholder, &mut Vec::new());
+            variable.is_only_in_commands = outside(&["command"]).is_none();
+            if let Some(at) = outside(&["command", "environment"]).filter(|_| variable.changes) {
                 let message = format!(
                     "`{name}` changes between restarts, so only the `command` and the `environment` of nodes can use it"
                 );
@@ -76,25 +79,30 @@ impl Source<'_> {
             name: name.to_owned(),
             values: values.iter().map(text).collect::<Result<_, _>>()?,
             changes,
+            is_only_in_commands: false,
         })
     }
 }
 
-/// Where a text has this placeholder, other than in how a node is started. `path` has the keys that lead to the table.
-fn use_outside_of_starts(
+/// Where a text has this placeholder, other than under these keys of a node. `path` has the keys that lead to the table.
+fn use_outside_of(
+    keys: &[&str],
     table: &DeTable<'_>,
     placeholder: &str,
     path: &mut Vec<String>,
 ) -> Option<Range<usize>> {
     fn within(
+        keys: &[&str],
         value: &Spanned<DeValue<'_>>,
         placeholder: &str,
         path: &mut Vec<String>,
     ) -> Option<Range<usize>> {
         match value.get_ref() {
             DeValue::String(text) => text.contains(placeholder).then(|| value.span()),
-            DeValue::Array(items) => items.iter().find_map(|item| within(item, placeholder, path)),
-            DeValue::Table(table) => use_outside_of_starts(table, placeholder, path),
+            DeValue::Array(items) => items
+                .iter()
+                .find_map(|item| within(keys, item, placeholder, path)),
+            DeValue::Table(table) => use_outside_of(keys, table, placeholder, path),
             _ => None,
         }
     }
@@ -102,9 +110,9 @@ fn use_outside_of_starts(
         path.push(key.get_ref().to_string());
         let is_start = matches!(
             Vec::from_iter(path.iter().map(String::as_str))[..],
-            ["node" | "first" | "joining", "command" | "environment"] | ["role", _, "command"]
+            ["node" | "first" | "joining", key] | ["role", _, key @ "command"] if keys.contains(&key)
         );
-        let found = within(value, placeholder, path).filter(|_| !is_start);
+        let found = within(keys, value, placeholder, path).filter(|_| !is_start);
         path.pop();
         found
     })

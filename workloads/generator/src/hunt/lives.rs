@@ -7,13 +7,15 @@ use crate::Random;
 use crate::faults::{numbered, planned};
 use crate::possible_fault::FaultRole;
 
-/// An episode of lives has this share of the usual length, so that a hunt soon gets through the values of its variables.
-const LIVES_PERCENT: u64 = 50;
-/// The sizes of values in lives, in turn; `None` for small integers. A life has few writes, and they must fill a memtable.
-const LIFE_VALUE_SIZES: [Option<&str>; 4] = [None, Some("32B..1KiB"), Some("100B..4KiB"), Some("32B..64KiB")];
+/// In virtual time, all lives of an episode have the same options. It then has this share of the usual length, and one of these sizes
+/// of values; `None` stands for small integers.
+const VIRTUAL_PERCENT: u64 = 50;
+const VIRTUAL_SIZES: &[Option<&str>] = &[None, Some("32B..1KiB"), Some("100B..4KiB"), Some("32B..64KiB")];
+/// Otherwise each life draws a size, up to one of these.
+const LARGEST_SIZES: &[Option<&str>] = &[Some("100B..4KiB"), Some("32B..64KiB"), Some("32B..64KiB")];
 
-/// The schedule of an episode of lives. Its faults only say which kinds the lives draw from. One kind at a
-/// time keeps a violation simple, and lives without faults run fastest, on a plain disk.
+/// The schedule of an episode of lives. Its faults only say which kinds the lives draw from. Few kinds at a
+/// time keep a violation simple, and lives without faults run fastest, on a plain disk.
 pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
     let (nodes, kinds) = space.clusters.first()?;
     let aimed = crash_faults(space, kinds);
@@ -25,20 +27,36 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
                 .filter(|it| it.crash_rank > 0 && it.is(FaultRole::AtCrashPoints)),
         );
     }
-    let errors = Vec::from_iter(
-        space
-            .failed_call
-            .iter()
-            .flat_map(|it| [it].into_iter().chain(crashes.last().copied())),
+    let with_errors = |cut: Option<_>| {
+        Vec::from_iter(
+            space
+                .failed_call
+                .iter()
+                .flat_map(|it| [it].into_iter().chain(cut)),
+        )
+    };
+    let (errors, strict_errors) = (
+        with_errors(crashes.last().copied()),
+        with_errors(strict.last().or(crashes.last()).copied()),
     );
-    let mut menus = vec![crashes, errors, strict];
+    // What a kill has left unsynced is lost in a later cut.
+    let kill = crashes
+        .first()
+        .filter(|it| !strict.is_empty() && crashes.iter().any(|other| other.crash_rank > it.crash_rank));
+    let strict = Vec::from_iter(strict.iter().chain(kill).copied());
+    let flips = Vec::from_iter(&space.flipped_bit);
+    let mut menus = vec![crashes, errors, strict.clone(), strict_errors, flips, strict];
     menus.retain(|menu| !menu.is_empty());
     if menus.is_empty() || space.focus != Focus::Failpoints {
-        menus.insert(0, Vec::new());
+        menus.insert(menus.len().min(3), Vec::new());
     }
+    let (percent, sizes) = match space.is_waiting_cheap {
+        true => (VIRTUAL_PERCENT, VIRTUAL_SIZES),
+        false => (100, LARGEST_SIZES),
+    };
     let menu = &menus[turn.number as usize % menus.len()];
     let faults = menu.iter().map(|fault| planned(rng, &fault.name, "one", 0..0));
-    let size = in_turn(&LIFE_VALUE_SIZES, |_| 1.0, turn.seed, "sizes", turn.number)
+    let size = in_turn(sizes, |_| 1.0, turn.seed, "sizes", turn.number)
         .copied()
         .flatten();
     Some(Schedule {
@@ -47,7 +65,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         rate: *space.rates.first()?,
         snapshot_entries: None,
         workload: Some(space.lives.clone()?),
-        time_limit_ms: Some((space.load_ms * LIVES_PERCENT).div_ceil(100)),
+        time_limit_ms: Some((space.load_ms * percent).div_ceil(100)),
         value_size: size.filter(|_| space.value_size.is_some()).map(str::to_owned),
         faults: numbered(faults.collect()),
         ..turn.random.clone()

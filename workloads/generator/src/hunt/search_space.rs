@@ -45,6 +45,8 @@ pub struct SearchSpace {
     pub strict_crash: Option<PossibleFault>,
     /// The fault that makes error points of crash points.
     pub failed_call: Option<PossibleFault>,
+    /// The fault that ends lives with a flipped bit, if the store has checksums.
+    pub flipped_bit: Option<PossibleFault>,
     /// Numbers of clients, the default first.
     pub concurrency: Vec<u32>,
     /// Operations a second, the default first.

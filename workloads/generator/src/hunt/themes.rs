@@ -35,7 +35,7 @@ const THEMES: &[Theme] = {
     use Focus::{Application, Cluster, Disk, Failpoints, RandomFaults};
     use Weight::{Rounds, Turns};
     &[
-        // Two episodes in three, which is a little less than half of the time.
+        // Two episodes in three.
         Theme {
             name: "lives",
             needs: |it| it.lives.is_some(),

@@ -105,32 +105,45 @@ impl<'a> Caller<'a> {
         self.idle = [None, None];
     }
 
-    /// Records the first events of an earlier life as those of this one. A call that they leave open has an unknown outcome.
+    /// The events that it would have if it had crashed after so many. A call that they leave open has an unknown outcome.
+    pub(super) fn events_until(&self, count: usize) -> Vec<OpEvent> {
+        let mut events = self.events[..count].to_vec();
+        let open = events.last().filter(|it| it.kind == EventType::Invoke).cloned();
+        events.extend(open.map(|invoked| OpEvent {
+            kind: EventType::Info,
+            error: Some("the store crashed before it answered".to_owned()),
+            ..invoked
+        }));
+        events
+    }
+
+    /// Records events that are not in the history, or are there for an earlier life.
     pub(super) fn record_again(&mut self, events: &[OpEvent]) -> anyhow::Result<()> {
-        let mut open = Vec::new();
-        for event in events {
+        events.iter().try_for_each(|event| {
             let key = event.key.as_ref().map(Value::to_string).unwrap_or_default();
             let object = key.split_once('/').map(|(_, object)| Value::from(object));
             let is_call = ![RESTART, REOPEN].contains(&event.f.as_str());
-            let event = OpEvent {
+            self.record(OpEvent {
                 key: Some(self.key_of(object.as_ref())),
                 process: if is_call { self.process } else { event.process },
                 ..event.clone()
-            };
-            // A restart may lie within a call.
-            match event.kind {
-                EventType::Invoke => open.push((is_call, event.clone())),
-                _ => drop(open.pop()),
-            }
-            self.record(event)?;
-        }
-        open.into_iter().rev().try_for_each(|(is_call, event)| {
-            self.record(OpEvent {
-                kind: if is_call { EventType::Info } else { EventType::Ok },
-                error: is_call.then(|| "the store crashed before it answered".to_owned()),
-                ..event
             })
         })
+    }
+
+    /// Makes a call, and records its outcome as unknown for this reason. Returns the real one.
+    pub(super) async fn call_without_promise(&mut self, op: &Op, why: &str) -> anyhow::Result<Outcome> {
+        self.record(self.event(op, EventType::Invoke, &op.value))?;
+        let (completion, _) = self.ask(op).await?;
+        self.record(OpEvent {
+            error: Some(why.to_owned()),
+            ..self.event(op, EventType::Info, &op.value)
+        })?;
+        Ok(completion.outcome)
+    }
+
+    pub(super) fn records(&self, op: &Op) -> bool {
+        self.is_on_map || op.f != MAINTAIN
     }
 
     /// Makes a call and records nothing. Also returns the two events that a history would have.
@@ -146,7 +159,7 @@ impl<'a> Caller<'a> {
 
     pub(super) async fn call(&mut self, op: &Op) -> anyhow::Result<Completion> {
         let (client, live) = (self.client(op).await?, self.live);
-        let (is_in_history, began) = (self.is_on_map || op.f != MAINTAIN, live.recorder.now());
+        let (is_in_history, began) = (self.records(op), live.recorder.now());
         if is_in_history {
             self.record(self.event(op, EventType::Invoke, &op.value))?;
         }

@@ -7,11 +7,13 @@ use anyhow::Context;
 use partita_generator::faults::PlannedFault;
 use partita_generator::possible_fault::FaultRole;
 use partita_generator::settings::{Settings, Value};
-use partita_generator::{Random, failpoints};
+use partita_generator::{Random, failpoints, random};
+use partita_history::ordered_map::REOPEN;
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_nemesis::ProcessState;
 use partita_nemesis::fault::{self, Failpoint, Fault};
 use partita_nemesis::schedule::{self, ScheduleError};
+use partita_workloads::ordered_map::life as drawn;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use tokio::sync::watch;
@@ -23,6 +25,8 @@ use crate::run::lock;
 
 /// The fault that closes the store cleanly.
 const STOP: &str = "stop";
+/// The setting that says how a call fails.
+pub(super) const HOW: &str = "how";
 /// Where there are faults, one restart in so many is a clean reopen all the same.
 const REOPEN_ONE_IN: u32 = 4;
 /// One crash in so many comes between two calls, and the others at a crash point.
@@ -34,58 +38,114 @@ fn fails_a_call(fault: &dyn Fault) -> bool {
     fault::roles(fault).contains(&FaultRole::FailedCall)
 }
 
-/// The crash that loses most, if it loses anything.
-fn power_cut(plan: &Plan) -> Option<&'static dyn Fault> {
-    let crashes = plan
-        .life_faults()
-        .into_iter()
-        .filter(|it| it.facts().crash_rank > 0);
-    crashes
-        .filter(|it| it.facts().needs_disks)
-        .min_by_key(|it| it.facts().needs_strict_disks)
+pub(super) fn failed_call(plan: &Plan) -> Option<&'static dyn Fault> {
+    plan.life_faults().into_iter().find(|it| fails_a_call(*it))
 }
 
-/// A fault, or none for a clean reopen.
-pub(super) fn draw(plan: &Plan, rng: &mut Random) -> Option<FaultStep> {
-    let faults = plan.life_faults();
+/// The crashes that can be added to a life. On strict disks a plain power cut is none of them: its steps alone would get other disks.
+pub(super) fn crashes(plan: &Plan) -> Vec<&'static dyn Fault> {
+    let (mut faults, is_strict) = (plan.life_faults(), plan.has_strict_disks());
+    faults.retain(|it| {
+        plan::is_crash(*it) && (!it.facts().needs_disks || it.facts().needs_strict_disks == is_strict)
+    });
+    faults
+}
+
+/// The crash that loses most, if it loses anything.
+fn power_cut(plan: &Plan) -> Option<&'static dyn Fault> {
+    crashes(plan).into_iter().find(|it| it.facts().needs_disks)
+}
+
+/// A fault without settings.
+pub(super) fn plain(fault: &str, rng: &mut Random) -> FaultStep {
+    FaultStep {
+        fault: fault.to_owned(),
+        seed: rng.random::<u32>().into(),
+        settings: Settings::default(),
+    }
+}
+
+/// The values that a setting can have, if they are words.
+pub(super) fn words(fault: &dyn Fault, name: &str) -> &'static [&'static str] {
+    match fault
+        .facts()
+        .settings
+        .iter()
+        .find(|it| it.name == name)
+        .map(|it| &it.allowed)
+    {
+        Some(fault::Allowed::Word(words)) => words,
+        _ => &[],
+    }
+}
+
+/// The settings of a failed call. Each is drawn here, so that the step tells all that happened.
+pub(super) fn drawn_words(plan: &Plan, fault: &dyn Fault, rng: &mut Random) -> Settings {
+    let cuts = |word: &str| fault::find(word).is_some_and(|it| it.facts().needs_disks);
+    let cut = power_cut(plan).map(|it| it.name());
+    let drawn = [HOW, failpoints::THEN].into_iter().filter_map(|name| {
+        let mut words = words(fault, name).to_vec();
+        words.retain(|&word| !cuts(word) || Some(word) == cut);
+        let word = words
+            .choose_weighted(rng, |word| 1 + u32::from(cuts(word)))
+            .ok()?;
+        Some((name, Value::Text((*word).to_owned())))
+    });
+    drawn.collect()
+}
+
+/// The steps of the life with this number. The faults of one that is recorded come between calls, since its variants have the others.
+pub(super) fn steps(plan: &Plan, number: u64, is_recorded: bool) -> Vec<Step> {
+    let (rng, all) = (
+        &mut random(plan.seed, &format!("life {number}")),
+        plan.life_faults(),
+    );
+    let mut faults = all.clone();
+    faults.retain(|it| plan::is_crash(*it) || !is_recorded && fails_a_call(*it));
+    let may_aim = !is_recorded && plan.has_failpoints_in_lives();
+    let steps = drawn::draw(
+        plan.offer(plan.padding()),
+        &plan.maintenance(),
+        |rng| draw(plan, &faults, may_aim, rng),
+        rng,
+    );
+    let step = |step| match step {
+        drawn::Step::Call(op) => Step::of(&op),
+        drawn::Step::Fault(fault) => Step::Fault(fault),
+    };
+    let mut steps = Vec::from_iter(steps.into_iter().map(step));
+    steps.retain(|step| plan.makes_call(REOPEN) || *step != Step::reopen());
+    // No call follows the last fault, so its failpoint can only come in a close or a recovery.
+    if let Some(Step::Fault(last)) = steps.last().filter(|it| it.is_aimed()) {
+        steps.push(restart_after(last));
+    }
+    steps.extend(
+        all.iter()
+            .map(|it| Step::Fault(plain(it.name(), rng)))
+            .find(Step::flips_a_bit),
+    );
+    steps
+}
+
+/// One of these faults, or none for a clean reopen.
+fn draw(plan: &Plan, faults: &[&'static dyn Fault], may_aim: bool, rng: &mut Random) -> Option<FaultStep> {
     let weight = |it: &&dyn Fault| if fails_a_call(*it) { 3 } else { 1 };
     let fault = *faults
         .choose_weighted(rng, weight)
         .ok()
         .filter(|_| !rng.random_ratio(1, REOPEN_ONE_IN))?;
-    let mut settings = Vec::new();
-    if fails_a_call(fault) || plan.has_failpoints_in_lives() && !rng.random_ratio(1, BETWEEN_CALLS_ONE_IN) {
-        settings.push((Failpoint::SETTING, Failpoint::any_crash_point().to_string()));
-    }
-    if fails_a_call(fault) {
-        // Each setting is drawn here, so that the step tells all that happened.
-        for setting in fault.facts().settings {
-            let fault::Allowed::Word(words) = setting.allowed else {
-                continue;
-            };
-            let cuts = |word: &&str| fault::find(word).is_some_and(|it| it.facts().needs_disks);
-            let words =
-                Vec::from_iter(words.iter().copied().filter(|word| {
-                    setting.name != failpoints::THEN || !cuts(word) || power_cut(plan).is_some()
-                }));
-            let word = words
-                .choose_weighted(rng, |word| 1 + u32::from(cuts(word)))
-                .ok()?;
-            settings.push((setting.name, (*word).to_owned()));
-        }
+    let mut settings = drawn_words(plan, fault, rng);
+    if fails_a_call(fault) || may_aim && !rng.random_ratio(1, BETWEEN_CALLS_ONE_IN) {
+        settings = plan::failpoints::with(&settings, Failpoint::any_crash_point().to_string());
     }
     Some(FaultStep {
-        fault: fault.name().to_owned(),
-        seed: rng.random::<u32>().into(),
-        settings: settings
-            .into_iter()
-            .map(|(name, text)| (name, Value::Text(text)))
-            .collect(),
+        settings,
+        ..plain(fault.name(), rng)
     })
 }
 
 /// A restart during which this fault may strike: the same crash between two calls, or a clean reopen.
-pub(super) fn restart_after(aimed: &FaultStep) -> Step {
+fn restart_after(aimed: &FaultStep) -> Step {
     match fault::find(&aimed.fault).is_some_and(plan::is_crash)
         && !aimed.seed.is_multiple_of(REOPEN_ONE_IN.into())
     {
@@ -97,7 +157,7 @@ pub(super) fn restart_after(aimed: &FaultStep) -> Step {
     }
 }
 
-/// The power cut that may follow a kill at a crash point, once the store has been read. What the kill left unsynced is then lost,
+/// The power cut that may follow a kill that has waited for any crash point, once the store has been read. What the kill left unsynced is then lost,
 /// unless the recovery has synced it.
 pub(super) fn late_cut(plan: &Plan, struck: &FaultStep) -> Option<FaultStep> {
     let is_kill = fault::find(&struck.fault).is_some_and(|it| !it.facts().needs_disks);
@@ -125,6 +185,13 @@ fn planned(live: &LiveCluster, id: u64, step: &FaultStep, for_ms: u64) -> Planne
 
 /// Asks the node to end, and starts it again. Returns whether it has closed its store: a program that the signal simply ends has not.
 pub(super) async fn reopen(live: &LiveCluster) -> anyhow::Result<bool> {
+    let (is_closed, stopped) = close(live).await?;
+    stopped.heal(&live.faults).await;
+    Ok(is_closed)
+}
+
+/// The first half of that.
+pub(super) async fn close(live: &LiveCluster) -> anyhow::Result<(bool, fault::Injected)> {
     let step = FaultStep {
         fault: STOP.into(),
         seed: 0,
@@ -136,8 +203,7 @@ pub(super) async fn reopen(live: &LiveCluster) -> anyhow::Result<bool> {
     );
     let stopped = stop.inject(context, &planned(live, u64::MAX, &step, 0)).await;
     let is_closed = matches!(context.cluster.status(0), ProcessState::Killed(exit) if exit.code() == Some(0));
-    stopped.heal(context).await;
-    Ok(is_closed)
+    Ok((is_closed, stopped))
 }
 
 /// A fault that has begun.

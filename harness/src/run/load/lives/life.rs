@@ -7,16 +7,22 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use partita_generator::Op;
-use partita_history::ordered_map::{REOPEN, RESTART};
+use partita_history::ordered_map::{REOPEN, RESTART, SPACE};
 use partita_history::{Cause, Outcome, Value};
+use partita_nemesis::CommandSpec;
+use partita_nemesis::crash_points::RecordedDisk;
+use partita_targets::ClusterTarget;
 use partita_workloads::ordered_map::inventory::Inventory;
 use tokio::time::Instant;
 
 use super::caller::{self, Caller};
+use super::crash_states::CrashState;
 use super::faults::{self, Running};
+use super::moments::{During, Marks, Span};
 use super::standing::{self, Next, READS, Standing};
-use crate::plan::{FaultStep, Step, failpoints};
+use crate::plan::{FaultStep, Plan, Step, failpoints};
 use crate::run::clients::maintenance::VERIFY;
+use crate::run::cluster::fresh_start;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 
@@ -51,45 +57,130 @@ impl From<anyhow::Error> for End {
 
 /// The life that is under way, and what is kept from one to the next.
 pub(super) struct Life<'a> {
-    run: &'a RunContext<'a>,
-    live: &'a LiveCluster,
+    pub(super) run: &'a RunContext<'a>,
+    pub(super) live: &'a LiveCluster,
     pub(super) caller: Caller<'a>,
-    inventory: Inventory,
+    /// From 1.
+    pub(super) number: u64,
+    /// Whether it ends early when the time of the load is up.
+    is_timed: bool,
+    /// Those of its starts, in turn.
+    pub(super) commands: Vec<CommandSpec>,
+    pub(super) inventory: Inventory,
     left: VecDeque<Step>,
     /// The steps that were taken, each with the number of events before it. A fault that never struck is `None`.
-    taken: Vec<(usize, Option<Step>)>,
+    pub(super) taken: Vec<(usize, Option<Step>)>,
     /// The fault that waits or is in force, its step, and the position of that in `taken`.
     fault: Option<(Running, FaultStep, usize)>,
-    faults: u64,
-    /// How often the node was started, in all lives.
+    pub(super) faults: u64,
+    /// How often the node was started: in all lives, and in this one.
     starts: u32,
+    pub(super) own_starts: usize,
     standing: Standing,
     retried: i64,
+    /// Its disk, if that is recorded.
+    pub(super) disk: Option<RecordedDisk<'a>>,
+    pub(super) marks: Marks,
+    /// Where in the recording the last fault began to wait.
+    armed_at: Option<usize>,
+    /// Its data without the flipped bit, if it has ended with one.
+    pub(super) closed: Option<CrashState>,
 }
 
 impl<'a> Life<'a> {
-    pub(super) fn new(run: &'a RunContext<'a>, live: &'a LiveCluster) -> Life<'a> {
-        Life {
+    pub(super) fn new(run: &'a RunContext<'a>, live: &'a LiveCluster) -> anyhow::Result<Life<'a>> {
+        Ok(Life {
             run,
             live,
             caller: Caller::new(run.plan, live),
+            number: 0,
+            is_timed: false,
+            commands: live.launcher.commands_in_turn(0)?,
             inventory: Inventory::new(&[]),
             left: VecDeque::new(),
             taken: Vec::new(),
             fault: None,
             faults: 0,
             starts: 0,
+            own_starts: 0,
             standing: Standing::default(),
             retried: RETRIED_VALUES,
-        }
+            disk: None,
+            marks: Marks::default(),
+            armed_at: None,
+            closed: None,
+        })
     }
 
-    pub(super) fn begin(&mut self, number: u64) {
-        self.caller.begin(super::name(number));
+    pub(super) fn begin(&mut self, is_timed: bool) {
+        self.number += 1;
+        self.caller.begin(super::name(self.number));
         self.inventory = Inventory::new(self.run.plan.functions());
         self.taken.clear();
         self.starts += 1;
+        (self.is_timed, self.own_starts, self.closed) = (is_timed, 1, None);
         self.standing = Standing::default();
+    }
+
+    /// This life and the next ones have the variables and the size of values of this plan.
+    pub(super) fn take_options(&mut self, plan: &Plan) -> anyhow::Result<()> {
+        self.caller.padding = plan.padding();
+        if !plan.drawn_by_lives.variables.is_empty() {
+            let (launcher, options) = (&self.live.launcher, plan.cluster_options(&self.run.directory));
+            let targets = [&plan.target].into_iter().chain(&plan.later_targets);
+            let commands = targets.map(|it| launcher.member_command(&ClusterTarget::with(*it, &options), 0));
+            self.commands = commands.collect::<anyhow::Result<_>>()?;
+        }
+        Ok(())
+    }
+
+    /// Takes the steps on an empty store. With a disk, that is recorded.
+    pub(super) async fn start_and_live(
+        &mut self,
+        disk: Option<RecordedDisk<'a>>,
+        steps: Vec<Step>,
+    ) -> anyhow::Result<Option<Trouble>> {
+        let (run, live) = (self.run, self.live);
+        self.disk = disk;
+        if self.number > 1 || disk.is_some() {
+            fresh_start::empty(&live.launcher, &live.faults.cluster).await?;
+            disk.into_iter().for_each(RecordedDisk::begin);
+            if !fresh_start::start_first(run, &live.faults, &self.commands).await? {
+                return Ok(Some(if run.progress.is_interrupted() {
+                    Trouble::Interrupted
+                } else {
+                    Trouble::Down
+                }));
+            }
+        }
+        self.live(steps).await
+    }
+
+    /// Notes that the history has its events so far, and so many more, from now on. Returns the position in the recording.
+    fn mark(&mut self, more: usize) -> Option<usize> {
+        let position = self.disk?.mark()?;
+        self.marks
+            .events
+            .push((position, self.caller.event_count() + more));
+        Some(position)
+    }
+
+    /// Notes a span that ends now. Without a beginning it is an instant.
+    fn note_span(&mut self, began: Option<usize>, during: During) {
+        if let Some(now) = self.mark(0) {
+            let (positions, steps) = (began.unwrap_or(now)..now, self.taken.len());
+            self.marks.spans.push(Span {
+                positions,
+                steps,
+                during,
+            });
+        }
+    }
+
+    /// A value that no step has.
+    pub(super) fn new_value(&mut self) -> Value {
+        self.retried += 1;
+        self.retried.into()
     }
 
     /// How much of the time limit all lives have used, in nanoseconds.
@@ -98,14 +189,12 @@ impl<'a> Life<'a> {
         self.live.recorder.now() + hidden.as_nanos() as u64
     }
 
-    /// Whether the time of the load is up. Steps that the plan lists take as long as they need.
-    pub(super) fn is_late(&self) -> bool {
-        let plan = self.run.plan;
-        plan.steps.is_none() && self.spent() / 1_000_000 >= plan.time_limit_ms
+    pub(super) fn time_left(&self) -> Duration {
+        Duration::from_millis(self.run.plan.time_limit_ms).saturating_sub(Duration::from_nanos(self.spent()))
     }
 
     fn goes_on(&self) -> bool {
-        !self.is_late() && !self.standing.is_too_uncertain()
+        !(self.is_timed && self.time_left().is_zero() || self.standing.is_too_uncertain())
     }
 
     /// The steps that began within so many events, or all.
@@ -144,10 +233,29 @@ impl<'a> Life<'a> {
             while self.goes_on()
                 && let Some(step) = self.left.pop_front()
             {
+                if let (Step::Fault(last), true) = (&step, step.flips_a_bit()) {
+                    self.end_fault().await?;
+                    self.read_all(true).await?;
+                    self.taken.push((self.caller.event_count(), Some(step.clone())));
+                    self.flip_bit(last).await?;
+                    return self.follow_fault().await;
+                }
+                let is_plain = self.fault.is_none() && !step.is_aimed();
+                let (began, before) = (self.mark(0), self.taken.len());
                 self.take(step).await?;
                 self.follow_fault().await?;
                 if self.standing.is_unread() {
                     self.read_all(false).await?;
+                }
+                if is_plain && self.taken.len() > before {
+                    self.note_span(began, During::Step);
+                }
+                match &self.fault {
+                    None if self.taken.len() > before => self.note_span(None, During::Rest),
+                    Some((running, _, at)) if running.lasts && self.has_struck() => {
+                        self.note_span(None, During::FailedCall(*at))
+                    }
+                    _ => {}
                 }
             }
             self.end_fault().await?;
@@ -189,6 +297,9 @@ impl<'a> Life<'a> {
         let how = match step {
             Step::Fault(step) => {
                 self.faults += 1;
+                if is_aimed {
+                    self.armed_at = self.mark(0);
+                }
                 let running = Running::begin(self.live, self.faults - 1, &step).await;
                 if is_aimed {
                     self.fault = Some((running, step, self.taken.len() - 1));
@@ -208,9 +319,10 @@ impl<'a> Life<'a> {
         Ok(())
     }
 
-    fn restarted(&mut self, how: &str) -> anyhow::Result<()> {
+    pub(super) fn restarted(&mut self, how: &str) -> anyhow::Result<()> {
         self.inventory.restarted();
         self.starts += 1;
+        self.own_starts += 1;
         self.standing = Standing::RESTARTED;
         self.caller.restarted(how)
     }
@@ -253,16 +365,22 @@ impl<'a> Life<'a> {
         let Some((running, mut step, position)) = self.fault.take() else {
             return Ok(());
         };
-        let (id, cluster) = (running.id, &self.live.faults.cluster);
+        let (id, lasts, cluster) = (running.id, running.lasts, &self.live.faults.cluster);
+        if lasts && cluster.has_struck(id) {
+            self.note_span(None, During::FailedCall(position));
+        }
         running.end().await?;
         if !cluster.has_struck(id) {
             return Ok(());
         }
+        if !lasts {
+            self.note_span(self.armed_at, During::Recovery(position));
+        }
         if let Some(visit) = cluster.crash_points().visits.remove(&id) {
             step.settings = failpoints::with(&step.settings, visit.failpoint.within_usual_time().to_string());
-        }
-        if let Some(cut) = faults::late_cut(self.run.plan, &step) {
-            self.left.push_front(Step::Fault(cut));
+            if let Some(cut) = faults::late_cut(self.run.plan, &step) {
+                self.left.push_front(Step::Fault(cut));
+            }
         }
         self.taken[position].1 = Some(Step::Fault(step));
         // If it has struck during a reopen or another crash, both faults may have left the node down.
@@ -288,11 +406,23 @@ impl<'a> Life<'a> {
         }
     }
 
+    /// Whether a call has failed because its space is gone. The list of the spaces then shows that, and no wait would bring it back.
+    async fn has_lost_space(&mut self, op: &Op) -> anyhow::Result<bool> {
+        let Some(listing) = self.inventory.listing().filter(|_| op.value.get(SPACE).is_some()) else {
+            return Ok(false);
+        };
+        let listed = self.caller.call(&listing).await?;
+        self.inventory
+            .note(&listing, (listed.outcome == Outcome::Ok).then_some(&listed.value));
+        Ok(self.inventory.calls(op).is_empty())
+    }
+
     /// Makes a call, and tries one that must work again until it does. Returns whether it has succeeded with no restart since
     /// the store was last read.
     async fn call(&mut self, mut op: Op) -> Result<bool, End> {
         let (mut first_failure, mut pause) = (None, PAUSES[0]);
         loop {
+            self.mark(self.caller.records(&op).into());
             let completion = self.caller.call(&op).await?;
             let result = (completion.outcome == Outcome::Ok).then_some(&completion.value);
             self.inventory.note(&op, result);
@@ -303,6 +433,9 @@ impl<'a> Life<'a> {
                 Next::Trust => return Ok(true),
                 Next::Pass => return Ok(false),
                 Next::Retry => {}
+            }
+            if first_failure.is_none() && self.has_lost_space(&op).await? {
+                return Ok(false);
             }
             let lacks_result = completion
                 .error
@@ -332,12 +465,10 @@ impl<'a> Life<'a> {
                 && op.f == "put"
             {
                 // Another value has another size, which the store may have refused.
-                self.retried += 1;
                 let members = members.entries().iter().cloned();
-                op.value = Value::map(members.chain([("value".into(), self.retried.into())]));
+                op.value = Value::map(members.chain([("value".into(), self.new_value())]));
             } else if standing::stores(op.f) {
-                self.retried += 1;
-                op.value = self.retried.into();
+                op.value = self.new_value();
             }
         }
     }

@@ -6,29 +6,35 @@
 //!
 //! - [`life`]: carries out the steps of one life. [`caller`]: makes and records its calls. [`faults`]: draws and injects its faults.
 //! - [`standing`]: decides what follows a call. [`pace`]: passes over long lives on a slow store.
-//! - [`fresh_start`] gives the node an empty store again.
+//! - [`search`]: decides which life is next. From the recording of a life come its [`moments`], which [`ranking`] puts in order. Some
+//!   become [`crash_states`], and a few become [`variants`] of the life.
+//! - [`given_state`]: lets a life go on from data that was made for it.
 
 mod caller;
+mod crash_states;
 mod faults;
+mod given_state;
 mod life;
+mod moments;
 mod pace;
+mod ranking;
+mod search;
 mod standing;
+mod variants;
+
+use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use partita_checker::Verdict;
-use partita_generator::random;
-use partita_history::ordered_map::REOPEN;
+use partita_checker::{Analysis, Verdict};
 use partita_history::{Event, EventType, History, Value, counted};
-use partita_workloads::ordered_map::life::{self as drawn, draw};
 
 use self::life::{Life, Trouble};
-use self::pace::Pace;
+use self::search::Search;
 use super::{Applied, RunLoad};
 use crate::os::files;
-use crate::plan::{Plan, RunRequest, Step};
+use crate::plan::{Plan, RunRequest};
 use crate::run::checks::unused_disks;
 use crate::run::checks::watchers::Watchers;
-use crate::run::cluster::fresh_start;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::observe::controller_observations::Observations;
@@ -74,29 +80,16 @@ async fn one_after_another(
     let (plan, cluster, recorder) = (run.plan, &live.faults.cluster, &live.recorder);
     cluster.begin_lives();
     cluster.crash_points().all = plan.crash_points.clone();
-    let (mut life, mut lives) = (Life::new(run, live), 0);
-    let mut pace = Pace::new(plan.time_limit_ms);
+    let mut life = Life::new(run, live)?;
+    let mut search = Search::new(&life);
     let lived = async {
         loop {
-            lives += 1;
             observed.data_since = recorder.now();
-            let began = life.spent();
-            life.begin(lives);
-            let steps = plan
-                .steps
-                .clone()
-                .unwrap_or_else(|| pace.next(|number| drawn_steps(plan, number)));
-            let count = steps.len();
-            let trouble =
-                match lives > 1 && !fresh_start::start_anew(run, &live.launcher, &live.faults).await? {
-                    true if run.progress.is_interrupted() => Some(Trouble::Interrupted),
-                    true => Some(Trouble::Down),
-                    false => life.live(steps).await?,
-                };
-            pace.note(count, life.spent() - began);
+            let trouble = search.live(&mut life).await?;
+            search.tried.lives = life.number;
             let culprit = first_wrong_call(plan, life.caller.events())?;
-            let is_over = plan.steps.is_some() || life.is_late() || run.progress.is_interrupted();
-            if trouble.is_some() || culprit.is_some() || is_over {
+            if trouble.is_some() || culprit.is_some() || plan.steps.is_some() || run.progress.is_interrupted()
+            {
                 return anyhow::Ok((trouble, culprit));
             }
             // The next life would find this one's data, and blame the store.
@@ -108,6 +101,11 @@ async fn one_after_another(
                 !is_elsewhere,
                 "the store has no file in its data directory, so a life can't begin with an empty store: let it keep its files in `{{data}}`"
             );
+            let took = Duration::from_nanos(recorder.now() - observed.data_since);
+            search.follow(&mut life, took).await?;
+            if life.time_left().is_zero() && !search.owes_a_life() || run.progress.is_interrupted() {
+                return Ok((None, None));
+            }
         }
     };
     let (trouble, culprit) = tokio::select! {
@@ -120,6 +118,15 @@ async fn one_after_another(
     observed.own_rate = Some(verdict::rate(0.0, load.invoked, load.ok, seconds).invoked);
     // Each life recovers by itself, and the last one may end with a fault.
     observed.recovering_since = Some(0);
+    let lives = life.number;
+    observed.lives = std::mem::take(&mut search.tried);
+    if plan.draws_steps() {
+        files::write(
+            &run.directory,
+            files::LIVES,
+            &serde_json::to_string(&observed.lives)?,
+        )?;
+    }
     let rate = lives as f64 / observed.load_seconds;
     observed.fact(LIVES, format!("{lives}, {rate:.1} a second"));
     if plan.steps.is_none() && plan.has_failpoints_in_lives() {
@@ -181,7 +188,8 @@ async fn one_after_another(
         steps: Some(steps),
         time_limit_ms: Some((recorder.now() - observed.data_since).div_ceil(1_000_000).max(1)),
         min_ok: Some(0),
-        ..plan.to_request()
+        drawn_by_lives: Default::default(),
+        ..search.own.to_request()
     };
     run.clock.keep(run.surroundings(), carried_out, observed)
 }
@@ -191,33 +199,16 @@ fn name(life: u64) -> Value {
     Value::Str(format!("life-{life}"))
 }
 
-fn drawn_steps(plan: &Plan, life: u64) -> Vec<Step> {
-    let steps = draw(
-        plan.offer(plan.padding()),
-        &plan.maintenance(),
-        |rng| faults::draw(plan, rng),
-        &mut random(plan.seed, &format!("life {life}")),
-    );
-    let step = |step| match step {
-        drawn::Step::Call(op) => Step::of(&op),
-        drawn::Step::Fault(fault) => Step::Fault(fault),
-    };
-    let mut steps = Vec::from_iter(steps.into_iter().map(step));
-    steps.retain(|step| plan.makes_call(REOPEN) || *step != Step::reopen());
-    // No call follows the last fault, so its failpoint can only come in a close or a recovery.
-    if let Some(Step::Fault(last)) = steps.last().filter(|it| it.is_aimed()) {
-        steps.push(faults::restart_after(last));
-    }
-    steps
+/// `None` if the model can't read these events.
+fn check(plan: &Plan, events: impl IntoIterator<Item = Event>) -> anyhow::Result<Option<Analysis>> {
+    let history = History::from_events(events)?;
+    let in_time = crate::run::finish::offline_checker::until(Duration::from_millis(plan.checker_time_ms));
+    Ok(partita_checker::check(&history, plan.models[0], &plan.checker_options(), &|| !in_time()).ok())
 }
 
 /// The number of events after which a life is certainly wrong, if it is. The check of the whole history has the last word.
 fn first_wrong_call(plan: &Plan, events: Vec<Event>) -> anyhow::Result<Option<usize>> {
-    let history = History::from_events(events)?;
-    let in_time =
-        crate::run::finish::offline_checker::until(std::time::Duration::from_millis(plan.checker_time_ms));
-    let checked = partita_checker::check(&history, plan.models[0], &plan.checker_options(), &|| !in_time());
-    let invalid = checked.ok().filter(|it| it.verdict == Verdict::Invalid);
+    let invalid = check(plan, events)?.filter(|it| it.verdict == Verdict::Invalid);
     Ok(invalid.map(|it| {
         it.anomalies
             .first()

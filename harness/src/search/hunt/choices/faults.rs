@@ -7,7 +7,7 @@ use partita_generator::hunt::search_space::Focus;
 use partita_generator::possible_fault::{FaultRole, PossibleFault};
 use partita_nemesis::fault;
 
-use crate::plan::{LeftOut, Plan, failpoints, node_names};
+use crate::plan::{BIT_ROT, LeftOut, Plan, failpoints, node_names};
 use crate::search::hunt::FAULTS;
 
 /// The sets with which the user leaves the choice of faults to the hunt.
@@ -133,4 +133,11 @@ pub(super) fn failed_call(plan: &Plan, focus: Focus) -> Option<PossibleFault> {
         && focus != Focus::RandomFaults
         && (asks_for(plan, &[failpoints::SET]) || asks_for(plan, WIDE_SETS));
     beyond_sets(plan, FaultRole::FailedCall).filter(|it| is_added || is_named(plan, it))
+}
+
+/// No set has it for a single node, but a store with checksums has asked for it.
+pub(super) fn flipped_bit(plan: &Plan) -> Option<PossibleFault> {
+    let is_added = asks_for(plan, WIDE_SETS) && !is_unpromised(plan, BIT_ROT);
+    let fault = fault::possible(fault::find(BIT_ROT)?, [""; 0]);
+    (plan.can_flip_bits() && (is_added || is_named(plan, &fault))).then_some(fault)
 }

@@ -72,6 +72,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         has_disks_anyway: faults::has_disks_anyway(plan),
         strict_crash: faults::strict_crash(plan, focus),
         failed_call: faults::failed_call(plan, focus),
+        flipped_bit: faults::flipped_bit(plan).filter(|_| lives.is_some()),
         aimed: faults::aimed(plan),
         concurrency: clients.into_iter().map(|it| it.ceil() as u32).collect(),
         rates: scaled("rate", usual_rate, RATES),

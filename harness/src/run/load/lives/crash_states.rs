@@ -1,0 +1,232 @@
+//! Starts the store on crash states of a life, reads each in full, and judges that as the end of the life.
+//!
+//! None of this is recorded. It only picks the states that are worth a life of their own, and that life gives the verdict.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use anyhow::Context;
+use partita_checker::Verdict;
+use partita_generator::Op;
+use partita_history::ordered_map::{MAINTAIN, argument};
+use partita_history::{Event, EventType, OpEvent, Outcome, Value};
+use partita_nemesis::crash_points::{Place, RecordedDisk, StateFolder};
+use partita_nemesis::disk::Tree;
+use partita_target::RECOVER;
+
+use super::life::Life;
+use crate::run::clients::maintenance::VERIFY;
+use crate::run::cluster::fresh_start;
+
+/// The pauses before a read is tried again, in milliseconds. A store may open its port before it serves.
+const PAUSES: [u64; 5] = [2, 10, 40, 150, 300];
+/// The process of the reads. No client gets that far.
+const READER: u64 = 999_999_999;
+
+/// A data directory that a crash could have left.
+#[derive(Clone)]
+pub(super) struct CrashState {
+    pub(super) tree: Tree,
+    /// How many events the life had by then.
+    pub(super) events: usize,
+    /// How often the node had been started, which decides its next options.
+    pub(super) starts: usize,
+    /// Says which bit is flipped, if one is. The store may then answer with errors, and the events end with its restart.
+    pub(super) damage: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Failure {
+    /// The store has not started, or a call that must work has failed.
+    Error,
+    WrongAnswer,
+}
+
+/// The call that checks the store's files, if a failure of it would mean something.
+pub(super) fn verify(life: &Life<'_>) -> Option<Op> {
+    life.caller.worked.contains(VERIFY).then(|| Op {
+        f: MAINTAIN,
+        key: None,
+        value: argument(MAINTAIN, [VERIFY.into()]),
+    })
+}
+
+/// Tries the states of one life.
+pub(super) struct Reader<'a, 'b> {
+    life: &'b mut Life<'a>,
+    place: Place,
+    folder: StateFolder<'a>,
+    /// By the fingerprint of a state: the number of its reads.
+    states: BTreeMap<u64, usize>,
+    /// The events of the different reads, and their numbers by their results. Most states give the same as some other.
+    reads: Vec<Vec<OpEvent>>,
+    numbers: BTreeMap<Vec<Value>, usize>,
+    /// The reads that were right after so many events.
+    right: BTreeSet<(usize, usize)>,
+}
+
+impl<'a, 'b> Reader<'a, 'b> {
+    pub(super) async fn begin(
+        life: &'b mut Life<'a>,
+        disk: RecordedDisk<'a>,
+        place: Place,
+    ) -> anyhow::Result<Self> {
+        if place != Place::Beside {
+            fresh_start::end(&life.live.faults.cluster).await?;
+        }
+        Ok(Reader {
+            life,
+            place,
+            folder: disk
+                .mount(place)
+                .context("can't mount a folder for crash states")?,
+            states: BTreeMap::new(),
+            reads: Vec::new(),
+            numbers: BTreeMap::new(),
+            right: BTreeSet::new(),
+        })
+    }
+
+    /// Leaves the node down.
+    pub(super) async fn end(self) -> anyhow::Result<()> {
+        fresh_start::end(&self.life.live.faults.cluster).await
+    }
+
+    pub(super) fn has_read(&self) -> usize {
+        self.states.len()
+    }
+
+    /// Returns the fingerprint of a state on which the store is right. One that was seen is only judged again: at a later moment,
+    /// more has been promised.
+    pub(super) async fn check(&mut self, state: &CrashState) -> anyhow::Result<Result<u64, Failure>> {
+        let fingerprint = state.tree.fingerprint();
+        if !self.states.contains_key(&fingerprint) {
+            let Some(read) = self.read(state).await? else {
+                return Ok(Err(Failure::Error));
+            };
+            let results = read
+                .iter()
+                .flat_map(|it| [it.key.clone().unwrap_or(Value::Null), it.value.clone()]);
+            let number = *self.numbers.entry(results.collect()).or_insert(self.reads.len());
+            self.reads.extend((number == self.reads.len()).then_some(read));
+            self.states.insert(fingerprint, number);
+        }
+        let judged = (self.states[&fingerprint], state.events);
+        if !self.right.contains(&judged) && !self.is_right(state, &self.reads[judged.0])? {
+            return Ok(Err(Failure::WrongAnswer));
+        }
+        self.right.insert(judged);
+        Ok(Ok(fingerprint))
+    }
+
+    async fn read(&mut self, state: &CrashState) -> anyhow::Result<Option<Vec<OpEvent>>> {
+        state
+            .tree
+            .write_to(self.folder.path())
+            .context("can't write a crash state")?;
+        if self.place == Place::Beside {
+            return self.recover().await;
+        }
+        let (life, is_damaged) = (&mut *self.life, state.damage.is_some());
+        life.caller.disconnect();
+        let command = &life.commands[state.starts % life.commands.len()];
+        let read =
+            match fresh_start::start(life.run, &life.live.faults, std::slice::from_ref(command)).await? {
+                true => read_all(life, is_damaged).await?,
+                false => is_damaged.then(Vec::new),
+            };
+        fresh_start::end(&life.live.faults.cluster).await?;
+        Ok(read)
+    }
+
+    /// One request stands for a start, the list of the spaces, and a scan of each.
+    async fn recover(&mut self) -> anyhow::Result<Option<Vec<OpEvent>>> {
+        let Life {
+            caller, inventory, ..
+        } = &mut *self.life;
+        let directory = Value::Str(self.folder.path().display().to_string());
+        let op = |f, value| Op { f, key: None, value };
+        let (answer, [_, event]) = caller
+            .ask(&op(RECOVER, Value::map([("directory".into(), directory)])))
+            .await?;
+        if answer.outcome != Outcome::Ok || answer.value.as_unreadable().is_some() {
+            return Ok(None);
+        }
+        let spaces = Vec::from_iter(answer.value.items().iter().filter_map(Value::as_pair));
+        let (mut inventory, mut reads) = (inventory.clone(), Vec::new());
+        if let Some(listing) = inventory.listing() {
+            let names = Value::List(spaces.iter().map(|it| it.0.clone()).collect());
+            inventory.note(&listing, Some(&names));
+            reads.push((listing, names));
+        }
+        for (space, entries) in spaces {
+            let scans = inventory.calls(&op("scan", argument("scan", [space.clone()])));
+            reads.extend(scans.into_iter().map(|scan| (scan, entries.clone())));
+        }
+        let events = reads.into_iter().flat_map(|(op, result)| {
+            [(EventType::Invoke, op.value), (EventType::Ok, result)].map(|(kind, value)| OpEvent {
+                key: event.key.clone(),
+                ..OpEvent::new(READER, kind, op.f, value)
+            })
+        });
+        Ok(Some(events.collect()))
+    }
+
+    fn is_right(&self, state: &CrashState, read: &[OpEvent]) -> anyhow::Result<bool> {
+        if read.iter().any(|it| it.value.as_unreadable().is_some()) {
+            return Ok(false);
+        }
+        let caller = &self.life.caller;
+        let mut events = caller.events_until(state.events);
+        events.extend(
+            caller
+                .restart_events()
+                .into_iter()
+                .filter(|_| state.damage.is_none()),
+        );
+        events.extend(read.iter().map(|it| OpEvent {
+            process: READER,
+            ..it.clone()
+        }));
+        let in_order = (0..).zip(events).map(|(index, it)| {
+            Event::Op(OpEvent {
+                index,
+                time: index,
+                ..it
+            })
+        });
+        let verdict = super::check(self.life.run.plan, in_order)?.map(|it| it.verdict);
+        Ok(matches!(verdict, Some(Verdict::Valid | Verdict::NotExercised)))
+    }
+}
+
+/// The events of a read of the whole store; `None` if that fails. Of a damaged store, they are those of the calls that succeed.
+pub(super) async fn read_all(life: &mut Life<'_>, is_damaged: bool) -> anyhow::Result<Option<Vec<OpEvent>>> {
+    let (mut inventory, mut events) = (life.inventory.clone(), Vec::new());
+    let verify = verify(life).filter(|_| !is_damaged);
+    let mut ask = async |op: &Op| {
+        let mut pauses = PAUSES.into_iter().filter(|_| !is_damaged);
+        loop {
+            let (answer, both) = life.caller.ask(op).await?;
+            if answer.outcome == Outcome::Ok {
+                events.extend(both.into_iter().filter(|_| op.f != MAINTAIN));
+                return anyhow::Ok(Some(answer.value));
+            }
+            let Some(ms) = pauses.next() else { return Ok(None) };
+            tokio::time::sleep(Duration::from_millis(ms)).await;
+        }
+    };
+    if let Some(listing) = inventory.listing() {
+        let Some(spaces) = ask(&listing).await? else {
+            return Ok(is_damaged.then(Vec::new));
+        };
+        inventory.note(&listing, Some(&spaces));
+    }
+    // Only a look-up reads a damaged filter or index.
+    for op in inventory.reads(is_damaged).into_iter().chain(verify) {
+        if ask(&op).await?.is_none() && !is_damaged {
+            return Ok(None);
+        }
+    }
+    Ok(Some(events))
+}

@@ -1,0 +1,382 @@
+//! Decides which life comes next, and which crash states of it are tried.
+//!
+//! A *drawn* life has its faults only between calls. Its recording gives crash states, and *variants*: the same steps with a crash or
+//! a failed call at one of its calls to the disk, and some more steps after that. Variants give crash states too. A state that fails
+//! is a *suspect*, and is tried as a life before all else.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use partita_generator::{Random, random};
+use partita_history::OpEvent;
+use partita_nemesis::crash_points::{Place, RecordedDisk};
+use partita_nemesis::disk::{Recording, Replay};
+use partita_workloads::ordered_map::inventory::Inventory;
+use rand::RngExt;
+use tokio::time::Instant;
+
+use super::crash_states::{self, CrashState, Failure, Reader};
+use super::faults;
+use super::life::{Life, Trouble};
+use super::moments::{During, Lived, Moment};
+use super::pace::Pace;
+use super::ranking::{Way, rank};
+use super::variants::{self, Variant};
+use crate::plan::{FaultStep, Plan, Step};
+use crate::run::observe::lives::Tried;
+
+/// The crash states of a life get so many times as long as the life took. Where calls fail they get less, since each failed call needs
+/// a life of its own.
+const STATES_TIMES: [u32; 2] = [5, 1];
+/// However slow the store is, it is started on so many states of each life.
+const STATES_MIN: usize = 2;
+/// The states of one life get at most this part of the time limit, and its variants begin only within twice that.
+const PART_OF_RUN: u32 = 6;
+/// So many losses are drawn at one moment for a crash that can leave any part of what was not synced.
+const LOSSES: usize = 8;
+/// How often the steps of a suspect are tried, before its state is taken as it is.
+const REPEATS: u32 = 2;
+
+/// A crash state on which the store has failed.
+struct Suspect {
+    fault: String,
+    failure: Failure,
+    place: Place,
+    state: CrashState,
+    /// They lead to the same state if the store makes the same calls again.
+    steps: Vec<Step>,
+    events: Vec<OpEvent>,
+    inventory: Inventory,
+    repeats: u32,
+}
+
+pub(super) struct Search<'a> {
+    plan: &'a Plan,
+    /// The same with the options of the last drawn life.
+    pub(super) own: Plan,
+    /// `None` if lives are not recorded. Their faults then wait for any crash point.
+    disk: Option<RecordedDisk<'a>>,
+    /// The quickest that has not misled yet.
+    place: Place,
+    rng: Random,
+    pace: Pace,
+    /// How many steps the last drawn life had, and when it began.
+    drawn: Option<(usize, u64)>,
+    variants: VecDeque<Variant>,
+    /// The last life, if it was one.
+    variant: Option<Variant>,
+    suspect: Option<Suspect>,
+    fingerprints: BTreeSet<u64>,
+    pub(super) tried: Tried,
+}
+
+impl<'a> Search<'a> {
+    pub(super) fn new(life: &Life<'a>) -> Search<'a> {
+        let plan = life.run.plan;
+        Search {
+            plan,
+            own: plan.clone(),
+            disk: life
+                .live
+                .faults
+                .cluster
+                .recorded_disk()
+                .filter(|_| plan.draws_steps()),
+            place: match plan.target.facts().recovers && plan.records_restarts() {
+                true => Place::Beside,
+                false => Place::InMemory,
+            },
+            rng: random(plan.seed, "crash states"),
+            pace: Pace::new(plan.time_limit_ms),
+            drawn: None,
+            variants: VecDeque::new(),
+            variant: None,
+            suspect: None,
+            fingerprints: BTreeSet::new(),
+            tried: Tried::default(),
+        }
+    }
+
+    /// Whether a life must follow even if the time is up: that of a suspect, or the first with a failed call.
+    pub(super) fn owes_a_life(&self) -> bool {
+        let is_first = |it: &Variant| it.fails_a_call && !self.tried.faults.contains(it.fault);
+        self.suspect.is_some() || self.variants.front().is_some_and(is_first)
+    }
+
+    fn part_of_run(&self) -> Duration {
+        Duration::from_millis(self.plan.time_limit_ms) / PART_OF_RUN
+    }
+
+    /// Carries out the next life.
+    pub(super) async fn live(&mut self, life: &mut Life<'a>) -> anyhow::Result<Option<Trouble>> {
+        let spent = life.spent();
+        life.begin(self.plan.draws_steps() && !self.owes_a_life());
+        if let Some(suspect) = &mut self.suspect {
+            suspect.repeats += 1;
+            if suspect.repeats <= REPEATS {
+                return life.start_and_live(None, suspect.steps.clone()).await;
+            }
+            life.inventory = suspect.inventory.clone();
+            let trouble = life.resume(&suspect.fault, &suspect.state, &suspect.events).await;
+            life.taken = suspect.steps.iter().map(|it| (0, Some(it.clone()))).collect();
+            return trouble;
+        }
+        let since_drawn = self.drawn.map(|(steps, began)| (steps, spent - began));
+        let is_long = since_drawn.is_some_and(|(_, ns)| Duration::from_nanos(ns) > 2 * self.part_of_run());
+        if is_long && self.variant.is_some() && !self.owes_a_life() {
+            self.variants.clear();
+        }
+        self.variant = self.variants.pop_front();
+        let steps = match (&self.variant, &self.plan.steps) {
+            (Some(Variant { steps, .. }), _) | (_, Some(steps)) => steps.clone(),
+            (None, None) => {
+                // The first life has the options of the plan.
+                if let Some((steps, ns)) = since_drawn {
+                    self.pace.note(steps, ns);
+                    self.draw_options(life)?;
+                }
+                let steps = self
+                    .pace
+                    .next(|number| faults::steps(&self.own, number, self.disk.is_some()));
+                self.drawn = Some((steps.len(), spent));
+                steps
+            }
+        };
+        life.start_and_live(self.disk, steps).await
+    }
+
+    fn draw_options(&mut self, life: &mut Life<'a>) -> anyhow::Result<()> {
+        if !self.plan.drawn_by_lives.is_empty() {
+            self.own = self.plan.for_life(&mut self.rng)?;
+            self.tried.drawn.extend(self.own.options_at_first_start());
+            life.take_options(&self.own)?;
+        }
+        Ok(())
+    }
+
+    /// Learns from a life that has taken this long, and in which nothing has gone wrong.
+    pub(super) async fn follow(&mut self, life: &mut Life<'a>, took: Duration) -> anyhow::Result<()> {
+        if let Some(cleared) = self.suspect.take_if(|it| it.repeats > REPEATS) {
+            self.doubt(&cleared);
+        }
+        let Some(disk) = life.disk.take() else {
+            return Ok(());
+        };
+        let recording = disk.finish();
+        let lived = Lived {
+            steps: life.taken.iter().map(|(_, step)| step.clone()).collect(),
+            marks: std::mem::take(&mut life.marks),
+            calls: recording.calls(),
+            starts: recording.starts(),
+        };
+        self.tried.is_cut_short |= recording.is_cut_short;
+        if lived.starts.is_empty() {
+            self.disk = None;
+            return Ok(());
+        }
+        let moments = lived.moments(self.variant.as_ref().map_or(0, |it| it.shared_steps));
+        self.note_calls(life, &lived, &moments);
+        let times = STATES_TIMES[usize::from(faults::failed_call(self.plan).is_some())];
+        let deadline = Instant::now() + (took * times).min(self.part_of_run()).min(life.time_left());
+        self.try_crashes(life, disk, (&lived, &recording), &moments, deadline)
+            .await?;
+        if let (Some(closed), None) = (life.closed.take(), &self.suspect) {
+            self.try_bits(life, disk, &closed, deadline).await?;
+        }
+        Ok(())
+    }
+
+    /// Counts what a life has seen and visited, and plans the variants of a drawn one.
+    fn note_calls(&mut self, life: &Life<'a>, lived: &Lived, moments: &[Moment<'_>]) {
+        let (search, mut seen) = (&mut *life.live.faults.cluster.crash_points(), BTreeMap::new());
+        for call in moments.iter().filter(|it| it.is_after).filter_map(Moment::call) {
+            seen.entry(&call.point).or_insert((call, 0)).1 += 1;
+        }
+        seen.into_values()
+            .for_each(|(call, count)| search.saw(call, count));
+        let Some(variant) = &self.variant else {
+            self.variants = variants::of(&self.own, lived, moments, search, &mut self.rng);
+            return;
+        };
+        // A call of another thread may never come again, and must not stay the most urgent.
+        search.cover(&variant.call, &variant.contexts);
+        if lived.steps.iter().flatten().any(Step::is_aimed) {
+            search.visit(&variant.call, variant.fault, variant.is_after);
+            self.tried.faults.insert(variant.fault.into());
+        }
+    }
+
+    async fn try_crashes(
+        &mut self,
+        life: &mut Life<'a>,
+        disk: RecordedDisk<'a>,
+        (lived, recording): (&Lived, &Recording),
+        moments: &[Moment<'_>],
+        deadline: Instant,
+    ) -> anyhow::Result<()> {
+        let (run, cluster, options) = (
+            life.run,
+            &life.live.faults.cluster,
+            self.own.options_at_first_start(),
+        );
+        let mut crashes = faults::crashes(self.plan);
+        crashes.retain(|it| it.facts().needs_disks || !recording.has_mapped_writes);
+        let ways = Vec::from_iter(crashes.iter().map(|it| Way::new(it.name(), "", &options)));
+        let scatters = crashes
+            .iter()
+            .find(|it| it.facts().needs_strict_disks)
+            .map(|it| it.name());
+        let times = |moment: &Moment<'_>, way: &Way| match (moment.span.during, lived.fault_of(moment.span)) {
+            (During::Recovery(_), Some((_, first))) => usize::from(first.fault == way.fault),
+            (_, None) if Some(way.fault) == scatters => LOSSES,
+            _ => 1,
+        };
+        let turns = rank(
+            lived,
+            moments,
+            &ways,
+            times,
+            &cluster.crash_points(),
+            &mut self.rng,
+        );
+        if turns.is_empty() {
+            return Ok(());
+        }
+        let place = self.place_for(life.closed.is_none() && cluster.status(0).pid().is_some());
+        let (mut reader, mut replay) = (Reader::begin(life, disk, place).await?, Replay::new(recording));
+        let (mut left, mut failed) = (&turns[..], None);
+        // A replay goes only forwards, so it makes states for many turns at once. Few are made in vain if each round doubles them.
+        'rounds: while !left.is_empty() {
+            let (round, later) = left.split_at((turns.len() - left.len()).clamp(32, 256).min(left.len()));
+            left = later;
+            let mut round = Vec::from_iter(round.iter().enumerate());
+            round.sort_by_key(|(_, turn)| turn.moment.position());
+            let states = BTreeMap::from_iter(round.into_iter().map(|(rank, turn)| {
+                let (crash, position) = (
+                    faults::plain(turn.way.fault, &mut self.rng),
+                    turn.moment.position(),
+                );
+                let state = CrashState {
+                    tree: replay.crash(position, lived.loss(turn.moment, &crash)),
+                    events: lived.events_by(position),
+                    starts: lived.starts_by(position),
+                    damage: None,
+                };
+                (rank, (turn, crash, state))
+            }));
+            for (turn, crash, state) in states.into_values() {
+                match reader.check(&state).await? {
+                    Ok(fingerprint) => self.count(turn.way.fault, fingerprint),
+                    Err(failure) => {
+                        failed = Some((failure, turn.moment, crash, state));
+                        break 'rounds;
+                    }
+                }
+                if let Some(call) = turn.moment.call() {
+                    let mut search = cluster.crash_points();
+                    search.cover(call, &turn.contexts());
+                    search.visit(call, turn.way.fault, turn.moment.is_after);
+                }
+                if reader.has_read() >= STATES_MIN && Instant::now() >= deadline
+                    || run.progress.is_interrupted()
+                {
+                    break 'rounds;
+                }
+            }
+        }
+        reader.end().await?;
+        if let Some((failure, moment, crash, state)) = failed {
+            let (fault, mut steps) = (crash.fault.clone(), lived.steps_with(moment, crash));
+            // A call of another thread may come later next time.
+            let later = lived
+                .later_steps(moment, 3)
+                .filter(|_| moment.span.during == During::Step);
+            steps.extend(later.take_while(|it| matches!(it, Step::Call(_))).cloned());
+            let has_restarted = !matches!(moment.span.during, During::FailedCall(_));
+            let verify = crash_states::verify(life).filter(|_| failure == Failure::Error && has_restarted);
+            steps.extend(verify.as_ref().map(Step::of));
+            self.suspect = Some(Suspect::new(life, fault, (failure, place), state, steps));
+        }
+        Ok(())
+    }
+
+    /// Flips other bits in the data with which a life has ended.
+    async fn try_bits(
+        &mut self,
+        life: &mut Life<'a>,
+        disk: RecordedDisk<'a>,
+        closed: &CrashState,
+        deadline: Instant,
+    ) -> anyhow::Result<()> {
+        let (run, mut steps, place) = (life.run, life.steps_until(None), self.place_for(false));
+        let Some(Step::Fault(last)) = steps.pop() else {
+            return Ok(());
+        };
+        let mut reader = Reader::begin(life, disk, place).await?;
+        while Instant::now() < deadline && !run.progress.is_interrupted() {
+            let seed = self.rng.random::<u32>().into();
+            let Some(state) = closed.damaged(self.plan, seed) else {
+                break;
+            };
+            let Err(failure) = reader.check(&state).await? else {
+                continue;
+            };
+            reader.end().await?;
+            steps.push(Step::Fault(FaultStep { seed, ..last.clone() }));
+            self.suspect = Some(Suspect::new(life, last.fault, (failure, place), state, steps));
+            return Ok(());
+        }
+        self.tried.flipped_bits += reader.has_read() as u64;
+        reader.end().await
+    }
+
+    /// `recover` needs a process, and damage may end that.
+    fn place_for(&self, can_recover: bool) -> Place {
+        match self.place {
+            Place::Beside if !can_recover => Place::InMemory,
+            place => place,
+        }
+    }
+
+    fn count(&mut self, fault: &str, fingerprint: u64) {
+        self.tried.crash_states += u64::from(self.fingerprints.insert(fingerprint));
+        self.tried.faults.insert(fault.into());
+    }
+
+    /// The store has failed on a state, and then passed on the same in a life.
+    fn doubt(&mut self, cleared: &Suspect) {
+        let (how, next) = match cleared.place {
+            Place::Beside => ("in `recover`", Place::InMemory),
+            Place::InMemory => ("on tmpfs", Place::OnDisk),
+            Place::OnDisk => ("at first", Place::OnDisk),
+        };
+        let (what, doubt) = match cleared.failure {
+            Failure::Error => ("failed or was too slow", &mut self.tried.failed_once),
+            Failure::WrongAnswer => ("gave a wrong answer", &mut self.tried.wrong_once),
+        };
+        let (fault, life) = (&cleared.fault, super::name(self.tried.lives));
+        doubt.get_or_insert(format!("after a `{fault}`, the store {what} {how}, but not when it was started on the same data in {life}"));
+        self.place = next;
+    }
+}
+
+impl Suspect {
+    fn new(
+        life: &Life<'_>,
+        fault: String,
+        (failure, place): (Failure, Place),
+        state: CrashState,
+        steps: Vec<Step>,
+    ) -> Suspect {
+        Suspect {
+            events: life.caller.events_until(state.events),
+            inventory: life.inventory.clone(),
+            fault,
+            failure,
+            place,
+            state,
+            steps,
+            repeats: 0,
+        }
+    }
+}
