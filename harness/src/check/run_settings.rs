@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{BufRead as _, BufReader};
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use partita_checker::Model;
@@ -85,9 +85,9 @@ pub(super) fn doubtful_final_reads(path: &Path) -> Option<FinalReads> {
 
 /// Whether the lives of a killed run have keys such as `life-1/k1`. Its plan does not say that they are on no map.
 fn is_on_other_objects(history: &Path) -> bool {
-    let lines = fs::File::open(history)
-        .into_iter()
-        .flat_map(|it| BufReader::new(it).lines());
+    let text =
+        fs::File::open(history).and_then(|it| partita_history::format::decompressed(BufReader::new(it)));
+    let lines = text.into_iter().flat_map(BufRead::lines);
     let mut events = lines.map_while(|line| partita_history::Value::from_json(&line.ok()?).ok());
     events
         .find_map(|event| Some(event.get("key")?.to_string()))

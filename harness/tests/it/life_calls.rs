@@ -135,7 +135,7 @@ fn long_and_binary_keys_reach_the_store_as_bytes_and_come_back_as_names() {
         (r#"'put("s1", "%ff", 1)'"#, "as `~ff`"),
         (r#"'range("s1", "x{10}", "x{9}")'"#, "sort differently"),
     ] {
-        store.live("none", step, 2, expected);
+        store.live("none", step, 254, expected);
     }
 }
 
@@ -150,7 +150,7 @@ fn wrong_facts_of_a_store_are_refused() {
         (format!("{LIST}run.binary_keys = true"), "there are none"),
     ] {
         let Some(store) = Store::with(&calls) else { return };
-        store.expect("run store.toml", 2, expected);
+        store.expect("run store.toml", 254, expected);
     }
 }
 
@@ -173,8 +173,8 @@ fn lists_sets_and_registers_have_lives_with_their_own_calls() {
         shrunk["after"]["steps"],
         object!([r#"append("k1", 3)"#, "reopen()"])
     );
-    store.live("none", r#"'put("a", 1)'"#, 2, "this life is on a list");
-    store.live("none", r#"'append("k1")'"#, 2, "expected append(key, value)");
+    store.live("none", r#"'put("a", 1)'"#, 254, "this life is on a list");
+    store.live("none", r#"'append("k1")'"#, 254, "expected append(key, value)");
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn in_folder(home: &Path, words: &str) -> Output {
 fn a_hunt_finds_the_crash_point_and_its_plan_names_it() {
     let _turn = turn();
     let Some(home) = home() else { return };
-    let hunt = "hunt store.toml:replays --nemesis failpoints --jobs 1 --time-limit 5s --time-budget 10m --shrink-time 0s";
+    let hunt = "hunt store.toml:replays --workload list --nemesis failpoints --jobs 1 --time-limit 5s --time-budget 10m --shrink-time 0s";
     let output = in_folder(home.path(), hunt);
     assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let found = &json(&output)["found"];
@@ -107,7 +107,7 @@ fn a_crash_point_in_words_replays_and_is_shrunk_to_one_crash() {
 fn a_correct_store_passes_at_every_crash_point_over_several_hunts() {
     let _turn = turn();
     let Some(home) = home() else { return };
-    let hunt = "hunt store.toml --nemesis failpoints --jobs 1 --time-limit 5s --time-budget 15s --dir hunt";
+    let hunt = "hunt store.toml --workload list --nemesis failpoints --jobs 1 --time-limit 5s --time-budget 15s --dir hunt";
     let mut visited = 0;
     let is_complete = (0..40).any(|_| {
         let output = in_folder(home.path(), hunt);

@@ -97,7 +97,7 @@ impl Mix {
     pub(super) fn respell(&mut self, spelling: &Spelling, rng: &mut Random) {
         self.keys = self.keys.iter().map(|word| spelling.key(word, rng)).collect();
         self.keys.sort();
-        self.end = spelling.end();
+        self.end = spelling.end().unwrap_or(END);
     }
 
     /// Draws other functions, weights and a pattern.

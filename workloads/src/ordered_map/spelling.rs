@@ -3,8 +3,6 @@
 use partita_generator::Random;
 use rand::RngExt;
 
-use super::mix::END;
-
 /// No word has more letters.
 const WORD_MAX: usize = 6;
 /// A shorter run of `x` has another notation.
@@ -63,8 +61,8 @@ impl Spelling {
         run(self.prefix) + letters.as_deref().unwrap_or(word) + &run(tail)
     }
 
-    /// A key that is greater than all others.
-    pub(super) fn end(&self) -> &'static str {
-        self.alphabet.map_or(END, |_| BINARY_BOUNDS[1])
+    /// A key that is greater than all others, if no word is.
+    pub(super) fn end(&self) -> Option<&'static str> {
+        self.alphabet.map(|_| BINARY_BOUNDS[1])
     }
 }

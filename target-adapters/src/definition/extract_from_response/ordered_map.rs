@@ -85,11 +85,17 @@ mod tests {
             r#"[["a",1],["b",2]]"#
         );
         assert_eq!([result("range", "null"), result("get", "null")], ["[]", "null"]);
+        assert_eq!(result(RECOVER, r#"[["a",1]]"#), r#"[[null,[["a",1]]]]"#);
+        assert_eq!(
+            result(RECOVER, r#"{"s1":[["a","1"]],"s2":null}"#),
+            r#"[["s1",[["a",1]]],["s2",[]]]"#
+        );
         let long = format!(r#"[{}["b",0.5]]"#, r#"["a",1],"#.repeat(100));
         assert_eq!(result("scan", &long), r#"{"unreadable":"[\"b\",0.5]"}"#);
         for (f, raw) in [
             ("scan", r#"[["a",null]]"#),
             ("scan", r#"[["a","x"]]"#),
+            (RECOVER, r#"{"s1":7}"#),
             ("get", "[1]"),
             ("spaces", "7"),
         ] {
