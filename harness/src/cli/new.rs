@@ -21,13 +21,13 @@ use crate::verdict::failure::usage;
 pub(super) struct Arguments {
     /// The folder to create; its name is the name of the system, as in `mykv`
     folder: PathBuf,
-    /// The language of the server; with `shell`, it is in Python, and the client is a shell script that calls curl
+    /// The language of the server; with `shell`, it is in Python, and the client is a shell script that calls curl; `cpp` and `java` need `--from embedded`
     #[arg(long, value_enum, default_value_t)]
     language: Language,
     /// Write a node for this workload of Maelstrom instead, in Python or Go
     #[arg(short, long, value_parser = workloads())]
     workload: Option<&'static MaelstromWorkload>,
-    /// Copy the definition of this target instead, to change it; `embedded` is a sample that puts an embedded store behind HTTP, in Python, Go or Rust, and `application` one with a queue, a worker and two services
+    /// Copy the definition of this target instead, to change it; `embedded` is a sample that puts an embedded store behind HTTP, in Python, Go, Rust, C++ or Java, and `application` one with a queue, a worker and two services
     #[arg(long, value_name = "TARGET", value_parser = originals(), conflicts_with = "workload")]
     from: Option<Original>,
     /// Write a script instead, in Python or Go: a model, a check or a workload of your own
@@ -62,6 +62,9 @@ enum Language {
     Node,
     Rust,
     Shell,
+    #[value(alias = "c++")]
+    Cpp,
+    Java,
 }
 
 /// The name of a file, and its text.
@@ -78,8 +81,8 @@ macro_rules! template {
 
 impl Language {
     /// The definition, the server, and what else is needed.
-    fn templates(self) -> &'static [Template] {
-        match self {
+    fn templates(self) -> Result<&'static [Template], Failure> {
+        let files: &[Template] = match self {
             Language::Python => &[
                 template!("python", "definition.toml"),
                 template!("python", "server.py"),
@@ -98,7 +101,13 @@ impl Language {
                 template!("python", "server.py"),
                 template!("shell", "client.sh"),
             ],
-        }
+            Language::Cpp | Language::Java => {
+                return Err(usage!(
+                    "only `--from embedded` comes in C++ and Java. A server of your own can be in any language (docs/your-own-system.md)"
+                ));
+            }
+        };
+        Ok(files)
     }
 }
 
@@ -189,9 +198,25 @@ fn embedded(folder: &Path, language: Language) -> Result<(), Failure> {
                 template!("embedded/rust", "server.rs"),
             ],
         ),
+        Language::Cpp => (
+            "a small store",
+            &[
+                template!("embedded/cpp", "definition.toml"),
+                template!("embedded/cpp", "store.hpp"),
+                template!("embedded/cpp", "server.cpp"),
+            ],
+        ),
+        Language::Java => (
+            "a small store",
+            &[
+                template!("embedded/java", "definition.toml"),
+                template!("embedded/java", "Store.java"),
+                template!("embedded/java", "Server.java"),
+            ],
+        ),
         Language::Node | Language::Shell => {
             return Err(usage!(
-                "`--from embedded` comes in Python, Go and Rust only. A server of your own can be in any language (docs/storage-engines.md)"
+                "`--from embedded` comes in Python, Go, Rust, C++ and Java only. A server of your own can be in any language (docs/storage-engines.md)"
             ));
         }
     };
@@ -236,7 +261,7 @@ fn application(folder: &Path, language: Language) -> Result<(), Failure> {
 }
 
 fn system(folder: &Path, language: Language) -> Result<(), Failure> {
-    let files = language.templates();
+    let files = language.templates()?;
     let definition = write_definition(folder, files)?;
     let run = ["run", &definition, "--nodes", "3", "--time-limit", "15s"].map(str::to_owned);
     print(&format!(
@@ -275,7 +300,7 @@ fn script(folder: &Path, language: Language, part: Part) -> Result<(), Failure> 
     let source = match language {
         Language::Python => python,
         Language::Go => go,
-        Language::Node | Language::Rust | Language::Shell => {
+        Language::Node | Language::Rust | Language::Shell | Language::Cpp | Language::Java => {
             return Err(usage!(
                 "`--with` writes scripts in Python and Go only: give `--language python` or `--language go`. \
                  A script of your own can be in any language (docs/script-protocol.md)"
@@ -326,7 +351,7 @@ fn node(folder: &Path, language: Language, workload: &MaelstromWorkload) -> Resu
             let build = format!("  (cd {} && go build)\n", own_executable::quoted(&path("")));
             (path("main.go"), path("node"), build)
         }
-        Language::Node | Language::Rust | Language::Shell => {
+        Language::Node | Language::Rust | Language::Shell | Language::Cpp | Language::Java => {
             return Err(usage!(
                 "`--workload` writes nodes in Python and Go only: give `--language python` or `--language go`. \
                  A node of your own can be in any language (docs/maelstrom.md)"

@@ -171,6 +171,7 @@ fn a_starter_that_cannot_be_written_is_refused_and_leaves_nothing() {
     let home = tempfile::tempdir().unwrap();
     fs::write(home.path().join("node.py"), "mine").unwrap();
     for (arguments, wrong) in [
+        ("mine --language c++", "only `--from embedded` comes in C++"),
         ("mine --workload echo --language rust", "in Python and Go only"),
         ("mine --workload brodcast", "broadcast"),
         (". --workload txn-append", "`./node.py` exists already"),

@@ -22,6 +22,7 @@ mod disks;
 mod doc_commands;
 mod doc_links;
 mod early_verdict;
+mod embedded_samples;
 mod every_table;
 mod facts;
 mod failpoints;

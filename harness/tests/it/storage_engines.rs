@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use crate::disks::disks_can_fail;
 use crate::formats::assert_documented;
-use crate::longer_runs::{LongerRuns as _, exited_with, run_for, until_enough};
+use crate::longer_runs::{exited_with, run_for, until_enough};
 use crate::support::{json, partita, printed, root, skip_optional, skip_without, turn};
 
 /// A folder with `map.toml`, the definition of `logged_map.py`. `None` if the test must skip.
@@ -313,43 +313,4 @@ fn a_default_hunt_draws_the_value_with_the_bug_and_a_short_one_says_what_it_left
     assert_documented("partita hunt --json", &told);
     assert_eq!(told["never_ok"], object!(["maintenance.missing"]), "{told:#}");
     assert!(told["lives"].as_u64() > Some(0), "{told:#}");
-}
-
-#[test]
-fn each_embedded_sample_keeps_its_promise_in_lives_unless_it_is_unsynced() {
-    let _turn = turn();
-    if skip_optional("root and /dev/fuse", disks_can_fail()) {
-        return;
-    }
-    for (language, tool, version) in [
-        ("python", "python3", "--version"),
-        ("go", "go", "version"),
-        ("rust", "rustc", "--version"),
-    ] {
-        if skip_without(
-            tool,
-            std::process::Command::new(tool).arg(version).output().is_ok(),
-        ) {
-            continue;
-        }
-        let home = tempfile::tempdir().unwrap();
-        let mut new = partita(&["new", "mine", "--from", "embedded", "--language", language]);
-        assert!(new.current_dir(&home).output().unwrap().status.success());
-        for (variant, expected) in [("", 0), (":buffered", 0), (":unsynced", 1)] {
-            let mut run = partita(&[
-                "run",
-                &format!("mine/mine.toml{variant}"),
-                "--workload",
-                "short-lives",
-            ]);
-            run.args("--nemesis power-cut --min-ok 0 --seed 1 --time-limit 3s".split(' '));
-            let output = run.current_dir(&home).output_for(expected);
-            assert_eq!(
-                output.status.code(),
-                Some(expected),
-                "{language}{variant}: {}",
-                printed(&output)
-            );
-        }
-    }
 }

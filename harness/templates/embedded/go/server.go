@@ -21,9 +21,11 @@ import (
 )
 
 var (
-	lock      sync.Mutex
+	open      sync.RWMutex // calls share it, so they overlap; only the close has it alone
+	options   Options
 	store     *Store
-	snapshots = map[string]View{}
+	holding   sync.RWMutex // guards snapshots, so that none is released during a read
+	snapshots = map[string]*View{}
 )
 
 // The answer to a request. A call is known by its method, the first part of its path, and the number of further parts.
@@ -54,11 +56,12 @@ func perform(method, path string, body []byte) (string, error) {
 	case "PUT snapshot 1":
 		snapshot, err := store.Snapshot()
 		if err == nil {
-			err = release(p[0])
-			snapshots[p[0]] = snapshot
+			err = hold(p[0], snapshot)
 		}
 		return "", err
 	case "GET snapshot 2", "GET snapshot 3":
+		holding.RLock()
+		defer holding.RUnlock()
 		snapshot, isHeld := snapshots[p[0]]
 		if !isHeld {
 			return "", errors.New("no such snapshot")
@@ -68,7 +71,7 @@ func perform(method, path string, body []byte) (string, error) {
 		}
 		return orNull(snapshot.Get(p[1], p[2]))
 	case "DELETE snapshot 1":
-		return "", release(p[0])
+		return "", hold(p[0], nil)
 	case "PUT space 1":
 		return "", store.CreateSpace(p[0])
 	case "DELETE space 1":
@@ -83,8 +86,25 @@ func perform(method, path string, body []byte) (string, error) {
 		return "", store.Compact()
 	case "GET verify 0":
 		return "", store.Verify()
+	case "POST recover 0":
+		return recovered(string(body))
 	}
 	return "", errors.New("no such call")
+}
+
+// All entries of a second store, in a folder that a crash has left.
+func recovered(folder string) (string, error) {
+	second, err := Open(folder, options)
+	if err != nil {
+		return "", err
+	}
+	var members []string
+	spaces, err := second.Spaces()
+	for _, space := range spaces {
+		entries, failure := listing(second.Scan(space))
+		members, err = append(members, `"`+space+`":`+entries), errors.Join(err, failure)
+	}
+	return "{" + strings.Join(members, ",") + "}", errors.Join(err, second.Close())
 }
 
 // Passes on the writes in a body. Each is a space, unless the path has named it, a key and a value.
@@ -125,13 +145,18 @@ func listing(entries []Entry, err error) (string, error) {
 	return "[" + strings.Join(items, ",") + "]", err
 }
 
-func release(number string) error {
-	snapshot, isHeld := snapshots[number]
-	if !isHeld {
-		return nil
+// Releases the snapshot with this number, and holds the next one instead, unless that is nil.
+func hold(number string, next *View) (err error) {
+	holding.Lock()
+	defer holding.Unlock()
+	if snapshot, isHeld := snapshots[number]; isHeld {
+		delete(snapshots, number)
+		err = snapshot.Release()
 	}
-	delete(snapshots, number)
-	return snapshot.Release()
+	if next != nil {
+		snapshots[number] = next
+	}
+	return err
 }
 
 // Answers the requests of one connection, each in one write. Go has set TCP_NODELAY.
@@ -146,9 +171,9 @@ func serve(connection net.Conn) {
 		if err != nil { // the client has gone, and a part of a value must not be stored
 			return
 		}
-		lock.Lock()
+		open.RLock()
 		answer, err := perform(request.Method, request.URL.Path, body)
-		lock.Unlock()
+		open.RUnlock()
 		status := 200
 		if err != nil { // a write may have happened all the same, and that is how Partita takes a 500
 			log.Println(request.Method, request.URL.Path, err)
@@ -167,10 +192,11 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	options = Options{writes != "unsynced", checksum, compactAfter}
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM)
 	// The store comes first, because Partita takes an open port to mean that it is open.
-	if store, err = Open(data, Options{writes != "unsynced", checksum, compactAfter}); err != nil {
+	if store, err = Open(data, options); err != nil {
 		log.Fatal(err)
 	}
 	listener, err := net.Listen("tcp", address)
@@ -185,9 +211,9 @@ func main() {
 		}
 	}()
 	<-stop
-	lock.Lock() // it is never unlocked, so that no request follows the close
+	open.Lock() // it is never unlocked, so that no request follows the close
 	for number := range snapshots {
-		err = errors.Join(err, release(number))
+		err = errors.Join(err, hold(number, nil))
 	}
 	if err = errors.Join(err, store.Close()); err != nil {
 		log.Fatal(err)

@@ -11,60 +11,81 @@ import socket
 import sqlite3
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
-from threading import Lock, Thread
+from contextlib import ExitStack, closing, contextmanager, suppress
+from threading import Lock, RLock, Semaphore, Thread
 
-address, data, synchronous, page_size, checkpoint_after = sys.argv[1:]
+address, data, keys, synchronous, page_size, checkpoint_after = sys.argv[1:]
 
-Entry = tuple[str, bytes]
-Write = tuple[str, str, bytes | None]  # a space, a key, and a value or None to delete the key
+Entry = tuple[bytes, bytes]
+Write = tuple[str, bytes, bytes | None]  # a space, a key, and a value or None to delete the key
 
 
 class View:
     """The reads, which the store and its snapshots have in common."""
 
     def __init__(self, folder: str) -> None:
-        self.db = sqlite3.connect(f"{folder}/store.db", timeout=0, isolation_level=None, check_same_thread=False)
+        self.db = sqlite3.connect(f"{folder}/store.db", isolation_level=None, check_same_thread=False)
+        self.lock = RLock()  # a connection serves one thread at a time
 
-    def get(self, space: str, key: str) -> bytes | None:
-        row = self.db.execute(f"SELECT value FROM [{space}] WHERE key = ?", (key,)).fetchone()
-        return None if row is None else row[0]
+    def get(self, space: str, key: bytes) -> bytes | None:
+        with self.reader() as db:
+            rows = db.execute(f"SELECT value FROM [{space}] WHERE key = ?", (key,)).fetchall()
+        return rows[0][0] if rows else None
 
     def scan(self, space: str) -> list[Entry]:
-        return self.db.execute(f"SELECT key, value FROM [{space}]").fetchall()
+        with self.reader() as db:
+            return db.execute(f"SELECT key, value FROM [{space}]").fetchall()
 
-    def range(self, space: str, first: str, end: str, reverse: bool = False) -> list[Entry]:
+    def range(self, space: str, first: bytes, end: bytes, reverse: bool = False) -> list[Entry]:
         query = f"SELECT key, value FROM [{space}] WHERE key >= ? AND key < ? ORDER BY key {'DESC' if reverse else 'ASC'}"
-        return self.db.execute(query, (first, end)).fetchall()
+        with self.reader() as db:
+            return db.execute(query, (first, end)).fetchall()
 
     def spaces(self) -> list[str]:
-        return [name for (name,) in self.db.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
+        with self.reader() as db:
+            return [name for (name,) in db.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
 
     def close(self) -> None:
-        self.db.close()
+        with self.lock:
+            self.db.close()
+
+    @contextmanager
+    def reader(self) -> Iterator[sqlite3.Connection]:
+        with self.lock:
+            yield self.db
 
 
 class Store(View):
-    """YOUR ENGINE GOES HERE. It is called by one thread at a time. Raise an exception for any error."""
+    """YOUR ENGINE GOES HERE. Many threads call it at once. Raise an exception for any error."""
 
     def __init__(self, folder: str) -> None:
         """Opens the store, or recovers it after a crash. Keep all files in this folder: faults strike only there."""
+        # What a failed sync has left in the cache reaches the disk only if it is written again.
+        with suppress(FileNotFoundError), open(f"{folder}/store.db-wal", "r+b") as log:
+            cached = log.read()
+            log.seek(0)
+            log.write(cached)
         super().__init__(folder)
         self.folder, self.commits = folder, 0
-        for setting in f"page_size = {page_size}", "temp_store = MEMORY", "synchronous = FULL", "journal_mode = WAL":
-            self.db.execute(f"PRAGMA {setting}")
-        # SQLite hides the errors of its automatic checkpoints, so `transaction` makes them instead.
-        self.db.execute("PRAGMA wal_autocheckpoint = 0")
-        self.spaces()  # the first read creates the log, or recovers it
-        self.log = os.open(f"{folder}/store.db-wal", os.O_RDWR)
-        # A killed process may have left a commit that is not synced. Nobody may read it while a power cut can still undo it.
-        self.db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
-        self.sync()
-        # SQLite syncs the folder too, but ignores it if that fails.
-        names = os.open(folder, os.O_RDONLY)
-        os.fsync(names)
-        os.close(names)
-        self.db.execute(f"PRAGMA synchronous = {synchronous}")
+        self.idle: list[View] = []
+        with ExitStack() as opened:  # the server outlives a `recover` that fails, so that must leave nothing open
+            opened.callback(self.db.close)
+            for setting in f"page_size = {page_size}", "temp_store = MEMORY", "synchronous = FULL", "journal_mode = WAL":
+                self.db.execute(f"PRAGMA {setting}").fetchall()
+            # SQLite hides the errors of its automatic checkpoints, so `transaction` makes them instead.
+            self.db.execute("PRAGMA wal_autocheckpoint = 0")
+            self.db.execute("SELECT * FROM sqlite_master").fetchall()  # the first read creates the log, or recovers it
+            self.log = os.open(f"{folder}/store.db-wal", os.O_RDWR)
+            opened.callback(os.close, self.log)
+            # A killed process may have left a commit that is not synced. Nobody may read it while a power cut can still undo it.
+            self.db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+            os.fsync(self.log)
+            # SQLite syncs the folder too, but ignores it if that fails.
+            names = os.open(folder, os.O_RDONLY)
+            opened.callback(os.close, names)
+            os.fsync(names)
+            self.db.execute(f"PRAGMA synchronous = {synchronous}")
+            self.opened = opened.pop_all()
 
     def write(self, batch: list[Write]) -> None:
         """Makes all of these writes or none."""
@@ -79,7 +100,7 @@ class Store(View):
         with self.transaction():
             self.db.executemany(f"INSERT OR REPLACE INTO [{space}] VALUES (?, ?)", entries)
 
-    def delete_range(self, space: str, first: str, end: str) -> None:
+    def delete_range(self, space: str, first: bytes, end: bytes) -> None:
         with self.transaction():
             self.db.execute(f"DELETE FROM [{space}] WHERE key >= ? AND key < ?", (first, end))
 
@@ -89,7 +110,7 @@ class Store(View):
 
     def create_space(self, space: str) -> None:
         with self.transaction():
-            self.db.execute(f"CREATE TABLE IF NOT EXISTS [{space}] (key TEXT PRIMARY KEY, value BLOB)")
+            self.db.execute(f"CREATE TABLE IF NOT EXISTS [{space}] (key BLOB PRIMARY KEY, value BLOB)")
 
     def drop_space(self, space: str) -> None:
         with self.transaction():
@@ -97,46 +118,66 @@ class Store(View):
 
     def snapshot(self) -> View:
         view = View(self.folder)
-        view.db.execute("BEGIN")
-        view.spaces()  # a transaction takes its snapshot at its first read
+        try:
+            view.db.execute("BEGIN")
+            view.spaces()  # a transaction takes its snapshot at its first read
+        except sqlite3.Error:
+            view.close()
+            raise
         return view
 
     def sync(self) -> None:
         """SQLite has no such call, and a checkpoint may do nothing while a snapshot is held."""
-        with exit_on_error():
+        with self.lock, exit_on_error():
             os.fsync(self.log)
 
     def checkpoint(self) -> None:
         """Syncs the log, and copies as much of it to the database as the snapshots allow, without waiting for them."""
-        self.sync()
-        with exit_on_error():
+        with self.lock, exit_on_error():
+            os.fsync(self.log)
             self.db.execute("PRAGMA wal_checkpoint(PASSIVE)")
 
     def compact(self) -> None:
-        with exit_on_error():
+        with self.lock, exit_on_error():
             self.db.execute("VACUUM")
 
     def verify(self) -> None:
-        if (found := self.db.execute("PRAGMA integrity_check").fetchall()) != [("ok",)]:
-            raise sqlite3.DatabaseError(found)
+        with self.lock:
+            if (found := self.db.execute("PRAGMA integrity_check").fetchall()) != [("ok",)]:
+                raise sqlite3.DatabaseError(found)
 
     def close(self) -> None:
-        self.sync()
-        super().close()
+        with self.opened:
+            for view in self.idle:
+                view.close()
+            os.fsync(self.log)
+
+    @contextmanager
+    def reader(self) -> Iterator[sqlite3.Connection]:
+        """Writers take turns on one connection. Each reader borrows another, and so does not wait for them."""
+        try:
+            view = self.idle.pop()
+        except IndexError:
+            view = View(self.folder)
+        try:
+            yield view.db
+        finally:
+            self.idle.append(view)
 
     @contextmanager
     def transaction(self) -> Iterator[None]:
-        self.db.execute("BEGIN IMMEDIATE")
-        try:
-            yield
-        except Exception:
-            self.db.rollback()
-            raise
-        with exit_on_error():
-            self.db.commit()
-        self.commits += 1
-        if self.commits % int(checkpoint_after) == 0:
-            self.checkpoint()
+        with self.lock:
+            self.db.execute("BEGIN IMMEDIATE")
+            try:
+                yield
+            except Exception:
+                self.db.rollback()
+                raise
+            with exit_on_error():
+                self.db.commit()
+            self.commits += 1
+            if self.commits % int(checkpoint_after) == 0:
+                self.checkpoint()
 
 
 @contextmanager
@@ -153,32 +194,32 @@ def perform(method: str, path: str, body: bytes) -> bytes:
     """The answer to a request."""
     match method, *path.split("/")[1:]:
         case "PUT", "key", space, key:
-            store.write([(space, key, body)])
+            store.write([(space, raw(key), body)])
         case "GET", "key", space, key:
-            return or_null(store.get(space, key))
+            return or_null(store.get(space, raw(key)))
         case "DELETE", "key", space, key:
-            store.write([(space, key, None)])
+            store.write([(space, raw(key), None)])
         case "POST", "batch", space:
-            store.write([(space, key, or_deletion(value)) for key, value in json.loads(body)])
+            store.write([(space, raw(key), or_deletion(value)) for key, value in json.loads(body)])
         case "POST", "batch":
-            store.write([(space, key, or_deletion(value)) for space, key, value in json.loads(body)])
+            store.write([(space, raw(key), or_deletion(value)) for space, key, value in json.loads(body)])
         case "POST", "load", space:
-            store.load(space, [(key, encode(value)) for key, value in json.loads(body)])
+            store.load(space, [(raw(key), encode(value)) for key, value in json.loads(body)])
         case "GET", "entries", space:
             return listing(store.scan(space))
         case "DELETE", "entries", space:
             store.clear(space)
         case "GET", "range", space, first, end:
-            return listing(store.range(space, first, end))
+            return listing(store.range(space, raw(first), raw(end)))
         case "GET", "reverse-range", space, first, end:
-            return listing(store.range(space, first, end, reverse=True))
+            return listing(store.range(space, raw(first), raw(end), reverse=True))
         case "DELETE", "range", space, first, end:
-            store.delete_range(space, first, end)
+            store.delete_range(space, raw(first), raw(end))
         case "PUT", "snapshot", number:
             release(number)
             snapshots[number] = store.snapshot()
         case "GET", "snapshot", number, space, key:
-            return or_null(snapshots[number].get(space, key))
+            return or_null(snapshots[number].get(space, raw(key)))
         case "GET", "snapshot", number, space:
             return listing(snapshots[number].scan(space))
         case "DELETE", "snapshot", number:
@@ -197,24 +238,39 @@ def perform(method: str, path: str, body: bytes) -> bytes:
             store.compact()
         case "GET", "verify":
             store.verify()
+        case "POST", "recover":  # all entries of a second store, in a folder that a crash has left
+            with closing(Store(os.fsdecode(body))) as second:
+                spaces = [space for space in second.spaces() if space != "objects"]
+                return b"{%b}" % b",".join(b"%b:%b" % (encode(space), listing(second.scan(space))) for space in spaces)
         # Registers and lists have a space of their own, in which the path serves as the key.
         case "PUT", "register", _:
-            store.write([("objects", path, body)])
+            with updating:
+                store.write([("objects", path.encode(), body)])
         case "GET", "register", _:
-            return or_null(store.get("objects", path))
+            return or_null(store.get("objects", path.encode()))
         case "POST", "register", _:
             expected, new = body.split(b"\n")
-            if (seen := or_null(store.get("objects", path))) != expected:
-                return b'{"swapped": false, "seen": %b}' % seen
-            store.write([("objects", path, new)])
+            with updating:
+                if (seen := or_null(store.get("objects", path.encode()))) != expected:
+                    return b'{"swapped": false, "seen": %b}' % seen
+                store.write([("objects", path.encode(), new)])
             return b'{"swapped": true}'
         case "GET", "list", _:
             return b"[%b]" % b",".join(items(path))
         case "POST", "list", _:
-            store.write([("objects", f"{path}/{len(items(path)):09}", body)])
+            with updating:
+                store.write([("objects", f"{path}/{len(items(path)):09}".encode(), body)])
         case _:
             raise LookupError("no such call")
     return b""
+
+
+def raw(key: str) -> bytes:
+    return bytes.fromhex(key) if keys == "hex" else key.encode()
+
+
+def text(key: bytes) -> str:
+    return key.hex() if keys == "hex" else key.decode(errors="replace")
 
 
 def encode(value: object) -> bytes:
@@ -230,17 +286,17 @@ def or_null(value: bytes | None) -> bytes:
 
 
 def listing(entries: list[Entry]) -> bytes:
-    return b"[%b]" % b",".join(b"[%b,%b]" % (encode(key), value) for key, value in entries)
+    return b"[%b]" % b",".join(b"[%b,%b]" % (encode(text(key)), value) for key, value in entries)
 
 
 def items(path: str) -> list[bytes]:
     """Each item has a key of its own, so that no append overwrites what an earlier one stored."""
-    return [value for _, value in store.range("objects", f"{path}/", f"{path}/~")]
+    return [value for _, value in store.range("objects", f"{path}/".encode(), f"{path}/~".encode())]
 
 
 def release(number: str) -> None:
-    if number in snapshots:
-        snapshots.pop(number).close()
+    if (view := snapshots.pop(number, None)) is not None:
+        view.close()
 
 
 def serve(connection: socket.socket) -> None:
@@ -257,7 +313,7 @@ def serve(connection: socket.socket) -> None:
                 return
             try:
                 method, path, _ = request.decode().split(" ")
-                with lock:
+                with places:
                     status, answer = 200, perform(method, path, body)
             except Exception as error:  # noqa: BLE001
                 # A write may have happened all the same, and that is how Partita takes a 500.
@@ -273,13 +329,16 @@ def accept(listener: socket.socket) -> None:
 
 
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])  # it then waits for `sigwait`, and interrupts no call
-lock = Lock()
+CALLS_AT_ONCE = 64
+places = Semaphore(CALLS_AT_ONCE)
+updating = Lock()  # a cas and an append read before they write
 snapshots: dict[str, View] = {}
 store = Store(data)  # Partita takes an open port to mean that the store is open
 store.create_space("objects")
 host, port = address.encode().rsplit(b":", 1)  # a host in bytes saves importing a codec
 Thread(target=accept, args=(socket.create_server((host, int(port))),), daemon=True).start()
 signal.sigwait([signal.SIGTERM])
-lock.acquire()  # it is never released, so that no request follows the close
+for _ in range(CALLS_AT_ONCE):
+    places.acquire()  # none is given back, so that no call overlaps the close or follows it
 for view in *snapshots.values(), store:
     view.close()

@@ -9,33 +9,35 @@ use std::io::{self, BufRead, BufReader, Read, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::{io::IntoRawFd, net::UnixStream};
 use std::sync::atomic::{AtomicI32, Ordering::SeqCst};
-use std::{process, sync::Mutex, thread};
+use std::sync::{Arc, Mutex, RwLock};
+use std::{process, thread};
 
 use store::{Entry, Options, Result, Store, View, Write};
 
 struct Server {
     store: Store,
-    snapshots: HashMap<String, View>,
+    options: Options,
+    snapshots: Mutex<HashMap<String, Arc<View>>>,
 }
 
-static SERVER: Mutex<Option<Server>> = Mutex::new(None);
+/// Calls share this lock, so they overlap. Only the open and the close have it alone.
+static SERVER: RwLock<Option<Server>> = RwLock::new(None);
 
 impl Server {
     /// The answer to a request.
-    fn perform(&mut self, method: &str, path: &str, body: &str) -> Result<String> {
-        let Server { store, snapshots } = self;
+    fn perform(&self, method: &str, path: &str, body: &str) -> Result<String> {
+        let (store, snapshots) = (&self.store, || self.snapshots.lock().unwrap());
         let parts = Vec::from_iter(path.split('/').skip(1));
         if method == "GET" {
-            let view = store.view();
-            let held = |number: &str| snapshots.get(number).ok_or("no such snapshot");
+            let held = |number: &str| snapshots().get(number).cloned().ok_or("no such snapshot");
             return Ok(match parts[..] {
-                ["key", space, key] => or_null(view.get(space, key)?),
-                ["entries", space] => listing(view.scan(space)?),
-                ["range", space, from, to] => listing(view.range(space, from, to, false)?),
-                ["reverse-range", space, from, to] => listing(view.range(space, from, to, true)?),
+                ["key", space, key] => or_null(store.view().get(space, key)?),
+                ["entries", space] => listing(store.view().scan(space)?),
+                ["range", space, from, to] => listing(store.view().range(space, from, to, false)?),
+                ["reverse-range", space, from, to] => listing(store.view().range(space, from, to, true)?),
                 ["snapshot", number, space, key] => or_null(held(number)?.get(space, key)?),
                 ["snapshot", number, space] => listing(held(number)?.scan(space)?),
-                ["spaces"] => format!("{:?}", view.spaces()?),
+                ["spaces"] => format!("{:?}", store.view().spaces()?),
                 ["verify"] => store.verify().map(|()| String::new())?,
                 _ => return Err("no such call".into()),
             });
@@ -48,15 +50,30 @@ impl Server {
             ("POST", ["load", space]) => store.load(&batch(Some(space), body)?)?,
             ("DELETE", ["entries", space]) => store.clear(space)?,
             ("DELETE", ["range", space, from, to]) => store.delete_range(space, from, to)?,
-            ("PUT", ["snapshot", number]) => _ = snapshots.insert(number.to_string(), store.snapshot()?),
-            ("DELETE", ["snapshot", number]) => _ = snapshots.remove(*number),
+            ("PUT", ["snapshot", number]) => {
+                let snapshot = store.snapshot()?;
+                snapshots().insert(number.to_string(), snapshot);
+            }
+            ("DELETE", ["snapshot", number]) => _ = snapshots().remove(*number),
             ("PUT", ["space", space]) => store.create_space(space)?,
             ("DELETE", ["space", space]) => store.drop_space(space)?,
             ("POST", ["sync"]) => store.sync()?,
             ("POST", ["compact"]) => store.compact()?,
+            ("POST", ["recover"]) => return self.recover(body),
             _ => return Err("no such call".into()),
         }
         Ok(String::new())
+    }
+
+    /// All entries of a second store, in a folder that a crash has left.
+    fn recover(&self, folder: &str) -> Result<String> {
+        let store = Store::open(folder.as_ref(), self.options.clone())?;
+        let mut members = Vec::new();
+        for space in store.view().spaces()? {
+            members.push(format!("\"{space}\":{}", listing(store.view().scan(&space)?)));
+        }
+        store.close()?;
+        Ok(format!("{{{}}}", members.join(",")))
     }
 }
 
@@ -104,7 +121,7 @@ fn serve(mut stream: &TcpStream) -> io::Result<()> {
         reader.read_exact(&mut body)?;
         let mut words = head.split(' ');
         let (method, path) = (words.next().unwrap_or(""), words.next().unwrap_or(""));
-        let result = match &mut *SERVER.lock().unwrap() {
+        let result = match &*SERVER.read().unwrap() {
             Some(server) => server.perform(method, path, &String::from_utf8_lossy(&body)),
             None => return Ok(()), // the store is closed
         };
@@ -156,8 +173,11 @@ fn main() -> Result<()> {
         compact_after: compact_after.parse()?,
     };
     // The store comes first, because Partita takes an open port to mean that it is open.
-    let (store, snapshots) = (Store::open(data.as_ref(), options)?, HashMap::new());
-    *SERVER.lock().unwrap() = Some(Server { store, snapshots });
+    *SERVER.write().unwrap() = Some(Server {
+        store: Store::open(data.as_ref(), options.clone())?,
+        options,
+        snapshots: Mutex::default(),
+    });
     let listener = TcpListener::bind(address)?;
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -165,7 +185,7 @@ fn main() -> Result<()> {
         }
     });
     sigterm.read_exact(&mut [0])?;
-    let Server { store, snapshots } = SERVER.lock().unwrap().take().unwrap();
+    let Server { store, snapshots, .. } = SERVER.write().unwrap().take().unwrap();
     drop(snapshots);
     store.close()
 }

@@ -1,18 +1,20 @@
-//! YOUR ENGINE GOES HERE. Keep the public methods, and make them call your engine. The server calls one at a time.
+//! YOUR ENGINE GOES HERE. Keep the public methods, and make them call your engine. Many threads call them at once.
 //!
 //! This engine has its entries in memory, and its changes in a log. A line of the log is a checksum and the words of some
-//! changes, which a crash leaves whole or not at all.
+//! changes, which a crash leaves whole or not at all. Writers take turns, and readers never wait for the disk.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 pub type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 pub type Entry = (String, String);
 /// A space, a key, and a value or `None` to delete the key.
 pub type Write<'a> = (&'a str, &'a str, Option<&'a str>);
 
+#[derive(Clone)]
 pub struct Options {
     /// Whether a write is durable when it returns.
     pub synced: bool,
@@ -69,10 +71,15 @@ impl View {
 }
 
 pub struct Store {
-    view: View,
+    /// A writer copies the view if somebody still reads it.
+    view: Mutex<Arc<View>>,
+    log: Mutex<Log>,
     folder: PathBuf,
     options: Options,
-    log: File,
+}
+
+struct Log {
+    file: File,
     /// Since the last compaction.
     writes: usize,
 }
@@ -86,93 +93,106 @@ impl Store {
         File::open(folder)?.sync_all()?;
         let log = rewrite(folder, &options, &view)?;
         Ok(Store {
-            view,
+            view: Mutex::new(Arc::new(view)),
+            log: Mutex::new(log),
             folder: folder.to_owned(),
             options,
-            log,
-            writes: 0,
         })
     }
 
-    pub fn view(&self) -> &View {
-        &self.view
+    pub fn view(&self) -> Arc<View> {
+        self.view.lock().unwrap().clone()
     }
 
-    pub fn snapshot(&self) -> Result<View> {
-        Ok(self.view.clone())
+    pub fn snapshot(&self) -> Result<Arc<View>> {
+        Ok(self.view())
     }
 
     /// Makes all of these writes or none.
-    pub fn write(&mut self, batch: &[Write]) -> Result<()> {
+    pub fn write(&self, batch: &[Write]) -> Result<()> {
+        let log = self.log();
         let mut words = Vec::new();
         for &(space, key, value) in batch {
-            self.view.space(space)?;
+            self.view().space(space)?;
             words.extend(value.map_or(["delete", space, key, ""], |value| ["put", space, key, value]));
         }
-        self.commit(&words)
+        self.commit(log, &words)
     }
 
     /// Gets sorted and distinct keys of one space.
-    pub fn load(&mut self, batch: &[Write]) -> Result<()> {
+    pub fn load(&self, batch: &[Write]) -> Result<()> {
         self.write(batch)
     }
 
-    pub fn delete_range(&mut self, space: &str, from: &str, to: &str) -> Result<()> {
-        let entries = self.view.range(space, from, to, false)?;
-        let deletions = entries.iter().map(|(key, _)| (space, key.as_str(), None));
-        self.write(&Vec::from_iter(deletions))
+    pub fn delete_range(&self, space: &str, from: &str, to: &str) -> Result<()> {
+        let log = self.log();
+        let entries = self.view().range(space, from, to, false)?;
+        let words = entries.iter().flat_map(|(key, _)| ["delete", space, key, ""]);
+        self.commit(log, &Vec::from_iter(words))
     }
 
-    pub fn clear(&mut self, space: &str) -> Result<()> {
-        self.view.space(space)?;
-        self.commit(&["clear", space, "", ""])
+    pub fn clear(&self, space: &str) -> Result<()> {
+        let log = self.log();
+        self.view().space(space)?;
+        self.commit(log, &["clear", space, "", ""])
     }
 
-    pub fn create_space(&mut self, space: &str) -> Result<()> {
-        self.commit(&["create", space, "", ""])
+    pub fn create_space(&self, space: &str) -> Result<()> {
+        self.commit(self.log(), &["create", space, "", ""])
     }
 
-    pub fn drop_space(&mut self, space: &str) -> Result<()> {
-        self.commit(&["drop", space, "", ""])
+    pub fn drop_space(&self, space: &str) -> Result<()> {
+        self.commit(self.log(), &["drop", space, "", ""])
     }
 
-    pub fn sync(&mut self) -> Result<()> {
-        or_exit(self.log.sync_all());
+    pub fn sync(&self) -> Result<()> {
+        or_exit(self.log().file.sync_all());
         Ok(())
     }
 
-    pub fn compact(&mut self) -> Result<()> {
-        self.log = or_exit(rewrite(&self.folder, &self.options, &self.view));
-        self.writes = 0;
+    pub fn compact(&self) -> Result<()> {
+        let mut log = self.log();
+        *log = or_exit(rewrite(&self.folder, &self.options, &self.view()));
         Ok(())
     }
 
     pub fn verify(&self) -> Result<()> {
-        if replay(&self.folder, &self.options)? != self.view {
+        let _log = self.log();
+        if replay(&self.folder, &self.options)? != *self.view() {
             return Err("the log differs from the memory".into());
         }
         Ok(())
     }
 
-    pub fn close(mut self) -> Result<()> {
-        self.sync()
+    pub fn close(self) -> Result<()> {
+        Ok(self.log().file.sync_all()?)
     }
 
-    fn commit(&mut self, words: &[&str]) -> Result<()> {
+    /// Only the holder of the log changes the view.
+    fn log(&self) -> MutexGuard<'_, Log> {
+        self.log.lock().unwrap()
+    }
+
+    fn commit(&self, mut log: MutexGuard<Log>, words: &[&str]) -> Result<()> {
         if words.iter().any(|word| word.contains(['\t', '\n'])) {
             return Err("the log can't hold a tab or a line break".into());
         }
-        or_exit(self.log.write_all(line(&self.options, words).as_bytes()));
+        or_exit(append(&log.file, &self.options, words));
         if self.options.synced {
-            self.sync()?;
+            or_exit(log.file.sync_all());
         }
-        self.view.apply(words);
-        self.writes += 1;
-        if self.writes >= self.options.compact_after {
-            self.compact()?;
+        Arc::make_mut(&mut self.view.lock().unwrap()).apply(words);
+        log.writes += 1;
+        if log.writes >= self.options.compact_after {
+            *log = or_exit(rewrite(&self.folder, &self.options, &self.view()));
         }
         Ok(())
     }
+}
+
+/// A line has a break at each end, so that no damaged byte can join two lines.
+fn append(mut file: &File, options: &Options, words: &[&str]) -> io::Result<()> {
+    file.write_all(format!("\n{}\n", line(options, words)).as_bytes())
 }
 
 fn line(options: &Options, words: &[&str]) -> String {
@@ -182,28 +202,36 @@ fn line(options: &Options, words: &[&str]) -> String {
     };
     let add = |sum, byte| (0..8).fold(sum ^ u32::from(byte), |it, _| (it >> 1) ^ ((it & 1) * polynomial));
     let text = words.join("\t");
-    format!("{:08x}\t{text}\n", !text.bytes().fold(!0, add))
+    format!("{:08x}\t{text}", !text.bytes().fold(!0, add))
 }
 
-/// The log ends at its first damaged line. Later lines may have survived, but no write may outlive an earlier one.
-fn replay(folder: &Path, options: &Options) -> io::Result<View> {
+/// The log ends at its first bad line, as no write may outlive an earlier one. But a crash tears only what was not synced.
+fn replay(folder: &Path, options: &Options) -> Result<View> {
     let bytes = match fs::read(folder.join("log")) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(View::default()),
         read => read?,
     };
-    let mut view = View::default();
-    for found in String::from_utf8_lossy(&bytes).split_inclusive('\n') {
-        let words = Vec::from_iter(found.trim_end_matches('\n').split('\t').skip(1));
+    let (mut view, mut has_begun, mut has_ended) = (View::default(), false, false);
+    let text = String::from_utf8_lossy(&bytes);
+    for found in text.split('\n').filter(|it| !it.is_empty()) {
+        let words = Vec::from_iter(found.split('\t').skip(1));
         if found != line(options, &words) {
-            break;
+            has_ended = true;
+        } else if !has_ended {
+            view.apply(&words);
+            has_begun = true;
+        } else if options.synced {
+            return Err("the log is damaged before its last line".into());
         }
-        view.apply(&words);
+    }
+    if !has_begun {
+        return Err("the log is damaged in its first line".into());
     }
     Ok(view)
 }
 
 /// Replaces the log by one that has each entry once.
-fn rewrite(folder: &Path, options: &Options, view: &View) -> io::Result<File> {
+fn rewrite(folder: &Path, options: &Options, view: &View) -> io::Result<Log> {
     let mut words = Vec::new();
     for (space, entries) in &view.0 {
         words.extend(["create", space, "", ""]);
@@ -211,12 +239,12 @@ fn rewrite(folder: &Path, options: &Options, view: &View) -> io::Result<File> {
     }
     let path = folder.join("log.new");
     let _ = fs::remove_file(&path); // a crash may have left one; if it stays, the next call fails
-    let mut log = File::options().write(true).create_new(true).open(&path)?;
-    log.write_all(line(options, &words).as_bytes())?;
-    log.sync_all()?; // the content must be durable before the name, and the name before any later write
+    let file = File::options().write(true).create_new(true).open(&path)?;
+    append(&file, options, &words)?;
+    file.sync_all()?; // the content must be durable before the name, and the name before any later write
     fs::rename(path, folder.join("log"))?;
     File::open(folder)?.sync_all()?;
-    Ok(log)
+    Ok(Log { file, writes: 0 })
 }
 
 /// After a failed write or sync, only a recovery can tell what the files hold. So the process ends.
