@@ -15,6 +15,7 @@ mod consistency_levels;
 mod containers;
 mod control_characters;
 mod controller_killed;
+mod crash_states;
 mod defects;
 mod definitions;
 mod disk_rules;

@@ -42,7 +42,7 @@ pub(crate) fn store(mistakes: &str) -> Option<(TempDir, String)> {
 }
 
 /// Runs the one life that has these steps.
-fn live(home: &Path, target: &str, variables: &str, steps: &str) -> Value {
+pub(crate) fn live(home: &Path, target: &str, variables: &str, steps: &str) -> Value {
     let plan = format!(
         "format = 1\nseed = 1\ntarget = '{target}'\nworkload = 'short-lives'\nmin_ok = 0\noperation_timeout_ms = 60000\n\
          variables = {variables}\nsteps = {steps}"

@@ -101,7 +101,7 @@ pub(crate) async fn start(
             return Ok(false);
         }
         // Each question takes the processor from a store that starts slowly.
-        tokio::time::sleep((waited / 8).clamp(POLL, 50 * POLL)).await;
+        tokio::time::sleep((waited / 4).clamp(POLL, 50 * POLL)).await;
     }
     Ok(true)
 }

@@ -173,6 +173,7 @@ impl Process {
         netns_thread: &NetnsThread,
         mut command: Command,
         is_other: bool,
+        is_tied: bool,
         pipes: Option<&Pipes>,
     ) -> io::Result<Option<i32>> {
         if pipes.is_some() {
@@ -185,7 +186,8 @@ impl Process {
         let (pid, piped) = match &self.supervised {
             Some(supervised) => supervised.start(&command, &self.log, pipes.is_some())?,
             None => {
-                let mut child = netns_thread.run(move || tied_to_thread(command).spawn())?;
+                let mut command = if is_tied { tied_to_thread(command) } else { command };
+                let mut child = netns_thread.run(move || command.spawn())?;
                 let (pid, process) = (child.id().cast_signed(), Arc::clone(self));
                 let piped = child.stdin.take().zip(child.stdout.take());
                 // It records an exit only once it has the lock.

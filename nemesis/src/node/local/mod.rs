@@ -192,9 +192,15 @@ impl LocalNode {
         if ahead != 0 {
             partita_kernel::child::shift_boot_time(&mut command, ahead);
         }
-        let started = self
-            .process
-            .spawn(&self.netns_thread, command, is_other, self.pipes.as_ref())?;
+        // Tying needs a fork, which costs more than the whole recovery of a small store. A mounted folder implies our own PID
+        // namespace, and that ends with us anyway.
+        let started = self.process.spawn(
+            &self.netns_thread,
+            command,
+            is_other,
+            is_on_its_disk,
+            self.pipes.as_ref(),
+        )?;
         if started.is_some() && self.process.supervised.is_none() {
             self.clock.booted(ahead);
             // Before the clocks: a thread that waits in a sync can't be stopped to patch them.
