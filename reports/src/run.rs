@@ -39,6 +39,9 @@ pub const DIAGNOSTICS: &str = "diagnostics";
 /// The fact that says where the nodes' data is as a crash left it, and which crash that was.
 #[doc(hidden)]
 pub const DISK_AT_CRASH: &str = "disk at crash";
+/// The fact of a run that shrinking has kept: its steps, one on each line.
+#[doc(hidden)]
+pub const SHRUNK_STEPS: &str = "shrunk steps";
 
 /// The start of the name of each fact that says what a pass does not cover. The rest is the subject, as in `not checked: replicas`.
 const GAP: &str = "not checked: ";

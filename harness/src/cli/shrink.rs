@@ -21,6 +21,7 @@ use crate::plan::variables::{by_name, split};
 use crate::plan::{Plan, Step};
 use crate::reproduce::replay::Original;
 use crate::reproduce::shrink::{self, Options, Shrinking, Shrunk, Tally, Totals, history};
+use crate::reproduce::small_run;
 use crate::run::progress::{self, OnInterrupt};
 use crate::search::hunt;
 use crate::simulate::{Simulation, scenario_file, silence_panics};
@@ -246,6 +247,7 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
         original: arguments.what.canonicalize().context("can't find the run")?,
         runs_dir: arguments.runs_dir.clone(),
         file: out(arguments, "small-plan.toml"),
+        small_run: small_run::FOLDER,
         repeats: 0,
         tries: arguments.tries,
         final_runs: arguments.final_runs,
@@ -262,7 +264,11 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
     if arguments.json {
         print_json(&shrunk.json(&plan, &options.file));
     } else {
-        let asides = String::from_iter(asides(&totals).map(|line| format!("  {line}\n")));
+        let report = shrunk
+            .report
+            .iter()
+            .map(|it| format!("report: {}", quoted(&it.display().to_string())));
+        let asides = String::from_iter(report.chain(asides(&totals)).map(|line| format!("  {line}\n")));
         print(&(text_of_run(&shrunk, &plan, &options.file) + &asides));
     }
     Ok(Verdict::Invalid)
@@ -328,9 +334,10 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
         quoted(&file.display().to_string())
     );
     let reproduce = variables(shrunk) + &reproduce;
-    if let Some((steps, all)) = shrunk.plan.steps.as_ref().zip(before.life()) {
-        return life(shrunk, steps, all) + "  " + &reproduce;
+    if let Some(steps) = &shrunk.plan.steps {
+        return life(shrunk, steps, before) + "  " + &reproduce;
     }
+    let reproduce = shrunk.as_life.map(no_life).unwrap_or_default() + &reproduce;
     let load = match &shrunk.plan.requests {
         Some(requests) => units::counted(requests.len() as u64, "request"),
         None => format!("{} of {} operations per second", shrunk.plan.rate, before.rate),
@@ -364,33 +371,45 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
     )
 }
 
+/// Why the clients have stayed, followed by the indentation of the next line.
+fn no_life(Tally { hits, runs }: Tally) -> String {
+    let tried = format!("{} with one call at a time", units::counted(runs, "run"));
+    let why = match (hits, runs) {
+        (_, 0) => "no run with one call at a time was completed".to_owned(),
+        (0, _) => {
+            format!("the violation did not show in {tried}. It may need calls that overlap, or their timing")
+        }
+        _ => format!("the violation showed in {hits} of {tried}, but no such life was seen to keep failing"),
+    };
+    format!("no steps: {why}\n  ")
+}
+
 /// The steps of the smallest life, and what goes wrong in it.
-fn life(shrunk: &Shrunk, steps: &[Step], before: &[Step]) -> String {
-    /// A longer life is better read in the plan.
-    const LISTED_MAX: usize = 30;
-    let not = if steps.len() == before.len() { "not " } else { "" };
+fn life(shrunk: &Shrunk, steps: &[Step], before: &Plan) -> String {
+    let size = match before.life() {
+        Some(all) if all == steps => format!("not smaller: {0} of {0} steps", all.len()),
+        Some(all) => format!("smaller: {} of {} steps", steps.len(), all.len()),
+        None => format!(
+            "smaller: in place of {}, {}",
+            units::counted(before.concurrency.into(), "client"),
+            units::counted(steps.len() as u64, "step")
+        ),
+    };
     let values = shrunk
         .plan
         .value_size
         .map(|size| format!(", with values padded to {size}"));
-    let mut text = format!(
-        "{not}smaller: {} of {} steps on an empty store{}:\n",
-        steps.len(),
-        before.len(),
-        values.unwrap_or_default()
-    );
-    // The last steps are those that show the violation.
-    let (earlier, last) = steps.split_at(steps.len().saturating_sub(LISTED_MAX));
-    if !earlier.is_empty() {
-        text += &format!(
-            "    the first {} of the plan, and then\n",
-            units::counted(earlier.len() as u64, "step")
-        );
+    let mut text = format!("{size} on an empty store{}:\n", values.unwrap_or_default());
+    for line in small_run::lines(&shrunk.plan) {
+        text += &format!("    {}\n", printable(&line));
     }
-    for step in last {
-        text += &format!("    {}\n", printable(&step.to_string()));
+    text += &format!("  then: {}\n", printable(&shrunk.story));
+    if let Some((new, old)) = &shrunk.renamed {
+        let line =
+            format!("the original run had `{old}`, and these steps have `{new}`: that may be one bug or two");
+        text += &format!("  {}\n", printable(&line));
     }
-    text + &format!("  then: {}\n", printable(&shrunk.story))
+    text
 }
 
 /// Lines that name the values of variables that are not their first, each followed by the indentation of the next.
@@ -429,6 +448,9 @@ mod tests {
             plan: small,
             needed: Vec::new(),
             story: String::new(),
+            renamed: None,
+            report: None,
+            as_life: None,
             hits: 7,
             runs: 10,
         };
@@ -446,6 +468,9 @@ mod tests {
             plan: before.clone(),
             needed: Vec::new(),
             story: String::new(),
+            renamed: None,
+            report: None,
+            as_life: None,
             hits: 0,
             runs: 0,
         };

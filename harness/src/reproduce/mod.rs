@@ -2,6 +2,7 @@
 //!
 //! - [`replay`] runs its plan again. In virtual time, [`exact_replay`] shows that two runs were the same, or where they part.
 //! - [`shrink`] finds the smallest plan, or the smallest history, that still fails.
+//! - [`small_run`] keeps a run of the shrunk steps of a life, and [`starts`] knows the options of each start in it.
 //! - [`on_ext4`] says whether a violation on strict disks needs them.
 //! - [`symptom`] says which violations are the same.
 //! - [`bug_report`] packs a page for a tracker, and an archive that repeats the run elsewhere.
@@ -11,4 +12,6 @@ pub(crate) mod exact_replay;
 pub(crate) mod on_ext4;
 pub(crate) mod replay;
 pub(crate) mod shrink;
+pub(crate) mod small_run;
+mod starts;
 mod symptom;

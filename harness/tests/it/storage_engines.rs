@@ -113,6 +113,40 @@ fn a_life_that_goes_wrong_shrinks_to_its_calls_and_the_variable_that_matters() {
     let pages = files.filter(|it| it.extension().is_some_and(|it| it == "md"));
     let page = String::from_iter(pages.map(|it| fs::read_to_string(it).unwrap()));
     assert!(page.contains("\n3. reopen"), "{page}\n{}", printed(&written));
+    // Only the original life has written "b".
+    for (text, is_told) in [
+        ("**Version:** not known", true),
+        ("the first start has mistake", true),
+        ("describe the original run", false),
+        (r#""b""#, false),
+    ] {
+        assert_eq!(page.contains(text), is_told, "{text}: {page}");
+    }
+    let report = fs::read_to_string(shrunk["report"].as_str().unwrap()).unwrap();
+    assert!(report.contains("the first start has mistake=skips-deletes"));
+}
+
+#[test]
+fn a_run_of_several_clients_shrinks_to_steps() {
+    let _turn = turn();
+    let Some((home, target)) = store("'drops-batches'") else {
+        return;
+    };
+    let options = "--workload ordered-map --nemesis none --concurrency 2 --min-ok 1 --seed 1 --time-limit 2s";
+    let told = json(&run_for(
+        1,
+        home.path(),
+        &Vec::from_iter([&*target].into_iter().chain(options.split(' '))),
+    ));
+    let mut shrink = partita(&["shrink", "--json", "--jobs", "1", "--final-runs", "1"]);
+    let shrunk = json(&shrink.arg(directory(&told)).current_dir(&home).output().unwrap());
+    assert_documented("partita shrink --json of a run", &shrunk);
+    let steps = shrunk["after"]["steps"].as_array().unwrap();
+    assert!(
+        steps.len() == 1 && steps[0].to_string().contains("batch("),
+        "{shrunk:#}"
+    );
+    assert!(shrunk["life_hits"].as_u64() > Some(1), "{shrunk:#}");
 }
 
 /// Adds calls to `[maintenance]`, and then tables.

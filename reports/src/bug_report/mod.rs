@@ -10,7 +10,7 @@ use crate::headline::Headline;
 use crate::markdown::{describe, paragraph, table};
 use crate::markup::{escape_markdown as plain, fence};
 use crate::report::Report;
-use crate::run::DISK_AT_CRASH;
+use crate::run::{DISK_AT_CRASH, SHRUNK_STEPS, Summary};
 use crate::{anomaly_context, display, history_queries, view};
 
 /// The longest page, in bytes. GitHub takes 65,536 characters.
@@ -104,7 +104,7 @@ fn render(run: &Report<'_>, attached: &Attachments, lines: usize) -> String {
     overview(&mut out, run, attached);
     repeat(&mut out, attached, lines / 8);
     out.push_str("## What happened\n\n");
-    if attached.schedule.is_shrunk {
+    if attached.schedule.is_shrunk && !run.summary.facts.contains_key(SHRUNK_STEPS) {
         paragraph(
             &mut out,
             "This section and the following describe the original run, whose plan is run/plan.toml.",
@@ -132,14 +132,37 @@ fn failed<'a>(run: &'a Report<'_>) -> impl Iterator<Item = &'a Analysis> {
     checks.filter(|check| check.verdict != Verdict::Valid)
 }
 
+/// The version of the system. A run whose definition can't ask for that has recorded its program instead, which is none.
+#[doc(hidden)]
+pub fn version(summary: &Summary, attached: &Attachments) -> Option<String> {
+    let recorded = summary.facts.get("target version")?;
+    let is_program = |text: &str| {
+        let is_path = ["/", "./", "../"].iter().any(|it| text.starts_with(it)) && !text.contains(' ');
+        is_path
+            || attached
+                .programs
+                .iter()
+                .any(|it| it.name.rsplit('/').next() == text.rsplit('/').next())
+    };
+    // The versions of shipped targets that are its roles follow.
+    match recorded.split_once(" with ") {
+        _ if is_program(recorded) => None,
+        Some((own, roles)) if is_program(own) => Some(format!("not known, with {roles}")),
+        _ => Some(recorded.clone()),
+    }
+}
+
 fn overview(out: &mut String, run: &Report<'_>, attached: &Attachments) {
     let summary = &run.summary;
     let mut item = |name: &str, text: &str| {
         let _ = writeln!(out, "- **{name}:** {}", plain(&display::clip(text, 600)));
     };
     item("System", &summary.target);
+    item(
+        "Version",
+        version(summary, attached).as_deref().unwrap_or("not known"),
+    );
     for (name, fact) in [
-        ("Version", "target version"),
         ("Upgraded to", "other program"),
         ("A second run in virtual time", "second run"),
         ("In real time", "in real time"),
@@ -243,7 +266,12 @@ fn repeat(out: &mut String, attached: &Attachments, most: usize) {
     };
     paragraph(out, &format!("{which}: {}.{faults}", schedule.load));
     for (number, fault) in schedule.faults.iter().take(most).enumerate() {
-        let _ = writeln!(out, "{}. {}", number + 1, plain(&display::clip(fault, LINE_MAX)));
+        let _ = writeln!(
+            out,
+            "{}. {}",
+            number + 1,
+            plain(&display::clip(fault, 2 * LINE_MAX))
+        );
     }
     if !schedule.faults.is_empty() {
         out.push('\n');

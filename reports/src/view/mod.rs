@@ -31,6 +31,7 @@ use crate::load_run::Run;
 use crate::missing_failover::no_failover;
 use crate::report::Report;
 use crate::run::Outcomes;
+use crate::run::SHRUNK_STEPS;
 use crate::sequence::MarkKind;
 
 /// How large the operations may be in the page, in bytes: with all else it stays under 5 MB.
@@ -116,8 +117,10 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
     } = columns::columns(&run.history, &windows(run), HISTORY_BYTES_MAX);
     let (logs, lines) = logs::logs(run, first_moment(run));
     let headline = Headline::of(run);
-    let figures = summary
-        .figures()
+    let steps = summary.facts.get(SHRUNK_STEPS).map(|it| (SHRUNK_STEPS, it));
+    let figures = steps
+        .into_iter()
+        .chain(summary.figures())
         .chain(summary.evidence())
         .map(|(name, text)| (name.to_owned(), text.clone()));
     let mut charts = propagation::charts(run, &bands, metrics_over_time::end_ns(run)).into_iter();

@@ -156,7 +156,7 @@ fn details(summary: &HuntSummary<'_>) -> String {
         } else {
             text += &format!("  reproduce: {}\n", summary.command());
         }
-        let report = finding.outcome.run_dir.join("report.html");
+        let report = reproduction.report(finding);
         text += &format!("  report: {}\n", quoted(&report.display().to_string()));
         return text + &format!("  look for other bugs: {}\n", summary.resume());
     }
@@ -307,7 +307,7 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
             "seconds": finding.seconds,
             "findings": finding.outcome.findings(),
             "run_dir": finding.outcome.run_dir,
-            "report": finding.outcome.run_dir.join("report.html"),
+            "report": reproduction.report(finding),
             "again": reproduction.hits,
             "runs": reproduction.runs,
             "small": small.map(|(shrunk, file)| shrunk.json(&finding.plan, file)),
@@ -517,6 +517,9 @@ mod tests {
             plan: small,
             needed: Vec::new(),
             story: String::new(),
+            renamed: None,
+            report: None,
+            as_life: None,
             hits: 4,
             runs: 5,
         };

@@ -7,7 +7,7 @@
 //! NAME/definition.toml   the definition, whose folder is in system/
 //! NAME/system/           the files that the definition names
 //! NAME/programs/         those that the plan names
-//! NAME/run/              the original run, without the nodes' final data
+//! NAME/run/              the run of the shrunk steps, or else the original one, without the nodes' final data
 //! ```
 
 mod archive;
@@ -22,10 +22,13 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::Report;
 use partita_reports::bug_report::{self, Attachments, Repeats, Supply};
+use partita_reports::run::Summary;
 use serde::Deserialize;
 
 use self::portable_plan::StoredPlan;
 use self::programs::Programs;
+use super::small_run::{self, SMALL_PLAN};
+use super::{exact_replay, on_ext4};
 use crate::os::{files, own_executable};
 use crate::run::directory::{DEFINITION, DIAGNOSTICS_FOLDER, node_directory};
 use crate::run::finish::after_verdict::is_plain_pass;
@@ -35,7 +38,6 @@ use crate::text::units;
 use crate::verdict::failure::{Failure, usage};
 
 /// What `shrink` and `hunt` leave in the directory of a run.
-const SMALL_PLAN: &str = "small-plan.toml";
 const REPEATS: &str = "repeats.json";
 const PLAN: &str = "plan.toml";
 
@@ -64,13 +66,40 @@ pub(crate) struct Written {
 pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
     let directory = run.directory.canonicalize().context("can't find the run")?;
     refuse_unfit(run, &directory)?;
+    // The user may name either of the two runs.
+    let parent = directory
+        .parent()
+        .filter(|it| small_run::find(it).as_ref() == Some(&directory));
+    let found = parent
+        .filter(|_| !directory.join(SMALL_PLAN).exists())
+        .unwrap_or(&directory);
+    let Some(small) = small_run::find(found) else {
+        return write_about(run, &directory, found, into);
+    };
+    let mut shrunk = partita_reports::load(&small).map_err(Failure::usage)?;
+    let original: Summary = files::read_json(&found.join("verdict.json")).map_err(Failure::Usage)?;
+    for name in [on_ext4::FACT, exact_replay::FACT, exact_replay::REAL_TIME] {
+        let fact = original
+            .facts
+            .get(name)
+            .map(|it| format!("for the original run, which is not attached: {it}"));
+        shrunk.summary.facts.extend(fact.map(|it| (name.to_owned(), it)));
+    }
+    write_about(&Report::of(&shrunk), &small, found, into)
+}
+
+/// Tells the run in `directory`. The one in `found` has the checksums and the results of shrinking, and may be the same.
+fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) -> Result<Written, Failure> {
     let at = |name: &str| Some(directory.join(name)).filter(|path| path.exists());
+    let result = |name: &str| Some(found.join(name)).filter(|path| path.exists());
     let read = || -> anyhow::Result<_> {
         let original = StoredPlan::read(&directory.join(PLAN))?;
-        let small = at(SMALL_PLAN).map(|path| StoredPlan::read(&path)).transpose()?;
+        let small = result(SMALL_PLAN)
+            .map(|path| StoredPlan::read(&path))
+            .transpose()?;
         let small = small.map(|small| small.with_scripts_of(&original));
-        let repeats = at(REPEATS).map(|path| files::read_json::<StoredRepeats>(&path));
-        let used = at(used_files::FILE).map(|path| files::read_json::<UsedFiles>(&path));
+        let repeats = result(REPEATS).map(|path| files::read_json::<StoredRepeats>(&path));
+        let used = result(used_files::FILE).map(|path| files::read_json::<UsedFiles>(&path));
         let definition = at(DEFINITION).map(|path| files::read(&path)).transpose()?;
         let used = used.transpose()?;
         let programs = Programs::find(definition.as_deref(), &original.named_files(), used.as_ref())?;
@@ -88,7 +117,7 @@ pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
     let mut private_paths = programs.private_paths();
     let homes = std::env::home_dir().map(|home| (home, "HOME"));
     let runs = [
-        Some(directory.clone()),
+        Some(directory.to_owned()),
         used.as_ref().map(|it| it.directory.clone()),
     ];
     let others = runs.into_iter().flatten().map(|path| (path, "run")).chain(homes);
@@ -101,7 +130,7 @@ pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
         small: repeats.small,
         programs: programs.all.iter().map(|(_, program)| program.clone()).collect(),
         definition: programs.definition.clone(),
-        diagnostics: diagnostics(run, &directory),
+        diagnostics: diagnostics(run, directory),
         caveats: smallest.caveats().into_iter().chain(programs.caveats()).collect(),
         private_paths,
     };
@@ -121,7 +150,7 @@ pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
             .clone()
             .map(|text| (DEFINITION.to_owned(), text)),
     );
-    if let Some(recorded) = Environment::of_run(&directory).map_err(Failure::Usage)? {
+    if let Some(recorded) = Environment::of_run(directory).map_err(Failure::Usage)? {
         let text = recorded.portable().context("can't serialize the environment")?;
         texts.push((format!("run/{}", environment::FILE), text));
     }
@@ -129,7 +158,7 @@ pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
     fs::create_dir_all(into)
         .map_err(|error| usage!("--bug-report: `{}` can't be made: {error}", into.display()))?;
     let [page_path, archive] = ["md", "tar.gz"].map(|kind| into.join(format!("{}.{kind}", attached.archive)));
-    let left_out = archive::write(&archive, &attached.archive, &texts, &programs, &directory)?;
+    let left_out = archive::write(&archive, &attached.archive, &texts, &programs, directory)?;
     files::save(&page_path, page)?;
 
     let mut warnings = warnings(run, &attached, used.is_some());
@@ -210,6 +239,9 @@ fn warnings(run: &Report<'_>, attached: &Attachments, has_checksums: bool) -> Ve
     }
     if !has_checksums && !attached.programs.is_empty() {
         warnings.push("the run has no checksums of its programs, which may have changed since".into());
+    }
+    if attached.definition.is_some() && bug_report::version(&run.summary, attached).is_none() {
+        warnings.push("the system's version is not known: tell the reader, or give `version` under [node] and run again".into());
     }
     warnings.extend(attached.caveats.iter().cloned());
     let is_measured = [attached.original, attached.small]

@@ -12,6 +12,7 @@ use partita_workloads::ordered_map::has_lives;
 use super::programs::Programs;
 use crate::os::files;
 use crate::plan::RunRequest;
+use crate::reproduce::starts;
 use crate::run::directory::DEFINITION;
 
 pub(super) struct StoredPlan(RunRequest);
@@ -96,12 +97,12 @@ impl StoredPlan {
                 request
                     .value_size
                     .map(|size| format!("with values padded to {size}")),
-                variables,
+                starts::first(&request.variables).map(|it| format!("and the first start has {it}")),
             ];
             return Schedule {
                 is_shrunk,
                 load: Vec::from_iter(parts.into_iter().flatten()).join(", "),
-                faults: steps.iter().map(ToString::to_string).collect(),
+                faults: starts::steps_in_words(steps, &request.variables),
             };
         }
         let nodes = request

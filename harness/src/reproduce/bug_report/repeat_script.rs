@@ -4,10 +4,9 @@ use std::fmt::Write as _;
 
 use partita_checker::Verdict;
 use partita_history::printable;
-use partita_reports::bug_report::{Attachments, Supply};
+use partita_reports::bug_report::{self, Attachments, Supply};
 use partita_reports::run::Summary;
 
-use crate::os::files::TARGET_VERSION;
 use crate::os::own_executable::{self, quoted};
 
 const HEAD: &str = r#"#!/bin/sh
@@ -62,10 +61,7 @@ pub(super) fn text(summary: &Summary, attached: &Attachments) -> String {
         word(program),
         word(&advice)
     );
-    let version = summary
-        .facts
-        .get(TARGET_VERSION)
-        .map_or("unknown", String::as_str);
+    let version = bug_report::version(summary, attached).unwrap_or_else(|| "unknown".into());
     for program in &attached.programs {
         let sha256 = program.sha256.as_deref().unwrap_or_default();
         let what = match sha256 {

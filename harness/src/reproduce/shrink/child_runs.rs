@@ -9,15 +9,15 @@ use partita_checker::Verdict;
 
 use super::sighting::Violations;
 use super::time_budget::TimeBudget;
-use super::trials::{Purpose, Runner, Tally, Tried};
+use super::trials::{Failing, Purpose, Runner, Tally, Tried};
 use crate::os::files;
 use crate::os::jobs::{self, keep_to_processor};
 use crate::plan::Plan;
+use crate::reproduce::small_run::{self, SMALL_PLAN};
 use crate::reproduce::symptom::Symptom;
 use crate::run::subprocess;
 use crate::verdict::EndReason;
 
-const SMALL_PLAN: &str = "small-plan.toml";
 const REPEATS: &str = "repeats.json";
 
 /// How a run is shrunk.
@@ -28,6 +28,8 @@ pub(crate) struct Options<'a> {
     pub(crate) runs_dir: PathBuf,
     /// Where the smallest plan so far is kept.
     pub(crate) file: PathBuf,
+    /// The folder in the original for a run of that plan, if it is a life.
+    pub(crate) small_run: &'a str,
     /// How often to run the original plan first. If at all, its rate decides the number of tries.
     pub(crate) repeats: u64,
     /// How often to try a smaller plan before it counts as passing.
@@ -128,5 +130,15 @@ impl Runner for ChildRuns<'_> {
         let _ = files::write(&self.options.original, SMALL_PLAN, &text);
         self.record_rate("small", again);
         files::save(&self.options.file, text)
+    }
+
+    fn keep_run(&self, Failing { plan, sighting, .. }: &Failing) -> Option<PathBuf> {
+        let original = &self.options.original;
+        let folder = original.join(self.options.small_run);
+        if plan.steps.is_none() || sighting.run == *original {
+            return None;
+        }
+        // The original may be read-only. Its own report then stands in.
+        small_run::keep(&sighting.run, plan, &folder).ok()
     }
 }

@@ -2,10 +2,10 @@
 //!
 //! - [`sighting`]: what a failed run knows.
 //! - [`guesses`]: the plans that a run suggests. [`plan_reductions`], [`fewer_nodes`]: single changes. [`search`]: their order.
-//!   [`shorter_life`]: the same for the steps of a life.
+//!   [`as_life`]: steps in place of clients. [`life_reductions`], [`plainer_faults`]: changes of those. [`shorter_life`]: their order.
 //! - [`trials`]: which plans count as failing. [`child_runs`] runs them, as far as the [`time_budget`] allows.
 //! - [`sort`]: shrinks only until it is clear to which case a violation belongs, in the order of [`fewer_needs`].
-//!   [`as_life`] gives it steps in place of clients, and [`other_ways`] other steps with the same effect.
+//!   [`other_ways`] gives it other steps with the same effect.
 //! - [`progress`], [`shrunk`]: what the user is told.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
 
@@ -16,7 +16,11 @@ mod fewer_needs;
 mod fewer_nodes;
 mod guesses;
 pub(crate) mod history;
+mod life_reductions;
+#[cfg(test)]
+mod life_tests;
 mod other_ways;
+mod plainer_faults;
 mod plan_reductions;
 mod progress;
 mod search;
@@ -78,6 +82,7 @@ pub(crate) fn shrink(
     let unknown = || format!("no check of `{}` has a violation", run.display());
     let symptom = violations.symptom().with_context(unknown)?;
     let sighting = violations.sighting(&symptom, run, plan)?.with_context(unknown)?;
+    let names = sighting.names.clone();
     let runner = ChildRuns::new(options, &symptom, plan);
     report(Progress::Begins(options.time));
     runner.keep(plan, Tally::default())?;
@@ -104,6 +109,15 @@ pub(crate) fn shrink(
     Ok(Shrinking {
         repeats,
         shrunk: delivered.map(|it| Shrunk {
+            renamed: (it
+                .sighting
+                .names
+                .first()
+                .filter(|name| !names.contains(name))
+                .cloned())
+            .zip(names.first().cloned()),
+            report: runner.keep_run(&it),
+            as_life: as_life::is_possible(plan).then_some(trials.totals.lives),
             plan: it.plan,
             needed,
             story: it.sighting.story,

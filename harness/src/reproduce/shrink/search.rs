@@ -3,17 +3,17 @@
 use partita_delta_debug::Shrinker;
 use partita_nemesis::fault::Failpoint;
 
-use super::fewer_nodes;
 use super::guesses::{Evidence, restarts};
 use super::plan_reductions::{RATE_MIN, changed, end_at, with_clients, with_rate, with_requests};
 use super::progress::Progress;
 use super::sighting::Nearness;
 use super::trials::{FEW_FAULTS, Trials};
+use super::{fewer_nodes, plainer_faults};
 use crate::plan::{Plan, RunRequest, failpoints, variables};
 use crate::reproduce::symptom::Symptom;
 
 /// So many groups of a list are proposed at a time: each is a whole plan, and all are outdated once one has failed.
-const GROUPS: usize = 8;
+pub(super) const GROUPS: usize = 8;
 
 pub(super) struct Search<'a, 'b> {
     pub(super) trials: &'b mut Trials<'a>,
@@ -35,13 +35,34 @@ impl Search<'_, '_> {
         if self.plan().virtual_time && !self.trials.is_repeated() {
             self.trials.repeat_original(1);
         }
+        if self.turn_into_life()? {
+            return self.shorter_life();
+        }
         self.likeliest_faults()?;
         if !self.trials.is_repeated() {
             return Ok(());
         }
+        for stage in [Self::fewer_faults, Self::smaller_cluster] {
+            stage(self)?;
+            // Each new run is another chance.
+            if self.turn_into_life()? {
+                return self.shorter_life();
+            }
+        }
+        Ok(())
+    }
+
+    fn fewer_faults(&mut self) -> anyhow::Result<()> {
         self.leave_out_faults(usize::MAX)?;
-        self.less_time()?;
-        self.usual_variables()?;
+        for at in (0..self.plan().faults.len()).rev() {
+            let plans = plainer_faults::for_failed_call(self.plan(), &self.trials.best().sighting, at);
+            self.improve("trying plainer faults", plans)?;
+        }
+        self.less_time()
+    }
+
+    fn smaller_cluster(&mut self) -> anyhow::Result<()> {
+        self.usual_variables(0)?;
         self.fewer_restarts()?;
         self.fewer_nodes()?;
         self.fewer_clients()?;
@@ -65,8 +86,10 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// Gives each variable its first value, or else one value for all starts.
-    pub(super) fn usual_variables(&mut self) -> anyhow::Result<()> {
+    /// Gives each variable its first value, or else one value for all starts. A life is also tried with `draws` other seeds.
+    pub(super) fn usual_variables(&mut self, draws: u64) -> anyhow::Result<()> {
+        const WHAT: &str = "trying the first values of variables";
+        self.needed.clear();
         let given = self.plan().variables.clone();
         // Of many variables, few matter. The loop below tries the single ones.
         let names = Vec::from_iter(variables::by_name(&given).into_keys());
@@ -80,28 +103,27 @@ impl Search<'_, '_> {
                         .retain(|it| !dropped.contains(&variables::split(it).0))
                 });
                 if plans.iter().any(|plan| plan.variables != self.plan().variables) {
-                    self.improve("trying the first values of variables", plans)?;
+                    self.improve_life(WHAT, &plans, 0)?;
                 }
             }
         }
         let given = self.plan().variables.clone();
         for (name, values) in variables::by_name(&given) {
-            let constant = values.iter().copied().filter(|_| values.len() > 1).map(Some);
-            let plans = self.with_each([None].into_iter().chain(constant), |plan, value| {
+            let with = |plan: &mut RunRequest, value: Option<&str>| {
                 plan.variables.retain(|it| variables::split(it).0 != name);
                 plan.variables
                     .extend(value.map(|value| format!("{name}={value}")));
-            });
-            if self
-                .trials
-                .improve("trying the first values of variables", &plans)?
-                != Some(0)
-                && plans
-                    .first()
-                    .is_some_and(|plan| self.trials.has_only_passed(plan))
-            {
+            };
+            // It gets all its tries, since the user is told that the variable matters.
+            let usual = self.with_each([None], with);
+            if self.improve(WHAT, usual.clone())? || self.improve_life(WHAT, &usual, draws)?.is_some() {
+                continue;
+            }
+            if usual.iter().any(|plan| self.trials.has_only_passed(plan)) {
                 self.needed.push(name.to_owned());
             }
+            let constant = values.iter().copied().filter(|_| values.len() > 1).map(Some);
+            self.improve_life(WHAT, &self.with_each(constant, with), 0)?;
         }
         Ok(())
     }

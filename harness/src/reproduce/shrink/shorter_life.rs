@@ -1,18 +1,40 @@
 //! The order in which a life is made smaller. It has only its steps, the size of its values, and variables.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
-use partita_generator::Op;
-use partita_generator::settings::Settings;
-use partita_history::Value;
-use partita_nemesis::fault::{self, Failpoint, Fault};
+use partita_delta_debug::Shrinker;
+use partita_history::ordered_map::{MAINTAIN, WRITES};
 
+use super::life_reductions::{
+    self, Choice, all, loose_calls, reseeded, restarts, without, without_writes, writes,
+};
+use super::plainer_faults;
 use super::plan_reductions::changed;
-use super::search::Search;
-use crate::plan::{FaultStep, Plan, Step, failpoints, is_crash};
+use super::search::{GROUPS, Search};
+use crate::plan::{Plan, Step};
 
 /// With so many seeds a life from virtual time is tried alone. Without the lives before it, its threads run in another order.
 const SEEDS: u64 = 32;
+/// A fault that draws its damage gets at most so many other seeds in a smaller life.
+const DRAWS_MAX: u64 = 12;
+/// So many steps or writes are always tried one by one.
+const FEW: usize = 24;
+/// More are not split into as many groups as this. A bug that has needed half as many groups probably needs their bulk.
+const GROUPS_MAX: usize = 16;
+/// So many large batches are shrunk one by one.
+const BATCHES_MAX: usize = 4;
+
+const FEWER_STEPS: &str = "trying fewer steps";
+
+/// Which groups of items are left out.
+#[derive(Clone, Copy, PartialEq)]
+enum Grain {
+    /// Large ones, and smaller ones as long as there are few.
+    Coarse,
+    /// Those of at most this size, down to single items.
+    Fine(usize),
+}
 
 impl Search<'_, '_> {
     /// Large values and tiny thresholds spare steps, so they stay until the steps are few.
@@ -20,13 +42,26 @@ impl Search<'_, '_> {
         if !self.single_out_life()? || !self.repeat_life()? {
             return Ok(());
         }
-        // A failpoint counts calls, and so needs most steps before it.
+        // Starts take most of the time of a life.
+        self.leave_out_steps(restarts, Grain::Coarse, 0)?;
+        // A failpoint counts calls, and so needs most steps until it strikes.
+        let mut before_last = self.steps().iter().rev().skip(2);
+        if before_last.any(Step::is_aimed) {
+            self.plainer_faults()?;
+        }
+        self.no_reads()?;
+        self.less_bulk(0)?;
         self.plainer_faults()?;
+        let draws = self.draws_needed();
+        while draws > 0 && self.less_bulk(draws)? {}
         self.fewer_functions()?;
-        self.fewer_steps()?;
+        self.later_beginning()?;
+        self.single_steps()?;
         let small = self.with_each([None], |plan, size| plan.value_size = size);
-        self.improve("trying small values", small)?;
-        self.usual_variables()
+        if self.plan().value_size.is_some() {
+            self.improve_life("trying small values", &small, draws)?;
+        }
+        self.usual_variables(draws)
     }
 
     /// A plan from virtual time has all lives of its run. Returns false if the last does not fail without the others.
@@ -53,134 +88,213 @@ impl Search<'_, '_> {
     }
 
     pub(super) fn fewer_steps(&mut self) -> anyhow::Result<()> {
-        let mut most = usize::MAX;
+        self.leave_out_steps(restarts, Grain::Coarse, 0)?;
+        self.less_bulk(0)?;
+        self.single_steps()
+    }
+
+    fn steps(&self) -> &[Step] {
+        life_reductions::steps(self.plan())
+    }
+
+    /// Leaves out what goes in few runs. Returns whether anything did.
+    fn less_bulk(&mut self, draws: u64) -> anyhow::Result<bool> {
+        let before = self.steps().to_vec();
+        if draws > 0 {
+            self.leave_out_steps(restarts, Grain::Coarse, draws)?;
+        }
+        self.leave_out_steps(loose_calls, Grain::Coarse, draws)?;
+        self.smaller_batches(draws)?;
+        Ok(self.steps() != before)
+    }
+
+    /// A store that flushes after every six writes may do without six of them, but not without four or eight.
+    fn later_beginning(&mut self) -> anyhow::Result<()> {
+        let calls = loose_calls(self.steps());
+        let counts = (2..calls.len())
+            .rev()
+            .filter(|_| (GROUPS..=2 * FEW).contains(&calls.len()));
+        let lives = Vec::from_iter(counts.flat_map(|count| without(self.plan(), &calls[..count])));
+        self.improve_life(FEWER_STEPS, &lives, 0).map(drop)
+    }
+
+    /// Tries the life without each step, and again whenever a fault or a batch has changed.
+    fn single_steps(&mut self) -> anyhow::Result<()> {
         loop {
-            self.leave_out("trying fewer steps", self.steps(), most, |plan, left| {
-                plan.steps = Some(left)
-            })?;
-            let before = self.steps();
+            self.leave_out_steps(all, Grain::Fine(self.steps().len() / GROUPS), 0)?;
+            let before = self.steps().to_vec();
             self.plainer_faults()?;
-            self.smaller_batches()?;
+            self.smaller_batches(0)?;
             if self.steps() == before || self.trials.is_over() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// How many other seeds a smaller life should get. With other calls before it, a fault draws other damage from the same seed.
+    /// So the life needs as much luck as this one does with a new seed.
+    fn draws_needed(&mut self) -> u64 {
+        let mut hits = 0;
+        for nth in 1..=DRAWS_MAX {
+            let Some(other) = reseeded(self.plan(), nth).filter(|_| !self.trials.is_over()) else {
+                return 0;
+            };
+            hits += self.trials.failing(vec![other]).len();
+            if hits == 3 {
+                return nth - 1;
+            }
+        }
+        DRAWS_MAX
+    }
+
+    /// Makes one of these lives the best, as it is or with one of `draws` other seeds. Returns its position.
+    pub(super) fn improve_life(
+        &mut self,
+        what: &'static str,
+        lives: &[Plan],
+        draws: u64,
+    ) -> anyhow::Result<Option<usize>> {
+        for nth in 0..=draws {
+            let drawn = |life: &Plan| {
+                if nth == 0 {
+                    Some(life.clone())
+                } else {
+                    reseeded(life, nth)
+                }
+            };
+            let drawn = lives
+                .iter()
+                .enumerate()
+                .filter_map(|(at, life)| Some((at, drawn(life)?)));
+            let (positions, lives): (Vec<_>, Vec<_>) = drawn.unzip();
+            let best = match nth > 0 || self.trials.lives_repeat() {
+                true => self.once(|search| search.trials.improve(what, &lives))?,
+                false => self.trials.improve(what, &lives)?,
+            };
+            if best.is_some() || self.trials.is_over() {
+                return Ok(best.map(|at| positions[at]));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Leaves out groups of `count` items by delta debugging. `without` takes a group out of the items that the best life still has.
+    fn leave_out_groups(
+        &mut self,
+        what: &'static str,
+        count: usize,
+        grain: Grain,
+        draws: u64,
+        without: impl Fn(&Plan, Range<usize>) -> Vec<Plan>,
+    ) -> anyhow::Result<()> {
+        let size = match grain {
+            Grain::Coarse => count,
+            Grain::Fine(size) => size,
+        };
+        let mut shrinker = Shrinker::with_group_size(Vec::from_iter(0..count), size);
+        while !shrinker.is_done() && !self.trials.is_over() {
+            let kept = shrinker.kept();
+            let groups = (0..GROUPS).map_while(|position| {
+                let left = shrinker.candidate(position)?;
+                let start = left.iter().zip(kept).take_while(|(a, b)| a == b).count();
+                Some(start..start + kept.len() - left.len())
+            });
+            let groups = Vec::from_iter(groups);
+            let is_too_fine =
+                groups[0].start == 0 && kept.len() > FEW.max((GROUPS_MAX - 1) * groups[0].len());
+            if grain == Grain::Coarse && is_too_fine {
                 break;
             }
-            most = 1;
+            let lives = groups.into_iter().enumerate().flat_map(|(position, group)| {
+                without(self.plan(), group)
+                    .into_iter()
+                    .map(move |life| (position, life))
+            });
+            let (positions, lives): (Vec<_>, Vec<_>) = lives.unzip();
+            match self.improve_life(what, &lives, draws)? {
+                Some(best) => shrinker.accept(positions[best]),
+                None => shrinker.reject(GROUPS),
+            }
         }
         Ok(())
     }
 
-    fn steps(&self) -> Vec<Step> {
-        self.plan().steps.clone().unwrap_or_default()
+    fn leave_out_steps(&mut self, choice: Choice, grain: Grain, draws: u64) -> anyhow::Result<()> {
+        self.leave_out_groups(
+            FEWER_STEPS,
+            choice(self.steps()).len(),
+            grain,
+            draws,
+            |life, group| without(life, &choice(life_reductions::steps(life))[group]),
+        )
     }
 
-    /// Most steps have nothing to do with the violation, and it is quicker to find that out for a whole function.
+    /// A life reads the whole store anyway, so few bugs need reads or snapshots among its steps.
+    fn no_reads(&mut self) -> anyhow::Result<()> {
+        self.leave_out_calls(|f| !WRITES.contains(&f) && ![MAINTAIN, "sync"].contains(&f))
+    }
+
+    /// A life that stays long needs many calls of some functions, and often none of the others.
     fn fewer_functions(&mut self) -> anyhow::Result<()> {
-        let function = |step: &Step| step.call().map(|op| op.f);
-        let functions = Vec::from_iter(BTreeSet::from_iter(self.steps().iter().map(function)));
-        self.leave_out("trying fewer functions", functions, usize::MAX, |plan, left| {
-            if let Some(steps) = &mut plan.steps {
-                steps.retain(|step| left.contains(&function(step)));
+        for function in BTreeSet::from_iter(self.steps().iter().filter_map(|it| Some(it.call()?.f))) {
+            if self.steps().len() > FEW {
+                self.leave_out_calls(|f| f == function)?;
             }
-        })
+        }
+        Ok(())
+    }
+
+    fn leave_out_calls(&mut self, goes: impl Fn(&str) -> bool) -> anyhow::Result<()> {
+        let mut gone = loose_calls(self.steps());
+        gone.retain(|&at| self.steps()[at].call().is_some_and(|op| goes(op.f)));
+        if !gone.is_empty() {
+            self.improve_life("trying fewer functions", &without(self.plan(), &gone), 0)?;
+        }
+        Ok(())
     }
 
     pub(super) fn plainer_faults(&mut self) -> anyhow::Result<()> {
-        for at in (0..self.steps().len()).rev() {
-            let plans = self.with_each(plainer(self.plan(), &self.steps(), at), |plan, steps| {
-                plan.steps = Some(steps)
-            });
-            self.improve("trying plainer faults", plans)?;
+        for at in restarts(self.steps()).into_iter().rev() {
+            self.improve_life(
+                "trying plainer faults",
+                &plainer_faults::in_life(self.plan(), at),
+                0,
+            )?;
         }
         Ok(())
     }
 
-    fn smaller_batches(&mut self) -> anyhow::Result<()> {
-        for (at, step) in self.steps().iter().enumerate() {
-            let Some(op) = step.call() else { continue };
-            let writes = op.value.member("value").items().to_vec();
-            self.leave_out("trying smaller batches", writes, usize::MAX, |plan, left| {
-                if let Some((steps, smaller)) = plan.steps.as_mut().zip(with_writes(&op, left)) {
-                    steps[at] = smaller;
-                }
-            })?;
+    fn smaller_batches(&mut self, draws: u64) -> anyhow::Result<()> {
+        let sizes = |search: &Self| Vec::from_iter(search.steps().iter().map(writes));
+        let are_many = |sizes: &[usize]| sizes.iter().filter(|&&size| size > FEW).count() > BATCHES_MAX;
+        if are_many(&sizes(self)) {
+            self.leave_out_writes(0..sizes(self).iter().sum(), draws)?;
+        }
+        let sizes = sizes(self);
+        let mut end = sizes.iter().sum();
+        // From the last on, so that the writes of the others keep their numbers.
+        for &size in sizes.iter().rev() {
+            if size > 1 && (size <= FEW || !are_many(&sizes)) {
+                self.leave_out_writes(end - size..end, draws)?;
+            }
+            end -= size;
         }
         Ok(())
     }
-}
 
-/// The life with something in place of the fault at `at` that is easier to bring about by hand, the easiest first: a clean reopen,
-/// a crash between two calls, a crash that loses less, fewer crashes during the restart, or a failpoint that counts no calls.
-fn plainer(plan: &Plan, steps: &[Step], at: usize) -> Vec<Vec<Step>> {
-    let Step::Fault(step) = &steps[at] else {
-        return Vec::new();
-    };
-    // The other settings, such as the rules of a strict disk, belong to its own fault.
-    let with = |fault: &str, aim: Settings| {
-        let own = step
-            .settings
-            .iter()
-            .filter(|it| fault == step.fault && it.0 != Failpoint::SETTING);
-        let settings = own.chain(aim.iter().filter(|it| it.0 == Failpoint::SETTING));
-        let settings = settings.map(|(name, value)| (name, value.clone())).collect();
-        Step::Fault(FaultStep {
-            fault: fault.into(),
-            seed: step.seed,
-            settings,
-        })
-    };
-    let harshness = |it: &dyn Fault| (it.facts().needs_strict_disks, it.facts().needs_disks);
-    let own = fault::find(&step.fault).filter(|it| is_crash(*it));
-    let milder =
-        fault::all().filter(|it| is_crash(*it) && own.is_some_and(|own| harshness(*it) < harshness(own)));
-    let milder = Vec::from_iter(
-        milder
-            .map(|it| it.name())
-            .filter(|it| plan.may_replace(&step.fault, it)),
-    );
-    let failpoint = Failpoint::of(&step.settings);
-    let aimed = own.filter(|_| failpoint.is_some()).map(|it| it.name());
-    let unaimed = milder
-        .iter()
-        .chain(&aimed)
-        .map(|fault| with(fault, Settings::default()));
-    // A fault with a failpoint strikes in a later step, which is often the last.
-    let places = BTreeSet::from([at, if failpoint.is_some() { steps.len() - 1 } else { at }]);
-    let unaimed = [Step::reopen()].into_iter().chain(unaimed);
-    let unaimed = unaimed.flat_map(|step| places.iter().map(move |&place| (place, step.clone())));
-    let milder = milder
-        .iter()
-        .filter(|_| aimed.is_some())
-        .map(|fault| with(fault, step.settings.clone()));
-    let parts = failpoint.iter().flat_map(Failpoint::parts);
-    let parts = parts.map(|part| with(&step.fault, failpoints::with(&step.settings, part.to_string())));
-    let first = failpoint
-        .clone()
-        .map(Failpoint::at_first_call)
-        .filter(|it| Some(it) != failpoint.as_ref());
-    let first = first.map(|it| with(&step.fault, failpoints::with(&step.settings, it.to_string())));
-    let before_last = steps.len().saturating_sub(2).max(at);
-    let first = first
-        .into_iter()
-        .flat_map(|step| [(before_last, step.clone()), (at, step)]);
-    let moved = |(place, step)| {
-        let mut steps = steps.to_vec();
-        steps.remove(at);
-        steps.insert(place, step);
-        steps
-    };
-    unaimed
-        .chain(milder.chain(parts).map(|step| (at, step)))
-        .chain(first)
-        .map(moved)
-        .collect()
-}
-
-/// The call with only these writes. `None` if there are none: a store need not take an empty batch.
-fn with_writes(op: &Op, writes: Vec<Value>) -> Option<Step> {
-    let (Value::Map(members), false) = (&op.value, writes.is_empty()) else {
-        return None;
-    };
-    let members = members.entries().iter().cloned();
-    let value = Value::map(members.chain([("value".into(), Value::List(writes))]));
-    Some(Step::of(&Op { value, ..op.clone() }))
+    /// Leaves at least one of these writes: whole steps are tried elsewhere.
+    fn leave_out_writes(&mut self, among: Range<usize>, draws: u64) -> anyhow::Result<()> {
+        let count = |life: &Plan| life_reductions::steps(life).iter().map(writes).sum::<usize>();
+        let others = count(self.plan()) - among.len();
+        self.leave_out_groups(
+            "trying smaller batches",
+            among.len(),
+            Grain::Coarse,
+            draws,
+            |life, group| {
+                let smaller = without_writes(life, among.start + group.start..among.start + group.end);
+                Vec::from_iter(smaller.filter(|it| count(it) > others))
+            },
+        )
+    }
 }

@@ -1,9 +1,10 @@
 //! The result of shrinking a run.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use partita_checker::Verdict;
 
+use super::Tally;
 use crate::os::own_executable::command;
 use crate::plan::Plan;
 use crate::statistics::wilson;
@@ -16,6 +17,12 @@ pub(crate) struct Shrunk {
     pub(crate) needed: Vec<String>,
     /// What went wrong in its run.
     pub(crate) story: String,
+    /// If the original had no violation of that name: the name, and that of the original's.
+    pub(crate) renamed: Option<(String, String)>,
+    /// The report of that run, if it is a life.
+    pub(crate) report: Option<PathBuf>,
+    /// If the original had clients on an ordered map: the runs of lives in their place.
+    pub(crate) as_life: Option<Tally>,
     /// How often it failed the same way again. It is 0 only if `runs` is.
     pub(crate) hits: u64,
     /// The number of its runs after that in which it was found.
@@ -49,7 +56,7 @@ impl Shrunk {
             }
             size
         };
-        let members = serde_json::json!({
+        let mut members = serde_json::json!({
             "before": size(before),
             "after": size(&self.plan),
             "variables_that_matter": self.needed,
@@ -59,6 +66,12 @@ impl Shrunk {
             "file": file,
             "command": command(&["run".into(), "--plan".into(), file.display().to_string()]),
         });
+        if let Some(report) = &self.report {
+            members["report"] = report.display().to_string().into();
+        }
+        if let Some(Tally { hits, runs }) = self.as_life {
+            (members["life_runs"], members["life_hits"]) = (runs.into(), hits.into());
+        }
         json_result(Verdict::Invalid, members)
     }
 }

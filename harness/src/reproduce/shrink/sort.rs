@@ -119,11 +119,13 @@ impl Sorter<'_> {
         symptom: &Symptom,
         before: usize,
     ) -> anyhow::Result<Case> {
-        let name = format!("case-{}.toml", before + 1);
+        let folder = format!("case-{}", before + 1);
+        let name = format!("{folder}.toml");
         let options = Options {
             original: run.to_owned(),
             runs_dir: scratch.to_owned(),
             file: run.join(&name),
+            small_run: &folder,
             repeats: 0,
             tries: TRIES,
             final_runs: 0,
@@ -201,6 +203,7 @@ impl Sorter<'_> {
                     .iter()
                     .any(|it| it.is_same(&case) && it.shrank <= case.shrank);
             return Ok(if is_first {
+                runner.keep_run(search.trials.best());
                 in_all_forms(case, search, found)
             } else {
                 case

@@ -15,6 +15,8 @@ use crate::verdict::groups::need::Needs;
 const RETRY_AFTER: u64 = 3;
 /// With more faults than these, fewer are worth a plan that fails less often.
 pub(super) const FEW_FAULTS: usize = 3;
+/// With at most these steps, more tries cost little, so a single miss is reason enough for them.
+const FEW_STEPS: usize = 8;
 /// If this many final runs all pass, the plan before is preferred.
 const PASSES_MAX: u64 = 3;
 /// The search ends when all runs broke this many times in a row.
@@ -50,6 +52,10 @@ pub(super) trait Runner {
     fn run(&self, plans: &[&Plan], purpose: Purpose) -> Vec<Tried>;
     /// Stores the best plan so far, so that it is there however the search ends.
     fn keep(&self, plan: &Plan, again: Tally) -> anyhow::Result<()>;
+    /// Keeps the run of a life that has failed, if it can. Returns the path of its report.
+    fn keep_run(&self, _: &Failing) -> Option<PathBuf> {
+        None
+    }
 }
 
 /// How many runs of a plan failed the same way, and of how many.
@@ -105,6 +111,8 @@ struct Record {
 #[derive(Default)]
 pub(crate) struct Totals {
     pub(crate) tally: Tally,
+    /// Those of them that were single lives.
+    pub(super) lives: Tally,
     /// The directories of those that had only another violation.
     pub(crate) others: Vec<PathBuf>,
     /// Why those without a verdict had none.
@@ -127,6 +135,8 @@ pub(super) struct Trials<'a> {
     earlier: Vec<Failing>,
     records: Vec<Record>,
     pub(super) totals: Totals,
+    /// The runs of lives that had failed before.
+    lives_again: Tally,
     broken_in_a_row: u32,
     is_out_of_time: bool,
 }
@@ -154,6 +164,7 @@ impl<'a> Trials<'a> {
             earlier: Vec::new(),
             records: Vec::new(),
             totals: Totals::default(),
+            lives_again: Tally::default(),
             broken_in_a_row: 0,
             is_out_of_time: false,
         }
@@ -166,6 +177,16 @@ impl<'a> Trials<'a> {
     /// Whether the violation has come again.
     pub(super) fn is_repeated(&self) -> bool {
         !self.earlier.is_empty() || self.best.again.hits > 0
+    }
+
+    /// Whether the best plan is a life, and lives that have failed mostly did so again. One pass then says enough about a smaller one.
+    pub(super) fn lives_repeat(&self) -> bool {
+        let Tally { hits, runs } = self.lives_again;
+        self.best
+            .plan
+            .steps
+            .as_ref()
+            .is_some_and(|steps| hits == runs || steps.len() > FEW_STEPS && 4 * hits >= 3 * runs)
     }
 
     /// Whether a run of the original plan, at least until its violation, has had a verdict.
@@ -311,6 +332,9 @@ impl<'a> Trials<'a> {
         let again = if plan.virtual_time || !self.confirms {
             Tally::default()
         } else if self.unchanged.contains(plan) {
+            if plan.steps.is_some() {
+                self.lives_again += record.tally;
+            }
             record.tally
         } else {
             let (tries, needed) = (self.tries, self.hits_needed(plan));
@@ -324,6 +348,8 @@ impl<'a> Trials<'a> {
                 &is_decided,
             );
             if again.hits < needed {
+                // One pass is too little against a life that may still get more tries.
+                self.records[at].is_decided = tries > 1 || plan.steps.is_none();
                 return Ok(false);
             }
             again
@@ -372,6 +398,9 @@ impl<'a> Trials<'a> {
                 break;
             }
         }
+        if plan.steps.is_some() {
+            self.lives_again += tally;
+        }
         tally
     }
 
@@ -387,6 +416,15 @@ impl<'a> Trials<'a> {
         self.broken_in_a_row = if all_broke { self.broken_in_a_row + 1 } else { 0 };
         for (tried, plan) in tried.iter().zip(plans) {
             self.totals.tally += Tally::of(tried);
+            if plan.steps.is_some() {
+                self.totals.lives += Tally::of(tried);
+                // The run that found a life has had others before it.
+                if let Tried::Fails(sighting) = tried
+                    && purpose == Purpose::Repeat
+                {
+                    self.best.sighting = sighting.clone();
+                }
+            }
             match tried {
                 Tried::Fails(sighting) => self.failures.push((plan.needs(), sighting.names.clone())),
                 Tried::FailsOtherwise(run) => self.totals.others.push(run.clone()),
@@ -410,8 +448,17 @@ impl<'a> Trials<'a> {
         if !self.is_repeated() {
             // The original has failed, and only a run of its own speaks against it. If smaller plans have only passed,
             // though, nothing shows that the violation can come again.
-            let Totals { tally, broken, .. } = &self.totals;
-            let stands = !self.has_run_original() && broken.is_empty() && (tally.runs == 0 || tally.hits > 0);
+            let Totals {
+                tally, lives, broken, ..
+            } = &self.totals;
+            // A life that passes says nothing against a race of clients.
+            let unlike = if self.best.plan.life().is_none() {
+                lives.runs
+            } else {
+                0
+            };
+            let stands =
+                !self.has_run_original() && broken.is_empty() && (tally.runs == unlike || tally.hits > 0);
             return stands.then(|| self.best.clone());
         }
         let (mut doubtful, mut is_exact) = (None, self.best.plan.virtual_time);

@@ -7,7 +7,7 @@ use partita_reports::run::Summary;
 
 use super::run_episodes::Finding;
 use crate::reproduce::shrink::{self, Options, Progress, Shrunk};
-use crate::reproduce::{exact_replay, on_ext4};
+use crate::reproduce::{exact_replay, on_ext4, small_run};
 
 /// How often the schedule is run again, if there is time.
 const REPLAYS: u64 = 5;
@@ -23,6 +23,14 @@ pub(crate) struct Reproduction {
     pub(crate) runs: u64,
     /// The smallest plan that still fails, and its file.
     pub(crate) small: Option<(Shrunk, PathBuf)>,
+}
+
+impl Reproduction {
+    /// The report to read: that of the shrunk steps, or else that of the episode.
+    pub(crate) fn report(&self, finding: &Finding) -> PathBuf {
+        let small = self.small.as_ref().and_then(|(shrunk, _)| shrunk.report.clone());
+        small.unwrap_or_else(|| finding.outcome.run_dir.join("report.html"))
+    }
 }
 
 /// Runs the plan of a finding again and shrinks it, both within `time`. The hunt ran `jobs` episodes at a time.
@@ -44,6 +52,7 @@ pub(crate) fn reproduce(
         original: finding.outcome.run_dir.clone(),
         runs_dir: directory.join("shrinking"),
         file: directory.join("small-plan.toml"),
+        small_run: small_run::FOLDER,
         repeats: REPLAYS,
         tries: TRIES,
         final_runs: REPLAYS,

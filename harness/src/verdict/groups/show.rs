@@ -64,8 +64,19 @@ impl Listing<'_> {
         command(&["run".into(), "--plan".into(), plan.display().to_string()])
     }
 
+    /// The run of its shrunk steps, if that was kept.
+    fn small_run(&self, case: &Case) -> Option<PathBuf> {
+        let run = case.run.join(case.plan.strip_suffix(".toml")?);
+        self.directory
+            .join(&run)
+            .join("report.html")
+            .is_file()
+            .then_some(run)
+    }
+
     fn report(&self, case: &Case) -> PathBuf {
-        self.directory.join(&case.run).join("report.html")
+        let run = self.small_run(case).unwrap_or_else(|| case.run.clone());
+        self.directory.join(run).join("report.html")
     }
 
     /// Whether it fails the search.
@@ -151,11 +162,16 @@ impl Listing<'_> {
             let also = (at > 0).then(|| html!("<h4>Probably the same cause: {}</h4>\n", case.headline()));
             let steps = Vec::from_iter(case.few_steps()).join("\n");
             let steps = (!steps.is_empty()).then(|| html!("<pre class=\"wide\">{}</pre>\n", steps));
+            let (run, what) = match self.small_run(case) {
+                Some(run) => (run, "the shrunk steps"),
+                None => (case.run.clone(), "the run that found it"),
+            };
             html!(
-                "{}<p>{}\n<p><a href=\"{}/report.html\">Report of the run that found it</a><br><code>{}</code>\n",
+                "{}<p>{}\n<p><a href=\"{}/report.html\">Report of {}</a><br><code>{}</code>\n",
                 Html::from_iter(also.into_iter().chain(steps)),
                 case.story,
-                case.run.display(),
+                run.display(),
+                what,
                 self.command(case)
             )
         };
