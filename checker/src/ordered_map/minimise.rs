@@ -3,22 +3,30 @@
 //! To leave a write out would prove nothing, as a read of its value would then be wrong. So the write only becomes optional. Each
 //! candidate thus allows all that the history allows, and if it has no order, neither has the history.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use partita_delta_debug::shrink;
 use partita_history::OpId;
 
-use super::lookahead::syncs;
-use super::search::{Found, falls_back, search};
-use super::state::State;
-use super::steps::{self, Action, Durability, Observation, Place, Span, Step, StepId};
-use crate::interruption::Interruption;
+use super::parts::{during, on_places, places};
+use super::search::{Found, search};
+use super::solver::Limits;
+use super::steps::{Action, Durability, Observation, Place, Span, Step};
+use crate::interruption::{INTERVAL, Interruption};
 
 /// The budget of all searches together, in polls of the caller's stop: about a second.
 const POLLS_MAX: usize = 500;
-/// A candidate that needs more configurations counts as one that has an order.
-const ROOM: usize = 20_000;
+/// And the work of so many passes over the history, or a long one could not even be halved.
+const PASSES_MAX: usize = 12;
+/// A candidate that needs more counts as one that has an order.
+const LIMITS: Limits = Limits {
+    bytes: 256 << 20,
+    dead_ends: 2_000,
+};
+/// At first only the reads within so many positions of the trouble are tried.
+const RADIUS: u32 = 64;
 
 /// What has no order.
 pub(super) struct Core<'h> {
@@ -30,71 +38,68 @@ pub(super) struct Core<'h> {
     pub(super) is_minimal: bool,
 }
 
-/// A stop that comes after [`POLLS_MAX`] polls, or soon after the caller's.
-fn poll(polls: &AtomicUsize, stop: &(dyn Fn() -> bool + Sync)) -> bool {
-    polls.fetch_add(if stop() { POLLS_MAX / 10 } else { 1 }, Ordering::Relaxed) >= POLLS_MAX
+/// The work of preparing a search.
+fn size(steps: &[Step<'_>]) -> usize {
+    let seen = steps.iter().flat_map(Step::observations);
+    steps.len() + seen.map(|it| 1 + it.entries.len() / 4).sum::<usize>()
 }
 
-/// The first read that has no place in any order, if pruning may have hidden it and a short search finds it.
-pub(super) fn first_wrong_read<'h>(
-    steps: &[Step<'h>],
-    durability: Durability,
-    stop: &(dyn Fn() -> bool + Sync),
-) -> Option<(StepId, Vec<State<'h>>)> {
-    let polls = AtomicUsize::new(0);
-    let is_spent = || poll(&polls, stop);
-    let again = || search(steps, durability, false, ROOM, &Interruption::new(&is_spent));
-    match falls_back(steps, durability).then(again)? {
-        Ok(Found::Stuck { read, states }) => Some((read, states)),
-        _ => None,
-    }
-}
-
-/// `stuck` is the position by which the search had no order left.
+/// The search has found that there is no order at the step `stuck`, and perhaps at some places.
 pub(super) fn minimise<'h>(
     steps: &[Step<'h>],
-    stuck: u32,
+    (stuck, suspects): (&Step<'h>, &[Place<'h>]),
     durability: Durability,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Core<'h> {
     let polls = AtomicUsize::new(0);
-    let is_spent = || polls.load(Ordering::Relaxed) >= POLLS_MAX;
-    let is_over = || poll(&polls, stop);
+    let budget = POLLS_MAX + PASSES_MAX * size(steps) / INTERVAL;
+    let is_spent = || polls.load(Ordering::Relaxed) >= budget;
+    let is_over = || polls.fetch_add(if stop() { budget / 10 } else { 1 }, Ordering::Relaxed) >= budget;
     let interruption = Interruption::new(&is_over);
-    let fails = |mut candidate: Vec<Step<'h>>| {
-        let size = candidate
-            .iter()
-            .map(|it| 1 + it.observations().len())
-            .sum::<usize>();
-        steps::note_unseen_values(&mut candidate);
-        let found = (interruption.before(size))
-            .and_then(|()| search(&candidate, durability, true, ROOM, &interruption));
+    let is_cut_short = Cell::new(false);
+    let fails = |candidate: &[Step<'h>]| {
+        let size = size(candidate);
+        polls.fetch_add(size / INTERVAL, Ordering::Relaxed);
+        let found = (interruption.before(size % INTERVAL))
+            .and_then(|()| search(candidate, durability, LIMITS, &interruption));
+        is_cut_short.set(is_cut_short.get() || matches!(found, Ok(Found::OverLimit)));
         matches!(found, Ok(Found::Stuck { .. }))
     };
-    let is_early =
-        |it: &&Step<'h>| it.invoked < stuck && (it.observations().is_empty() || it.deadline <= stuck);
-    let mut steps = match Vec::from_iter(steps.iter().filter(is_early).cloned()) {
-        // Later reads have told the search which writes a crash left alone.
-        early if durability != Durability::Full && !fails(early.clone()) => steps.to_vec(),
-        early => early,
-    };
-    let on = |steps: &[Step<'h>], places: &[Place<'h>]| on_places(steps, places, durability);
-    let places = shrink(places(&steps), is_spent, |places| fails(on(&steps, places)));
-    steps = on(&steps, &places);
+    let alone = suspects
+        .get(..1)
+        .map(|place| on_places(steps, place, durability))
+        .filter(|it| fails(it));
+    let steps = alone.as_deref().unwrap_or(steps);
+    let length = steps.last().map_or(0, |last| last.invoked - steps[0].invoked);
+    let radii = std::iter::successors(Some(RADIUS), |it| it.checked_mul(4))
+        .take_while(|&it| it < length / 2 && !is_spent());
+    let mut near = radii.map(|it| {
+        during(
+            steps,
+            stuck.invoked.saturating_sub(it)..stuck.invoked.saturating_add(it),
+        )
+    });
+    let mut steps = near.find(|it| fails(it)).unwrap_or_else(|| steps.to_vec());
+
+    let places = shrink(places(&steps), is_spent, |places| {
+        let fewer = Some(on_places(&steps, places, durability)).filter(|it| fails(it));
+        fewer.map(|it| steps = it).is_some()
+    });
+    steps.iter_mut().for_each(|it| split_observations(it, &places));
 
     let sightings = steps.iter().flat_map(Step::observations).map(sighting);
     let sightings = shrink(sightings.collect(), is_spent, |kept| {
-        fails(with_sightings(&steps, kept))
+        fails(&with_sightings(&steps, kept))
     });
     steps = with_sightings(&steps, &sightings);
 
     let certain = steps.iter().filter(|it| it.is_certain && constrains(it));
     let certain = certain.map(|it| it.call).collect();
-    let certain = shrink(certain, is_spent, |kept| fails(with_certain(&steps, kept)));
+    let certain = shrink(certain, is_spent, |kept| fails(&with_certain(&steps, kept)));
     Core {
         sightings,
         certain,
-        is_minimal: !is_spent(),
+        is_minimal: !is_spent() && !is_cut_short.get(),
     }
 }
 
@@ -106,52 +111,18 @@ fn constrains(step: &Step<'_>) -> bool {
     matches!(step.action, Action::Write(_) | Action::Sync)
 }
 
-/// Those that ever have a value, in ascending order.
-fn places<'h>(steps: &[Step<'h>]) -> Vec<Place<'h>> {
-    let stored = steps
-        .iter()
-        .flat_map(Step::changes)
-        .filter(|it| it.value.is_some());
-    let mut places = BTreeSet::from_iter(stored.map(|it| (it.span.space, it.span.from)));
-    for seen in steps.iter().flat_map(Step::observations) {
-        places.extend(seen.entries.iter().map(|entry| (seen.span.space, entry.0)));
+/// Gives each place that a step has looked at an observation of its own.
+fn split_observations<'h>(step: &mut Step<'h>, places: &[Place<'h>]) {
+    if let Action::Read(observations) = &mut step.action {
+        let parts = observations.iter().flat_map(|seen| {
+            places[seen.span.among(places)].iter().map(|&place| Observation {
+                call: seen.call,
+                span: Span::key(place.0, place.1),
+                entries: Vec::from_iter(seen.at(place).flatten().map(|value| (place.1, value))),
+            })
+        });
+        *observations = parts.collect();
     }
-    places.into_iter().collect()
-}
-
-/// The steps as far as they concern these places. Each observation is then of one place.
-fn on_places<'h>(steps: &[Step<'h>], places: &[Place<'h>], durability: Durability) -> Vec<Step<'h>> {
-    let within = |span: Span<'h>| {
-        let later = &places[places.partition_point(|&it| it < (span.space, span.from))..];
-        later.iter().copied().take_while(move |&it| span.has(it))
-    };
-    let narrowed = |step: &Step<'h>| {
-        let action = match &step.action {
-            Action::Read(observations) => {
-                let parts = observations.iter().flat_map(|seen| {
-                    within(seen.span).map(|place| Observation {
-                        call: seen.call,
-                        span: Span::key(place.0, place.1),
-                        entries: Vec::from_iter(seen.at(place).flatten().map(|value| (place.1, value))),
-                    })
-                });
-                Some(parts.collect())
-                    .filter(|it: &Vec<_>| !it.is_empty())
-                    .map(Action::Read)?
-            }
-            Action::Write(changes) => {
-                let mut kept = changes.clone();
-                kept.retain(|it| within(it.span).next().is_some());
-                match kept.is_empty() {
-                    true => syncs(step, durability).then_some(Action::Sync)?,
-                    false => Action::Write(kept),
-                }
-            }
-            other => other.clone(),
-        };
-        Some(Step { action, ..*step })
-    };
-    steps.iter().filter_map(narrowed).collect()
 }
 
 fn with_sightings<'h>(steps: &[Step<'h>], kept: &[(OpId, Place<'h>)]) -> Vec<Step<'h>> {

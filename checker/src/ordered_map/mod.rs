@@ -5,30 +5,38 @@
 //!
 //! - [`calls`]: the functions, and the forms of their arguments and results.
 //! - [`steps`]: reduces the calls to changes and observations of spans of keys.
-//! - [`state`]: the content of the map. [`log`]: what a crash may undo. [`lookahead`]: what it can't have undone.
-//! - [`search`]: looks for an order of the steps. [`verify`]: replays one.
+//! - [`table`]: numbers their keys and values. [`choices`]: what is open about them. [`writers`]: those of each key.
+//! - [`search`]: looks for an order of the steps. [`replay`] objects to a draft, [`rules`] say what must change, and the [`solver`]
+//!   changes that on the [`timeline`]. [`verify`]: checks an order by itself.
 //! - [`story`]: explains a read for which there is none, by [`claim`]s, which [`words`] makes sentences of. [`minimise`]: finds the
-//!   results that contradict each other.
+//!   results that contradict each other, among [`parts`] of the history.
 
 pub(crate) mod calls;
+mod choices;
 mod claim;
-mod log;
-mod lookahead;
+mod lists;
 mod minimise;
+mod parts;
+mod replay;
+mod rules;
 mod search;
-mod state;
+mod solver;
 mod steps;
 mod story;
+mod table;
 #[cfg(test)]
 mod tests;
+mod timeline;
 mod verify;
 mod words;
+mod writers;
 
 use partita_history::{History, OpId, counted};
 
 use self::calls::Calls;
 use self::claim::Story;
 use self::search::Found;
+use self::solver::Limits;
 use self::steps::Durability;
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
 use crate::input_error::InputError;
@@ -37,9 +45,6 @@ use crate::prose::Clock;
 use crate::specification::{InitialState, Model, Options, Specification};
 use crate::verdict::{KeyResult, Verdict};
 use crate::witness::WitnessError;
-
-/// About what a configuration of the search takes, in bytes. It shares most of its state with others.
-const CONFIGURATION_BYTES: u64 = 2048;
 
 pub(crate) struct OrderedMapChecker {
     pub(crate) model: Model,
@@ -119,20 +124,20 @@ impl OrderedMapChecker {
         if let Some(flaw) = life.flaw {
             return Ok(Judged::Invalid(is_told.then(|| teller.of_flaw(flaw))));
         }
-        let room =
-            usize::try_from(context.options.memory_bytes_max / CONFIGURATION_BYTES).unwrap_or(usize::MAX);
+        let limits = Limits {
+            bytes: context.options.memory_bytes_max,
+            dead_ends: search::DEAD_ENDS_MAX,
+        };
         Ok(
-            match search::search_likeliest_first(&life.steps, self.durability, room, interruption)? {
+            match search::decide(&life.steps, self.durability, limits, interruption)? {
                 Found::Order(order) => {
-                    let calls = order.into_iter().map(|step| life.steps[step].call);
+                    let calls = order.into_iter().map(|step| life.steps[step as usize].call);
                     Judged::Valid(calls.collect(), life.observed())
                 }
-                Found::TooMany => Judged::Unknown,
-                Found::Stuck { read, states } => Judged::Invalid(is_told.then(|| {
-                    let first = minimise::first_wrong_read(&life.steps, self.durability, context.stop);
-                    let (read, states) = first.unwrap_or((read, states));
-                    teller.of_read(read, &states)
-                })),
+                Found::OverLimit => Judged::Unknown,
+                Found::Stuck { step, places } => {
+                    Judged::Invalid(is_told.then(|| teller.of_stuck(step, &places)))
+                }
             },
         )
     }
@@ -158,7 +163,7 @@ impl HistoryChecker for OrderedMapChecker {
         let (interruption, clock) = (Interruption::new(context.stop), Clock::new(history));
         let (mut keys, mut anomalies, mut order, mut observed) = (Vec::new(), Vec::new(), Vec::new(), 0);
         for (key, operations) in history.key_groups().iter() {
-            let is_told = anomalies.len() < options.explained_max.max(1);
+            let is_told = anomalies.len() < options.explained_max;
             let verdict = match self.judge(history, operations, context, is_told, &interruption) {
                 Ok(Judged::Valid(of_life, reads)) => {
                     order.extend(of_life);
@@ -190,6 +195,7 @@ impl HistoryChecker for OrderedMapChecker {
         let calls = counted(history.len() as u64, "call");
         let reason = match (anomalies.first(), verdict, keys.len()) {
             (Some(first), ..) => format!("The store does not behave like an ordered map: {}.", first.name),
+            (_, Verdict::Invalid, _) => "The store does not behave like an ordered map.".to_owned(),
             (_, Verdict::Unknown, _) => {
                 "The time or the memory was up: too many calls overlap, or have an unknown outcome."
                     .to_owned()

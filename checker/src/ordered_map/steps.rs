@@ -3,7 +3,7 @@
 //! The names of the spaces are kept like entries, in a space of their own. A snapshot and all reads in it are one step, which
 //! observes everything that those reads returned.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART, SPACE, WRITES, may_bypass_log};
 use partita_history::{History, OpId, Operation, Outcome, Value};
@@ -15,7 +15,7 @@ use crate::interruption::Interruption;
 use crate::specification::NilReads;
 
 /// The index of a step.
-pub(super) type StepId = usize;
+pub(super) type StepId = u32;
 
 /// The space whose keys are the names of the spaces. It is also the value of each.
 pub(super) const SPACES: &Value = &Value::Bool(true);
@@ -74,9 +74,10 @@ impl<'h> Span<'h> {
         is_below && key >= self.from && space == self.space
     }
 
-    pub(super) fn overlaps(&self, other: &Span<'_>) -> bool {
-        let first = (self.space, self.from.max(other.from));
-        self.has(first) && other.has(first)
+    /// The indices of those that it has, among places in ascending order.
+    pub(super) fn among(&self, places: &[Place<'_>]) -> Range<usize> {
+        let start = places.partition_point(|&it| it < (self.space, self.from));
+        start..start + places[start..].partition_point(|&it| self.has(it))
     }
 }
 
@@ -85,17 +86,11 @@ impl<'h> Span<'h> {
 pub(super) struct Change<'h> {
     pub(super) span: Span<'h>,
     pub(super) value: Option<&'h Value>,
-    /// Whether it is known that no call returned the value. States that differ only in such values explain the same reads.
-    pub(super) is_unseen: bool,
 }
 
 impl<'h> Change<'h> {
     fn new(span: Span<'h>, value: Option<&'h Value>) -> Change<'h> {
-        Change {
-            span,
-            value,
-            is_unseen: false,
-        }
+        Change { span, value }
     }
 }
 
@@ -139,6 +134,8 @@ pub(super) struct Step<'h> {
     pub(super) is_certain: bool,
     /// It is a write that may survive a crash which undoes earlier ones.
     pub(super) may_bypass_log: bool,
+    /// It is in a part of a history, and may have changed entries that the part lacks.
+    pub(super) is_partial: bool,
 }
 
 pub(super) const NEVER: u32 = u32::MAX;
@@ -162,6 +159,19 @@ impl<'h> Step<'h> {
     pub(super) fn leaves(&self, place: Place<'_>) -> Option<Option<&'h Value>> {
         let last = self.changes().iter().rfind(|change| change.span.has(place));
         last.map(|change| change.value)
+    }
+
+    /// Only a removal, or the creation of a space, can have nothing to do.
+    pub(super) fn always_writes(&self) -> bool {
+        self.changes()
+            .iter()
+            .any(|it| it.value.is_some() && it.span.space != SPACES)
+    }
+
+    /// Whether it makes all earlier writes durable, whatever the store holds.
+    pub(super) fn syncs(&self, durability: Durability) -> bool {
+        let is_synced = durability == Durability::Acknowledged && self.is_certain && !self.may_bypass_log;
+        self.action == Action::Sync || is_synced && self.always_writes()
     }
 
     pub(super) fn is_crash(&self) -> bool {
@@ -231,11 +241,7 @@ pub(super) fn of<'h>(
         life.steps
             .retain(|step| may_sync(step) || history.row(step.call).f() != "create-space");
     }
-    let overlap = |pair: &[Step<'_>]| pair[1].invoked < pair[0].deadline;
-    if life.steps.iter().any(|step| !step.is_certain) || life.steps.windows(2).any(overlap) {
-        note_unseen_values(&mut life.steps);
-        life.end_unknown_calls_at_restarts(history);
-    }
+    life.end_unknown_calls_at_restarts(history);
     Ok(life)
 }
 
@@ -307,6 +313,7 @@ impl<'h> Life<'h> {
             deadline: call.deadline().unwrap_or(NEVER),
             is_certain: is_ok,
             may_bypass_log: self.bypassing.contains(f),
+            is_partial: false,
         });
         Ok(())
     }
@@ -383,25 +390,6 @@ impl<'h> Life<'h> {
             }
         }
     }
-}
-
-/// Marks the values that no call returned. A write with an unknown outcome that stores only such values may as well not have
-/// happened.
-pub(super) fn note_unseen_values(steps: &mut Vec<Step<'_>>) {
-    let entries = steps
-        .iter()
-        .flat_map(Step::observations)
-        .flat_map(|it| &it.entries);
-    let seen: FxHashSet<&Value> = entries.map(|&(_, value)| value).collect();
-    for step in &mut *steps {
-        let Action::Write(changes) = &mut step.action else {
-            continue;
-        };
-        for change in changes {
-            change.is_unseen = change.value.is_some_and(|value| !seen.contains(value));
-        }
-    }
-    steps.retain(|step| step.is_certain || step.is_crash() || !step.changes().iter().all(|it| it.is_unseen));
 }
 
 fn batch<'h>(argument: &'h Value) -> Vec<Change<'h>> {

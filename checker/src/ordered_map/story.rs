@@ -1,6 +1,6 @@
 //! Chooses the claims that explain a read which has no place in any order.
 //!
-//! The search only says which read that is, and at which keys to look. Each reason here rests on the times of a few calls, and holds
+//! The search only says which read that may be, and at which keys to look. Each reason here rests on the times of a few calls, and holds
 //! whatever the other calls did. If none applies, [`minimise`] finds the results that contradict each other.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,13 +9,13 @@ use partita_history::ordered_map::{MAINTAIN, SPACE};
 use partita_history::{History, OpId, Outcome, Value};
 
 use super::claim::{Claim, Entry, Instead, Story};
-use super::minimise::minimise;
-use super::state::State;
-use super::steps::{Action, Durability, Flaw, Life, NEVER, Observation, Place, SPACES, Step};
+use super::minimise::{Core, minimise};
+use super::steps::{Action, Durability, Flaw, Life, NEVER, Observation, Place, SPACES, Step, StepId};
 use crate::verdict::AnomalyKind as Kind;
 
-/// At so many differences from a possible state a reason is looked for. Each costs a pass over the steps.
+/// At so many places a reason is looked for. Each costs some passes over the steps, so a long history gets fewer.
 const PLACES_MAX: usize = 50;
+const STEPS_TIMES_PLACES_MAX: usize = 200_000;
 /// So many calls of one kind are named.
 const NAMED_MAX: usize = 4;
 
@@ -110,26 +110,36 @@ impl<'a, 'h> Teller<'a, 'h> {
         story
     }
 
-    pub(super) fn of_read(&self, read: usize, states: &[State<'h>]) -> Story<'h> {
-        let read = &self.life.steps[read];
-        let differences = |state: &State<'h>| {
-            let of = |seen: &'a Observation<'h>| state.differences(seen).map(move |place| (seen, place));
-            Vec::from_iter(read.observations().iter().flat_map(of))
-        };
-        let mut nearest = Vec::from_iter(states.iter().map(differences).filter(|it| !it.is_empty()));
-        nearest.sort_by_key(Vec::len);
-        let sightings = nearest.into_iter().flatten().take(PLACES_MAX);
-        let mut sightings = Vec::from_iter(sightings.map(|(seen, place)| self.sighting(read, seen, place)));
-        // If the read has a write that the state lacks, what is wrong may be the other keys of that write.
+    /// The search has found that there is no order at this step, and perhaps at some places.
+    pub(super) fn of_stuck(&self, step: StepId, places: &[Place<'h>]) -> Story<'h> {
+        let stuck = &self.life.steps[step as usize];
+        let plain = places.iter().flat_map(|&place| {
+            let observations = stuck.observations().iter().filter(move |it| it.span.has(place));
+            observations.map(move |seen| self.sighting(stuck, seen, place))
+        });
+        self.by_one_reason(plain).unwrap_or_else(|| {
+            let core = minimise(&self.life.steps, (stuck, places), self.durability, self.stop);
+            let (reads, latest_first) = (self.reads(), core.sightings.iter().rev());
+            let sightings =
+                latest_first.map(|(read, place)| self.sighting(reads[read].0, reads[read].1, *place));
+            self.by_one_reason(sightings)
+                .unwrap_or_else(|| self.no_order(stuck, core))
+        })
+    }
+
+    fn by_one_reason(&self, suspects: impl Iterator<Item = Sighting<'a, 'h>>) -> Option<Story<'h>> {
+        let most = (STEPS_TIMES_PLACES_MAX / self.life.steps.len()).clamp(2, PLACES_MAX);
+        let mut sightings = Vec::from_iter(suspects.take(most));
+        // What is wrong may be the other keys of a write that the read has.
         let others = sightings.iter().flat_map(|it| {
             let places = it.source.into_iter().flat_map(Step::changes);
             let places = places.map(|change| (change.span.space, change.span.from));
             let places = places.filter(|&place| !place.1.is_null() && it.observation.span.has(place));
-            places.map(|place| self.sighting(read, it.observation, place))
+            places.map(|place| self.sighting(it.read, it.observation, place))
         });
-        sightings.extend(Vec::from_iter(others.take(PLACES_MAX)));
+        sightings.extend(Vec::from_iter(others.take(most)));
         if let Some(story) = sightings.iter().find_map(|it| self.changed_snapshot(it)) {
-            return story;
+            return Some(story);
         }
         let reasons = [
             Self::invented,
@@ -141,12 +151,10 @@ impl<'a, 'h> Teller<'a, 'h> {
         let proven = reasons
             .iter()
             .find_map(|reason| sightings.iter().find_map(|it| Some((it, reason(self, it)?))));
-        let Some((it, (kind, why))) = proven else {
-            return self.no_order(read);
-        };
+        let (it, (kind, why)) = proven?;
         let snapshot = it.is_in_snapshot().then_some(Claim::InSnapshot {
             read: it.call(),
-            snapshot: read.call,
+            snapshot: it.read.call,
         });
         let kind = if snapshot.is_some() {
             Kind::WrongSnapshot
@@ -154,7 +162,7 @@ impl<'a, 'h> Teller<'a, 'h> {
             kind
         };
         let claims = [it.claim(false)].into_iter().chain(snapshot).chain(why);
-        self.story(kind, it.call(), claims.collect())
+        Some(self.story(kind, it.call(), claims.collect()))
     }
 
     /// Adds the calls without which those of the claims would mean something else: the writes that were read, the snapshots, and
@@ -502,8 +510,7 @@ impl<'a, 'h> Teller<'a, 'h> {
         })
     }
 
-    fn no_order(&self, stuck: &'a Step<'h>) -> Story<'h> {
-        let core = minimise(&self.life.steps, stuck.deadline, self.durability, self.stop);
+    fn no_order(&self, stuck: &'a Step<'h>, core: Core<'h>) -> Story<'h> {
         let reads = self.reads();
         let mut places: BTreeMap<OpId, Vec<Place<'h>>> = BTreeMap::new();
         for &(read, place) in &core.sightings {

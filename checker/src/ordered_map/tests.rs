@@ -1,6 +1,7 @@
 //! The check against an oracle that tries every order, and its stories on small histories.
 
 mod claims;
+mod crowds;
 mod oracle;
 
 use std::collections::BTreeMap;
@@ -51,13 +52,16 @@ fn call(text: &str) -> (&'static str, Value) {
     }
 }
 
-fn random_call(rng: &mut ChaCha8Rng, number: u64, has_snapshot: bool) -> String {
+/// So many kinds of calls are drawn.
+const KINDS: u32 = 27;
+
+fn random_call(rng: &mut ChaCha8Rng, kind: u32, number: u64, has_snapshot: bool) -> String {
     let space = ["\"s1\"", "\"s2\""][usize::from(rng.random_ratio(1, 6))];
     let [key, other] = [(); 2].map(|()| ["\"a\"", "\"b\"", "\"c\""][rng.random_range(0..3)]);
     // Some values repeat.
     let value = if rng.random_ratio(1, 4) { 1 } else { number };
     let maybe = ["null".to_owned(), value.to_string()][rng.random_range(0..2)].clone();
-    match rng.random_range(0..27) {
+    match kind {
         25 => format!("load({space}, [[{key},{value}]])"),
         26 => r#"maintain("compact")"#.into(),
         0..=3 => format!("put({space}, {key}, {value})"),
@@ -94,8 +98,15 @@ fn random_history(seed: u64) -> History {
         r#"restart(["put","delete-range","batch"])"#,
     ][rng.random_range(0..4)];
     let (width, mut late) = (rng.random_range(1..40), None::<(&str, Value)>);
-    for number in 2..rng.random_range(6..14) {
-        let (f, argument) = call(&random_call(rng, number, has_snapshot).replace("restart()", restart));
+    // With few kinds beside puts, restarts and scans, rare calls meet each other. The oracle can take only few of those.
+    let few = [0, 12, 21, rng.random_range(4..11), rng.random_range(0..KINDS)];
+    let has_few = seed.is_multiple_of(4);
+    for number in 2..rng.random_range(6..if has_few { 10 } else { 14 }) {
+        let kind = match has_few {
+            true => few[rng.random_range(0..few.len())],
+            false => rng.random_range(0..KINDS),
+        };
+        let (f, argument) = call(&random_call(rng, kind, number, has_snapshot).replace("restart()", restart));
         let moment = 100 + 10 * number;
         // A read in a snapshot begins after the snapshot has.
         let early = if f.starts_with("snapshot-") { 1 } else { width };
@@ -409,6 +420,15 @@ fn the_restart_says_which_calls_bypass_the_log() {
 }
 
 #[test]
+fn a_removal_that_bypasses_the_log_is_durable_only_if_it_had_something_to_remove() {
+    let calls = r#"put("a", 1); batch([["a",null],["b",2]])?; get("b") = 2; delete-range("a", "b"); restart(["delete-range"]); scan() = "#;
+    let verdict = |calls: String| analysis(&sequence(&calls), Acknowledged).verdict;
+    assert_eq!(verdict(format!(r#"{calls}[["a",1]]"#)), Verdict::Valid);
+    assert_eq!(verdict(format!("{calls}[]")), Verdict::Invalid);
+    assert_eq!(verdict(format!(r#"put("aa", 3)?; {calls}[]"#)), Verdict::Valid);
+}
+
+#[test]
 fn two_scans_that_disagree_on_the_order_of_two_writes_are_both_named() {
     let made = |client, times, text| {
         let (f, argument) = call(text);
@@ -454,7 +474,7 @@ fn many_deletes_of_unknown_outcome_before_a_crash_do_not_multiply() {
         "{puts}; sync(); {deletes}; restart(); scan() = [{left}]"
     ));
     let options = Options {
-        memory_bytes_max: 500 * super::CONFIGURATION_BYTES,
+        memory_bytes_max: 1 << 20,
         ..Options::default()
     };
     let found = crate::check(&history, &PREFIX_MAP.model, &options, &|| false);
@@ -515,7 +535,7 @@ fn many_unknown_outcomes_on_different_keys_do_not_multiply() {
         left.join(",")
     );
     let options = Options {
-        memory_bytes_max: 500 * super::CONFIGURATION_BYTES,
+        memory_bytes_max: 1 << 20,
         ..Options::default()
     };
     let found = crate::check(&sequence(&calls), &DURABLE_MAP.model, &options, &|| false);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::ordered_map::{BYPASS_LOG, RESTART};
 use partita_history::{Operation, Outcome, Value};
+use rand::RngExt;
 
 use crate::ordered_map::steps::Durability::{self, Acknowledged, Full};
 
@@ -91,6 +92,20 @@ impl Store {
             is_durable: false,
         });
         Some(Value::Null)
+    }
+
+    /// One of the things that [`Store::crashed`] lists, which are too many after a long log.
+    pub(super) fn crash(&mut self, restart: &Value, rng: &mut impl RngExt) {
+        let undone = self.unsynced.split_off(rng.random_range(0..=self.unsynced.len()));
+        if let Some(first) = undone.first() {
+            self.content = first.before.clone();
+        }
+        for write in undone
+            .iter()
+            .filter(|it| bypasses(restart, &it.f) && rng.random())
+        {
+            self.perform(&write.f, &write.argument);
+        }
     }
 
     /// All that a crash may leave: the writes up to any one, and any of the later ones that bypass the log.
