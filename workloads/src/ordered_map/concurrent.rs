@@ -20,14 +20,12 @@ const SPACES: usize = 2;
 const KEYS: [usize; 3] = [6, 20, 84];
 /// After so many calls the mix changes.
 const CALLS_PER_MIX: u64 = 300;
-/// A write of several keys with an unknown outcome may take effect between any two later writes to them, and the checker must keep
-/// all those states. So the clients move on to keys with the next of these prefixes.
+/// A write of several keys with an unknown outcome may take effect between any two later writes to them, and would excuse
+/// their loss. So the clients move on to keys with the next of these prefixes.
 const PREFIXES: std::ops::Range<u8> = b'e'..b'u';
 /// One in so many calls reads a key that was written at any time.
 const OLD_KEY_ONE_IN: u32 = 20;
 const SNAPSHOTS_MAX: usize = 2;
-/// While so many writes are under way, other clients read. The checker may have to try all orders of those writes.
-const WRITING_MAX: usize = 5;
 /// All but the first two change several keys.
 const WRITES: [&str; 6] = ["put", "delete", "batch", "multi-batch", "load", "delete-range"];
 
@@ -146,7 +144,7 @@ impl Generator for Concurrent {
         let read = ["get", "range", "scan"]
             .into_iter()
             .find(|f| self.offered.contains(f));
-        let must_wait = self.races.writes() >= WRITING_MAX || !self.unread.is_empty();
+        let must_wait = !self.unread.is_empty();
         let f = read.filter(|_| WRITES.contains(&f) && must_wait).unwrap_or(f);
         let space = self.spaces.choose(rng)?;
         let op = mix.call(f, space, &self.spaces, snapshot.unwrap_or_default(), rng);

@@ -1,7 +1,6 @@
 //! Notices writes to the same key that are under way at the same time.
 //!
-//! Until that key is read, the checker must follow both orders, and each further race doubles its work. So clients read such a key
-//! next. That also shows a store whose log has the two in another order than its memory.
+//! Clients read such a key next. After a restart, that shows a store whose log has the two in another order than its memory had.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,10 +33,6 @@ impl Write {
 pub(super) struct Races(BTreeMap<u64, Write>);
 
 impl Races {
-    pub(super) fn writes(&self) -> usize {
-        self.0.len()
-    }
-
     pub(super) fn begin(&mut self, process: u64, op: &Op) {
         let deleted =
             (op.f == "delete").then(|| (op.value.member(SPACE).clone(), op.value.member("key").clone()));
