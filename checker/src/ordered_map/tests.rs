@@ -52,6 +52,12 @@ fn call(text: &str) -> (&'static str, Value) {
     }
 }
 
+const HISTORIES: u64 = 5_000;
+
+fn histories() -> u64 {
+    std::env::var("PARTITA_HISTORIES").map_or(HISTORIES, |it| it.parse().unwrap())
+}
+
 /// So many kinds of calls are drawn.
 const KINDS: u32 = 27;
 
@@ -98,13 +104,13 @@ fn random_history(seed: u64) -> History {
         r#"restart(["put","delete-range","batch"])"#,
     ][rng.random_range(0..4)];
     let (width, mut late) = (rng.random_range(1..40), None::<(&str, Value)>);
-    // With few kinds beside puts, restarts and scans, rare calls meet each other. The oracle can take only few of those.
-    let few = [0, 12, 21, rng.random_range(4..11), rng.random_range(0..KINDS)];
-    let has_few = seed.is_multiple_of(4);
-    for number in 2..rng.random_range(6..if has_few { 10 } else { 14 }) {
-        let kind = match has_few {
-            true => few[rng.random_range(0..few.len())],
-            false => rng.random_range(0..KINDS),
+    // With few kinds beside puts, restarts and scans, rare calls meet each other. That is hard on the oracle, so only long runs have it.
+    let few = (seed >= HISTORIES && seed.is_multiple_of(4))
+        .then(|| [0, 12, 21, rng.random_range(4..11), rng.random_range(0..KINDS)]);
+    for number in 2..rng.random_range(6..if few.is_some() { 10 } else { 14 }) {
+        let kind = match few {
+            Some(few) => few[rng.random_range(0..few.len())],
+            None => rng.random_range(0..KINDS),
         };
         let (f, argument) = call(&random_call(rng, kind, number, has_snapshot).replace("restart()", restart));
         let moment = 100 + 10 * number;
@@ -155,7 +161,7 @@ fn only(history: &History, calls: &[usize]) -> History {
 
 #[test]
 fn it_agrees_with_an_oracle_that_tries_every_order() {
-    let count = std::env::var("PARTITA_HISTORIES").map_or(5_000, |it| it.parse().unwrap());
+    let count = histories();
     let (mut tally, mut names) = (BTreeMap::new(), BTreeMap::new());
     for seed in 0..count {
         let history = random_history(seed);

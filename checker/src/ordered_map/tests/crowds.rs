@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::oracle::Store;
-use super::{KINDS, call, checker, random_call, sequence};
+use super::{KINDS, call, checker, histories, random_call, sequence};
 use crate::interruption::Interruption;
 use crate::ordered_map::parts::{during, on_places, places};
 use crate::ordered_map::search::{DEAD_ENDS_MAX, Found, search};
@@ -125,13 +125,12 @@ fn a_violation_of_one_key_shows_though_the_whole_is_too_hard() {
 
 #[test]
 fn a_correct_store_passes_and_so_does_each_part_of_its_history() {
-    let count = std::env::var("PARTITA_HISTORIES").map_or(5_000, |it| it.parse().unwrap());
     let (options, never) = (Options::default(), Interruption::never());
     let limits = Limits {
         bytes: u64::MAX,
         dead_ends: DEAD_ENDS_MAX,
     };
-    for seed in 0..count / 30 {
+    for seed in 0..histories() / 30 {
         let durability = [Full, Acknowledged, Prefix][seed as usize % 3];
         let history = History::from_calls(crowd(seed, 150, 1 << (seed % 5), durability)).unwrap();
         assert_eq!(
