@@ -13,6 +13,8 @@ from pathlib import Path
 
 from histories import (
     Deletes,
+    Durability,
+    Engines,
     History,
     Lagging,
     Maps,
@@ -43,6 +45,7 @@ class Row:
 MILLION = 1_000_000
 SERIAL, SNAPSHOTS = Transactions(100_000, 1000), Transactions(100_000, 1000, snapshots=True)
 SKEWED = Transactions(100_000, 1000, skewed=True)
+MAP_MODELS = ["ordered-map", "acknowledged-ordered-map", "prefix-ordered-map"]
 ROWS = [
     Row("list-append, 1,000,000", Transactions(MILLION, 100, lists=True)),
     Row("list-append, 1,000,000, one long fork", Transactions(MILLION, 100, lists=True, long_fork=True), is_valid=False),
@@ -88,6 +91,17 @@ ROWS = [
     Row("hard: register, 5 values, reads lag, 100,000", Lagging(100_000), "sequential"),
     Row("hard: watches on one stream, 33,000", Watches(33_000)),
     Row("hard: watches on one stream, 333,000", Watches(333_000)),
+    *(
+        Row(
+            f"engine: {model}, {keys:,} keys, {flaw}",
+            Engines(100_000, keys, durability, stale=flaw == "stale read", long_fork=flaw == "long fork"),
+            is_valid=flaw == "valid",
+            model=model,
+        )
+        for durability, model in zip(Durability, MAP_MODELS, strict=True)
+        for keys in [8, 1000]
+        for flaw in ["valid", "stale read", "long fork"]
+    ),
 ]
 
 

@@ -5,6 +5,7 @@ import json
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass
+from enum import IntEnum
 from pathlib import Path
 from typing import Any
 
@@ -199,6 +200,118 @@ class Maps:
             yield {"process": 0, "type": "ok", "f": f, "value": result}
 
 
+class Durability(IntEnum):
+    FULL = 0
+    ACKNOWLEDGED = 1
+    PREFIX = 2
+
+
+class Engine:
+    """An ordered map whose latest writes a crash may undo."""
+
+    def __init__(self) -> None:
+        self.held: dict[str, int | None] = {}
+        # What each write since the last sync has overwritten.
+        self.unsynced: list[dict[str, int | None]] = []
+        self.crashes = 0
+
+    def write(self, changes: dict[str, int | None]) -> None:
+        self.unsynced.append({key: self.held.get(key) for key in changes})
+        self.held.update(changes)
+
+    def read(self, keys: list[str]) -> list[list[Any]]:
+        return [[key, value] for key in keys if (value := self.held.get(key)) is not None]
+
+    def crash(self, dice: random.Random) -> None:
+        for _ in range(dice.randint(0, len(self.unsynced))):
+            self.held.update(self.unsynced.pop())
+        self.crashes += 1
+
+
+@dataclass(frozen=True)
+class Engines:
+    """Overlapping calls on an ordered map, with unique values. One call in 50 times out, and may take effect later or never."""
+
+    calls: int
+    keys: int
+    durability: Durability
+    # Near the end, a get returns a value that was overwritten long before.
+    stale: bool = False
+    # At the end, two reads see two writes in opposite orders. Each key alone is valid.
+    long_fork: bool = False
+    clients: int = 32
+    calls_per_crash: int = 5000
+
+    def events(self) -> Iterator[Event]:
+        dice, store, values = random.Random(1), Engine(), itertools.count(1)
+        names = [f"k{number:07}" for number in range(self.keys + 10)]
+        weights = {"put": 30, "delete": 10, "batch": 10, "delete-range": 2, "get": 35, "range": 10, "sync": 0.2}
+        weights["scan"] = min(3, 1000 / self.keys)
+        late: list[dict[str, int | None]] = []
+        written: list[dict[str, Any]] = []
+
+        def draw(f: str, at: int) -> tuple[Any, dict[str, int | None]]:
+            """The argument of a call, and what it changes."""
+            key = names[at]
+            if f == "put":
+                written.append({"key": key, "value": next(values)})
+                return written[-1], {key: written[-1]["value"]}
+            if f == "batch":
+                keys = [names[dice.randrange(self.keys)] for _ in range(dice.randint(2, 4))]
+                writes = [(it, next(values) if dice.randrange(4) else None) for it in keys]
+                return {"value": writes}, dict(writes)
+            if f == "delete-range":
+                return {"from": key, "to": names[at + 3]}, dict.fromkeys(names[at : at + 3])
+            arguments = {"range": {"from": key, "to": names[at + 10]}, "scan": None, "sync": None}
+            return arguments.get(f, {"key": key}), {key: None} if f == "delete" else {}
+
+        def call() -> Steps:
+            f, at = dice.choices(list(weights), list(weights.values()))[0], dice.randrange(self.keys)
+            (argument, changes), crashes, times_out = draw(f, at), store.crashes, dice.randrange(50) == 0
+            yield {"type": "invoke", "f": f, "value": argument}
+            if late and dice.randrange(100) == 0:
+                store.write(late.pop())
+            if changes and crashes == store.crashes:
+                if not times_out or dice.randrange(2):
+                    store.write(changes)
+                elif dice.randrange(2):
+                    late.append(changes)
+            result = store.held.get(names[at]) if f == "get" else argument
+            if f in ("range", "scan"):
+                result = store.read(names[at : at + 10] if f == "range" else names)
+            yield None
+            if times_out or crashes != store.crashes:
+                yield {"type": "info", "f": f, "value": argument}
+                return
+            if f == "sync" or (changes and self.durability == Durability.ACKNOWLEDGED):
+                store.unsynced.clear()
+            yield {"type": "ok", "f": f, "value": result}
+
+        def restart() -> Steps:
+            yield {"type": "invoke", "f": "restart", "value": None}
+            if self.durability == Durability.FULL:
+                store.unsynced.clear()
+            store.crash(dice)
+            late.clear()
+            yield {"type": "ok", "f": "restart", "value": None}
+
+        def stale_get() -> Steps:
+            yield {"type": "invoke", "f": "get", "value": {"key": written[0]["key"]}}
+            yield {"type": "ok", "f": "get", "value": written[0]["value"]}
+
+        def operation(number: int) -> Steps:
+            if self.stale and number == self.calls - 100:
+                return stale_get()
+            return restart() if number % self.calls_per_crash == self.calls_per_crash // 2 else call()
+
+        yield from renumbered(interleave(map(operation, range(self.calls)), self.clients, dice), self.clients)
+        if self.long_fork:
+            for kind, (number, key) in itertools.product(["invoke", "ok"], enumerate("xy")):
+                process, seen = 10**9 + 2 * number, [[key, 0]] if kind == "ok" else {"from": "x", "to": "z"}
+                yield {"process": process, "type": kind, "f": "put", "value": {"key": key, "value": 0}}
+                yield {"process": process + 1, "type": kind, "f": "range", "value": seen}
+
+
 @dataclass(frozen=True)
 class Transactions:
     """Transactions of one to five reads and writes, by 20 clients."""
@@ -270,7 +383,7 @@ class Transactions:
                 yield from long_fork(write, [1] if self.lists else 1)
 
 
-History = Registers | Deletes | Strings | Lagging | Watches | Maps | Transactions
+History = Registers | Deletes | Strings | Lagging | Watches | Maps | Engines | Transactions
 
 
 def renumbered(events: Iterator[Event], clients: int) -> Iterator[Event]:
