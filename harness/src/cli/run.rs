@@ -88,7 +88,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     if arguments.guided {
         plan = plan.guided().map_err(Failure::Usage)?;
     }
-    plan.until = arguments.until;
+    (plan.until, plan.is_trial) = (arguments.until, arguments.confirmed);
     let results = Results {
         runs_dir: &arguments.runs_dir,
         json: arguments.json,

@@ -60,6 +60,14 @@ impl Step {
         matches!(self, Step::Fault(it) if failpoints::of(&it.fault, &it.settings).is_some())
     }
 
+    /// The name of its function or its fault, without reading a batch that may be huge.
+    pub(crate) fn function(&self) -> &str {
+        match self {
+            Step::Call(text) => text.split('(').next().unwrap_or_default(),
+            Step::Fault(step) => &step.fault,
+        }
+    }
+
     pub(crate) fn flips_a_bit(&self) -> bool {
         matches!(self, Step::Fault(it) if it.fault == BIT_ROT)
     }

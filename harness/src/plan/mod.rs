@@ -140,6 +140,8 @@ pub(crate) struct Plan {
     pub(crate) guided: Option<BTreeSet<String>>,
     /// In virtual time: where the run is cut off.
     pub(crate) until: Option<Until>,
+    /// Whether it only asks if a violation that counts comes again.
+    pub(crate) is_trial: bool,
 }
 
 impl Deref for Plan {

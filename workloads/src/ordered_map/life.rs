@@ -120,6 +120,7 @@ pub fn draw<Fault>(
         dropped: BTreeSet::new(),
         snapshots: Vec::new(),
         last_snapshot: 0,
+        scans_snapshots: offered.contains(&"snapshot-scan"),
         steps: Vec::new(),
     };
     life.mix.respell(&spelling, of_keys);
@@ -163,10 +164,12 @@ pub fn draw<Fault>(
         }
         for _ in restarts.iter().filter(|&&at| at == number) {
             life.dropped.clear();
+            life.end_snapshots(|_| true);
             life.steps
                 .push(fault(rng).map_or(Step::Call(call(REOPEN, [])), Step::Fault));
         }
     }
+    life.end_snapshots(|_| true);
     life.steps
         .push(fault(rng).map_or(Step::Call(call(REOPEN, [])), Step::Fault));
     life.steps
@@ -181,6 +184,7 @@ struct Drawn<Fault> {
     dropped: BTreeSet<Value>,
     snapshots: Vec<i64>,
     last_snapshot: i64,
+    scans_snapshots: bool,
     steps: Vec<Step<Fault>>,
 }
 
@@ -194,8 +198,8 @@ impl<Fault> Drawn<Fault> {
         let space = spaces.swap_remove(rng.random_range(0..spaces.len()));
         self.dropped.remove(&space);
         if !self.existing.contains(&space) || f == "create-space" {
+            self.end_snapshots(|_| true);
             self.existing.insert(space.clone());
-            self.snapshots.clear();
             self.steps.push(Step::Call(call("create-space", [space.clone()])));
         }
         let (f, snapshot) = match (f, self.snapshots.choose(rng)) {
@@ -210,16 +214,23 @@ impl<Fault> Drawn<Fault> {
         };
         let existing = Vec::from_iter(self.existing.iter().filter(|it| !it.is_null()).cloned());
         let op = self.mix.call(f, &space, &existing, snapshot, rng);
+        self.end_snapshots(|it| matches!(f, "clear" | "drop-space") || f == "release" && it == snapshot);
         self.steps.push(Step::Call(op));
-        match f {
-            "release" => self.snapshots.retain(|&it| it != snapshot),
-            "clear" => self.snapshots.clear(),
-            "drop-space" => {
-                self.snapshots.clear();
-                self.existing.remove(&space);
-                self.dropped.insert(space);
-            }
-            _ => {}
+        if f == "drop-space" {
+            self.existing.remove(&space);
+            self.dropped.insert(space);
+        }
+    }
+
+    /// Reads the snapshots that the next step ends. By then, most has happened that could have changed them.
+    fn end_snapshots(&mut self, ends: impl Fn(i64) -> bool) {
+        for snapshot in self.snapshots.extract_if(.., |it| ends(*it)) {
+            let spaces = self
+                .spaces
+                .iter()
+                .filter(|it| self.scans_snapshots && self.existing.contains(it));
+            self.steps
+                .extend(spaces.map(|it| Step::Call(call("snapshot-scan", [it.clone(), snapshot.into()]))));
         }
     }
 }

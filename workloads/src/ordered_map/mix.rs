@@ -27,10 +27,10 @@ const WEIGHTS: [(&str, u32); 19] = [
     ("range", 3),
     ("reverse-range", 3),
     ("spaces", 1),
-    ("snapshot", 2),
-    ("snapshot-get", 4),
-    ("snapshot-scan", 3),
-    ("release", 1),
+    ("snapshot", 4),
+    ("snapshot-get", 3),
+    ("snapshot-scan", 1),
+    ("release", 2),
     ("sync", 2),
 ];
 /// Each weight is multiplied by one of these.

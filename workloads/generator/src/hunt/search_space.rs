@@ -59,6 +59,8 @@ pub struct SearchSpace {
     pub workloads: Vec<(Option<String>, f64)>,
     /// The workload that consists of lives, if it fits.
     pub lives: Option<String>,
+    /// How many episodes have it, for each one that does not.
+    pub lives_rounds: f64,
     /// Whether every episode has that workload, and not only most.
     pub has_only_lives: bool,
     /// The variables whose values are drawn.

@@ -27,7 +27,7 @@ enum Weight {
     /// So many turns in a round of a hunt with this focus, and none with any other.
     Turns(&'static [(Focus, u8)]),
     /// So many times the turns of the whole round, so that its share does not depend on which themes are possible.
-    Rounds(f64),
+    Rounds(fn(&SearchSpace) -> f64),
 }
 
 /// Of themes that are due at the same time, the earlier one here comes first.
@@ -35,11 +35,10 @@ const THEMES: &[Theme] = {
     use Focus::{Application, Cluster, Disk, Failpoints, RandomFaults};
     use Weight::{Rounds, Turns};
     &[
-        // Two episodes in three.
         Theme {
             name: "lives",
             needs: |it| it.lives.is_some(),
-            weight: Rounds(2.0),
+            weight: Rounds(|it| it.lives_rounds),
             opens: true,
             schedule: lives::draw,
         },
@@ -81,7 +80,7 @@ const THEMES: &[Theme] = {
         Theme {
             name: LONG_FAULTS,
             needs: long_faults::is_possible,
-            weight: Rounds(0.5),
+            weight: Rounds(|_| 0.5),
             opens: true,
             schedule: long_faults::draw,
         },
@@ -177,7 +176,7 @@ fn shares(space: &SearchSpace, useful: &SearchSpace) -> Vec<turns::Share> {
             let own = turns.iter().find(|(focus, _)| *focus == space.focus);
             own.map_or(0.0, |&(_, turns)| factor(theme) * f64::from(turns))
         }
-        Weight::Rounds(times) => factor(theme) * times * round,
+        Weight::Rounds(times) => factor(theme) * times(space) * round,
     };
     let round: f64 = THEMES.iter().map(|theme| weight(theme, 0.0)).sum();
     Vec::from_iter(THEMES.iter().map(|theme| turns::Share {

@@ -9,7 +9,8 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_generator::Op;
 use partita_history::ordered_map::{MAINTAIN, argument};
-use partita_history::{Event, EventType, OpEvent, Outcome, Value};
+use partita_history::{Event, EventType, OpEvent, Outcome, Value, printable};
+use partita_nemesis::ProcessState;
 use partita_nemesis::crash_points::{Place, RecordedDisk, StateFolder};
 use partita_nemesis::disk::Tree;
 use partita_target::RECOVER;
@@ -20,6 +21,8 @@ use crate::run::cluster::fresh_start;
 
 /// The pauses before a read is tried again, in milliseconds. A store may open its port before it serves.
 const PAUSES: [u64; 5] = [2, 10, 40, 150, 300];
+/// A damaged store is left alone after so many reads have failed, and only its first is tried again.
+const ERRORS_MAX: usize = 3;
 /// The process of the reads. No client gets that far.
 const READER: u64 = 999_999_999;
 
@@ -87,9 +90,17 @@ impl<'a, 'b> Reader<'a, 'b> {
         })
     }
 
-    /// Leaves the node down.
-    pub(super) async fn end(self) -> anyhow::Result<()> {
-        fresh_start::end(&self.life.live.faults.cluster).await
+    /// Leaves the node down. If it has ended by itself on the last state, this says how.
+    pub(super) async fn end(self) -> anyhow::Result<Option<String>> {
+        let cluster = &self.life.live.faults.cluster;
+        fresh_start::end(cluster).await?;
+        let ProcessState::Exited(exit) = cluster.status(0) else {
+            return Ok(None);
+        };
+        Ok(Some(format!(
+            "ended ({exit}; its log ends: {})",
+            printable(cluster.log_tail(0, 1).trim())
+        )))
     }
 
     pub(super) fn has_read(&self) -> usize {
@@ -128,13 +139,10 @@ impl<'a, 'b> Reader<'a, 'b> {
             return self.recover().await;
         }
         let (life, is_damaged) = (&mut *self.life, state.damage.is_some());
-        life.caller.disconnect();
-        let command = &life.commands[state.starts % life.commands.len()];
-        let read =
-            match fresh_start::start(life.run, &life.live.faults, std::slice::from_ref(command)).await? {
-                true => read_all(life, is_damaged).await?,
-                false => is_damaged.then(Vec::new),
-            };
+        let read = match life.start_for(state).await? {
+            true => read_all(life, is_damaged).await?,
+            false => is_damaged.then(Vec::new),
+        };
         fresh_start::end(&life.live.faults.cluster).await?;
         Ok(read)
     }
@@ -149,8 +157,11 @@ impl<'a, 'b> Reader<'a, 'b> {
         let (answer, [_, event]) = caller
             .ask(&op(RECOVER, Value::map([("directory".into(), directory)])))
             .await?;
-        if answer.outcome != Outcome::Ok || answer.value.as_unreadable().is_some() {
+        if answer.outcome != Outcome::Ok {
             return Ok(None);
+        }
+        if answer.value.as_unreadable().is_some() {
+            return Ok(Some(vec![event]));
         }
         let spaces = Vec::from_iter(answer.value.items().iter().filter_map(Value::as_pair));
         let (mut inventory, mut reads) = (inventory.clone(), Vec::new());
@@ -158,6 +169,8 @@ impl<'a, 'b> Reader<'a, 'b> {
             let names = Value::List(spaces.iter().map(|it| it.0.clone()).collect());
             inventory.note(&listing, Some(&names));
             reads.push((listing, names));
+        } else if !matches!(spaces[..], [(Value::Null, _)]) {
+            return Ok(None);
         }
         for (space, entries) in spaces {
             let scans = inventory.calls(&op("scan", argument("scan", [space.clone()])));
@@ -204,8 +217,15 @@ impl<'a, 'b> Reader<'a, 'b> {
 pub(super) async fn read_all(life: &mut Life<'_>, is_damaged: bool) -> anyhow::Result<Option<Vec<OpEvent>>> {
     let (mut inventory, mut events) = (life.inventory.clone(), Vec::new());
     let verify = verify(life).filter(|_| !is_damaged);
+    let (mut is_first, mut errors) = (true, 0);
     let mut ask = async |op: &Op| {
-        let mut pauses = PAUSES.into_iter().filter(|_| !is_damaged);
+        let mut pauses = PAUSES
+            .into_iter()
+            .take(match (is_damaged, std::mem::take(&mut is_first)) {
+                (false, _) => PAUSES.len(),
+                (true, true) => ERRORS_MAX,
+                (true, false) => 0,
+            });
         loop {
             let (answer, both) = life.caller.ask(op).await?;
             if answer.outcome == Outcome::Ok {
@@ -224,8 +244,11 @@ pub(super) async fn read_all(life: &mut Life<'_>, is_damaged: bool) -> anyhow::R
     }
     // Only a look-up reads a damaged filter or index.
     for op in inventory.reads(is_damaged).into_iter().chain(verify) {
-        if ask(&op).await?.is_none() && !is_damaged {
-            return Ok(None);
+        errors += usize::from(ask(&op).await?.is_none());
+        match errors {
+            1.. if !is_damaged => return Ok(None),
+            ERRORS_MAX => break,
+            _ => {}
         }
     }
     Ok(Some(events))

@@ -5,12 +5,15 @@ use partita_generator::Op;
 use partita_history::ordered_map::{REOPEN, RESTART, SPACE, argument};
 use partita_history::{FaultOutcome, FaultPhase, FaultValue, OpEvent, Outcome, printable};
 use partita_nemesis::disk::Tree;
+use partita_target::ASSERTIONS_VARIABLE;
 
 use super::crash_states::{CrashState, read_all};
 use super::life::{Life, Trouble};
 use super::{faults, standing};
 use crate::plan::{FaultStep, Plan};
 use crate::run::cluster::fresh_start;
+
+const DAMAGED_START_LIMIT: std::time::Duration = std::time::Duration::from_secs(10);
 
 impl CrashState {
     /// The same with a flipped bit; `None` if no file with checksums has data.
@@ -47,31 +50,36 @@ impl Life<'_> {
             .await
     }
 
-    /// Closes the store, flips a bit, and reads what the store still gives. Then the store runs on its intact data again.
-    pub(super) async fn flip_bit(&mut self, step: &FaultStep) -> anyhow::Result<()> {
+    /// Closes the store, flips a bit, and reads what the store still gives. Returns false if it did not get that far, and the store
+    /// runs on intact data.
+    pub(super) async fn flip_bit(&mut self, step: &FaultStep) -> anyhow::Result<bool> {
         if !self.write_once_more().await? {
-            return Ok(());
+            return Ok(false);
         }
-        let (is_closed, _) = faults::close(self.live).await?;
-        let tree = match Tree::read(&self.live.faults.cluster.data(0)) {
-            Err(error) if error.kind() == std::io::ErrorKind::FileTooLarge => return Ok(()),
-            tree => tree.context("can't read the node's data")?,
-        };
+        let (is_closed, stopped) = faults::close(self.live).await?;
+        let tree = Tree::read(&self.live.faults.cluster.data(0));
+        stopped.heal(&self.live.faults).await;
         let starts = self.own_starts;
         self.restarted(if is_closed { REOPEN } else { RESTART })?;
+        let tree = match tree {
+            Err(error) if error.kind() == std::io::ErrorKind::FileTooLarge => return Ok(false),
+            tree => tree.context("can't read the node's data")?,
+        };
+        // Errors are excused only if the intact store has none. This read is not recorded, as it would see the last write.
+        if read_all(self, false).await?.is_none() {
+            return Ok(false);
+        }
         let intact = CrashState {
             tree,
             events: self.caller.event_count(),
             starts,
             damage: None,
         };
-        if let Some(damaged) = intact.damaged(self.run.plan, step.seed) {
-            self.read_damaged(&step.fault, &damaged).await?;
-        }
-        // Errors excuse a damaged store only if the intact one has none.
-        let serves = self.start_on(&intact).await? && read_all(self, false).await?.is_some();
-        self.closed = serves.then_some(intact);
-        Ok(())
+        let Some(damaged) = intact.damaged(self.run.plan, step.seed) else {
+            return Ok(false);
+        };
+        self.closed = Some(intact);
+        self.read_damaged(&step.fault, &damaged).await.map(|()| true)
     }
 
     /// No store can tell damage to its last write from a crash in the middle of that. So the last write is one that may be lost.
@@ -97,6 +105,7 @@ impl Life<'_> {
                 [read.value.member(SPACE).clone(), "a".into(), self.new_value()],
             ),
         };
+        self.mark(1);
         let why = "damage to the last write looks like a torn write, so it may be lost";
         Ok(self
             .caller
@@ -136,14 +145,28 @@ impl Life<'_> {
 
     /// Returns whether the store answers.
     async fn start_on(&mut self, state: &CrashState) -> anyhow::Result<bool> {
-        let (live, command) = (self.live, &self.commands[state.starts % self.commands.len()]);
+        let live = self.live;
         fresh_start::end(&live.faults.cluster).await?;
         state
             .tree
             .write_to(&live.launcher.data(0))
             .context("can't write the node's data")?;
+        self.start_for(state).await
+    }
+
+    /// Starts the node, once this state is at the path of its data. Returns whether it answers.
+    pub(super) async fn start_for(&mut self, state: &CrashState) -> anyhow::Result<bool> {
         self.caller.disconnect();
-        fresh_start::start(self.run, &live.faults, std::slice::from_ref(command)).await
+        let mut commands = [self.commands[state.starts % self.commands.len()].clone()];
+        if state.damage.is_none() {
+            return fresh_start::start(self.run, &self.live.faults, &commands).await;
+        }
+        // A failed assertion is one way to report the damage, and so is never getting ready.
+        commands[0].env.remove(ASSERTIONS_VARIABLE);
+        let start = fresh_start::start(self.run, &self.live.faults, &commands);
+        tokio::time::timeout(DAMAGED_START_LIMIT, start)
+            .await
+            .unwrap_or(Ok(false))
     }
 
     fn record_fault(&mut self, fault: &str, phases: &[FaultPhase], evidence: &str) {

@@ -28,6 +28,8 @@ use crate::run::cluster::startup::LiveCluster;
 
 /// The first pause before a call is tried again, and the longest.
 const PAUSES: [Duration; 2] = [Duration::from_millis(2), Duration::from_millis(250)];
+/// While a violation is shrunk, the store's own error must last only so long. The whole recovery limit would leave time for few trials.
+const LIMIT_IN_TRIALS: Duration = Duration::from_secs(1);
 /// A `put` that is tried again has a value from here on, which no step has.
 const RETRIED_VALUES: i64 = 1_000_000;
 
@@ -36,8 +38,8 @@ const RETRIED_VALUES: i64 = 1_000_000;
 pub(super) enum Trouble {
     /// The node has ended by itself, or does not start.
     Down,
-    /// This function failed until the recovery limit, last with this error.
-    Stuck(&'static str, Option<String>),
+    /// This function failed for so long, last with this error.
+    Stuck(&'static str, Duration, Option<String>),
     /// The same for one that has never succeeded, or whose result was not found in the answer. Then the definition is as likely to be wrong.
     NeverWorked(&'static str, Option<String>),
     Interrupted,
@@ -129,6 +131,8 @@ impl<'a> Life<'a> {
             let (launcher, options) = (&self.live.launcher, plan.cluster_options(&self.run.directory));
             let targets = [&plan.target].into_iter().chain(&plan.later_targets);
             let commands = targets.map(|it| launcher.member_command(&ClusterTarget::with(*it, &options), 0));
+            // What has worked with other options need not work with these.
+            self.caller.worked.clear();
             self.commands = commands.collect::<anyhow::Result<_>>()?;
         }
         Ok(())
@@ -157,7 +161,7 @@ impl<'a> Life<'a> {
     }
 
     /// Notes that the history has its events so far, and so many more, from now on. Returns the position in the recording.
-    fn mark(&mut self, more: usize) -> Option<usize> {
+    pub(super) fn mark(&mut self, more: usize) -> Option<usize> {
         let position = self.disk?.mark()?;
         self.marks
             .events
@@ -220,6 +224,9 @@ impl<'a> Life<'a> {
     }
 
     async fn take_steps(&mut self) -> Result<(), End> {
+        if self.standing.is_unread() {
+            self.read_all(false).await?;
+        }
         // Only a `verify` that accepts the empty store can show that a later one is damaged.
         let verify = self
             .left
@@ -237,7 +244,12 @@ impl<'a> Life<'a> {
                     self.end_fault().await?;
                     self.read_all(true).await?;
                     self.taken.push((self.caller.event_count(), Some(step.clone())));
-                    self.flip_bit(last).await?;
+                    if !self.flip_bit(last).await? {
+                        self.read_all(true).await?;
+                        if let Some(verify) = super::crash_states::verify(self) {
+                            self.call(verify).await?;
+                        }
+                    }
                     return self.follow_fault().await;
                 }
                 let is_plain = self.fault.is_none() && !step.is_aimed();
@@ -437,22 +449,18 @@ impl<'a> Life<'a> {
             if first_failure.is_none() && self.has_lost_space(&op).await? {
                 return Ok(false);
             }
-            let lacks_result = completion
-                .error
-                .as_deref()
-                .and_then(Cause::of)
-                .is_some_and(Cause::lacks_result);
-            let has_worked = self.caller.worked.contains(f) && !lacks_result;
+            let cause = completion.error.as_deref().and_then(Cause::of);
+            let has_worked = self.caller.worked.contains(f) && !cause.is_some_and(Cause::lacks_result);
             // The first life must also wait for a store that opens its port before it serves.
-            if first_failure.get_or_insert_with(Instant::now).elapsed()
-                >= self.run.target.facts().recovery_limit
-            {
-                let trouble = if has_worked {
-                    Trouble::Stuck
-                } else {
-                    Trouble::NeverWorked
-                };
-                return Err(End::Trouble(trouble(f, completion.error)));
+            let mut limit = self.run.target.facts().recovery_limit;
+            if self.run.plan.is_trial && has_worked && cause == Some(Cause::Status(500)) {
+                limit = limit.min(LIMIT_IN_TRIALS);
+            }
+            if first_failure.get_or_insert_with(Instant::now).elapsed() >= limit {
+                return Err(End::Trouble(match has_worked {
+                    true => Trouble::Stuck(f, limit, completion.error),
+                    false => Trouble::NeverWorked(f, completion.error),
+                }));
             }
             // Some stores can't verify while a snapshot is held.
             for release in self.inventory.releases().into_iter().filter(|_| f == VERIFY) {

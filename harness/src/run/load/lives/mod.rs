@@ -119,7 +119,7 @@ async fn one_after_another(
     // Each life recovers by itself, and the last one may end with a fault.
     observed.recovering_since = Some(0);
     let lives = life.number;
-    observed.lives = std::mem::take(&mut search.tried);
+    observed.lives = search.finish();
     if plan.draws_steps() {
         files::write(
             &run.directory,
@@ -143,7 +143,6 @@ async fn one_after_another(
         _ if run.progress.is_interrupted() => EndReason::Interrupted,
         _ => EndReason::TimeLimit,
     };
-    let seconds = plan.target.facts().recovery_limit.as_secs_f64();
     match trouble {
         _ if observed.ended == EndReason::Violation => {}
         Some(Trouble::Down) => {
@@ -158,7 +157,8 @@ async fn one_after_another(
             );
             observed.recovery_unproven = vec![failure(&what, error)];
         }
-        Some(Trouble::Stuck(f, error)) => {
+        Some(Trouble::Stuck(f, limit, error)) => {
+            let seconds = limit.as_secs_f64();
             observed.not_recovered = vec![failure(
                 &format!("`{f}` failed again and again for {seconds} s"),
                 error,

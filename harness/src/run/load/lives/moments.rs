@@ -134,9 +134,8 @@ impl Lived {
     pub(super) fn activity(&self, span: &Span) -> &str {
         match (span.during, &self.steps[span.steps - 1]) {
             (During::Recovery(_), _) | (_, None) => "recovery",
-            (_, Some(Step::Fault(step))) => &step.fault,
             (_, Some(Step::Call(text))) if text.starts_with(partita_history::ordered_map::MAINTAIN) => text,
-            (_, Some(Step::Call(text))) => text.split('(').next().unwrap_or_default(),
+            (_, Some(step)) => step.function(),
         }
     }
 

@@ -18,6 +18,8 @@ use super::moments::{Lived, Moment};
 const NEW: [f64; 3] = [16.0, 4.0, 1.0];
 /// The rate of the moments between two steps, where all that was written has been promised.
 const BETWEEN_STEPS: f64 = 2.0;
+/// So many steps cost about as much as all else in a life.
+const STEPS_PER_LIFE: usize = 25;
 /// No group has more turns in one life.
 const TURNS_MAX: usize = 64;
 
@@ -26,16 +28,20 @@ pub(super) struct Way {
     pub(super) fault: &'static str,
     /// What tells it from the other ways of its fault.
     pub(super) how: &'static str,
+    /// Whether it must repeat the life up to that moment, so that early moments are cheaper.
+    repeats: bool,
     /// It with each of the life's options.
     with_options: Vec<Context>,
 }
 
 impl Way {
+    /// `how` is empty for a crash state.
     pub(super) fn new(fault: &'static str, how: &'static str, options: &[String]) -> Way {
         let with_options = options.iter().map(|it| Context::of(&[fault, how, it])).collect();
         Way {
             fault,
             how,
+            repeats: !how.is_empty(),
             with_options,
         }
     }
@@ -82,6 +88,9 @@ pub(super) fn rank<'a>(
         let place = format!("{size:?} {is_after} {activity}");
         for way in ways {
             alike.shuffle(rng);
+            if way.repeats {
+                alike.sort_by_key(|it| it.span.steps / STEPS_PER_LIFE);
+            }
             let context = Context::of(&[way.fault, way.how, &place]);
             let (rate, mut new) = alike[0].call().map_or((BETWEEN_STEPS, [false; 3]), |call| {
                 let (visits, lacking) = search.coverage(call, way.fault, &[context]);
@@ -96,7 +105,8 @@ pub(super) fn rank<'a>(
             for &moment in rounds.take_while(|it| !it.is_empty()).flatten().take(TURNS_MAX) {
                 let new = std::mem::take(&mut new);
                 let bonus: f64 = NEW.iter().zip(new).filter(|it| it.1).map(|it| it.0).sum();
-                time -= (1.0 - rng.random::<f64>()).ln() / (rate + bonus);
+                let cost = 1 + usize::from(way.repeats) * moment.span.steps / STEPS_PER_LIFE;
+                time -= cost as f64 * (1.0 - rng.random::<f64>()).ln() / (rate + bonus);
                 turns.push((
                     time,
                     Turn {

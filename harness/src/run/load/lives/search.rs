@@ -27,7 +27,7 @@ use crate::run::observe::lives::Tried;
 
 /// The crash states of a life get so many times as long as the life took. Where calls fail they get less, since each failed call needs
 /// a life of its own.
-const STATES_TIMES: [u32; 2] = [5, 1];
+const STATES_TIMES: [f64; 2] = [5.0, 0.5];
 /// However slow the store is, it is started on so many states of each life.
 const STATES_MIN: usize = 2;
 /// The states of one life get at most this part of the time limit, and its variants begin only within twice that.
@@ -48,6 +48,8 @@ struct Suspect {
     events: Vec<OpEvent>,
     inventory: Inventory,
     repeats: u32,
+    /// How the store has ended, if it has.
+    exit: Option<String>,
 }
 
 pub(super) struct Search<'a> {
@@ -73,21 +75,23 @@ pub(super) struct Search<'a> {
 impl<'a> Search<'a> {
     pub(super) fn new(life: &Life<'a>) -> Search<'a> {
         let plan = life.run.plan;
+        let disk = life
+            .live
+            .faults
+            .cluster
+            .recorded_disk()
+            .filter(|_| plan.draws_steps());
         Search {
             plan,
             own: plan.clone(),
-            disk: life
-                .live
-                .faults
-                .cluster
-                .recorded_disk()
-                .filter(|_| plan.draws_steps()),
+            disk,
             place: match plan.target.facts().recovers && plan.records_restarts() {
                 true => Place::Beside,
                 false => Place::InMemory,
             },
             rng: random(plan.seed, "crash states"),
-            pace: Pace::new(plan.time_limit_ms),
+            // The variants of a long life are long, too.
+            pace: Pace::new(plan.time_limit_ms / if disk.is_some() { 2 } else { 1 }),
             drawn: None,
             variants: VecDeque::new(),
             variant: None,
@@ -177,7 +181,7 @@ impl<'a> Search<'a> {
         let moments = lived.moments(self.variant.as_ref().map_or(0, |it| it.shared_steps));
         self.note_calls(life, &lived, &moments);
         let times = STATES_TIMES[usize::from(faults::failed_call(self.plan).is_some())];
-        let deadline = Instant::now() + (took * times).min(self.part_of_run()).min(life.time_left());
+        let deadline = Instant::now() + took.mul_f64(times).min(self.part_of_run()).min(life.time_left());
         self.try_crashes(life, disk, (&lived, &recording), &moments, deadline)
             .await?;
         if let (Some(closed), None) = (life.closed.take(), &self.suspect) {
@@ -284,7 +288,7 @@ impl<'a> Search<'a> {
                 }
             }
         }
-        reader.end().await?;
+        let exit = reader.end().await?;
         if let Some((failure, moment, crash, state)) = failed {
             let (fault, mut steps) = (crash.fault.clone(), lived.steps_with(moment, crash));
             // A call of another thread may come later next time.
@@ -292,10 +296,15 @@ impl<'a> Search<'a> {
                 .later_steps(moment, 3)
                 .filter(|_| moment.span.during == During::Step);
             steps.extend(later.take_while(|it| matches!(it, Step::Call(_))).cloned());
-            let has_restarted = !matches!(moment.span.during, During::FailedCall(_));
-            let verify = crash_states::verify(life).filter(|_| failure == Failure::Error && has_restarted);
-            steps.extend(verify.as_ref().map(Step::of));
-            self.suspect = Some(Suspect::new(life, fault, (failure, place), state, steps));
+            if let Some(verify) = crash_states::verify(life).filter(|_| failure == Failure::Error) {
+                // Only a restart ends a failed call.
+                steps.extend(matches!(moment.span.during, During::FailedCall(_)).then(Step::reopen));
+                steps.push(Step::of(&verify));
+            }
+            self.suspect = Some(Suspect {
+                exit,
+                ..Suspect::new(life, fault, (failure, place), state, steps)
+            });
         }
         Ok(())
     }
@@ -327,7 +336,7 @@ impl<'a> Search<'a> {
             return Ok(());
         }
         self.tried.flipped_bits += reader.has_read() as u64;
-        reader.end().await
+        reader.end().await.map(drop)
     }
 
     /// `recover` needs a process, and damage may end that.
@@ -343,6 +352,20 @@ impl<'a> Search<'a> {
         self.tried.faults.insert(fault.into());
     }
 
+    /// What it has tried, once the last life is over.
+    pub(super) fn finish(&mut self) -> Tried {
+        let open = self.suspect.as_ref().map(|it| {
+            format!(
+                "after a `{}`, the store failed on a state that was not tried again",
+                it.fault
+            )
+        });
+        Tried {
+            wrong_once: self.tried.wrong_once.take().or(open),
+            ..std::mem::take(&mut self.tried)
+        }
+    }
+
     /// The store has failed on a state, and then passed on the same in a life.
     fn doubt(&mut self, cleared: &Suspect) {
         let (how, next) = match cleared.place {
@@ -351,7 +374,10 @@ impl<'a> Search<'a> {
             Place::OnDisk => ("at first", Place::OnDisk),
         };
         let (what, doubt) = match cleared.failure {
-            Failure::Error => ("failed or was too slow", &mut self.tried.failed_once),
+            Failure::Error => (
+                cleared.exit.as_deref().unwrap_or("failed or was too slow"),
+                &mut self.tried.failed_once,
+            ),
             Failure::WrongAnswer => ("gave a wrong answer", &mut self.tried.wrong_once),
         };
         let (fault, life) = (&cleared.fault, super::name(self.tried.lives));
@@ -377,6 +403,7 @@ impl Suspect {
             state,
             steps,
             repeats: 0,
+            exit: None,
         }
     }
 }

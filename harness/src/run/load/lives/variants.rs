@@ -1,9 +1,9 @@
 //! The variants of a recorded life: each has a fault at one of its calls to the disk, and goes on after that. It does no I/O.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use partita_generator::Random;
-use partita_history::ordered_map::REOPEN;
+use partita_history::ordered_map::{MAINTAIN, REOPEN, argument, written};
 use partita_nemesis::crash_points::{Context, Search};
 use partita_nemesis::disk::RecordedCall;
 use rand::RngExt;
@@ -12,16 +12,18 @@ use rand::seq::IndexedRandom;
 use super::faults::{self, HOW};
 use super::moments::{During, Lived, Moment};
 use super::ranking::{Turn, Way, rank};
+use super::standing::READS;
 use crate::plan::{Plan, Step, failpoints};
+use crate::run::clients::maintenance::VERIFY;
 
 /// So many variants of a life have a crash.
 const CRASHES: usize = 2;
 /// So many have a failed call, and then all of the next that are in a new context. Beyond that, another life offers more.
-const FAILED_CALLS: [usize; 2] = [4, 24];
+const FAILED_CALLS: [usize; 2] = [4, 16];
 /// One of these is how many later steps use the disk. Few keep it quick, and overwrite nothing; some damage shows only after many.
-const WRITING_STEPS: [usize; 6] = [1, 2, 3, 5, 10, 40];
-/// The way of failing that only a write has.
-const SHORT: &str = "short";
+const WRITING_STEPS: [usize; 6] = [1, 2, 3, 5, 8, 20];
+/// The ways in which any call can fail. Other than for a write, they differ only in the error, and count as the first.
+const ERRORS: [&str; 2] = ["error", "short-then-error"];
 
 pub(super) struct Variant {
     pub(super) steps: Vec<Step>,
@@ -51,12 +53,15 @@ pub(super) fn of(
                 .map(|how| Way::new(fault.name(), how, &options)),
         );
         let times = |moment: &Moment<'_>, way: &Way| {
-            let fits = way.how != SHORT || moment.call().is_some_and(|it| it.bytes > 1);
+            let fits = way.how == ERRORS[0] || moment.call().is_some_and(|it| it.bytes > 1);
             usize::from(is_in_step(moment) && !moment.is_after && fits)
         };
-        let turns = rank(lived, moments, &ways, times, search, rng)
+        // All ways and contexts of a point look new until one of them has been tried.
+        let (turns, mut points) = (rank(lived, moments, &ways, times, search, rng), BTreeSet::new());
+        let (firsts, others): (Vec<_>, Vec<_>) = turns
             .into_iter()
-            .take(FAILED_CALLS[1]);
+            .partition(|it| points.insert(it.moment.call().map(|it| &it.point)));
+        let turns = firsts.into_iter().chain(others).take(FAILED_CALLS[1]);
         let turns = turns
             .enumerate()
             .filter(|(rank, turn)| *rank < FAILED_CALLS[0] || turn.is_new);
@@ -69,7 +74,11 @@ pub(super) fn of(
     );
     // Before a call, all that came before it may still be unsynced.
     let times = |moment: &Moment<'_>, _: &Way| usize::from(is_in_step(moment) && !moment.is_after);
-    let count = if variants.is_empty() { CRASHES } else { 1 };
+    let count = if variants.is_empty() {
+        CRASHES
+    } else {
+        rng.random_ratio(1, 4).into()
+    };
     let turns = rank(lived, moments, &ways, times, search, rng);
     variants.extend(
         turns
@@ -90,21 +99,39 @@ fn variant(plan: &Plan, lived: &Lived, turn: &Turn<'_>, rng: &mut Random) -> Opt
             .filter(|it| !it.flips_a_bit())
             .cloned(),
     );
+    let call = moment.call()?;
     if let Some(failed_call) = failed_call {
-        fault.settings =
-            failpoints::with_word(&faults::drawn_words(plan, failed_call, rng), HOW, way.how.into());
-        // What the error has left may harm only the writes of the next process.
-        if writing > 2 && plan.makes_call(REOPEN) && rng.random() {
+        let how = if call.bytes > 1 {
+            way.how
+        } else {
+            ERRORS.choose(rng)?
+        };
+        fault.settings = failpoints::with_word(&faults::drawn_words(plan, failed_call, rng), HOW, how.into());
+        // The process that has had the error is the one to watch. Its own work builds on what it remembers wrongly.
+        later.retain(|it| matches!(it, Step::Call(_)) && *it != Step::reopen());
+        let failed = lived.steps[moment.span.steps - 1].clone();
+        let again = failed.filter(|it| it.function() == MAINTAIN && rng.random());
+        let others = plan
+            .maintenance()
+            .into_iter()
+            .filter(|it| *it != VERIFY && rng.random_ratio(1, 3));
+        let others = others.map(|it| Step::Call(written(MAINTAIN, &argument(MAINTAIN, [it.into()]))));
+        later = again.into_iter().chain(later).chain(others).collect();
+        // What the error has left on the disk may harm only the writes of the next process.
+        if writing > 2 && plan.makes_call(REOPEN) && rng.random_ratio(1, 3) {
             later.insert(later.len() / 2, Step::reopen());
         }
     }
-    let steps = lived.steps_with(moment, fault);
+    // The earlier reads have been checked, and seldom change the disk.
+    let mut steps = lived.steps_with(moment, fault);
+    let own = steps.split_off(steps.len() - 2);
+    steps.retain(|it| !READS.contains(&it.function().trim_start_matches("snapshot-")));
     Some(Variant {
-        shared_steps: steps.len() - 2,
-        steps: [steps, later].concat(),
+        shared_steps: steps.len(),
+        steps: [steps, own, later].concat(),
         fault: way.fault,
         fails_a_call: failed_call.is_some(),
-        call: moment.call()?.clone(),
+        call: call.clone(),
         is_after: moment.is_after,
         contexts: turn.contexts(),
     })

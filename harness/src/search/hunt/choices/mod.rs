@@ -82,6 +82,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
             .collect(),
         value_size: may_pad.then(|| VALUE_SIZE.to_owned()),
         workloads: workloads::weighted(plan, &others),
+        lives_rounds: workloads::lives_rounds(plan, &others),
         has_only_lives: lives == Some(plan.workload.name()),
         lives: lives.map(str::to_owned),
         variables: open_variables(plan),

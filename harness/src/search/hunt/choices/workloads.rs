@@ -34,6 +34,16 @@ pub(super) fn lives_and_others(
     )
 }
 
+/// The weight of lives, which grows with their share of what the store offers.
+pub(super) fn lives_rounds(plan: &Plan, others: &[&'static dyn Workload]) -> f64 {
+    let on_map = Vec::from_iter(others.iter().chain([&plan.workload]).map(|it| is_on_map(*it)));
+    match (on_map.contains(&true), on_map.contains(&false)) {
+        (true, false) => 4.0,
+        (true, true) => 2.0,
+        (false, _) => 1.0,
+    }
+}
+
 /// Whether a system that offers lists, sets or registers gets lives unasked. Its definition was not written with them in mind, so
 /// they must demand nothing that the other episodes don't.
 fn has_lives_without_map(plan: &Plan) -> bool {

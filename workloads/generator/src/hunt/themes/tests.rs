@@ -16,6 +16,7 @@ pub(crate) fn space(focus: Focus) -> SearchSpace {
         clusters: vec![(if focus == Focus::Disk { 1 } else { 3 }, kinds)],
         single_node,
         focus,
+        lives_rounds: 2.0,
         failed_call: Some(possible("failed-call", &[])),
         concurrency: vec![10, 30],
         rates: vec![500.0, 100.0, 2000.0],

@@ -1,0 +1,249 @@
+//! Snapshots of what a hunt prints.
+
+use std::path::Path;
+
+use anstream::adapter::strip_str;
+use partita_checker::Verdict;
+
+use super::*;
+use crate::cli::tests::pretty;
+use crate::plan::tests::plan;
+use crate::reproduce::shrink::Shrunk;
+use crate::run::subprocess::{Anomaly, Outcome};
+use crate::search::hunt::Session;
+use crate::search::hunt::reproduce::Reproduction;
+use crate::search::hunt::run_episodes::Finding;
+use crate::search::hunt::saved_state::tests::{corpus, result, schedule};
+use crate::text::documented_formats::assert_documented;
+use crate::verdict::groups::Case;
+use crate::verdict::groups::tests::{case, marks_of};
+
+fn three_episodes() -> Corpus {
+    let mut corpus = corpus();
+    for seen in [&["starts", "votes"][..], &["starts"], &["starts", "splits"]] {
+        let planned = schedule(&[("kill", "leader"), ("kill", "one"), ("pause", "one")]);
+        corpus.record(planned, "run", result(seen, 0..2));
+    }
+    corpus.seconds = 40.0;
+    corpus
+}
+
+fn ended(corpus: &Corpus) -> HuntSummary<'_> {
+    HuntSummary {
+        corpus,
+        directory: Path::new("runs/a hunt"),
+        never_took: vec!["pause"],
+        unused: Default::default(),
+        gaps: corpus.gaps.clone(),
+        session: Session::default(),
+        groups: show::Listing {
+            cases: corpus.cases.clone(),
+            directory: Path::new("runs/a hunt"),
+            marks: "raft.known.toml".into(),
+            noun: "episode",
+            before: 0,
+        },
+        marks: &[],
+        keeps_going: false,
+        has_leader: true,
+        found: None,
+        is_interrupted: false,
+    }
+}
+
+#[test]
+fn a_hunt_in_which_clients_had_hardly_any_answers_is_no_pass() {
+    let mut corpus = three_episodes();
+    corpus.starved = 1;
+    assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
+    assert!(text(&ended(&corpus)).contains("succeeded: 300 operations; too few in 1 episode"));
+    corpus.starved = 2;
+    assert_eq!(ended(&corpus).verdict(), Verdict::NotExercised);
+    assert!(ended(&corpus).reason().ends_with("succeeded in 2 of them"));
+    corpus.starved = 3;
+    assert_eq!(ended(&corpus).verdict(), Verdict::NotExercised);
+    assert!(
+        ended(&corpus)
+            .reason()
+            .ends_with("too few operations succeeded in each")
+    );
+}
+
+#[test]
+fn a_pass_says_how_many_episodes_were_not_checked() {
+    let mut corpus = three_episodes();
+    corpus.unchecked = 1;
+    assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
+    assert!(text(&ended(&corpus)).contains("unchecked: a check could not be made in 1 episode"));
+    assert_eq!(json(&ended(&corpus))["unchecked"], 1);
+}
+
+#[test]
+fn no_episode_and_no_gap_is_left_out_of_a_pass() {
+    let mut corpus = three_episodes();
+    let mut blind = result(&[], 0..2);
+    blind.gaps.insert("replicas".into(), "n2 gave no checksum".into());
+    corpus.record(schedule(&[("kill", "one")]), "run", blind);
+    (corpus.broken, corpus.cut_short) = (1, 2);
+    corpus.keep_unexplained(Some("b".into()), "n1 did not start\nits log");
+    let printed = strip_str(&text(&ended(&corpus))).to_string();
+    for line in [
+        "valid: nothing was violated in 4 episodes (40 s; 1 more broke)\n",
+        "  not checked in 1 episode: n2 gave no checksum\n",
+        "  cut short: 2 more episodes\n",
+        "  unexplained: n1 did not start\n    kept: 'runs/a hunt/runs/b'\n",
+    ] {
+        assert!(printed.contains(line), "{printed}");
+    }
+    assert_documented("partita hunt --json", &json(&ended(&corpus)));
+    corpus.broken = 5;
+    assert_eq!(ended(&corpus).verdict(), Verdict::NotExercised);
+}
+
+#[test]
+fn a_resumed_hunt_does_not_deny_its_earlier_violations() {
+    let corpus = three_episodes();
+    let resumed = HuntSummary {
+        session: Session {
+            failed_before: 1,
+            ..Session::default()
+        },
+        ..ended(&corpus)
+    };
+    assert_eq!(
+        resumed.reason(),
+        "1 episode failed before the hunt was resumed; otherwise nothing was violated in 3 episodes (40 s)"
+    );
+}
+
+#[test]
+fn a_hunt_that_found_nothing_says_how_far_it_got() {
+    let corpus = three_episodes();
+    let ended = ended(&corpus);
+    insta::assert_snapshot!("nothing-text", strip_str(&text(&ended)));
+    let told = json(&ended);
+    assert_documented("partita hunt --json", &told);
+    insta::assert_snapshot!("nothing-json", pretty(&told));
+    let lines = [
+        line(&corpus, &Episode::Ended(&corpus.kept[0].schedule, 2)),
+        line(&corpus, &Episode::Late(&Outcome::default())),
+        line(
+            &corpus,
+            &Episode::Broke(&anyhow::anyhow!("no network\nand the end of each log")),
+        ),
+    ];
+    insta::assert_snapshot!("episodes-text", lines.join("\n"));
+}
+
+#[test]
+fn crash_points_are_stored_as_documented() {
+    let mut corpus = three_episodes();
+    let point = json!({"link of a following start": {"seen": {"load": 1}, "before": {}, "after": {}, "awaited_ms": 0}});
+    corpus.crash_points = serde_json::from_value(point).unwrap();
+    assert_documented("corpus.json", &json!(corpus));
+}
+
+#[test]
+fn a_violation_is_reported_with_what_repeats_it() {
+    let corpus = three_episodes();
+    let outcome = Outcome {
+        verdict: Verdict::Invalid,
+        reason: "key r1 is not linearizable".into(),
+        anomalies: vec![Anomaly {
+            name: "stale read".into(),
+        }],
+        run_dir: "runs/a hunt/runs/b".into(),
+        command: "partita run --plan plan.toml".into(),
+        ..Outcome::default()
+    };
+    let finding = Finding {
+        episode: 4,
+        is_sorted: false,
+        seconds: 54.0,
+        outcome,
+        plan: plan("kill"),
+    };
+    let mut small = finding.plan.clone();
+    small.faults.truncate(1);
+    let shrunk = Shrunk {
+        plan: small,
+        needed: Vec::new(),
+        story: String::new(),
+        renamed: None,
+        report: None,
+        as_life: None,
+        hits: 4,
+        runs: 5,
+    };
+    let reproduction = Reproduction {
+        hits: 3,
+        runs: 5,
+        small: Some((shrunk, "small-plan.toml".into())),
+    };
+    let found = HuntSummary {
+        found: Some((finding, reproduction)),
+        ..ended(&corpus)
+    };
+    insta::assert_snapshot!("found-text", strip_str(&text(&found)));
+    let told = json(&found);
+    assert_documented("partita hunt --json", &told);
+    insta::assert_snapshot!("found-json", pretty(&told));
+}
+
+#[test]
+fn a_mark_is_pointed_out_once_its_violation_has_stayed_away_for_long() {
+    let marks = marks_of(&[case("lost write", "kill")]);
+    let absent = |seen: Option<(u64, u64)>, episodes| {
+        let seen = seen.map(|(count, last)| Case {
+            count,
+            last,
+            ..case("lost write", "kill")
+        });
+        let corpus = Corpus {
+            episodes,
+            cases: Vec::from_iter(seen),
+            ..three_episodes()
+        };
+        let summary = HuntSummary {
+            marks: &marks,
+            session: Session {
+                before: 100,
+                ..Session::default()
+            },
+            ..ended(&corpus)
+        };
+        assert_documented("partita hunt --json", &json(&summary));
+        text(&summary)
+            .lines()
+            .find(|line| line.contains("not seen"))
+            .map(str::to_owned)
+    };
+    assert!(
+        absent(None, 3)
+            .unwrap()
+            .contains("for 3 episodes: lost write on register with kill")
+    );
+    assert!(absent(Some((50, 100)), 130).unwrap().contains("for 30 episodes"));
+    assert_eq!(
+        (absent(Some((50, 100)), 110), absent(Some((2, 100)), 130)),
+        (None, None)
+    );
+}
+
+#[test]
+fn the_verdict_is_no_better_than_what_was_done() {
+    let corpus = three_episodes();
+    let with = |broke_late, is_interrupted| HuntSummary {
+        session: Session {
+            broke_late,
+            ..Session::default()
+        },
+        is_interrupted,
+        ..ended(&corpus)
+    };
+    assert_eq!(with(0, false).verdict(), Verdict::Valid);
+    assert_eq!(with(0, true).verdict(), Verdict::NotExercised);
+    assert_eq!(with(1, true).verdict(), Verdict::Unknown);
+    let nothing = crate::search::hunt::saved_state::tests::corpus();
+    assert_eq!(ended(&nothing).verdict(), Verdict::NotExercised);
+}
