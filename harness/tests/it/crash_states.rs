@@ -68,7 +68,7 @@ fn a_state_that_fails_becomes_steps_that_fail() {
     let _turn = turn();
     for (mistake, faults, step) in [
         ("unlinks-log", "kill", "failpoint"),
-        ("believes-retry", "failed-call,power-cut", "before fsync of log"),
+        ("believes-retry", "failed-call,power-cut", "before fsync"),
     ] {
         let Some(store) = with(mistake, "", RECOVER) else {
             return;

@@ -11,8 +11,8 @@
 //! 3. The fault (`fault/disk_call_trigger.rs`) strikes while the call is held. What was seen and visited is added to the counts, and
 //!    the restart is searched in the same way.
 //!
-//! Lives choose among the calls of a recording instead, by the `contexts.rs` that each point still lacks. Where there is none, as in
-//! virtual time, `in_lives.rs` takes the place of the first step.
+//! Lives choose among the calls of a recording instead, by the `contexts.rs` that each point still lacks. For a fault of a life
+//! that waits for any crash point, `in_lives.rs` takes the place of the first step.
 //!
 //! A hunt adds up the counts of its episodes, so each goes on where those before it ended.
 

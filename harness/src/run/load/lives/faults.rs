@@ -31,6 +31,8 @@ pub(super) const HOW: &str = "how";
 const REOPEN_ONE_IN: u32 = 4;
 /// One crash in so many comes between two calls, and the others at a crash point.
 const BETWEEN_CALLS_ONE_IN: u32 = 3;
+/// In a life with many failed calls, each waits and is in force for about so many steps.
+const CALLS_PER_FAILURE: std::ops::Range<usize> = 4..12;
 /// Only the end of its life ends a fault's wait, or the time for which it is in force.
 const FOR_EVER: Duration = Duration::from_secs(100_000);
 
@@ -125,6 +127,17 @@ pub(super) fn steps(plan: &Plan, number: u64, is_recorded: bool) -> Vec<Step> {
             .find(Step::flips_a_bit),
     );
     steps
+}
+
+/// The calls of these steps, with a failed call at any crash point in every few. Each ends with a restart when the next is due.
+pub(super) fn with_failed_calls(plan: &Plan, mut steps: Vec<Step>, rng: &mut Random) -> Vec<Step> {
+    steps.retain(|it| matches!(it, Step::Call(_)) && *it != Step::reopen());
+    let (faults, mut all) = (Vec::from_iter(failed_call(plan)), Vec::new());
+    for calls in steps.chunks(rng.random_range(CALLS_PER_FAILURE)) {
+        all.extend(draw(plan, &faults, true, rng).map(Step::Fault));
+        all.extend_from_slice(calls);
+    }
+    all
 }
 
 /// One of these faults, or none for a clean reopen.

@@ -3,6 +3,9 @@
 //! A *drawn* life has its faults only between calls. Its recording gives crash states, and *variants*: the same steps with a crash or
 //! a failed call at one of its calls to the disk, and some more steps after that. Variants give crash states too. A state that fails
 //! is a *suspect*, and is tried as a life before all else.
+//!
+//! A variant aims well, but repeats a life for one failed call. So half of the time goes to *dense* lives, in which one call after
+//! another fails at whichever crash point has had few visits.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -27,7 +30,7 @@ use crate::run::observe::lives::Tried;
 
 /// The crash states of a life get so many times as long as the life took. Where calls fail they get less, since each failed call needs
 /// a life of its own.
-const STATES_TIMES: [f64; 2] = [5.0, 0.5];
+const STATES_TIMES: [f64; 2] = [6.0, 0.7];
 /// However slow the store is, it is started on so many states of each life.
 const STATES_MIN: usize = 2;
 /// The states of one life get at most this part of the time limit, and its variants begin only within twice that.
@@ -64,6 +67,9 @@ pub(super) struct Search<'a> {
     pace: Pace,
     /// How many steps the last drawn life had, and when it began.
     drawn: Option<(usize, u64)>,
+    /// Whether that life was dense, and by how many nanoseconds such lives are ahead of the others.
+    is_dense: bool,
+    dense_lead: i64,
     variants: VecDeque<Variant>,
     /// The last life, if it was one.
     variant: Option<Variant>,
@@ -93,6 +99,9 @@ impl<'a> Search<'a> {
             // The variants of a long life are long, too.
             pace: Pace::new(plan.time_limit_ms / if disk.is_some() { 2 } else { 1 }),
             drawn: None,
+            is_dense: false,
+            // A slow store has time for few lives, so either kind may be the first.
+            dense_lead: random(plan.seed, "first life").random_range(-1..=0),
             variants: VecDeque::new(),
             variant: None,
             suspect: None,
@@ -137,13 +146,23 @@ impl<'a> Search<'a> {
                 // The first life has the options of the plan.
                 if let Some((steps, ns)) = since_drawn {
                     self.pace.note(steps, ns);
+                    self.dense_lead += if self.is_dense {
+                        ns.cast_signed()
+                    } else {
+                        -ns.cast_signed()
+                    };
                     self.draw_options(life)?;
                 }
                 let steps = self
                     .pace
                     .next(|number| faults::steps(&self.own, number, self.disk.is_some()));
                 self.drawn = Some((steps.len(), spent));
-                steps
+                self.is_dense =
+                    self.dense_lead < 0 && self.disk.and(faults::failed_call(self.plan)).is_some();
+                match self.is_dense {
+                    true => faults::with_failed_calls(&self.own, steps, &mut self.rng),
+                    false => steps,
+                }
             }
         };
         life.start_and_live(self.disk, steps).await
@@ -199,7 +218,9 @@ impl<'a> Search<'a> {
         seen.into_values()
             .for_each(|(call, count)| search.saw(call, count));
         let Some(variant) = &self.variant else {
-            self.variants = variants::of(&self.own, lived, moments, search, &mut self.rng);
+            if !self.is_dense {
+                self.variants = variants::of(&self.own, lived, moments, search, &mut self.rng);
+            }
             return;
         };
         // A call of another thread may never come again, and must not stay the most urgent.
