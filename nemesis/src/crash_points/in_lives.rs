@@ -4,6 +4,7 @@
 //! point, and counts only those that have had no more visits than that one. A point without visits thus always counts, and the
 //! most visited one only one time in as many as there are.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use partita_generator::Random;
@@ -12,11 +13,20 @@ use rand::seq::{IndexedRandom, IteratorRandom};
 
 use super::candidates::{NUMBERS, Unsynced, Wait};
 use super::{Counts, CrashPoints, LIFE};
-use crate::disk::{Candidate, Candidates};
+use crate::disk::{Candidate, Candidates, CrashPoint};
 
-pub(crate) fn choose(points: &CrashPoints, wait: Wait<'_>, rng: &mut Random) -> Candidates {
-    let visits = |counts: &Counts| counts.visits(wait.fault).0 + counts.visits(wait.fault).1;
-    let come = points.0.values().filter(|it| it.seen.contains_key(LIFE));
+pub(crate) fn choose<'a>(points: &'a CrashPoints, wait: Wait<'_>, rng: &mut Random) -> Candidates {
+    let own = |counts: &Counts| counts.visits(wait.fault).0 + counts.visits(wait.fault).1;
+    let mut by_place = BTreeMap::<_, u64>::new();
+    for (point, counts) in &points.0 {
+        *by_place.entry(point.place()).or_default() += own(counts);
+    }
+    // The same code handles an error, whatever came before the call.
+    let visits = |(point, counts): (&'a CrashPoint, &'a Counts)| match wait.unsynced {
+        Unsynced::Failed => by_place[&point.place()],
+        _ => own(counts),
+    };
+    let come = points.0.iter().filter(|it| it.1.seen.contains_key(LIFE));
     // A point that has stopped coming keeps its low count, so the greater of two draws keeps such points from wasting most lives.
     let most = [(); 2]
         .map(|()| come.clone().choose(rng).map_or(0, visits))
@@ -37,7 +47,7 @@ pub(crate) fn choose(points: &CrashPoints, wait: Wait<'_>, rng: &mut Random) -> 
         delay: Duration::ZERO,
     };
     let known = points.0.iter().map(|(point, counts)| {
-        let counts_now = Some(visits(counts)) <= most;
+        let counts_now = Some(visits((point, counts))) <= most;
         (
             point.clone(),
             counts_now.then(|| candidate(counts.visits(wait.fault))),

@@ -127,6 +127,17 @@ pub struct CrashPoint {
     pub(crate) previous: Previous,
 }
 
+impl CrashPoint {
+    /// It is the same for points that are probably one place in the program. Only what an fsync follows says what it is for.
+    pub fn place(&self) -> impl Ord + use<'_> {
+        (
+            self.call,
+            &self.kind,
+            (self.call == FileCall::Fsync).then_some(&self.previous),
+        )
+    }
+}
+
 impl From<CrashPoint> for String {
     fn from(point: CrashPoint) -> String {
         format!("{} of {} {}", point.call.name(), point.kind, point.previous)

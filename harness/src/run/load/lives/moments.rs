@@ -1,5 +1,6 @@
 //! The moments of a recorded life at which a fault could have struck, and the steps that make it strike there. It does no I/O.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use partita_generator::failpoints::THEN;
@@ -44,6 +45,8 @@ pub(super) struct Moment<'a> {
     /// The calls that a failpoint counts, up to the one at which it strikes. There are none between two steps.
     calls: &'a [RecordedCall],
     pub(super) is_after: bool,
+    /// Whether its step makes such a call again, as a compaction does for its next table.
+    pub(super) comes_again: bool,
 }
 
 impl<'a> Moment<'a> {
@@ -93,17 +96,23 @@ impl Lived {
     pub(super) fn moments(&self, after: usize) -> Vec<Moment<'_>> {
         let mut moments = Vec::new();
         for span in self.marks.spans.iter().filter(|it| it.steps > after) {
-            let (calls, moment) = (self.calls_in(span), |calls, is_after| Moment {
-                span,
-                calls,
-                is_after,
-            });
-            match span.during {
-                During::Rest | During::FailedCall(_) => moments.push(moment(&calls[..0], false)),
-                During::Step | During::Recovery(_) => {
-                    let sides = |last| [false, true].map(|is_after| moment(&calls[..=last], is_after));
-                    moments.extend((0..calls.len()).flat_map(sides));
-                }
+            if let During::Rest | During::FailedCall(_) = span.during {
+                moments.push(Moment {
+                    span,
+                    calls: &[],
+                    is_after: false,
+                    comes_again: false,
+                });
+            }
+            let (calls, mut later) = (self.calls_in(span), BTreeSet::new());
+            for (at, call) in calls.iter().enumerate().rev() {
+                let (calls, comes_again) = (&calls[..=at], !later.insert(call.point.place()));
+                moments.extend([false, true].map(|is_after| Moment {
+                    span,
+                    calls,
+                    is_after,
+                    comes_again,
+                }));
             }
         }
         moments

@@ -4,7 +4,7 @@
 //! its turns at random times, at a rate that falls with the visits of its point. So a hundred appends to a log count no more than one
 //! rename. The first turn comes sooner if the point is new in this context.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use partita_generator::Random;
 use partita_nemesis::crash_points::{Context, Search};
@@ -77,15 +77,21 @@ pub(super) fn rank<'a>(
         let size = moment.call().map(|it| (2 * it.bytes).max(64).ilog2() / 2);
         let alike = (
             size,
-            moment.is_after,
+            (moment.is_after, moment.comes_again),
             lived.activity(moment.span),
             moment.call().map(|it| &it.point),
         );
         groups.entry(alike).or_default().push(moment);
     }
     let mut turns = Vec::new();
-    for ((size, is_after, activity, _), mut alike) in groups {
-        let place = format!("{size:?} {is_after} {activity}");
+    let mut points = BTreeMap::<_, BTreeSet<_>>::new();
+    for point in groups.keys().filter_map(|it| it.3) {
+        points.entry(point.place()).or_default().insert(point);
+    }
+    for ((size, side, activity, point), mut alike) in groups {
+        // Lives are too dear for each of the many things that can come before the same call.
+        let twins = point.map_or(1, |it| points[&it.place()].len());
+        let place = format!("{size:?} {side:?} {activity}");
         for way in ways {
             alike.shuffle(rng);
             if way.repeats {
@@ -97,7 +103,11 @@ pub(super) fn rank<'a>(
                 let (_, options) = search.coverage(call, way.fault, &way.with_options);
                 (
                     (1.0 + visits as f64).powf(-0.25),
-                    [visits == 0, lacking > 0, options > 0],
+                    [
+                        visits == 0 && (twins == 1 || !way.repeats),
+                        lacking > 0,
+                        options > 0,
+                    ],
                 )
             });
             let (alike, times, mut time) = (&alike, &times, 0.0);
@@ -105,7 +115,11 @@ pub(super) fn rank<'a>(
             for &moment in rounds.take_while(|it| !it.is_empty()).flatten().take(TURNS_MAX) {
                 let new = std::mem::take(&mut new);
                 let bonus: f64 = NEW.iter().zip(new).filter(|it| it.1).map(|it| it.0).sum();
-                let cost = 1 + usize::from(way.repeats) * moment.span.steps / STEPS_PER_LIFE;
+                let cost = if way.repeats {
+                    twins * (1 + moment.span.steps / STEPS_PER_LIFE)
+                } else {
+                    1
+                };
                 time -= cost as f64 * (1.0 - rng.random::<f64>()).ln() / (rate + bonus);
                 turns.push((
                     time,

@@ -19,7 +19,7 @@ use crate::run::clients::maintenance::VERIFY;
 /// So many variants of a life have a crash.
 const CRASHES: usize = 2;
 /// So many have a failed call, and then all of the next that are in a new context. Beyond that, another life offers more.
-const FAILED_CALLS: [usize; 2] = [4, 16];
+const FAILED_CALLS: [usize; 2] = [4, 10];
 /// One of these is how many later steps use the disk. Few keep it quick, and overwrite nothing; some damage shows only after many.
 const WRITING_STEPS: [usize; 6] = [1, 2, 3, 5, 8, 20];
 /// The ways in which any call can fail. Other than for a write, they differ only in the error, and count as the first.
@@ -58,9 +58,9 @@ pub(super) fn of(
         };
         // All ways and contexts of a point look new until one of them has been tried.
         let (turns, mut points) = (rank(lived, moments, &ways, times, search, rng), BTreeSet::new());
-        let (firsts, others): (Vec<_>, Vec<_>) = turns
-            .into_iter()
-            .partition(|it| points.insert(it.moment.call().map(|it| &it.point)));
+        let (firsts, others): (Vec<_>, Vec<_>) = turns.into_iter().partition(|it| {
+            points.insert((it.moment.comes_again, it.moment.call().map(|it| it.point.place())))
+        });
         let turns = firsts.into_iter().chain(others).take(FAILED_CALLS[1]);
         let turns = turns
             .enumerate()
