@@ -107,6 +107,7 @@ mod tests {
     use partita_reports::bug_report::Program;
 
     use super::*;
+    use crate::os::files::TARGET_VERSION;
 
     #[test]
     fn it_says_what_is_missing_and_tries_until_the_violation_shows() {

@@ -35,6 +35,8 @@ pub(super) struct Caller<'a> {
     events: Vec<OpEvent>,
     /// The functions that have succeeded in any life.
     pub(super) worked: BTreeSet<&'static str>,
+    /// Those that have returned data in any life, which shows that the client can read their answers.
+    understood: BTreeSet<String>,
 }
 
 /// The function of a call, but for a `verify`: its failure says more than that of other calls which must change nothing.
@@ -59,6 +61,7 @@ impl<'a> Caller<'a> {
             restart_argument: restarts::argument(plan),
             events: Vec::new(),
             worked: BTreeSet::new(),
+            understood: BTreeSet::new(),
         }
     }
 
@@ -75,6 +78,12 @@ impl<'a> Caller<'a> {
 
     pub(super) fn events(&self) -> Vec<Event> {
         self.events.iter().cloned().map(Event::Op).collect()
+    }
+
+    /// The number of events up to an answer that is garbled. A check of this life alone might blame the client for it.
+    pub(super) fn first_garbled(&self) -> Option<usize> {
+        let is_garbled = |it: &OpEvent| it.value.as_unreadable().is_some() && self.understood.contains(&it.f);
+        self.events.iter().position(is_garbled).map(|at| at + 1)
     }
 
     pub(super) fn event_count(&self) -> usize {
@@ -248,6 +257,11 @@ impl<'a> Caller<'a> {
     }
 
     fn record(&mut self, event: OpEvent) -> anyhow::Result<()> {
+        if event.kind == EventType::Ok
+            && (matches!(event.value, Value::Int(1..)) || !event.value.items().is_empty())
+        {
+            self.understood.insert(event.f.clone());
+        }
         // The call may still take effect, so its process must not make another.
         self.process += u64::from(event.kind == EventType::Info);
         self.events

@@ -19,7 +19,7 @@ use super::caller::{self, Caller};
 use super::crash_states::CrashState;
 use super::faults::{self, Running};
 use super::moments::{During, Marks, Span};
-use super::standing::{self, Next, READS, Standing};
+use super::standing::{self, Next, Standing};
 use crate::plan::{FaultStep, Plan, Step, failpoints};
 use crate::run::clients::maintenance::VERIFY;
 use crate::run::cluster::fresh_start;
@@ -291,7 +291,8 @@ impl<'a> Life<'a> {
             return Ok(());
         }
         // Only reads that have worked before can show that a restart has broken the store.
-        if !READS.iter().any(|f| self.caller.worked.contains(f)) {
+        let reads = self.inventory.reads(false);
+        if !reads.first().is_some_and(|it| self.caller.worked.contains(it.f)) {
             self.read_all(false).await?;
         }
         // A fault that still waits may strike in the close or the recovery, but a new fault takes its place.

@@ -87,7 +87,7 @@ async fn one_after_another(
             observed.data_since = recorder.now();
             let trouble = search.live(&mut life).await?;
             search.tried.lives = life.number;
-            let culprit = first_wrong_call(plan, life.caller.events())?;
+            let culprit = first_wrong_call(plan, life.caller.events())?.or(life.caller.first_garbled());
             if trouble.is_some() || culprit.is_some() || plan.steps.is_some() || run.progress.is_interrupted()
             {
                 return anyhow::Ok((trouble, culprit));
