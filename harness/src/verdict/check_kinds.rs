@@ -184,7 +184,7 @@ mod tests {
         let ends = ["time limit", "interrupted", "violation", "all was done"];
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
         let checks = "linearizability answers values invariants assertions processes recovery settle replicas leaders availability \
-                      max-msgs-per-op max-median-latency max-stable-latency disks exercised faults rate functions";
+                      max-msgs-per-op max-median-latency max-stable-latency crash-states disks exercised faults rate functions";
         let checks: Vec<CheckKind> = checks.split(' ').map(|name| name.to_owned().into()).collect();
         assert_eq!(checks, CheckKind::ALL);
         let (ended, check): (EndReason, CheckKind) = serde_json::from_str(r#"["cut short","bank"]"#).unwrap();

@@ -37,6 +37,7 @@ mod inode_table;
 mod io_error;
 mod io_faults;
 mod power_switch;
+mod recorded_volume;
 mod recording;
 mod rules;
 mod seccomp_disk;

@@ -45,7 +45,7 @@ pub(in crate::disk) struct Access {
 }
 
 impl Access {
-    pub(super) fn of(metadata: &Metadata) -> Access {
+    pub(in crate::disk) fn of(metadata: &Metadata) -> Access {
         Access {
             mode: metadata.mode(),
             user: metadata.uid(),
@@ -57,9 +57,9 @@ impl Access {
 /// What a name stands for.
 #[derive(Clone, Debug)]
 pub(in crate::disk) struct Link {
-    pub(super) directory: FileKey,
-    pub(super) name: OsString,
-    pub(super) file: Option<FileKey>,
+    pub(in crate::disk) directory: FileKey,
+    pub(in crate::disk) name: OsString,
+    pub(in crate::disk) file: Option<FileKey>,
 }
 
 /// A file of any type.
@@ -78,7 +78,7 @@ pub(in crate::disk) struct File {
 
 impl File {
     /// The file at this path, without its content.
-    pub(super) fn empty(path: &Path, metadata: &Metadata) -> io::Result<File> {
+    pub(in crate::disk) fn empty(path: &Path, metadata: &Metadata) -> io::Result<File> {
         let target = metadata.is_symlink().then(|| path.read_link());
         Ok(File {
             access: Access::of(metadata),

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use anyhow::Context;
 use partita_generator::Op;
-use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART};
+use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART, argument};
 use partita_history::{Event, EventType, OpEvent, Outcome, Value};
 use partita_target::padding::Padding;
 use partita_targets::{Client, Completion, Request};
@@ -149,6 +149,15 @@ impl<'a> Caller<'a> {
             ..self.event(op, EventType::Info, &op.value)
         })?;
         Ok(completion.outcome)
+    }
+
+    /// The call that checks the store's files, if a failure of it would mean something.
+    pub(super) fn verify(&self) -> Option<Op> {
+        self.worked.contains(maintenance::VERIFY).then(|| Op {
+            f: MAINTAIN,
+            key: None,
+            value: argument(MAINTAIN, [maintenance::VERIFY.into()]),
+        })
     }
 
     pub(super) fn records(&self, op: &Op) -> bool {

@@ -12,11 +12,10 @@ use partita_history::ordered_map::{MAINTAIN, argument};
 use partita_history::{Event, EventType, OpEvent, Outcome, Value, printable};
 use partita_nemesis::ProcessState;
 use partita_nemesis::crash_points::{Place, RecordedDisk, StateFolder};
-use partita_nemesis::disk::Tree;
 use partita_target::RECOVER;
 
 use super::life::Life;
-use crate::run::clients::maintenance::VERIFY;
+use super::moments::CrashState;
 use crate::run::cluster::fresh_start;
 
 /// The pauses before a read is tried again, in milliseconds. A store may open its port before it serves.
@@ -26,32 +25,11 @@ const ERRORS_MAX: usize = 3;
 /// The process of the reads. No client gets that far.
 const READER: u64 = 999_999_999;
 
-/// A data directory that a crash could have left.
-#[derive(Clone)]
-pub(super) struct CrashState {
-    pub(super) tree: Tree,
-    /// How many events the life had by then.
-    pub(super) events: usize,
-    /// How often the node had been started, which decides its next options.
-    pub(super) starts: usize,
-    /// Says which bit is flipped, if one is. The store may then answer with errors, and the events end with its restart.
-    pub(super) damage: Option<String>,
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Failure {
     /// The store has not started, or a call that must work has failed.
     Error,
     WrongAnswer,
-}
-
-/// The call that checks the store's files, if a failure of it would mean something.
-pub(super) fn verify(life: &Life<'_>) -> Option<Op> {
-    life.caller.worked.contains(VERIFY).then(|| Op {
-        f: MAINTAIN,
-        key: None,
-        value: argument(MAINTAIN, [VERIFY.into()]),
-    })
 }
 
 /// Tries the states of one life.
@@ -216,7 +194,7 @@ impl<'a, 'b> Reader<'a, 'b> {
 /// The events of a read of the whole store; `None` if that fails. Of a damaged store, they are those of the calls that succeed.
 pub(super) async fn read_all(life: &mut Life<'_>, is_damaged: bool) -> anyhow::Result<Option<Vec<OpEvent>>> {
     let (mut inventory, mut events) = (life.inventory.clone(), Vec::new());
-    let verify = verify(life).filter(|_| !is_damaged);
+    let verify = life.caller.verify().filter(|_| !is_damaged);
     let (mut is_first, mut errors) = (true, 0);
     let mut ask = async |op: &Op| {
         let mut pauses = PAUSES

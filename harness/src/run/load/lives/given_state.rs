@@ -7,8 +7,9 @@ use partita_history::{FaultOutcome, FaultPhase, FaultValue, OpEvent, Outcome, pr
 use partita_nemesis::disk::Tree;
 use partita_target::ASSERTIONS_VARIABLE;
 
-use super::crash_states::{CrashState, read_all};
+use super::crash_states::read_all;
 use super::life::{Life, Trouble};
+use super::moments::CrashState;
 use super::{faults, standing};
 use crate::plan::{FaultStep, Plan};
 use crate::run::cluster::fresh_start;
@@ -45,7 +46,7 @@ impl Life<'_> {
         self.start_on(state).await?;
         self.record_fault(fault, &[FaultPhase::Healed], "the store was started on that data");
         self.restarted(RESTART)?;
-        let verify = super::crash_states::verify(self);
+        let verify = self.caller.verify();
         self.live(verify.iter().map(crate::plan::Step::of).collect())
             .await
     }

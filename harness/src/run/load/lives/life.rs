@@ -16,9 +16,8 @@ use partita_workloads::ordered_map::inventory::Inventory;
 use tokio::time::Instant;
 
 use super::caller::{self, Caller};
-use super::crash_states::CrashState;
 use super::faults::{self, Running};
-use super::moments::{During, Marks, Span};
+use super::moments::{CrashState, During, Marks, Span};
 use super::standing::{self, Next, Standing};
 use crate::plan::{FaultStep, Plan, Step, failpoints};
 use crate::run::clients::maintenance::VERIFY;
@@ -246,7 +245,7 @@ impl<'a> Life<'a> {
                     self.taken.push((self.caller.event_count(), Some(step.clone())));
                     if !self.flip_bit(last).await? {
                         self.read_all(true).await?;
-                        if let Some(verify) = super::crash_states::verify(self) {
+                        if let Some(verify) = self.caller.verify() {
                             self.call(verify).await?;
                         }
                     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use partita_generator::failpoints::THEN;
-use partita_nemesis::disk::{Extent, RecordedCall};
+use partita_nemesis::disk::{Extent, RecordedCall, Tree};
 use partita_nemesis::fault::{self, Failpoint};
 
 use crate::plan::{FaultStep, Step, failpoints};
@@ -66,6 +66,18 @@ impl<'a> Moment<'a> {
         let (call, earlier) = self.calls.split_last()?;
         Some(Failpoint::at(earlier, call, self.is_after))
     }
+}
+
+/// A data directory that a crash could have left.
+#[derive(Clone)]
+pub(super) struct CrashState {
+    pub(super) tree: Tree,
+    /// How many events the life had by then.
+    pub(super) events: usize,
+    /// How often the node had been started, which decides its next options.
+    pub(super) starts: usize,
+    /// Says which bit is flipped, if one is. The store may then answer with errors, and the events end with its restart.
+    pub(super) damage: Option<String>,
 }
 
 /// A life that is over.

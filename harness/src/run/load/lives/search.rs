@@ -18,10 +18,10 @@ use partita_workloads::ordered_map::inventory::Inventory;
 use rand::RngExt;
 use tokio::time::Instant;
 
-use super::crash_states::{self, CrashState, Failure, Reader};
+use super::crash_states::{Failure, Reader};
 use super::faults;
 use super::life::{Life, Trouble};
-use super::moments::{During, Lived, Moment};
+use super::moments::{CrashState, During, Lived, Moment};
 use super::pace::Pace;
 use super::ranking::{Way, rank};
 use super::variants::{self, Variant};
@@ -33,8 +33,8 @@ use crate::run::observe::lives::Tried;
 const STATES_TIMES: [f64; 2] = [6.0, 0.7];
 /// However slow the store is, it is started on so many states of each life.
 const STATES_MIN: usize = 2;
-/// The states of one life get at most this part of the time limit, and its variants begin only within twice that.
-const PART_OF_RUN: u32 = 6;
+/// Further variants of a life begin only within this part of the time limit, and its states get at most twice that.
+const PART_OF_RUN: u32 = 3;
 /// So many losses are drawn at one moment for a crash that can leave any part of what was not synced.
 const LOSSES: usize = 8;
 /// How often the steps of a suspect are tried, before its state is taken as it is.
@@ -135,7 +135,7 @@ impl<'a> Search<'a> {
             return trouble;
         }
         let since_drawn = self.drawn.map(|(steps, began)| (steps, spent - began));
-        let is_long = since_drawn.is_some_and(|(_, ns)| Duration::from_nanos(ns) > 2 * self.part_of_run());
+        let is_long = since_drawn.is_some_and(|(_, ns)| Duration::from_nanos(ns) > self.part_of_run());
         if is_long && self.variant.is_some() && !self.owes_a_life() {
             self.variants.clear();
         }
@@ -199,8 +199,11 @@ impl<'a> Search<'a> {
         }
         let moments = lived.moments(self.variant.as_ref().map_or(0, |it| it.shared_steps));
         self.note_calls(life, &lived, &moments);
+        // A slow store must still get the calls that a pass needs.
+        let lacks_calls = life.live.recorder.counts().ok < 2 * partita_workloads::OK_MIN;
+        let left = life.time_left() / (1 + u32::from(lacks_calls));
         let times = STATES_TIMES[usize::from(faults::failed_call(self.plan).is_some())];
-        let deadline = Instant::now() + took.mul_f64(times).min(self.part_of_run()).min(life.time_left());
+        let deadline = Instant::now() + took.mul_f64(times).min(2 * self.part_of_run()).min(left);
         self.try_crashes(life, disk, (&lived, &recording), &moments, deadline)
             .await?;
         if let (Some(closed), None) = (life.closed.take(), &self.suspect) {
@@ -317,7 +320,7 @@ impl<'a> Search<'a> {
                 .later_steps(moment, 3)
                 .filter(|_| moment.span.during == During::Step);
             steps.extend(later.take_while(|it| matches!(it, Step::Call(_))).cloned());
-            if let Some(verify) = crash_states::verify(life).filter(|_| failure == Failure::Error) {
+            if let Some(verify) = life.caller.verify().filter(|_| failure == Failure::Error) {
                 // Only a restart ends a failed call.
                 steps.extend(matches!(moment.span.during, During::FailedCall(_)).then(Step::reopen));
                 steps.push(Step::of(&verify));
