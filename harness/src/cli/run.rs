@@ -54,6 +54,9 @@ pub(super) struct Arguments {
     /// (internal) This repeats a violation that counts, so real time need not confirm it
     #[arg(long, hide = true)]
     confirmed: bool,
+    /// (internal) How an error ends that has outlasted the recovery limit in the run that is being shrunk
+    #[arg(long, hide = true)]
+    lasting_error: Option<String>,
     /// (internal) Be the controller of the run in this directory, whose supervisor has started this process
     #[arg(long, hide = true)]
     supervised: Option<PathBuf>,
@@ -88,7 +91,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     if arguments.guided {
         plan = plan.guided().map_err(Failure::Usage)?;
     }
-    (plan.until, plan.is_trial) = (arguments.until, arguments.confirmed);
+    (plan.until, plan.lasting_error) = (arguments.until, arguments.lasting_error);
     let results = Results {
         runs_dir: &arguments.runs_dir,
         json: arguments.json,

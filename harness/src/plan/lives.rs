@@ -6,8 +6,8 @@ use anyhow::{Context, bail, ensure};
 use partita_generator::Op;
 use partita_generator::possible_fault::FaultRole;
 use partita_generator::settings::Settings;
-use partita_history::Value;
 use partita_history::ordered_map::{self, MAINTAIN, REOPEN, SPACE};
+use partita_history::{Cause, Value};
 use partita_nemesis::fault::{self, Fault};
 use partita_target::padding::Padding;
 use partita_targets::Target;
@@ -115,6 +115,16 @@ impl fmt::Display for Step {
             Step::Fault(FaultStep { fault, settings, .. }) => write!(f, "{fault}, from here on: {settings}"),
         }
     }
+}
+
+/// What tells an error that a store has answered from others, whatever paths and numbers it names: its last letters.
+pub(crate) fn error_ending(error: &str) -> Option<String> {
+    const LETTERS: usize = 20;
+    let Some((Cause::Status(_), said)) = Cause::split(error) else {
+        return None;
+    };
+    let letters = String::from_iter(said.chars().filter(char::is_ascii_alphabetic));
+    (!letters.is_empty()).then(|| letters[letters.len().saturating_sub(LETTERS)..].to_owned())
 }
 
 /// Whether a fault can be a step of a life.
@@ -323,6 +333,14 @@ fn check_argument(f: &str, argument: &Value) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_same_answer_is_taken_for_a_lasting_error() {
+        let missing = |path| error_ending(&format!("HTTP 500 open {path}: no such file or directory"));
+        assert!(missing("/a/1.val").is_some() && missing("/a/1.val") == missing("/b/23.val"));
+        assert_ne!(missing("/a/1.val"), error_ending("HTTP 500 still loading"));
+        assert_eq!(["timed out", "HTTP 500"].map(error_ending), [None, None]);
+    }
 
     #[test]
     fn a_step_that_a_correct_store_may_refuse_is_refused() {

@@ -72,7 +72,7 @@ pub(crate) use self::attach_syntax::AttachedNode;
 pub(crate) use self::kind::{Clock, Load};
 pub(crate) use self::left_out::LeftOut;
 pub(crate) use self::life_options::DrawnByLives;
-pub(crate) use self::lives::{BIT_ROT, FaultStep, Step, form_for, is_crash, is_step};
+pub(crate) use self::lives::{BIT_ROT, FaultStep, Step, error_ending, form_for, is_crash, is_step};
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::nemesis_syntax::is_asked;
@@ -140,8 +140,8 @@ pub(crate) struct Plan {
     pub(crate) guided: Option<BTreeSet<String>>,
     /// In virtual time: where the run is cut off.
     pub(crate) until: Option<Until>,
-    /// Whether it only asks if a violation that counts comes again.
-    pub(crate) is_trial: bool,
+    /// In a trial of `shrink`: the [`error_ending`] of the original violation.
+    pub(crate) lasting_error: Option<String>,
 }
 
 impl Deref for Plan {

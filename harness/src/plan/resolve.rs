@@ -111,7 +111,7 @@ impl Plan {
             is_paced: false,
             guided: None,
             until: None,
-            is_trial: false,
+            lasting_error: None,
             crash_points: options.crash_points.clone(),
             unset: Unset {
                 time_limit: time_limit_ms.is_none(),

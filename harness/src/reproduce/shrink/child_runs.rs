@@ -12,11 +12,11 @@ use super::time_budget::TimeBudget;
 use super::trials::{Failing, Purpose, Runner, Tally, Tried};
 use crate::os::files;
 use crate::os::jobs::{self, keep_to_processor};
-use crate::plan::Plan;
+use crate::plan::{Plan, error_ending};
 use crate::reproduce::small_run::{self, SMALL_PLAN};
 use crate::reproduce::symptom::Symptom;
 use crate::run::subprocess;
-use crate::verdict::EndReason;
+use crate::verdict::{CheckKind, EndReason};
 
 const REPEATS: &str = "repeats.json";
 
@@ -48,6 +48,19 @@ pub(super) struct ChildRuns<'a> {
     symptom: &'a Symptom,
     jobs: usize,
     budget: TimeBudget,
+    lasting_error: Option<String>,
+}
+
+/// How the error ends with which a life has given up on its store, if it has.
+fn lasting_error(run: &std::path::Path) -> Option<String> {
+    let run = partita_reports::load(run).ok()?;
+    let mut failed = run
+        .summary
+        .checks
+        .iter()
+        .filter(|it| it.verdict == Verdict::Invalid);
+    failed.find(|it| CheckKind::of(it) == CheckKind::Recovery)?;
+    error_ending(run.history.operations().last()?.error?)
 }
 
 impl<'a> ChildRuns<'a> {
@@ -62,6 +75,11 @@ impl<'a> ChildRuns<'a> {
                 options.jobs
             },
             budget: TimeBudget::new(options.time),
+            lasting_error: plan
+                .steps
+                .as_ref()
+                .filter(|_| !plan.virtual_time)
+                .and_then(|_| lasting_error(&options.original)),
         }
     }
 
@@ -94,12 +112,14 @@ impl Runner for ChildRuns<'_> {
         }
         let (began, left) = (Instant::now(), self.budget.left());
         let (runs_dir, symptom, jobs) = (&self.options.runs_dir, self.symptom, NonZeroUsize::new(self.jobs));
+        let mut flags = vec!["--no-report", "--confirmed"];
+        flags.extend(self.lasting_error.iter().flat_map(|it| ["--lasting-error", it]));
         let is_late = || began.elapsed() >= left;
         let run = |(job, plan): (usize, &Plan)| -> anyhow::Result<Tried> {
             if plan.virtual_time {
                 keep_to_processor(job, jobs);
             }
-            let outcome = subprocess::run(plan, runs_dir, &["--no-report", "--confirmed"], left, &is_late)?;
+            let outcome = subprocess::run(plan, runs_dir, &flags, left, &is_late)?;
             if outcome.ended == EndReason::Interrupted || is_late() {
                 return Ok(Tried::NoTime);
             }

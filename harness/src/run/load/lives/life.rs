@@ -19,7 +19,7 @@ use super::caller::{self, Caller};
 use super::faults::{self, Running};
 use super::moments::{CrashState, During, Marks, Span};
 use super::standing::{self, Next, Standing};
-use crate::plan::{FaultStep, Plan, Step, failpoints};
+use crate::plan::{FaultStep, Plan, Step, error_ending, failpoints};
 use crate::run::clients::maintenance::VERIFY;
 use crate::run::cluster::fresh_start;
 use crate::run::cluster::setup::RunContext;
@@ -27,7 +27,7 @@ use crate::run::cluster::startup::LiveCluster;
 
 /// The first pause before a call is tried again, and the longest.
 const PAUSES: [Duration; 2] = [Duration::from_millis(2), Duration::from_millis(250)];
-/// While a violation is shrunk, the store's own error must last only so long. The whole recovery limit would leave time for few trials.
+/// While a violation is shrunk, its error must last only so long. The whole recovery limit would leave time for few trials.
 const LIMIT_IN_TRIALS: Duration = Duration::from_secs(1);
 /// A `put` that is tried again has a value from here on, which no step has.
 const RETRIED_VALUES: i64 = 1_000_000;
@@ -453,7 +453,8 @@ impl<'a> Life<'a> {
             let has_worked = self.caller.worked.contains(f) && !cause.is_some_and(Cause::lacks_result);
             // The first life must also wait for a store that opens its port before it serves.
             let mut limit = self.run.target.facts().recovery_limit;
-            if self.run.plan.is_trial && has_worked && cause == Some(Cause::Status(500)) {
+            let ending = completion.error.as_deref().and_then(error_ending);
+            if has_worked && ending.is_some() && ending == self.run.plan.lasting_error {
                 limit = limit.min(LIMIT_IN_TRIALS);
             }
             if first_failure.get_or_insert_with(Instant::now).elapsed() >= limit {
