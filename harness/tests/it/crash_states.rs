@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use crate::disks::disks_can_fail;
 use crate::formats::assert_documented;
-use crate::longer_runs::{exited_with, run_for, until_enough};
+use crate::longer_runs::{run_for, until_enough};
 use crate::storage_engines::{live, store};
 use crate::support::{json, partita, printed, skip_optional, turn};
 
@@ -100,14 +100,17 @@ fn a_wrong_recover_is_neither_a_violation_nor_a_pass() {
     let options = "--workload short-lives --nemesis kill --seed 1 --operation-timeout 60s --json";
     let told = json(&until_enough(|factor| {
         let mut run = partita(&["run", &store.1, "--time-limit", &format!("{}s", 4 * factor)]);
-        exited_with(
-            2,
-            run.args(options.split(' '))
-                .current_dir(&store.0)
-                .output()
-                .unwrap(),
-        )
+        let output = run
+            .args(options.split(' '))
+            .current_dir(&store.0)
+            .output()
+            .unwrap();
+        match output.status.code() {
+            Some(3) => Err(printed(&output)),
+            _ => Ok(output),
+        }
     }));
+    assert_eq!(told["verdict"], "unknown", "{told:#}");
     assert!(
         told["reason"]
             .as_str()
