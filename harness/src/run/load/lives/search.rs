@@ -378,7 +378,9 @@ impl<'a> Search<'a> {
 
     /// What it has tried, once the last life is over.
     pub(super) fn finish(&mut self) -> Tried {
-        let open = self.suspect.as_ref().map(|it| {
+        // An interruption also looks like a store that does not start.
+        let is_evident = |it: &&Suspect| it.failure == Failure::WrongAnswer || it.exit.is_some();
+        let open = self.suspect.as_ref().filter(is_evident).map(|it| {
             format!(
                 "after a `{}`, the store failed on a state that was not tried again",
                 it.fault
