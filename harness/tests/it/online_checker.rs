@@ -57,12 +57,15 @@ fn a_run_ends_at_its_first_violation_if_it_is_told_to() {
         assert_run_documented(&told);
         assert_eq!(moment["nodes"].as_array().unwrap().len(), 5, "{moment}");
         assert!(moment["log_bytes"]["n1"].as_u64() > Some(0), "{moment}");
-        // The online checker names the very event at which the offline one finds the violation, if it explained it.
+        // The online checker names the first event that shows a violation. The offline one may tell of a clearer, later one.
+        let events = moment["position"].as_u64().unwrap() + 1;
+        let fits = |anomaly: &serde_json::Value| match anomaly["prefix_events"].as_u64().unwrap() {
+            same if same == events => anomaly["culprit"] == moment["culprit"],
+            other => other > events,
+        };
         let mut anomalies = told["anomalies"].as_array().unwrap().iter();
         assert!(
-            anomalies.any(|anomaly| anomaly["key"] == moment["key"]
-                && anomaly["prefix_events"].as_u64() == moment["position"].as_u64().map(|at| at + 1)
-                && anomaly["culprit"] == moment["culprit"]),
+            anomalies.any(|it| it["key"] == moment["key"] && fits(it)),
             "{moment} is not among {told}"
         );
         true

@@ -185,7 +185,7 @@ fn a_store_repeats_under_power_cuts_crash_points_and_failed_calls() {
 }
 
 #[test]
-fn a_violation_is_run_again_and_in_real_time_and_shrinks_to_one_fault() {
+fn a_violation_is_run_again_and_in_real_time_and_shrinks_to_one_restart() {
     let Some(home) = Home::with_store("skips-deletes") else {
         return;
     };
@@ -206,7 +206,11 @@ fn a_violation_is_run_again_and_in_real_time_and_shrinks_to_one_fault() {
     );
     home.says(&format!("shrink {} --time-budget 5m", run.display()), 1);
     let small = fs::read_to_string(run.join("small-plan.toml")).unwrap();
-    assert_eq!(small.matches("[[faults]]").count(), 1, "{small}");
+    assert!(
+        small.contains("virtual_time = true") && !small.contains("fault"),
+        "{small}"
+    );
+    assert_eq!(small.matches("reopen()").count(), 1, "{small}");
     home.says(&format!("report {} --bug-report bug", run.display()), 0);
     let page = fs::read_to_string(home.0.path().join(format!("bug/bug-map-{}.md", told["seed"]))).unwrap();
     assert!(
