@@ -26,7 +26,9 @@ pub(super) fn excuse(run: &Evidence<'_>, recovery: CheckOutcome) -> CheckOutcome
     }
     let errors = Vec::from_iter(run.history.operations().filter_map(|operation| operation.error));
     let says_full = |error: &&&str| FULL.iter().any(|words| error.to_lowercase().contains(words));
-    match errors.iter().rev().take(ERRORS).find(says_full) {
+    // A life ends with the call that keeps failing, and the error just before may be from a failed call.
+    let count = if run.plan.has_lives() { 1 } else { ERRORS };
+    match errors.iter().rev().take(count).find(says_full) {
         None => recovery,
         Some(error) => CheckOutcome::Undecided(format!(
             "the system did not serve again, but the padded values may have filled it: `{}`. Lower --value-size, --rate or \
