@@ -183,8 +183,8 @@ pub(crate) mod tests {
         assert_eq!(ask(session, "execute", statements).await, expected);
     }
 
-    /// What holds for the sessions of any real server. `duplicate` begins its error for a key that exists.
-    pub(crate) async fn try_sessions(target: &dyn Target, node: &Node, dialect: &str, duplicate: &str) {
+    /// A new session, which must have this dialect.
+    pub(crate) async fn session(target: &dyn Target, node: &Node, dialect: &str) -> Box<dyn Client> {
         let options = ClientOptions {
             object: OBJECT,
             reads: Reads::Linearizable,
@@ -192,8 +192,15 @@ pub(crate) mod tests {
             timeout: partita_skip::wait_limit(),
         };
         let cluster = std::slice::from_ref(node);
-        let [a, b] = &mut ["a", "b"].map(|name| target.client(cluster, 0, name, options).unwrap());
-        assert_eq!(ask(a, "dialect", &[]).await.value, dialect.into());
+        let mut session = target.client(cluster, 0, "session", options).unwrap();
+        assert_eq!(ask(&mut session, "dialect", &[]).await.value, dialect.into());
+        session
+    }
+
+    /// What holds for the sessions of any real server. `duplicate` begins its error for a key that exists.
+    pub(crate) async fn try_sessions(target: &dyn Target, node: &Node, dialect: &str, duplicate: &str) {
+        let a = &mut session(target, node, dialect).await;
+        let b = &mut session(target, node, dialect).await;
         let (read, delete) = ("SELECT * FROM lives ORDER BY k", "DELETE FROM lives");
         let create = "CREATE TABLE lives (k int PRIMARY KEY, v text) -- a comment";
         let insert = "INSERT INTO lives VALUES (-1, 'x'), (2, NULL)";

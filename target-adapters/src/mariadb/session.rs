@@ -9,19 +9,20 @@ use super::protocol::{QueryResult, Row};
 use crate::client_skeleton::OpError;
 use crate::sql_session::{Opened, Server, cell, joined, was_committing};
 
+async fn mentions(connection: &mut Connection, query: &str, word: &str) -> Result<bool, String> {
+    let rows = connection.rows(query).await.map_err(|error| error.to_string())?;
+    Ok(rows.iter().flatten().flatten().any(|it| it.contains(word)))
+}
+
 impl Server for MariaDbClient {
     type Connection = Connection;
 
     async fn open(&mut self) -> Result<Opened<Connection>, String> {
         self.login.joins_statements = true;
         let mut connection = self.connect().await.map_err(|error| error.to_string())?;
-        let version = connection.rows("SELECT version()").await;
-        let version = version.map_err(|error| error.to_string())?;
-        let is_mariadb = version
-            .iter()
-            .flatten()
-            .flatten()
-            .any(|it| it.contains("MariaDB"));
+        // MariaDB's dialect relies on `innodb_snapshot_isolation`, which means nothing to other engines, such as MyRocks.
+        let is_mariadb = mentions(&mut connection, "SELECT version()", "MariaDB").await?
+            && mentions(&mut connection, "SELECT @@default_storage_engine", "InnoDB").await?;
         Ok(Opened {
             connection,
             dialect: if is_mariadb { "mariadb" } else { "mysql" },

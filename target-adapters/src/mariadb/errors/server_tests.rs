@@ -114,6 +114,12 @@ async fn errors_are_as_the_table_has_them() {
     };
     let mut seen = errors_of_one(&server).await;
     crate::sql_session::tests::try_sessions(&SERVER, &node_at(server.at), "mariadb", "1062: ").await;
+    done(
+        &mut server.connect().await,
+        "SET GLOBAL default_storage_engine = Aria",
+    )
+    .await;
+    crate::sql_session::tests::session(&SERVER, &node_at(server.at), "mysql").await;
     drop(server);
     let Some(server) = Server::start(&GALERA).await else {
         return;
