@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context;
-use futures_util::future::join_all;
+use futures_util::stream::{FuturesOrdered, StreamExt};
 use partita_checker::sql::{Life, Shrinking};
 use partita_generator::random;
 use partita_sql_workload::{Failure, Forms, Host, Lane, Options, Played};
@@ -127,7 +127,9 @@ impl Lanes {
             };
         loop {
             let playing = lanes.drain(..).map(|lane| self.play_until(lane, until, end));
-            *lanes = join_all(Vec::from_iter(playing)).await;
+            // `join_all` would poll every lane for each answer.
+            let playing = FuturesOrdered::from_iter(playing);
+            *lanes = playing.collect().await;
             if until >= end || self.is_over() {
                 return Ok(());
             }
