@@ -17,11 +17,13 @@ enum Kind {
     Values,
 }
 
+/// One member or string. A line of the document may name several.
+#[derive(Clone)]
 struct Row {
     name: &'static str,
     may_be_absent: bool,
     /// Empty in a table of strings.
-    kind: &'static str,
+    kind: String,
 }
 
 struct Table {
@@ -44,7 +46,7 @@ pub(crate) fn assert_documented(form: &str, value: &Value) {
 }
 
 fn tables() -> Tables {
-    let mut tables = BTreeMap::new();
+    let mut tables = Tables(BTreeMap::new());
     let mut names: Vec<String> = Vec::new();
     let mut table: Option<Table> = None;
     for line in DOCUMENT.lines().chain(["# end"]) {
@@ -53,9 +55,7 @@ fn tables() -> Tables {
             if let Some(Table { kind, rows }) = table.take() {
                 // Two forms may be alike.
                 for name in named {
-                    let rows = rows.iter().map(|row| Row { ..*row }).collect();
-                    let before = tables.insert(name.clone(), Table { kind, rows });
-                    assert!(before.is_none(), "two tables are called {name}");
+                    tables.insert(&name, kind, &rows);
                 }
             }
             let heading = heading.trim_start_matches('#').trim().replace('`', "");
@@ -72,7 +72,15 @@ fn tables() -> Tables {
             _ => {}
         }
     }
-    Tables(tables)
+    tables
+}
+
+/// The table that describes a member, if its type refers to one.
+fn described_in(kind: &str) -> Option<&str> {
+    match kind {
+        "common" => Some(kind),
+        _ => kind.strip_prefix("as in "),
+    }
 }
 
 impl Table {
@@ -84,22 +92,59 @@ impl Table {
     }
 
     fn add(&mut self, row: &[&'static str]) {
-        let (name, kind, meaning) = match (self.kind, row) {
+        let (names, kind, meaning) = match (self.kind, row) {
             (Kind::Members | Kind::OneOf, [name, kind, meaning]) => (*name, *kind, *meaning),
             (Kind::Values, [name, meaning]) => (*name, "", *meaning),
             _ => panic!("this row does not fit its table: {row:?}"),
         };
-        assert!(!meaning.is_empty(), "{name} has no meaning");
-        let bare = name.trim_end_matches('?');
-        self.rows.push(Row {
-            name: bare.trim_matches('`'),
-            may_be_absent: bare != name,
-            kind,
-        });
+        assert!(
+            !meaning.is_empty() || described_in(kind).is_some(),
+            "{names} has no meaning"
+        );
+        for name in names.split(", ") {
+            let bare = name.trim_end_matches('?');
+            self.rows.push(Row {
+                name: bare.trim_matches('`'),
+                may_be_absent: bare != name,
+                kind: kind.to_owned(),
+            });
+        }
     }
 }
 
 impl Tables {
+    /// Adds a table, and one more for each `record` in it, whose members are the rows such as `keys.verdict`.
+    fn insert(&mut self, name: &str, kind: Kind, all: &[Row]) {
+        let (inner, mut rows): (Vec<Row>, Vec<Row>) =
+            all.iter().cloned().partition(|row| row.name.contains('.'));
+        for row in rows.iter_mut().filter(|row| row.kind.contains("record")) {
+            let mut members = Vec::new();
+            for member in &inner {
+                if let Some((record, own)) = member.name.split_once('.')
+                    && record == row.name
+                {
+                    members.push(Row {
+                        name: own,
+                        ..member.clone()
+                    });
+                }
+            }
+            let path = format!("{name}.{}", row.name);
+            self.insert(&path, Kind::Members, &members);
+            row.kind = row.kind.replace("record", &path);
+        }
+        let before = self.0.insert(name.to_owned(), Table { kind, rows });
+        assert!(before.is_none(), "two tables are called {name}");
+    }
+
+    fn type_of<'a>(&'a self, row: &'a Row) -> &'a str {
+        let Some(table) = described_in(&row.kind) else {
+            return &row.kind;
+        };
+        let same = self.0[table].rows.iter().find(|other| other.name == row.name);
+        self.type_of(same.unwrap_or_else(|| panic!("{table} has no member {}", row.name)))
+    }
+
     /// Adds to `wrong` each way in which `value` differs from the type.
     fn check(&self, at: &str, kind: &str, value: &Value, wrong: &mut Vec<String>) {
         // In `object of A or B` and `list of A or B`, each member may be either.
@@ -184,7 +229,7 @@ impl Tables {
         };
         for (name, member) in members {
             match table.rows.iter().find(|row| row.name == name) {
-                Some(row) => self.check(&format!("{at}.{name}"), row.kind, member, wrong),
+                Some(row) => self.check(&format!("{at}.{name}"), self.type_of(row), member, wrong),
                 None => wrong.push(format!("{at}.{name} is not documented")),
             }
         }
