@@ -203,6 +203,8 @@ fn the_docs_list_everything_that_is_registered() {
     let pages = crate::support::manual_pages().into_iter();
     let pages = pages.map(|page| std::fs::read_to_string(page).unwrap());
     let pages: String = pages.collect();
+    let rows = pages.lines().filter(|line| line.starts_with("| `"));
+    let first_cells: String = rows.filter_map(|row| row.split('|').nth(1)).collect();
     let listed = partita(&["list"]).output().unwrap();
     let listed = String::from_utf8(listed.stdout).unwrap();
     let names: Vec<_> = listed
@@ -214,7 +216,7 @@ fn the_docs_list_everything_that_is_registered() {
     assert!(names.len() >= 20, "{listed}");
     for name in names {
         assert!(
-            pages.contains(&format!("\n| `{name}` | ")),
+            first_cells.contains(&format!("`{name}`")),
             "no page in docs/ has a row for `{name}`"
         );
     }

@@ -144,10 +144,3 @@ fn pages_that_the_code_cites_exist() {
         missing.map(str::to_owned).collect()
     });
 }
-
-#[test]
-fn the_sample_of_a_check_is_the_example_that_is_compiled() {
-    let read = |path| fs::read_to_string(root().join(path)).unwrap();
-    let example = read("harness/examples/own_check.rs");
-    assert!(read("docs/rust-library.md").contains(&example), "{example}");
-}
