@@ -57,7 +57,6 @@ function unavailableView({ all, writes, from_s: least }) {
 }
 
 function leadersView(leaders, silence) {
-  if (!leaders) return make("div", {}, make("h3", {}, "Leaders"), make("p", { class: "small soft" }, "The nodes do not report who is leader."));
   const { led, times, total, longest, changes, events, resolution, exact, left_out: more } = leaders;
   return make("div", {},
     make("h3", {}, "Leaders"),
@@ -74,5 +73,5 @@ function leadersView(leaders, silence) {
 function measuresView(measures) {
   return make("section", { "aria-labelledby": "measures" },
     make("h2", { id: "measures" }, "Measures"),
-    make("div", { class: "thirds" }, measures.latencies.length > 0 && latencyTable(measures.latencies), leadersView(measures.leaders, measures.silence), unavailableView(measures.unavailable)));
+    make("div", { class: "thirds" }, measures.latencies.length > 0 && latencyTable(measures.latencies), Boolean(measures.leaders) && leadersView(measures.leaders, measures.silence), unavailableView(measures.unavailable)));
 }

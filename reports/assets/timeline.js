@@ -264,7 +264,7 @@ function roleShape(node, stretch, x1, x2, top, height) {
   const leads = stretch.role === "leader";
   const tall = leads ? height : 8;
   const y = top + (height - tall) / 2;
-  const name = stretch.term === null ? stretch.role : `${stretch.role}, term ${stretch.term}`;
+  const name = stretch.term ? `${stretch.role}, term ${stretch.term}` : stretch.role;
   const group = draw("g", {}, draw("rect", { class: `role-${known ? stretch.role : "other"}`, x: x1, y, width: x2 - x1, height: tall }),
     draw("title", {}, `${node}: ${name}, ${clock(stretch.from)} s to ${clock(stretch.to)} s`));
   if (stretch.role === "down") group.append(draw("path", { class: "down-weave", d: weave(0, x1, x2, y, tall) }));
@@ -497,13 +497,15 @@ function timelineLegend(line) {
   });
   if (line.faults.some((fault) => !fault.in_force)) items.push([sample(draw("path", { class: "fault-0 weave", d: "M7 3l8 8m0 -8l-8 8" })), "skipped"]);
   if (line.nodes.length > 0) {
-    items.push([block("role-leader"), "leader"], [block("role-candidate"), "candidate"], [block("role-follower"), "follower"]);
+    const roles = new Set(line.nodes.flatMap((strip) => strip.stretches.map((stretch) => stretch.role)));
+    const known = ["leader", "candidate", "follower"].filter((role) => roles.has(role));
+    items.push(...(known.length > 0 ? known.map((role) => [block(`role-${role}`), role]) : [[block("role-other"), "up"]]));
     items.push([sample(draw("rect", { class: "role-down", x: 1, y: 3, width: 20, height: 8 }), draw("path", { class: "down-weave", d: weave(0, 1, 21, 3, 8) })), "no answer"]);
     if (withoutRows(line.measures).length > 0) {
-      items.push([sample(draw("rect", { class: "without", x: 1, y: 2, width: 20, height: 10 }), draw("path", { class: "down-weave", d: weave(1, 1, 21, 2, 10) })), "no success, or no leader"]);
+      items.push([sample(draw("rect", { class: "without", x: 1, y: 2, width: 20, height: 10 }), draw("path", { class: "down-weave", d: weave(1, 1, 21, 2, 10) })), line.measures.leaders ? "no success, or no leader" : "no success"]);
     }
     line.progress.forEach((node, n) => items.push([sample(draw("path", { class: `committed fault-line-${n % 6}`, d: "M1 7H21", "stroke-dasharray": DASHES[n % 6] || null })), `log of ${node.node}`]));
-    const hasTerms = line.nodes.some((strip) => strip.stretches.some((stretch) => stretch.term !== null));
+    const hasTerms = line.nodes.some((strip) => strip.stretches.some((stretch) => stretch.term));
     if (hasTerms) items.push([sample(draw("line", { class: "term", x1: 11, x2: 11, y1: 0, y2: 14 })), "new term"]);
   }
   return make("ul", { class: "legend" }, items.map(([picture, text]) => make("li", {}, picture, text)));

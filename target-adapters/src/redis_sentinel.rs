@@ -7,6 +7,7 @@ mod connection;
 mod errors;
 mod executable;
 mod resp;
+pub(crate) mod single;
 mod status_observer;
 
 use std::io;

@@ -6,6 +6,7 @@ use partita_checker::Verdict;
 use partita_history::Outcome;
 use partita_targets::Target;
 
+use super::terminal::excerpt;
 use super::{Failure, print};
 use crate::plan::Plan;
 use crate::registry::name_lookup;
@@ -92,7 +93,7 @@ pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
         format!("yes  {}", names.join(", "))
     };
     let _ = writeln!(text, "  {names}");
-    for (fault, why) in &possible.left_out {
+    for (fault, why) in possible.missed_faults() {
         let _ = writeln!(text, "  no   {fault}: {why}");
     }
     text
@@ -105,7 +106,7 @@ fn operation(tried: &Attempt) -> String {
         Outcome::Fail => "fail",
         Outcome::Info => "info",
     };
-    let value = serde_json::to_string(&completion.value).unwrap_or_default();
+    let value = excerpt(&serde_json::to_string(&completion.value).unwrap_or_default());
     let why = partita_history::printable(completion.error.as_deref().unwrap_or_default());
     let mut text = format!("  {:8} at {}: {outcome} {value} {why}", tried.f, tried.node)
         .trim_end()

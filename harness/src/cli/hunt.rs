@@ -220,6 +220,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
     };
     log(&output::start(&hunt, time));
+    let has_replicas = hunt.plan.target.facts().has_replicas;
     let episodes = Episodes {
         driver: Driver {
             jobs,
@@ -228,7 +229,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
             is_interrupted: &|| progress.is_interrupted(),
         },
         shrink_time,
-        on_episode: &|corpus, episode| log(&output::line(corpus, &episode)),
+        on_episode: &|corpus, episode| log(&output::line(corpus, &episode, has_replicas)),
     };
     let found = episodes.run(&mut hunt)?.map(|finding| {
         if arguments.shard.is_some() {

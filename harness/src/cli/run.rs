@@ -204,7 +204,7 @@ fn announce(plan: &Plan, programs: &Programs, summary: &Summary, directory: &Pat
             "no faults: a cluster that already runs gets only those that --nemesis names, and `standard` does not count",
         );
     }
-    for (fault, why) in &plan.left_out {
+    for (fault, why) in plan.missed_faults() {
         say(&format!("left out: {fault}: {why}"));
     }
     if let Some(no_time) = plan.no_time() {

@@ -307,6 +307,15 @@ fn asides(totals: &Totals) -> impl Iterator<Item = String> {
     others.into_iter().chain(broken)
 }
 
+/// A fault with its shape, or with the number of its links if their names would fill the line.
+pub(super) fn briefly(fault: &str, shape: &str) -> String {
+    const SHAPE_MAX: usize = 40;
+    match shape.split(';').count() {
+        links @ 2.. if shape.len() > SHAPE_MAX => format!("{fault} on {links} links"),
+        _ => format!("{fault}:{shape}"),
+    }
+}
+
 pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String {
     let faults: Vec<_> = shrunk
         .plan
@@ -314,7 +323,7 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
         .iter()
         .map(|fault| {
             let event = partita_nemesis::event::Event::of(&fault.settings).map(|it| format!(" at `{it}`"));
-            format!("{}:{}{}", fault.fault, fault.shape, event.unwrap_or_default())
+            briefly(&fault.fault, &fault.shape) + &event.unwrap_or_default()
         })
         .collect();
     let faults = if faults.is_empty() {

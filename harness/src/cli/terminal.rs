@@ -179,6 +179,17 @@ pub(super) fn add_to_step_summary(markdown: impl FnOnce() -> String) -> io::Resu
     file.write_all(markdown().as_bytes())
 }
 
+/// As much of a foreign text as can be read in one line.
+#[cfg(target_os = "linux")]
+pub(super) fn excerpt(text: &str) -> String {
+    const CHARS_MAX: usize = 300;
+    let text = partita_history::printable(text);
+    match text.char_indices().nth(CHARS_MAX) {
+        Some((end, _)) => format!("{} ...", &text[..end]),
+        None => text.into_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -24,6 +24,9 @@ pub(super) fn aim(
             known => bail!("fault `{name}`: unknown role `{role}`; there are: {known}"),
         }
     };
+    if roles[index].is_job() {
+        bail!("fault `{name}`: `{role}` is a job, and has ended before the faults begin");
+    }
     let count = (0..nodes)
         .filter(|&node| Role::of(roles, node) == Some(index))
         .count();

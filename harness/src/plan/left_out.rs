@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use partita_nemesis::fault;
 use serde::{Deserialize, Serialize};
 
 use super::Plan;
@@ -58,9 +59,25 @@ impl From<String> for LeftOut {
 }
 
 impl Plan {
+    /// The faults that were left out, but for those that operate a replicated database if the target is none.
+    pub(crate) fn missed_faults(&self) -> impl Iterator<Item = (&String, &LeftOut)> {
+        let is_for_replicas = |name: &str| {
+            let facts = fault::find(name).map(|it| it.facts());
+            facts.is_some_and(|it| it.needs.is_some() || it.needs_maintenance)
+        };
+        let has_replicas = self.target.facts().has_replicas;
+        self.left_out
+            .iter()
+            .filter(move |(name, _)| has_replicas || !is_for_replicas(name))
+    }
+
     /// A clause that names the faults which were asked for as part of a set, and which a pass says nothing about.
-    pub(crate) fn faults_left_out(&self) -> Option<String> {
-        let names = Vec::from_iter(self.left_out.keys().map(String::as_str));
+    pub(crate) fn faults_left_out(&self, was_used: impl Fn(&str) -> bool) -> Option<String> {
+        let names = Vec::from_iter(
+            self.missed_faults()
+                .map(|(name, _)| name.as_str())
+                .filter(|name| !was_used(name)),
+        );
         let were = if names.len() == 1 { "was" } else { "were" };
         (!names.is_empty()).then(|| format!("{} {were} left out of the faults", names.join(", ")))
     }

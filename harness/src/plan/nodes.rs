@@ -12,6 +12,8 @@ use crate::os::own_executable;
 
 /// A larger cluster of servers is surely a mistake.
 const SERVERS_MAX: usize = 9;
+/// The most nodes of an application: as many as a network of namespaces takes.
+const PROGRAMS_MAX: usize = 30;
 /// The most nodes whose messages Partita carries. A partition names every link that it cuts.
 const RELAYED_MAX: usize = 100;
 /// A longer latency is surely a mistake: an hour.
@@ -51,7 +53,12 @@ pub(super) fn settle(
         _ => usual(target, placement),
     };
     let (count, most) = (nodes.len(), if is_relayed { RELAYED_MAX } else { SERVERS_MAX });
-    if count > most {
+    let is_named = !target.facts().node_names.is_empty();
+    ensure!(
+        target.facts().node_names.len() <= PROGRAMS_MAX,
+        "the roles of an application can have {PROGRAMS_MAX} nodes in all"
+    );
+    if count > most && !is_named {
         let problem = Problem::TooMany { count, most };
         bail!(OptionError {
             option: "nodes",

@@ -197,7 +197,7 @@ async fn recover(
 fn note_remarks(run: &RunContext<'_>, live: &LiveCluster, observed: &mut Observations) -> anyhow::Result<()> {
     let (cluster, target) = (&live.faults.cluster, &*live.clients.factory.target);
     observed.remarks.extend(node_diagnostics::of(cluster, target));
-    let restarted = live.launcher.restarter.describe(cluster, 1);
+    let restarted = live.launcher.restarter.describe(cluster);
     observed.remarks.extend(restarted.into_iter().map(Remark::Note));
     if let Some(relay) = cluster.relay() {
         observed.messages = Some(relay.finish().map_err(anyhow::Error::msg)?);

@@ -55,10 +55,12 @@ pub(crate) struct Outcome {
     pub(crate) facts: BTreeMap<String, String>,
 }
 
-/// The name of an anomaly.
+/// The name of an anomaly, and what its check says of it.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(crate) struct Anomaly {
     pub(crate) name: String,
+    #[serde(default)]
+    pub(crate) story: String,
 }
 
 /// The object that is printed instead of a result. Only it has this member.

@@ -43,6 +43,22 @@ fn replace(file: &Path, old: &str, new: &str) {
     fs::write(file, text.replace(old, new)).unwrap();
 }
 
+#[track_caller]
+fn assert_plain(said: &str) {
+    for word in [
+        "leader",
+        "candidate",
+        "compact",
+        "snapshot",
+        "log lines",
+        "observation",
+        " new, ",
+    ] {
+        assert!(!said.contains(word), "{word}: {said}");
+    }
+    assert!(said.lines().all(|line| line.len() < 500), "{said}");
+}
+
 fn mend(home: &TempDir) {
     replace(
         &home.path().join("shop/worker.py"),
@@ -59,15 +75,25 @@ fn a_hunt_loses_the_answer_to_a_payment_and_the_sample_charges_twice() {
         "hunt shop/shop.toml --time-budget 5m --shrink-time 0s",
     ));
     assert!(said.contains("invalid: double charge"), "{said}");
+    let story = said.lines().skip_while(|it| !it.starts_with("invalid: ")).nth(1);
+    assert!(story.unwrap().contains("order-"), "{said}");
+    assert_plain(&said);
+    assert_plain(&printed(&run(&home, "list shop/shop.toml")));
 }
 
 #[test]
 fn a_hunt_tells_an_unused_link_from_one_with_brief_connections() {
     let Some(home) = sample() else { return };
     mend(&home);
+    replace(
+        &home.path().join("shop/shop.toml"),
+        "[role.bank]",
+        "[role.bank]\nenvironment.UNUSED = '{queue_url}'",
+    );
     let line =
         "hunt shop/shop.toml --nemesis reset --time-limit 3s --time-budget 1s --jobs 1 --seed 1 --dir hunt";
     let said = printed(&run(&home, line));
+    assert_plain(&said);
     let corpus = fs::read_to_string(home.path().join("hunt/corpus.json")).unwrap();
     let corpus: Value = serde_json::from_str(&corpus).unwrap();
     assert_documented("corpus.json", &corpus);
@@ -135,11 +161,12 @@ fn work_that_never_settles_is_named_and_a_worker_that_cannot_start_fails_the_sta
     assert_eq!(checked.status.code(), Some(2), "{}", printed(&checked));
 
     replace(&definition, "python3 worker.py", "ls no-such-worker");
+    replace(&definition, "\"always\"", "\"on-failure:2\"");
     let output = run(&home, line);
     let said = printed(&output);
     assert!(
         output.status.code() == Some(255)
-            && said.contains("did not start: worker exited and was restarted ")
+            && said.contains("worker exited and was restarted 2 times")
             && said.contains("no-such-worker"),
         "{said}"
     );
@@ -175,6 +202,7 @@ fn queue(flaw: &str, cluster: &str, code: i32, part: &str) {
     let output = partita(&Vec::from_iter(line.split(' ')))
         .current_dir(&home)
         .output_for(code);
+    assert_plain(&printed(&output));
     let said = Vec::from_iter(printed(&output).split_whitespace()).join(" ");
     assert!(
         output.status.code() == Some(code) && said.contains(part),
@@ -228,9 +256,53 @@ fn postgres_is_ready_for_the_setup_of_a_role_that_comes_before_it_and_has_its_ow
 }
 
 #[test]
+fn roles_wait_for_a_health_check_a_job_and_a_first_answer() {
+    let Some(home) = sample() else { return };
+    // Each step fails unless the one before it is done. The job also fails at its first try.
+    let definition = r#"
+        [role.s3_mock]
+        command = "sh -c 'sleep 1.5; touch {shared}/healthy; exec sleep 1000'"
+        port = false
+        healthcheck = { test = "test -e {shared}/healthy || exit 1", interval = "1m30s" }
+        [role.db-migrate]
+        command = "sh -c 'echo migrating; ! mkdir {data}/tried && cp {shared}/healthy {shared}/migrated'"
+        restart = "on-failure:1"
+        depends_on.s3_mock.condition = "service_healthy"
+        [role.order-api]
+        command = "python3 -S late.py {order_api_host} {port} {shared}"
+        depends_on.db-migrate.condition = "service_completed_successfully"
+        [role.seed]
+        command = "test -e {shared}/serving"
+        once = true
+        depends_on = ["order-api"]
+        [register]
+        read = { get = "/{key}", null = 501 }
+        write = { put = "/{key}/{value}" }
+    "#;
+    let server = "import http.server as h, os, sys, time\n\
+                  server = h.HTTPServer((sys.argv[1], int(sys.argv[2])), h.BaseHTTPRequestHandler)\n\
+                  time.sleep(1); os.chdir(sys.argv[3]); os.rename('migrated', 'serving'); server.serve_forever()";
+    let file = home.path().join("late.toml");
+    fs::write(&file, definition).unwrap();
+    fs::write(home.path().join("late.py"), server).unwrap();
+    let said = printed(&run(&home, "check-target late.toml"));
+    assert!(
+        said.contains("  s3-mock: answers\n  order-api: answers\n\n"),
+        "{said}"
+    );
+
+    replace(&file, "on-failure:1", "no");
+    let said = printed(&run(&home, "check-target late.toml"));
+    assert!(
+        said.contains("the job db-migrate ended with exit status: 1") && said.contains("migrating"),
+        "{said}"
+    );
+}
+
+#[test]
 fn a_shipped_definition_can_be_a_role() {
     let Some(home) = sample() else { return };
-    replace(&home.path().join("shop/shop.toml"), "redis-sentinel", "consul");
+    replace(&home.path().join("shop/shop.toml"), "\"redis\"", "\"consul\"");
     let mut list = partita(&["list", "shop/shop.toml"]);
     let output = list
         .current_dir(&home)

@@ -4,7 +4,7 @@ use std::fs;
 
 use partita_target::LOG_START_FILE;
 
-use super::{Cluster, ClusterError};
+use super::{Cluster, ClusterError, UnexpectedExit};
 use crate::node::{OsError, ProcessState};
 
 impl Cluster {
@@ -19,6 +19,13 @@ impl Cluster {
     pub fn has_finished(&self, node: usize) -> bool {
         let may_finish = self.may_finish.lock().contains(&node);
         may_finish && matches!(self.status(node), ProcessState::Exited(exit) if exit.code() == Some(0))
+    }
+
+    /// The unexpected exits of a node, but for those with which it was done.
+    pub(super) fn failures(&self, node: usize) -> Vec<UnexpectedExit> {
+        let mut exits = self.nodes[node].exits().unexpected;
+        exits.retain(|it| it.exit.code() != Some(0) || !self.may_finish.lock().contains(&node));
+        exits
     }
 
     /// Restarts the nodes that exited because of a fault. That can still happen shortly after everything was healed.

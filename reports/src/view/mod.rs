@@ -281,11 +281,13 @@ fn survived(run: &Run) -> Vec<String> {
             .values()
             .filter_map(|count| count.roles.get("leader"))
             .sum();
+        let has_leader = on_leader > 0 || run.metrics.iter().any(|it| it.leader.is_some());
+        let on_leader = has_leader.then(|| format!(", {} on a leader", display::thousands(on_leader)));
         survived.push(format!(
-            "{} injected ({}), {} on a leader.",
+            "{} injected ({}){}.",
             display::counted(took, "fault"),
             each.join(", "),
-            display::thousands(on_leader),
+            on_leader.unwrap_or_default(),
         ));
     } else if run.plan.is_some() {
         // For a history without its run, that is unknown.

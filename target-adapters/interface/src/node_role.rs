@@ -17,9 +17,15 @@ pub struct Role {
     /// Whether its nodes are those of another target, and not the user's program.
     #[doc(hidden)]
     pub is_shipped: bool,
-    /// The indexes of the roles that must be ready before it starts. They form no cycle.
+    /// The indexes of the roles that start before it. They form no cycle.
     #[doc(hidden)]
     pub depends_on: &'static [usize],
+    /// Those of them that must also be ready.
+    #[doc(hidden)]
+    pub waits_for: &'static [usize],
+    /// The indexes of the roles to which it may send requests.
+    #[doc(hidden)]
+    pub calls: &'static [usize],
     #[doc(hidden)]
     pub restart: Restart,
     /// Whether a run may restart its nodes, to see if that frees work which stands still.
@@ -29,12 +35,11 @@ pub struct Role {
 
 /// After which exits of its own a node is started again.
 #[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Restart {
     No,
-    OnFailure,
-    #[serde(alias = "unless-stopped")]
+    /// At most so many times, if there is a limit.
+    OnFailure(Option<u64>),
     Always,
 }
 
@@ -48,9 +53,17 @@ impl Role {
             has_port: true,
             is_shipped: false,
             depends_on: &[],
+            waits_for: &[],
+            calls: &[],
             restart: Restart::No,
             is_restarted_when_stuck: false,
         }
+    }
+
+    /// Whether it runs to its end before the load, as a migration does. It has no node then, so no fault is spent on it.
+    #[doc(hidden)]
+    pub fn is_job(&self) -> bool {
+        self.nodes == Some(0)
     }
 
     /// The indexes of the nodes that have the role with this index, in a cluster of this size.

@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::RefUnwindSafe;
+use std::path::Path;
 use std::time::Duration;
 
 use crate::keys::Keys;
@@ -119,6 +120,9 @@ pub struct TargetFacts<'a> {
     /// Whether its roles are clients of each other, over connections that a fault can hit.
     #[doc(hidden)]
     pub roles_call_each_other: bool,
+    /// Whether its clients are a program, whose library may send a request again.
+    #[doc(hidden)]
+    pub has_client_program: bool,
     /// Whether work may go on after its request was answered, so that a final read can come too early.
     #[doc(hidden)]
     pub works_in_background: bool,
@@ -179,6 +183,14 @@ pub trait Stages: Debug + Sync + RefUnwindSafe {
     /// When that fails.
     fn build(&self) -> io::Result<()>;
 
+    /// Runs the [job](Role::is_job) with this index once, with its data and its log in `folder`. The error says how it has failed.
+    fn run_job<'a>(
+        &'a self,
+        cluster: &'a [Node],
+        role: usize,
+        folder: &'a Path,
+    ) -> BoxFuture<'a, Result<(), String>>;
+
     /// Looks once whether the work that was in flight is done, so that the final reads can begin; `None` if there is never any.
     /// The error says why it is not done yet, or may not be.
     fn settle<'a>(
@@ -231,6 +243,7 @@ impl Default for TargetFacts<'_> {
             node_names: &[],
             has_replicas: true,
             roles_call_each_other: false,
+            has_client_program: false,
             works_in_background: false,
             stages: None,
         }

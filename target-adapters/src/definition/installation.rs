@@ -186,8 +186,9 @@ impl Definition {
 
     /// The first role that runs a program of the user's, if any does.
     pub(super) fn first_own_role(&self) -> &RoleSpec {
-        let own = self.roles.iter().find(|role| role.target.is_none());
-        own.unwrap_or(&self.roles[0])
+        let is_job = |at: usize| self.placeholders.roles.get(at).is_some_and(crate::Role::is_job);
+        let own = (0..self.roles.len()).find(|&at| self.roles[at].target.is_none() && !is_job(at));
+        &self.roles[own.unwrap_or(0)]
     }
 
     /// The longest of a limit among the shipped targets that are roles, and at least the usual one.

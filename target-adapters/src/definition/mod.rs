@@ -1,10 +1,10 @@
 //! Targets that are described by a TOML definition file (`docs/definitions.md`).
 //!
-//! - [`toml_schema`]: the file's syntax. [`parse`]: validates it, and builds a [`validated`].
+//! - [`toml_schema`], [`compose_schema`]: the file's syntax. [`parse`]: validates it, and builds a [`validated`].
 //! - [`template`]: strings with placeholders. [`placeholders`]: the values for a node. [`saved_values`]: those from answers.
 //! - [`shipped`]: the definitions in the binary. [`installation`]: finds the software that a definition needs.
 //! - [`shipped_role`]: a role whose nodes are those of another target.
-//! - [`setup_steps`]: the steps that make started nodes a cluster.
+//! - [`setup_steps`]: the steps that make started nodes a cluster. [`stages`]: builds and jobs.
 //! - [`http_client`], [`program_client`], [`multiplexed_program_client`]: the kinds of client. [`client_launch`]: how programs are started.
 //!   [`request_log`]: what they sent and received.
 //! - [`call_pointers`], [`extract_from_response`], [`http_outcome`], [`error_heuristics`], [`program_response`]: from a response to an outcome.
@@ -16,6 +16,7 @@ mod admin_request;
 mod administrator;
 mod call_pointers;
 mod client_launch;
+mod compose_schema;
 mod diagnostics_command;
 mod error_heuristics;
 mod extract_from_response;
@@ -36,22 +37,21 @@ mod setup_steps;
 pub(crate) mod shipped;
 mod shipped_role;
 mod spawn_command;
+mod stages;
 mod status_observer;
 mod template;
 mod toml_schema;
 mod validated;
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::sync::{Arc, Mutex, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::OptionFuture;
-use partita_target::Stages;
 
 use self::administrator::DefinedAdministrator;
 use self::http_client::HttpClient;
@@ -71,7 +71,6 @@ use self::validated::{Clients, Definition, NodeSpec, RoleSpec};
 use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;
 use crate::drop_root::AS_USER;
-use crate::server_launcher_common::process;
 use crate::{
     Administrator, BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, FaultCommands, Node,
     Observer, Options, ProcessEnv, Program, Remark, Role, Start, Target, lock,
@@ -97,6 +96,8 @@ struct ClusterState {
     own_program: PathBuf,
     shipped_roles: Vec<ShippedRole>,
     life_cycle: LifeCycle,
+    /// The nodes that have passed the check of their first start.
+    checked: Mutex<BTreeSet<usize>>,
     pointers: PointerFit,
     tls: OnceLock<Arc<rustls::ClientConfig>>,
     program: SharedProgram,
@@ -183,9 +184,9 @@ impl DefinedTarget {
             .find(|role| role.nodes.contains(&node))
     }
 
-    /// The words that run a command of this node as its user.
-    fn as_user(&self, node: usize, words: Vec<String>) -> Vec<String> {
-        let Some(uid) = self.role_spec(node).user else {
+    /// The words that run a command of this role as its user.
+    fn as_user(&self, role: &RoleSpec, words: Vec<String>) -> Vec<String> {
+        let Some(uid) = role.user else {
             return words;
         };
         let helper = [
@@ -244,11 +245,27 @@ impl DefinedTarget {
 
     /// A command of the definition, as it is run for a node.
     fn command_spec(&self, command: &[Template], cluster: &[Node], node: &Node) -> CommandSpec {
+        self.command_in(
+            self.node_spec(cluster, node, Start::Member),
+            command,
+            cluster,
+            node,
+        )
+    }
+
+    /// The same, in the environment of `spec`.
+    fn command_in(
+        &self,
+        spec: &NodeSpec,
+        command: &[Template],
+        cluster: &[Node],
+        node: &Node,
+    ) -> CommandSpec {
         let words = self.with_context(cluster, node, |context| {
             self.definition.placeholders.words(command, context)
         });
         let mut environment = self.definition.search_path();
-        let texts = self.node_spec(cluster, node, Start::Member).environment.iter();
+        let texts = spec.environment.iter();
         environment.extend(texts.map(|(name, text)| (name.clone(), self.text(text, cluster, node))));
         CommandSpec {
             words: self.definition.resolve_program(words),
@@ -280,6 +297,7 @@ impl Target for DefinedTarget {
         can_be_attached: self.definition.can_be_attached,
         has_replicas: self.definition.has_replicas,
         roles_call_each_other: self.definition.roles_call_each_other,
+        has_client_program: !matches!(self.definition.clients, Clients::Http(_)),
         works_in_background: self.definition.works_in_background,
         url: self.definition.url,
         node_names: &self.definition.node_names,
@@ -377,22 +395,7 @@ impl Target for DefinedTarget {
             role.prepare(cluster, node, data)?;
         }
         let node_spec = self.node_spec(cluster, node, Start::Member);
-        for (name, text) in &node_spec.files {
-            let path = data.join(name);
-            if let Some(folder) = path.parent() {
-                std::fs::create_dir_all(folder)?;
-            }
-            std::fs::write(path, self.text(text, cluster, node))?;
-        }
-        match &node_spec.setup {
-            Some(_) if self.state.is_built && self.definition.build_command(node_spec).is_some() => Ok(()),
-            Some(setup) => {
-                let mut command = self.command_spec(setup, cluster, node);
-                command.words = self.as_user(index(cluster, node), command.words);
-                set_up(&command, self.facts().start_limit)
-            }
-            None => Ok(()),
-        }
+        self.set_up_node(self.role_spec(index(cluster, node)), node_spec, cluster, node)
     }
 
     fn command(
@@ -422,7 +425,7 @@ impl Target for DefinedTarget {
         if options.binary.is_some() && is_replaced {
             words[0] = program.path.display().to_string();
         }
-        self.as_user(index(cluster, node), words)
+        self.as_user(self.role_spec(index(cluster, node)), words)
     }
 
     fn surroundings(&self, cluster: &[Node], node: &Node, data: &Path) -> ProcessEnv {
@@ -544,53 +547,6 @@ impl Target for DefinedTarget {
     ) -> Result<Option<Box<dyn Administrator>>, ClientError> {
         let administrator = DefinedAdministrator::new(self.clone(), cluster, timeout)?;
         Ok(Some(Box::new(administrator)))
-    }
-}
-
-impl Stages for DefinedTarget {
-    fn build(&self) -> io::Result<()> {
-        let roles = self.definition.roles.iter();
-        let specs = [&self.definition.roles[0].first]
-            .into_iter()
-            .chain(roles.map(|role| &role.plain));
-        let mut commands = Vec::from_iter(specs.filter_map(|spec| self.definition.build_command(spec)));
-        commands.dedup_by(|a, b| a.words == b.words);
-        let limit = self.facts().start_limit;
-        commands.iter().try_for_each(|command| set_up(command, limit))
-    }
-
-    fn settle<'a>(
-        &'a self,
-        cluster: &'a [Node],
-        source: Option<IpAddr>,
-    ) -> Option<BoxFuture<'a, Result<(), String>>> {
-        (!self.definition.settle.is_empty()).then(|| Box::pin(self.is_settled(cluster, source)) as _)
-    }
-}
-
-/// Runs what a node needs before its first start.
-fn set_up(command_spec: &CommandSpec, limit: Duration) -> io::Result<()> {
-    let name = command_spec.words.join(" ");
-    let wrong = |what: String| io::Error::other(format!("`{name}` {what}"));
-    let mut child = process(&command_spec.words)
-        .envs(&command_spec.environment)
-        .current_dir(&command_spec.folder)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .spawn()
-        .map_err(|error| wrong(format!("can't be run: {error}")))?;
-    let deadline = Instant::now() + limit;
-    loop {
-        match child.try_wait()? {
-            Some(status) if status.success() => return Ok(()),
-            Some(status) => return Err(wrong(format!("ended with {status}"))),
-            None if Instant::now() > deadline => {
-                child.kill()?;
-                child.wait()?;
-                return Err(wrong(format!("took longer than {} s", limit.as_secs())));
-            }
-            None => std::thread::sleep(Duration::from_millis(5)),
-        }
     }
 }
 

@@ -3,6 +3,7 @@
 mod application;
 mod attached;
 mod clients;
+mod health_check;
 mod nodes;
 mod ordered_map;
 mod placeholders;

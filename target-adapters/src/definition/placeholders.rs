@@ -38,6 +38,11 @@ pub(super) const OF_DEFINITION: &[&str] = &["folder", "installation"];
 /// Ports beyond the two that every node has are numbered from here.
 const FIRST_PORT: u16 = 9_000;
 
+/// How the placeholders of a role begin: `order_api` for `order-api`.
+pub(super) fn prefix(role: &str) -> String {
+    role.replace('-', "_")
+}
+
 /// A definition's settings for filling in placeholders.
 #[derive(Clone, Debug)]
 pub(super) struct Placeholders {
@@ -83,7 +88,10 @@ impl Placeholders {
 
     /// The placeholders that stand for several nodes.
     fn lists(&self) -> impl Iterator<Item = String> {
-        let of_roles = self.roles.iter().map(|role| format!("{}_cluster", role.name));
+        let of_roles = self
+            .roles
+            .iter()
+            .map(|role| format!("{}_cluster", prefix(role.name)));
         of_roles.chain(["peers", "cluster"].map(str::to_owned))
     }
 
@@ -98,7 +106,7 @@ impl Placeholders {
             cluster, node, saved, ..
         } = context;
         let role = name.strip_suffix("_cluster");
-        let role = self.roles.iter().position(|known| Some(known.name) == role);
+        let role = role.and_then(|role| self.roles.iter().position(|known| prefix(known.name) == role));
         Some(match name {
             "data" => context.data.display().to_string(),
             "shared" => context.shared.display().to_string(),
@@ -126,8 +134,8 @@ impl Placeholders {
 
     /// The value of a placeholder such as `{db_host}`, which is about the first node of a role.
     fn of_role(&self, cluster: &[Node], name: &str) -> Option<String> {
-        let (role, part) = name.split_once('_')?;
-        let role = self.roles.iter().position(|known| known.name == role)?;
+        let (role, part) = name.rsplit_once('_')?;
+        let role = self.roles.iter().position(|known| prefix(known.name) == role)?;
         let node = cluster[Role::members(self.roles, role, cluster.len())].first()?;
         match (part, &self.urls[role]) {
             ("url", [before, after]) => Some(format!("{before}{}{after}", node.client)),

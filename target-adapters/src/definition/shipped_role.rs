@@ -13,6 +13,7 @@ use std::time::Duration;
 use partita_target::Url;
 
 use super::validated::RoleSpec;
+use crate::redis_sentinel::single::Redis;
 use crate::{
     ALL, ClusterOptions, ClusterTarget, Node, Observer, Options, Program, Role, SHIPPED, Shipped, Start,
     Target,
@@ -23,7 +24,15 @@ pub(super) fn target(named: &str, nodes: usize) -> Result<&'static dyn Target, S
     let (name, variant) = named
         .split_once(':')
         .map_or((named, None), |(name, it)| (name, Some(it)));
-    let servers = || ALL.iter().copied().filter(|it| !it.facts().relays_messages);
+    if named == Redis.name() && nodes > 1 {
+        return Err("`redis` is a single server: for replicas, use `redis-sentinel`".into());
+    }
+    let servers = || {
+        [&Redis as &'static dyn Target]
+            .into_iter()
+            .chain(ALL.iter().copied())
+            .filter(|it| !it.facts().relays_messages)
+    };
     let built_in = servers().find(|it| it.name() == named.replace(':', "-"));
     let target = match (built_in, Shipped::find(name)) {
         (Some(target), _) => target,

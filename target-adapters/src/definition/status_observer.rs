@@ -5,14 +5,15 @@ use std::net::IpAddr;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use reqwest::Method;
 use serde_json::Value as Json;
 
 use super::extract_from_response::{self, Pointer, fill_known};
 use super::http_transport::Transport;
 use super::pointer_fit::Key;
-use super::validated::{ChecksumSpec, Query, Ready, StatusSpec};
+use super::validated::{ChecksumSpec, Query, Ready, StartCheck, StatusSpec};
 use super::{DefinedTarget, http_client, member_list};
-use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Remark, Status, lock, tcp};
+use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Remark, Status, Target, lock, tcp};
 
 pub(super) struct DefinedObserver {
     target: DefinedTarget,
@@ -95,6 +96,37 @@ impl DefinedObserver {
         }
     }
 
+    async fn passes(&self, node: usize, check: &StartCheck) -> Result<(), String> {
+        let (target, at) = (&self.target, &self.cluster[node]);
+        if let StartCheck::Command { command, timeout, .. } = check {
+            let ran = target
+                .command_spec(command, &self.cluster, at)
+                .run(*timeout)
+                .await;
+            return ran.map(drop).map_err(|why| {
+                format!(
+                    "its healthcheck, which runs outside the node and reaches it at {{address}}, fails: {why}"
+                )
+            });
+        }
+        // A server may drop or ignore a request that it does not know, so that is no reason to fail the start.
+        let patience = target.facts().start_limit / 2;
+        // A connection that stayed open would occupy a server with one thread.
+        let transport = Transport::new(patience, self.transport.source).map_err(|it| it.to_string())?;
+        if let Ok(request) = target.outgoing(at, at.control, &Method::OPTIONS, "/", None)
+            && transport
+                .send(request, patience)
+                .await
+                .is_ok_and(|it| it.status == 502)
+        {
+            return Err(
+                "it answers `OPTIONS /` with 502, Bad Gateway; if that is normal, give its role a `ready`"
+                    .into(),
+            );
+        }
+        self.listens(node).await
+    }
+
     async fn listens(&self, node: usize) -> Result<(), String> {
         if !self.target.role(node).has_port {
             return Ok(());
@@ -121,6 +153,11 @@ impl DefinedObserver {
         }
         if let Some(ready) = &self.target.role_spec(node).ready {
             self.is_ready(node, ready).await?;
+        }
+        let is_checked = lock(&self.target.state.checked).contains(&node);
+        if !is_checked && let Some(check) = &self.target.role_spec(node).start_check {
+            self.passes(node, check).await?;
+            lock(&self.target.state.checked).insert(node);
         }
         let Some(spec) = &definition.status else {
             return Ok(Status {

@@ -5,13 +5,13 @@ use std::fmt;
 use std::path::PathBuf;
 
 use partita_history::object::{self, ObjectType};
-use partita_target::Restart;
 use serde::Deserialize;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserializer, Error, IntoDeserializer, MapAccess, SeqAccess, Visitor};
 use toml::Spanned;
 use toml::de::DeTable;
 
+use super::compose_schema::{DependsOn, HealthCheck};
 use super::http_client::ResponseMatcher;
 use super::template;
 
@@ -132,8 +132,11 @@ pub(super) struct Role {
     pub(super) target: Option<Text>,
     pub(super) port: Option<bool>,
     #[serde(default)]
-    pub(super) depends_on: Vec<Text>,
-    pub(super) restart: Option<Restart>,
+    pub(super) depends_on: DependsOn,
+    pub(super) restart: Option<Text>,
+    pub(super) healthcheck: Option<Spanned<HealthCheck>>,
+    #[serde(default)]
+    pub(super) once: bool,
 }
 
 /// How a node is started.

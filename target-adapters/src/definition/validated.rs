@@ -110,6 +110,7 @@ pub(super) struct RoleSpec {
     pub(super) after_start: Vec<Step>,
     /// When a node counts as ready; by default, when it reports its status.
     pub(super) ready: Option<Ready>,
+    pub(super) start_check: Option<StartCheck>,
     /// Whether its nodes are certain to listen at `{address}`.
     pub(super) opens_port: bool,
     /// The role in the status of its nodes, if there is no `[status]`.
@@ -167,6 +168,18 @@ pub(super) enum Ready {
     Log(String),
     /// It answers this query.
     Answer(Query),
+}
+
+/// What a node must pass once, before it is ready for the first time.
+pub(super) enum StartCheck {
+    /// It answers a request. A server such as gunicorn opens its port long before that.
+    Http,
+    /// Its `healthcheck`. After the `limit`, Docker would call it unhealthy.
+    Command {
+        command: Vec<Template>,
+        timeout: Duration,
+        limit: Duration,
+    },
 }
 
 /// How a node is asked for something.

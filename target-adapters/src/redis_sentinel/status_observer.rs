@@ -57,7 +57,7 @@ impl RedisObserver {
         status(&self.cluster, node, &info, &view)
     }
 
-    async fn ask(&self, at: SocketAddr, words: &[&str]) -> Result<Reply, String> {
+    pub(super) async fn ask(&self, at: SocketAddr, words: &[&str]) -> Result<Reply, String> {
         let reported = async { Connection::open(at, self.source).await?.ask(words).await };
         reported.await.map_err(|error| format!("{at}: {error}"))
     }

@@ -7,13 +7,13 @@ use partita_history::printable;
 use serde_json::json;
 
 use super::super::shrink;
-use super::super::terminal::painted;
+use super::super::terminal::{excerpt, painted};
 use super::units::counted;
 use crate::os::own_executable::{command, quoted};
 use crate::search::hunt::Hunt;
 use crate::search::hunt::coverage::ObservationKind;
 use crate::search::hunt::run_episodes::Episode;
-use crate::search::hunt::saved_state::{Corpus, Unexplained, named};
+use crate::search::hunt::saved_state::{Corpus, Unexplained};
 use crate::search::hunt::summary::{HuntSummary, minutes};
 use crate::text::console::json_result;
 use crate::text::html_builder::{self, Html, html};
@@ -40,8 +40,8 @@ pub(super) fn start(hunt: &Hunt, time: Duration) -> String {
     )
 }
 
-/// The progress line of an episode.
-pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>) -> String {
+/// The progress line of an episode. Observations measure the states of replicas, and tell nothing about an application.
+pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>, has_replicas: bool) -> String {
     let (number, seconds) = (corpus.begun(), corpus.seconds);
     match episode {
         Episode::Broke(error) => {
@@ -87,7 +87,7 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>) -> String {
         Episode::Ended(schedule, new) => {
             let mut faults: Vec<String> = Vec::new();
             for fault in &schedule.faults {
-                let name = named(&fault.fault, &fault.shape);
+                let name = shrink::briefly(&fault.fault, &fault.shape);
                 if !faults.contains(&name) {
                     faults.push(name);
                 }
@@ -95,6 +95,11 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>) -> String {
             if faults.len() > FAULTS_MAX {
                 let more = faults.drain(FAULTS_MAX..).count();
                 faults.push(format!("and {more} more"));
+            }
+            if !has_replicas {
+                let parts = schedule.theme.iter().chain(&schedule.workload).cloned();
+                let parts = Vec::from_iter(parts.chain([faults.join(", ")]));
+                return format!("{seconds:>5.0} s  episode {number}: {}", parts.join("; "));
             }
             let points = match corpus.crash_point_coverage() {
                 none if none.known == 0 => String::new(),
@@ -150,6 +155,17 @@ fn details(summary: &HuntSummary<'_>) -> String {
         .as_ref()
         .filter(|(it, _)| !summary.keeps_going && !it.is_sorted)
     {
+        // Shrunk steps come with a story of their own.
+        let has_steps = reproduction
+            .small
+            .as_ref()
+            .is_some_and(|(it, _)| it.plan.steps.is_some() || it.plan.sql_life.is_some());
+        let first = finding
+            .outcome
+            .anomalies
+            .first()
+            .filter(|it| !has_steps && !it.story.is_empty());
+        text.extend(first.map(|it| format!("  {}\n", excerpt(&it.story))));
         text += &match reproduction.runs {
             0 => "  again: there was no time to run the same plan again (--shrink-time)\n".to_owned(),
             runs => format!(
@@ -188,7 +204,9 @@ fn details(summary: &HuntSummary<'_>) -> String {
     text += &past_violations(summary);
     text += &gaps(summary);
     let kinds = ObservationKind::ALL.map(|(kind, name)| (corpus.count(kind), name));
-    let kinds = kinds.iter().filter(|(count, _)| *count > 0);
+    let kinds = kinds
+        .iter()
+        .filter(|(count, _)| *count > 0 && summary.has_replicas);
     let kinds: Vec<_> = kinds
         .map(|&(count, [one, many])| format!("{count} {}", if count == 1 { one } else { many }))
         .collect();

@@ -11,7 +11,7 @@ use super::Evidence;
 use crate::verdict::CheckOutcome::{self, Skipped};
 
 pub(super) fn faults(run: &Evidence<'_>) -> Option<CheckOutcome> {
-    run.plan.faults_left_out().map(Skipped)
+    run.plan.faults_left_out(|_| false).map(Skipped)
 }
 
 pub(super) fn rate(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutcome> {

@@ -4,7 +4,7 @@ use partita_checker::Verdict;
 
 use super::Evidence;
 use crate::check::late_work::Work;
-use crate::run::observe::work_in_flight::{Settling, seconds};
+use crate::run::observe::work_in_flight::{RAISE_LIMIT, Settling, seconds};
 use crate::verdict::{CheckOutcome, Held};
 
 pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
@@ -25,7 +25,7 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
             _,
         ) if was_done => CheckOutcome::Invalid(format!(
             "work was stuck until a restart: it stood still for {} ({}), and was done within {} after Partita had restarted {}. If a \
-             slower timer would have freed it, raise [cluster] recovery_limit",
+             slower timer would have freed it, {RAISE_LIMIT}",
             seconds(restart.standstill),
             restart.last,
             seconds(*took),

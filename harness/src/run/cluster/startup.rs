@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, anyhow};
+use futures_util::future::try_join_all;
 use humantime::format_rfc3339_micros;
 use partita_nemesis::{Cluster, PortRole, disk, fault};
 use partita_targets::{ClientOptions, ClusterTarget, Node, Remark, Role};
@@ -34,9 +35,6 @@ const INITIALIZE_PAUSE: Duration = Duration::from_millis(50);
 /// How often to look whether a node has a new process.
 const PROCESS_POLL: Duration = Duration::from_millis(20);
 
-/// A node that is restarted after its exits gets so many tries, before the start counts as failed.
-const RESTARTS_MAX: u64 = 30;
-
 /// The fact that says what is missing from the nodes' status.
 const STATUS: &str = "status of the nodes";
 /// The fact that says what became of `--value-size`.
@@ -60,7 +58,7 @@ pub(crate) async fn connect(
     for (name, text) in run.programs.facts() {
         observed.fact(name, text);
     }
-    let left_out = plan.left_out.iter().map(|(fault, why)| format!("{fault}: {why}"));
+    let left_out = plan.missed_faults().map(|(fault, why)| format!("{fault}: {why}"));
     observed.list("left out of the faults", &Vec::from_iter(left_out));
     let real = run
         .deployment
@@ -174,14 +172,13 @@ pub(crate) async fn start_nodes(
                 _ => {}
             }
         }
-        let keeps_exiting = launcher.restarter.describe(cluster, RESTARTS_MAX).pop();
-        node_diagnostics::unexpected_exits(cluster)
-            .into_iter()
-            .next()
-            .or(keeps_exiting)
+        node_diagnostics::unexpected_exits(cluster).into_iter().next()
     };
     let (roles, limit) = (target.facts().roles, target.facts().start_limit);
-    let not_ready = |why: String| anyhow!(run.deployment.not_ready(cluster, target, &why));
+    let not_ready = |why: String| {
+        let lines = [vec![why], launcher.restarter.describe(cluster)].concat();
+        anyhow!(run.deployment.not_ready(cluster, target, &lines.join("\n")))
+    };
     // Asks again and again until all these nodes are ready. Without any, it waits until the cluster is initialized.
     let wait_for = async |needed: &[usize]| {
         let deadline = Instant::now() + limit;
@@ -201,7 +198,12 @@ pub(crate) async fn start_nodes(
         }
     };
     let ready = async {
-        for Wave { needed, starting } in waves(roles, cluster.len()) {
+        for Wave {
+            needed,
+            starting,
+            jobs,
+        } in waves(roles, cluster.len())
+        {
             if !needed.is_empty() {
                 wait_for(&needed).await?;
             }
@@ -215,6 +217,10 @@ pub(crate) async fn start_nodes(
                     tokio::spawn(follow_starts(cluster, target, Arc::clone(nodes), node, source));
                 }
             }
+            let jobs = jobs
+                .into_iter()
+                .map(|job| supervision::run_job(target, nodes, job, &run.directory));
+            try_join_all(jobs).await?;
         }
         wait_for(&[]).await?;
         status.ready(limit, hopeless).await.map_err(not_ready)
@@ -231,6 +237,8 @@ pub(crate) async fn start_nodes(
 struct Wave {
     needed: Vec<usize>,
     starting: Vec<usize>,
+    /// The roles that then run to their end.
+    jobs: Vec<usize>,
 }
 
 fn waves(roles: &[Role], nodes: usize) -> Vec<Wave> {
@@ -240,12 +248,26 @@ fn waves(roles: &[Role], nodes: usize) -> Vec<Wave> {
     let wave = |wave: Vec<usize>| Wave {
         needed: wave
             .iter()
-            .flat_map(|&role| roles[role].depends_on)
+            .flat_map(|&role| roles[role].waits_for)
             .flat_map(members)
             .collect(),
         starting: wave.iter().flat_map(members).collect(),
+        jobs: wave
+            .iter()
+            .copied()
+            .filter(|&role| roles[role].is_job())
+            .collect(),
     };
-    Role::start_order(roles).into_iter().map(wave).collect()
+    let in_two = |all: Vec<usize>| {
+        let is_at_once = |&role: &usize| roles[role].waits_for.is_empty() && !roles[role].is_job();
+        let (at_once, later): (Vec<_>, Vec<_>) = all.into_iter().partition(is_at_once);
+        [at_once, later]
+    };
+    Role::start_order(roles)
+        .into_iter()
+        .flat_map(in_two)
+        .map(wave)
+        .collect()
 }
 
 /// Runs the target's [`after_start`](partita_targets::Target::after_start) once for each process of a node, whichever fault has

@@ -1,66 +1,163 @@
-//! What a container engine does for an application: it starts a node again when that exits, and knows whether one without a port runs.
+//! What a container engine does for an application: it runs jobs, starts a node again when that exits, and knows whether one without a
+//! port runs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use partita_history::counted;
+use anyhow::bail;
+use partita_history::{counted, printable};
 use partita_nemesis::{Cluster, ProcessState};
 use partita_target::Restart;
-use partita_targets::{BoxFuture, Observer, Status, Target};
+use partita_targets::{BoxFuture, Node, Observer, Status, Target};
 use tokio::time::{Instant, sleep};
 
 use crate::run::lock;
 
-/// How soon an exit is followed by a start. Docker's first delay is the same.
+/// Docker's first and longest delay before a restart, and how long a process must have run to get the first again.
 const RESTART_DELAY: Duration = Duration::from_millis(100);
+const RESTART_DELAY_MAX: Duration = Duration::from_secs(60);
+const STABLE_AFTER: Duration = Duration::from_secs(10);
+/// How many lines of its log are shown when a job fails.
+const TAIL_LINES: usize = 15;
 /// How long a node may take to end when it is asked to, as with `docker restart`.
 const STOP_LIMIT: Duration = Duration::from_secs(10);
 /// A process without a port is ready when it has run for so long. Most that can't work end sooner.
 const SETTLED_AFTER: Duration = Duration::from_millis(500);
 
-/// Restarts nodes after their own exits, and counts how often it has, by node.
+/// The delay before a process that `ran` for so long is restarted. At its first exit, the `last` delay is zero.
+fn next_delay(last: Duration, ran: Duration) -> Duration {
+    match ran < STABLE_AFTER {
+        true => (2 * last).clamp(RESTART_DELAY, RESTART_DELAY_MAX),
+        false => RESTART_DELAY,
+    }
+}
+
+fn may_restart(policy: Restart, restarts: u64) -> bool {
+    match policy {
+        Restart::No => false,
+        Restart::OnFailure(most) => most.is_none_or(|most| restarts < most),
+        Restart::Always => true,
+    }
+}
+
+/// Runs the job with this index until it succeeds, as far as its `restart` and the limit of the start allow.
+pub(super) async fn run_job(
+    target: &dyn Target,
+    nodes: &[Node],
+    role: usize,
+    run: &Path,
+) -> anyhow::Result<()> {
+    let facts = target.facts();
+    let Some(stages) = facts.stages else { return Ok(()) };
+    let (name, policy) = (facts.roles[role].name, facts.roles[role].restart);
+    let folder = run.join("nodes").join(name);
+    let tries = async {
+        let (mut delay, mut restarts) = (Duration::ZERO, 0);
+        loop {
+            let began = Instant::now();
+            let ended = stages.run_job(nodes, role, &folder).await;
+            if ended.is_ok() || !may_restart(policy, restarts) {
+                return ended;
+            }
+            (delay, restarts) = (next_delay(delay, began.elapsed()), restarts + 1);
+            sleep(delay).await;
+        }
+    };
+    let why = match tokio::time::timeout(facts.start_limit, tries).await {
+        Ok(Ok(())) => return Ok(()),
+        Ok(Err(why)) => why,
+        Err(_) => format!(
+            "had not succeeded after {} s, which is [cluster] start_limit",
+            facts.start_limit.as_secs()
+        ),
+    };
+    let log = std::fs::read(folder.join("node.log")).unwrap_or_default();
+    let log = String::from_utf8_lossy(&log);
+    let mut tail = Vec::from_iter(log.lines().rev().take(TAIL_LINES).map(printable));
+    tail.reverse();
+    bail!(
+        "{} did not start: the job {name} {why}\n--- the end of {name}'s log\n{}",
+        target.name(),
+        tail.join("\n")
+    )
+}
+
+/// Restarts nodes after their own exits.
 #[derive(Clone, Default)]
-pub(crate) struct Restarter(Arc<Mutex<BTreeMap<usize, u64>>>);
+pub(crate) struct Restarter {
+    /// How often it has, by node.
+    counts: Arc<Mutex<BTreeMap<usize, u64>>>,
+    is_hurried: Arc<AtomicBool>,
+}
 
 impl Restarter {
-    /// Does so for this node for as long as the cluster exists. Its exits are no violations then.
+    /// Does so for this node for as long as the cluster exists. An exit that the policy answers with a restart is no violation.
     pub(super) fn keep_running(&self, cluster: &Arc<Cluster>, node: usize, policy: Restart) {
         if policy == Restart::No {
             return;
         }
         cluster.excuse(node, Some("its role has `restart`"));
-        if policy == Restart::OnFailure {
+        if policy != Restart::Always {
             cluster.let_finish(node);
         }
-        lock(&self.0).insert(node, 0);
-        let (cluster, counts) = (Arc::downgrade(cluster), Arc::clone(&self.0));
-        tokio::spawn(async move {
-            loop {
-                sleep(RESTART_DELAY).await;
-                let Some(cluster) = cluster.upgrade() else { return };
-                let mut counts = lock(&counts);
-                if is_due(&cluster, node) {
-                    // If it stays down, the start or the recovery says so.
-                    let _ = cluster.restart(node);
-                    *counts.entry(node).or_default() += 1;
-                }
+        lock(&self.counts).insert(node, 0);
+        tokio::spawn(self.clone().watch(Arc::downgrade(cluster), node, policy));
+    }
+
+    async fn watch(self, cluster: Weak<Cluster>, node: usize, policy: Restart) {
+        let (mut delay, mut started, mut due) = (Duration::ZERO, Instant::now(), None);
+        loop {
+            let looked = Instant::now();
+            sleep(RESTART_DELAY).await;
+            let Some(cluster) = cluster.upgrade() else { return };
+            let mut counts = lock(&self.counts);
+            if !is_due(&cluster, node) {
+                due = None;
+                continue;
             }
-        });
+            let at = *due.get_or_insert_with(|| {
+                delay = next_delay(delay, started.elapsed());
+                looked + delay
+            });
+            // Hurry would use up a limited number of restarts sooner than Docker does.
+            if Instant::now() < at && !(self.is_hurried.load(Relaxed) && may_restart(policy, u64::MAX)) {
+                continue;
+            }
+            let count = counts.entry(node).or_default();
+            *count += 1;
+            let is_last = !may_restart(policy, *count);
+            if is_last {
+                cluster.excuse(node, None);
+            }
+            // If it stays down, the start or the recovery says so.
+            let _ = cluster.restart(node);
+            if is_last {
+                return;
+            }
+            (started, due) = (Instant::now(), None);
+        }
+    }
+
+    /// Ends the back-off. After the load, a delay of ours would count against the application as a late recovery or as stuck work.
+    pub(crate) fn hurry(&self) {
+        self.is_hurried.store(true, Relaxed);
     }
 
     /// How many restarts there were in all; `None` while one is due.
     pub(crate) fn count(&self, cluster: &Cluster) -> Option<u64> {
-        let counts = lock(&self.0);
+        let counts = lock(&self.counts);
         (!counts.keys().any(|&node| is_due(cluster, node))).then(|| counts.values().sum())
     }
 
-    /// A sentence for each node that was restarted at least so often.
-    pub(crate) fn describe(&self, cluster: &Cluster, least: u64) -> Vec<String> {
-        let counts = lock(&self.0)
+    /// A sentence for each node that was restarted.
+    pub(crate) fn describe(&self, cluster: &Cluster) -> Vec<String> {
+        let counts = lock(&self.counts)
             .clone()
             .into_iter()
-            .filter(|(_, count)| *count >= least);
+            .filter(|(_, count)| *count > 0);
         let describe = |(node, count)| {
             let (name, times) = (cluster.name(node), counted(count, "time"));
             format!("{name} exited and was restarted {times}; nodes/{name}/node.log may say why.")
@@ -155,5 +252,20 @@ impl Observer for WithProcesses {
             lock(&self.were_ready).insert(node);
             Ok(status)
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn delays_double_up_to_a_minute_and_begin_anew_after_ten_good_seconds() {
+        let mut delay = Duration::ZERO;
+        let delays = [0, 9, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 10, 0].map(|ran| {
+            delay = next_delay(delay, Duration::from_secs(ran));
+            delay.as_millis() / 100
+        });
+        assert_eq!(delays, [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 600, 600, 1, 2]);
     }
 }

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::check::late_work::Work;
 
+/// A stored plan does not see a change to the user's own file.
+pub(crate) const RAISE_LIMIT: &str = "raise [cluster] recovery_limit in your definition, and to repeat this run also in the definition.toml beside its plan.toml";
+
 /// What became of the work that was in flight after the recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Settling {
@@ -51,7 +54,7 @@ pub(crate) fn seconds(time: Duration) -> String {
 impl Settling {
     /// What it means for the final reads.
     pub(crate) fn work(&self) -> Work {
-        const MORE_TIME: &str = "If the work only needs more time, raise [cluster] recovery_limit";
+        let more_time = format!("If the work only needs more time, {RAISE_LIMIT}");
         match self {
             Settling::InTime(_) | Settling::Late(_) => Work::Done("`settle` showed no work in flight".into()),
             Settling::StillMissing(waited) => Work::Done(format!(
@@ -59,7 +62,7 @@ impl Settling {
                 seconds(*waited)
             )),
             Settling::Restarted { restart, took, .. } => Work::InDoubt(format!(
-                "the work stood still for {} ({}). Partita then restarted {}, and the backlog was gone within {}. {MORE_TIME}",
+                "the work stood still for {} ({}). Partita then restarted {}, and the backlog was gone within {}. {more_time}",
                 seconds(restart.standstill),
                 restart.last,
                 restart.nodes.join(", "),
@@ -74,7 +77,7 @@ impl Settling {
                 let restart = restart.map(|it| format!(" and a restart of {}", it.nodes.join(", ")));
                 let (waited, restart) = (seconds(*waited), restart.unwrap_or_default());
                 Work::InDoubt(format!(
-                    "the work had not settled after {waited}{restart} ({last}). {MORE_TIME}"
+                    "the work had not settled after {waited}{restart} ({last}). {more_time}"
                 ))
             }
             Settling::NotAwaited => {

@@ -131,6 +131,7 @@ async fn recover(
     let recovering = Instant::now();
     let cluster = &live.faults.cluster;
     cluster.final_heal()?;
+    live.launcher.restarter.hurry();
     if run.plan.asked().iter().any(|(name, _)| changes_members(name)) {
         let done = fault::restore_members(&live.faults).await;
         observed.list("members restored", &done);

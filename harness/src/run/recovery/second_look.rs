@@ -98,7 +98,7 @@ pub(super) async fn read_again(
 fn how_long(run: &RunContext<'_>, live: &LiveCluster) -> Duration {
     let facts = run.plan.target.facts();
     let least = WITHOUT_WORKER.clamp(facts.recovery_limit, settling::patience(run.plan, true));
-    match facts.roles.iter().any(|role| !role.has_port) {
+    match facts.roles.iter().any(|role| !role.has_port && !role.is_job()) {
         true => least.max(settling::patience(
             run.plan,
             live.recorder.counts().faults_took > 0,

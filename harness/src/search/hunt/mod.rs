@@ -338,9 +338,11 @@ impl Hunt {
             }
             (None, _) => None,
         };
+        let kinds = || self.space.clusters.iter().flat_map(|(_, kinds)| kinds);
+        let is_drawn = |name: &str| kinds().any(|it| it.name == name);
         let gaps = [
             (CheckKind::Values, values),
-            (CheckKind::Faults, plan.faults_left_out()),
+            (CheckKind::Faults, plan.faults_left_out(is_drawn)),
         ];
         let gaps = gaps
             .into_iter()

@@ -36,6 +36,7 @@ pub(crate) struct HuntSummary<'a> {
     pub(crate) keeps_going: bool,
     /// Whether a leader was to be expected.
     pub(crate) has_leader: bool,
+    pub(crate) has_replicas: bool,
     pub(crate) found: Option<(Finding, Reproduction)>,
     pub(crate) is_interrupted: bool,
 }
@@ -76,6 +77,7 @@ impl<'a> HuntSummary<'a> {
             marks: &hunt.marks,
             keeps_going,
             has_leader: hunt.plan.target.facts().has_leader,
+            has_replicas: hunt.plan.target.facts().has_replicas,
             found,
             is_interrupted,
         }

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use super::Source;
 use crate::Role;
+use crate::definition::placeholders::prefix;
 use crate::definition::toml_schema;
-use crate::definition::validated::Definition;
+use crate::definition::validated::{Clients, Definition, Ready, RoleSpec, StartCheck};
 
 /// The default rate. Each request is work for several programs that share the machine.
 const RATE: f64 = 30.0;
@@ -18,7 +19,12 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// Whether a role has a key that only the programs of an application need.
 fn is_application(tables: &toml_schema::Definition) -> bool {
     tables.role.values().any(|role| {
-        role.target.is_some() || role.port.is_some() || role.restart.is_some() || !role.depends_on.is_empty()
+        role.target.is_some()
+            || role.port.is_some()
+            || role.restart.is_some()
+            || !role.depends_on.0.is_empty()
+            || role.healthcheck.is_some()
+            || role.once
     })
 }
 
@@ -76,9 +82,22 @@ impl Source<'_> {
         (read.roles_call_each_other, read.needs_own_addresses) = (true, true);
         read.works_in_background = true;
         let mut roles = self.roles.to_vec();
+        for (at, role) in roles.iter_mut().enumerate() {
+            let called = (0..self.roles.len()).filter(|&other| may_call(self.roles, &read.roles, at, other));
+            role.calls = Vec::from_iter(called).leak();
+        }
+        let mut start_limit = read.slowest(|it| it.start_limit);
         for (at, (role, spec)) in roles.iter_mut().zip(&mut read.roles).enumerate() {
             role.is_restarted_when_stuck = is_own(self.roles, at);
             (spec.opens_port, spec.role_in_status) = (role.has_port, role.name);
+            if let Some(StartCheck::Command { limit, .. }) = spec.start_check {
+                start_limit = start_limit.max(limit);
+                read.limits[0] = read.limits[0]
+                    .filter(|_| tables.cluster.start_limit.is_some())
+                    .or(Some(start_limit));
+            } else if matches!(spec.ready, Some(Ready::Port)) && gets_http(&read.clients, role, at) {
+                spec.start_check = Some(StartCheck::Http);
+            }
         }
         read.placeholders.roles = roles.leak();
         Ok(())
@@ -109,10 +128,43 @@ impl Source<'_> {
 
 /// `worker` for the only node of a role, and `api-1` and `api-2` for several.
 fn node_names(role: &Role) -> Vec<String> {
+    let name = role.name.replace('_', "-");
     match role.nodes {
-        Some(count @ 2..) => Vec::from_iter((1..=count).map(|number| format!("{}-{number}", role.name))),
-        _ => vec![role.name.to_owned()],
+        Some(1) | None => vec![name],
+        Some(count) => Vec::from_iter((1..=count).map(|number| format!("{name}-{number}"))),
     }
+}
+
+fn gets_http(clients: &Clients, role: &Role, at: usize) -> bool {
+    let Clients::Http(objects) = clients else {
+        return false;
+    };
+    let mut calls = objects.values().flat_map(|calls| calls.values());
+    calls.any(|call| call.role.map_or(role.serves_clients, |named| named == at))
+}
+
+/// A program calls the roles whose addresses it is given: `depends_on` may be only about the order of the start.
+fn may_call(roles: &[Role], specs: &[RoleSpec], caller: usize, called: usize) -> bool {
+    let has = |role: usize, name: &str| {
+        let spec = &specs[role].plain;
+        let words = spec.command.iter().chain(spec.setup.iter().flatten());
+        words
+            .chain(spec.environment.values())
+            .chain(spec.files.values())
+            .any(|text| text.has(name))
+    };
+    let names =
+        ["url", "address", "host", "cluster"].map(|part| format!("{}_{part}", prefix(roles[called].name)));
+    let is_other = |role: usize| role != called && !roles[role].is_job();
+    let is_given = |role: usize| is_other(role) && names.iter().any(|name| has(role, name));
+    let is_found_otherwise = !(0..roles.len()).any(is_given)
+        || ["peers", "cluster", "first_host", "first_address"]
+            .iter()
+            .any(|name| has(caller, name));
+    // A program may use a database without waiting for it at the start.
+    let is_likely =
+        roles[caller].depends_on.contains(&called) || roles[called].is_shipped && !roles[caller].is_shipped;
+    roles[called].has_port && is_other(caller) && (is_given(caller) || is_found_otherwise && is_likely)
 }
 
 /// Whether a role is a program of the application, and no database. A server that others depend on may be one.

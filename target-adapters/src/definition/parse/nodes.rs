@@ -85,6 +85,7 @@ impl Source<'_> {
             target,
             after_start,
             ready,
+            start_check: self.health_check(role, words.at_start)?,
             opens_port: role.clients != Some(false),
             role_in_status: "",
             stop_signal: self.optional(&role.stop.clone().or(node.stop.clone()), signal)?,

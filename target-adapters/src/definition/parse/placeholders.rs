@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{Source, roles};
-use crate::definition::placeholders::{OF_FIRST, OF_NODE, OF_PEER, Placeholders};
+use crate::definition::placeholders::{OF_FIRST, OF_NODE, OF_PEER, Placeholders, prefix};
 use crate::definition::template::Template;
 use crate::definition::{installation, shipped_role, toml_schema};
 
@@ -65,12 +65,16 @@ impl Source<'_> {
     }
 
     fn role_words(&self, tables: &toml_schema::Definition) -> Result<Vec<String>, String> {
-        let mut words = Vec::from_iter(self.roles.iter().map(|role| format!("{}_cluster", role.name)));
-        for (name, role) in roles::in_order(&tables.role) {
-            let has_url = shipped_role::url(self.shipped_target(role)?).is_some();
+        let mut words = Vec::from_iter(
+            self.roles
+                .iter()
+                .map(|role| format!("{}_cluster", prefix(role.name))),
+        );
+        for ((_, table), role) in roles::in_order(&tables.role).into_iter().zip(self.roles) {
+            let has_url = shipped_role::url(self.shipped_target(table)?).is_some();
             let parts = self.conventions.parts_of_role.iter();
-            let parts = parts.filter(|&&part| role.port != Some(false) && (has_url || part != "url"));
-            words.extend(parts.map(|part| format!("{name}_{part}")));
+            let parts = parts.filter(|&&part| role.has_port && (has_url || part != "url"));
+            words.extend(parts.map(|part| format!("{}_{part}", prefix(role.name))));
         }
         Ok(words)
     }

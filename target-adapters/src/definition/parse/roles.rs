@@ -2,8 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use partita_target::Restart;
+
 use super::Source;
 use crate::Role;
+use crate::definition::compose_schema::Awaited;
+use crate::definition::placeholders::prefix;
+use crate::definition::template;
 use crate::definition::toml_schema::{self, Text};
 
 /// Nodes get their roles in the order of the file.
@@ -15,14 +20,39 @@ pub(super) fn in_order(tables: &BTreeMap<Text, toml_schema::Role>) -> Vec<(&Text
 
 impl Source<'_> {
     pub(super) fn roles(&self, all: &toml_schema::Definition) -> Result<&'static [Role], String> {
-        let (tables, mut roles) = (in_order(&all.role), Vec::new());
+        let (tables, mut roles) = (in_order(&all.role), Vec::<Role>::new());
         for (name, table) in &tables {
             let text = name.get_ref();
             let nodes = self.positive(table.nodes.as_ref())?.map(usize::from);
-            let nodes = nodes.or(self.conventions.nodes_of_role);
-            let has_port = table.port != Some(false);
-            let wrong = if text.is_empty() || !text.bytes().all(|b| b.is_ascii_lowercase()) {
-                "a role has a name of lower-case letters, as in [role.broker]"
+            let mut awaited = tables.iter().flat_map(|(_, other)| &other.depends_on.0);
+            let is_job =
+                table.once || awaited.any(|(it, how)| it.get_ref() == text && *how == Awaited::Completed);
+            let nodes = if is_job {
+                Some(0)
+            } else {
+                nodes.or(self.conventions.nodes_of_role)
+            };
+            let has_port = table.port != Some(false) && !is_job;
+            let restart = self.optional(&table.restart, restart)?.unwrap_or(Restart::No);
+            // With a dash it would be no placeholder, and reach the program as it is.
+            if let Some(at) = self
+                .text
+                .find(&format!("{{{text}_"))
+                .filter(|_| text.contains('-'))
+            {
+                let message = format!("a placeholder has `_` for `-`, as in {{{}_url}}", prefix(text));
+                return Err(self.wrong(at..at, &message));
+            }
+            if let Some(key) = key_of_a_service(all, table, restart).filter(|_| is_job) {
+                let message = format!(
+                    "`{text}` is a job, which runs once on this machine: that does not go with {key}"
+                );
+                return Err(self.wrong(name.span(), &message));
+            }
+            let wrong = if !template::is_name(&prefix(text)) {
+                "a role's name begins with a letter, and has lower-case letters, digits, `-` and `_`, as in [role.order-api]"
+            } else if roles.iter().any(|other| prefix(other.name) == prefix(text)) {
+                "two roles differ only in `-` and `_`, and would have the same placeholders: rename one"
             } else if nodes.is_none() && roles.len() + 1 < tables.len() {
                 "say how many nodes have this role, as in nodes = 3: only the last role may leave it out"
             } else if !has_port && table.clients == Some(true) {
@@ -31,15 +61,21 @@ impl Source<'_> {
                 let mut role = Role::new(text.clone().leak(), nodes);
                 (role.has_port, role.is_shipped) = (has_port, table.target.is_some());
                 role.serves_clients = table.clients.unwrap_or(has_port && !role.is_shipped);
-                role.restart = table.restart.unwrap_or(role.restart);
+                role.restart = restart;
                 roles.push(role);
                 continue;
             };
             return Err(self.wrong(name.span(), wrong));
         }
         for (at, (_, table)) in tables.iter().enumerate() {
-            let named = table.depends_on.iter().map(|name| self.role_index(name, &roles));
-            roles[at].depends_on = named.collect::<Result<Vec<_>, _>>()?.leak();
+            let (mut earlier, mut ready) = (Vec::new(), Vec::new());
+            for (name, awaited) in &table.depends_on.0 {
+                let other = self.role_index(name, &roles)?;
+                earlier.push(other);
+                ready.extend((*awaited != Awaited::Started).then_some(other));
+            }
+            roles[at].depends_on = earlier.leak();
+            roles[at].waits_for = ready.leak();
         }
         let started = Role::start_order(&roles).concat();
         if let Some(stuck) = (0..roles.len()).find(|role| !started.contains(role)) {
@@ -58,7 +94,9 @@ impl Source<'_> {
             };
             roles[at].serves_clients = true;
         }
-        let are_alike = roles.iter().all(|role| role.has_port && !role.is_shipped);
+        let are_alike = roles
+            .iter()
+            .all(|role| role.is_job() || role.has_port && !role.is_shipped);
         let of_replicas = all.status.as_ref().map(|it| it.span());
         if let Some(at) = of_replicas.or(all.checksum.as_ref().map(|it| it.span()))
             && !are_alike
@@ -85,6 +123,9 @@ impl Source<'_> {
     pub(super) fn addressee(&self, name: Option<&Text>, is_request: bool) -> Result<Option<usize>, String> {
         let Some(name) = name else { return Ok(None) };
         let role = self.role_index(name, self.roles)?;
+        if self.roles[role].is_job() {
+            return Err(self.wrong(name.span(), &format!("`{name}` is a job, and has no node")));
+        }
         if is_request && !self.roles[role].has_port {
             return Err(self.wrong(
                 name.span(),
@@ -93,4 +134,37 @@ impl Source<'_> {
         }
         Ok(Some(role))
     }
+}
+
+fn restart(text: &str) -> Result<Restart, String> {
+    match (text, text.strip_prefix("on-failure:").map(str::parse::<u64>)) {
+        ("no", _) => Ok(Restart::No),
+        ("always" | "unless-stopped", _) => Ok(Restart::Always),
+        // To Docker, 0 is no limit.
+        ("on-failure", _) | (_, Some(Ok(0))) => Ok(Restart::OnFailure(None)),
+        (_, Some(Ok(most))) => Ok(Restart::OnFailure(Some(most))),
+        _ => Err(format!(
+            "unknown policy `{text}`; there are: no, always, unless-stopped, on-failure, and one with a limit, as in on-failure:3"
+        )),
+    }
+}
+
+/// A key of this role that a job can't have.
+fn key_of_a_service(
+    all: &toml_schema::Definition,
+    role: &toml_schema::Role,
+    restart: Restart,
+) -> Option<&'static str> {
+    let keys = [
+        (role.target.is_some(), "`target`"),
+        (role.nodes.as_ref().is_some_and(|it| *it.get_ref() > 1), "`nodes`"),
+        (role.port == Some(true), "`port`"),
+        (role.ready.is_some(), "`ready`"),
+        (role.healthcheck.is_some(), "`healthcheck`"),
+        (role.after_start.is_some(), "`after_start`"),
+        (restart == Restart::Always, "a `restart` other than on-failure"),
+        (all.node.image.is_some(), "[node] image"),
+    ];
+    keys.into_iter()
+        .find_map(|(is_given, key)| is_given.then_some(key))
 }

@@ -411,10 +411,22 @@ fn the_roles_of_an_application_start_in_order_and_know_each_others_addresses() {
 }
 
 #[test]
+fn a_role_calls_those_whose_address_it_has_and_gets_the_time_of_its_health_check() {
+    let more = "[role.cron]\ncommand = 'c {db_host}'\nport = false\ndepends_on.api.condition = 'service_started'\n\
+                healthcheck = { test = 'true', start_period = '1m30s', interval = '5s' }";
+    let read = definition(&format!("{APPLICATION}{more}")).unwrap();
+    let cron = read.placeholders.roles[3];
+    assert_eq!((cron.depends_on, cron.calls), (&[2][..], &[0][..]));
+    assert!(cron.waits_for.is_empty());
+    assert_eq!(read.limits[0].map(|it| it.as_secs()), Some(105));
+}
+
+#[test]
 fn a_role_has_the_url_that_its_target_states() {
     let with = |target: &str, more: &str| definition(&(APPLICATION.replace("postgres", target) + more));
     for (target, url) in [
         ("mariadb", "mysql://root@ADDRESS/partita"),
+        ("redis", "redis://ADDRESS"),
         ("nats", "nats://ADDRESS"),
         ("redis-sentinel", "redis://ADDRESS"),
         ("etcd", "http://ADDRESS"),
@@ -441,8 +453,8 @@ fn mistakes_in_an_application_say_what_to_do() {
         ("[\"db\"]", "[\"worker\"]", "`worker` would never start"),
         (
             "\"postgres\"",
-            "\"redis\"",
-            ":3: there is no target `redis`: did you mean `redis-sentinel`?",
+            "\"maria\"",
+            ":3: there is no target `maria`: did you mean `mariadb`?",
         ),
         (
             "\"postgres\"",
@@ -470,7 +482,22 @@ fn mistakes_in_an_application_say_what_to_do() {
             "port = false\nready.get = \"/\"",
             "use `log` or `command`",
         ),
-        ("port = false", "restart = \"yes\"", "unknown variant `yes`"),
+        ("port = false", "restart = \"yes\"", "unknown policy `yes`"),
+        (
+            "port = false",
+            "once = true\nrestart = 'always'",
+            "`worker` is a job",
+        ),
+        (
+            "port = false",
+            "healthcheck.test = ['curl']",
+            "`test` is a line for the shell",
+        ),
+        (
+            "[role.worker]",
+            "[role.a-b]\ncommand = 'a {a-b_url}'\n[role.worker]",
+            "as in {a_b_url}",
+        ),
         ("nodes = 2", "user = \"no such user\"", "give a number"),
         (
             "[object.shop]",

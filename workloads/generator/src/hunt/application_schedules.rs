@@ -7,7 +7,7 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
 use super::fault_timing::{first_ms, gentler};
-use super::search_space::{Link, Schedule, SearchSpace};
+use super::search_space::{Focus, Link, Schedule, SearchSpace};
 use super::turns::Turn;
 use crate::Random;
 use crate::faults::{PlannedFault, numbered, planned};
@@ -111,11 +111,20 @@ fn repeat(
         faults.extend(delay(rng, space));
     }
     let mut schedule = Schedule {
+        nodes: space.clusters.first()?.0,
         faults: numbered(faults),
         ..turn.random.clone()
     };
     if turn.number == 0 {
         (schedule.concurrency, schedule.rate) = space.usual_load()?;
+    }
+    // Its next turn is far off, so this one must try the library as the definition has it by default.
+    if turn.number == 0 && space.focus != Focus::Application {
+        let usual = space
+            .variables
+            .iter()
+            .map(|it| format!("{}={}", it.name, it.values[0]));
+        (schedule.workload, schedule.variables) = (None, usual.collect());
     }
     Some(schedule)
 }

@@ -71,13 +71,13 @@ pub struct SearchSpace {
     pub is_waiting_cheap: bool,
     /// The nodes of each of the user's own programs, if the focus is on an application.
     pub programs: Vec<Vec<String>>,
-    /// The links of that application. Those of one dependency are next to each other.
+    /// The links of that application, and the one to a client program. Those of one dependency are next to each other.
     pub links: Vec<Link>,
     /// The faults whose victims the user has named.
     pub aimed: BTreeSet<String>,
 }
 
-/// The way that responses take from one role of an application to another.
+/// The way that responses take from one role of an application to another, or to the clients.
 #[derive(Clone, Debug)]
 pub struct Link {
     /// The nodes that respond.

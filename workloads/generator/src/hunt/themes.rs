@@ -52,7 +52,7 @@ const THEMES: &[Theme] = {
         Theme {
             name: "lost-responses",
             needs: |it| !it.links.is_empty() && it.faults().iter().any(application::is_reset),
-            weight: Turns(&[(Application, 2)]),
+            weight: Turns(&[(Application, 2), (Cluster, 1), (Disk, 1)]),
             opens: true,
             schedule: application::lost_responses,
         },
@@ -65,7 +65,11 @@ const THEMES: &[Theme] = {
         },
         Theme {
             name: "outages",
-            needs: |it| !it.links.is_empty() && it.faults().iter().any(application::is_outage),
+            needs: |it| {
+                it.focus == Application
+                    && !it.links.is_empty()
+                    && it.faults().iter().any(application::is_outage)
+            },
             weight: Turns(&[(Application, 1)]),
             opens: true,
             schedule: application::outages,

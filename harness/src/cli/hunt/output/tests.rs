@@ -46,6 +46,7 @@ fn ended(corpus: &Corpus) -> HuntSummary<'_> {
         marks: &[],
         keeps_going: false,
         has_leader: true,
+        has_replicas: true,
         found: None,
         is_interrupted: false,
     }
@@ -125,11 +126,12 @@ fn a_hunt_that_found_nothing_says_how_far_it_got() {
     assert_documented("partita hunt --json", &told);
     insta::assert_snapshot!("nothing-json", pretty(&told));
     let lines = [
-        line(&corpus, &Episode::Ended(&corpus.kept[0].schedule, 2)),
-        line(&corpus, &Episode::Late(&Outcome::default())),
+        line(&corpus, &Episode::Ended(&corpus.kept[0].schedule, 2), true),
+        line(&corpus, &Episode::Late(&Outcome::default()), true),
         line(
             &corpus,
             &Episode::Broke(&anyhow::anyhow!("no network\nand the end of each log")),
+            true,
         ),
     ];
     insta::assert_snapshot!("episodes-text", lines.join("\n"));
@@ -151,6 +153,7 @@ fn a_violation_is_reported_with_what_repeats_it() {
         reason: "key r1 is not linearizable".into(),
         anomalies: vec![Anomaly {
             name: "stale read".into(),
+            ..Anomaly::default()
         }],
         run_dir: "runs/a hunt/runs/b".into(),
         command: "partita run --plan plan.toml".into(),

@@ -67,12 +67,12 @@ pub(super) fn of_cluster(plan: &Plan, nodes: usize) -> anyhow::Result<(usize, Ve
             request.nodes = Some(node_names(nodes));
         }
     })?;
-    // For a definition, sets leave out the faults of connections, as they may find none. A storm can use them all the same.
+    // For a definition, sets leave out the faults of connections, as they may find none. Themes can use them all the same.
     let is_users = |name: &str| plan.target.facts().faults.iter().any(|own| own.name == name);
     let may_miss = resized
         .left_out
         .keys()
-        .filter(|name| !is_users(name))
+        .filter(|name| !is_users(name) && !is_unpromised(plan, name))
         .filter_map(|name| fault::find(name));
     let may_miss =
         may_miss.filter(|it| it.facts().needs_connections && fault::roles(*it).contains(&FaultRole::Storm));

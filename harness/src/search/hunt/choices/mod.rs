@@ -6,6 +6,7 @@ mod workloads;
 use std::collections::BTreeSet;
 
 use partita_generator::hunt::search_space::{Focus, Link, SearchSpace, Variable};
+use partita_nemesis::fault::CLIENTS as CLIENT_END;
 use partita_targets::Role;
 
 pub(crate) use self::faults::check_failpoints;
@@ -39,7 +40,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     } else {
         &[]
     };
-    let own_roles = (0..roles.len()).filter(|&role| !roles[role].is_shipped);
+    let own_roles = (0..roles.len()).filter(|&role| !roles[role].is_shipped && !roles[role].is_job());
 
     let is_resized = is_varied("nodes") && may_resize(plan);
     let sizes = BTreeSet::from_iter(
@@ -48,6 +49,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
             .filter(|&nodes| is_resized && nodes >= facts.least_nodes)
             .chain([usual]),
     );
+    let smallest = sizes.first().copied().unwrap_or(usual);
     let clusters = sizes.into_iter().map(|nodes| faults::of_cluster(plan, nodes));
     // Planning fails if a fault that was named needs more nodes.
     let single_node = (is_resized && facts.works_alone).then(|| faults::of_cluster(plan, 1).ok());
@@ -89,7 +91,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         load_ms: plan.time_limit_ms,
         is_waiting_cheap,
         programs: own_roles.map(|role| nodes_of(plan, role)).collect(),
-        links: links(plan, roles),
+        links: links(plan, roles, smallest),
     })
 }
 
@@ -118,19 +120,24 @@ fn nodes_of(plan: &Plan, role: usize) -> Vec<String> {
     plan.nodes[Role::members(plan.target.facts().roles, role, plan.nodes.len())].to_vec()
 }
 
-/// The links from each role to those that may call it.
-fn links(plan: &Plan, roles: &[Role]) -> Vec<Link> {
-    let mut links = Vec::new();
-    for (at, role) in roles.iter().enumerate().filter(|(_, role)| role.has_port) {
-        // A program may use a database without waiting for it at the start.
-        let may_call =
-            |other: &Role| other.depends_on.contains(&at) || (role.is_shipped && !other.is_shipped);
-        let callers = (0..roles.len()).filter(|&other| may_call(&roles[other]));
+/// The links from each role to those that may call it, and from a cluster of so many nodes to a client program.
+fn links(plan: &Plan, roles: &[Role], nodes: usize) -> Vec<Link> {
+    let mut links = Vec::from_iter(plan.target.facts().has_client_program.then(|| Link {
+        dependency: plan.home_names().into_iter().take(nodes).collect(),
+        caller: vec![CLIENT_END.to_owned()],
+    }));
+    for at in 0..roles.len() {
+        let callers = (0..roles.len()).filter(|&other| roles[other].calls.contains(&at));
         links.extend(callers.map(|caller| Link {
             dependency: nodes_of(plan, at),
             caller: nodes_of(plan, caller),
         }));
     }
+    links.sort_by_key(|link| {
+        plan.nodes
+            .iter()
+            .position(|it| Some(it) == link.dependency.first())
+    });
     links
 }
 
@@ -208,6 +215,24 @@ mod tests {
         let killed = faults.iter().filter(|it| it.fault == "kill").map(|it| &*it.shape);
         assert_eq!(BTreeSet::from_iter(killed), ["api"].into());
         assert!(faults.iter().any(|it| it.shape == "bank>api"));
+    }
+
+    #[test]
+    fn a_client_program_loses_responses_early_unless_it_need_not_survive_that() {
+        let early = |more: &str| {
+            let folder = tempfile::tempdir().unwrap();
+            let file = folder.path().join("library.toml");
+            std::fs::write(&file, format!("node.command = 's'\nclient.command = 'c'\n{more}")).unwrap();
+            let space = space(&format!("{} --nemesis hard", file.display()));
+            let lost = episodes(&space, 1)
+                .take(3)
+                .find(|it| it.theme.as_deref() == Some("lost-responses"));
+            lost.map(|it| (it.nodes, it.faults[0].shape.clone()))
+        };
+        if fault::find("reset").and_then(|it| it.impossible()).is_none() {
+            assert_eq!(early(""), Some((3, "n1+n2+n3>clients".into())));
+        }
+        assert_eq!(early("run.without_faults = ['reset']"), None);
     }
 
     #[test]
