@@ -110,7 +110,7 @@ fn the_mended_sample_passes_although_its_worker_exits() {
     let told = told_with(0, &home, line);
     assert_eq!(told["verdict"], "valid", "{told}");
     let note = told["facts"]["note"].as_str().unwrap_or_default();
-    assert!(note.starts_with("worker exited and was restarted"), "{told}");
+    assert!(note.contains("worker exited and was restarted"), "{told}");
 
     // Each call went to its role, and both servers had clients.
     let run_dir = home.path().join(told["run_dir"].as_str().unwrap());

@@ -12,7 +12,7 @@
 //!
 //! # What the planted bugs guard
 //!
-//! `ci/planted` hunts each bug of `harness/planted`, and `docs/hunting.md` has its rule. Only some constants
+//! `ci/planted` hunts each bug of `harness/planted`, and states its rule. Only some constants
 //! have such a bug. Those name it in their comment, or are listed in `bugs.toml`.
 //!
 //! If every episode had the same chance to find a bug, the job would behave as follows:
