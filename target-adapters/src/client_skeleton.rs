@@ -68,6 +68,11 @@ pub(crate) trait Driver: Send + Sized + 'static {
         deadline: Instant,
     ) -> impl Future<Output = Result<Completion, OpError>> + Send;
 
+    /// See [`Client::ready`].
+    fn get_ready(&mut self, _timeout: Duration) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
     /// See [`Client::disable_failover`].
     fn disable_failover(&mut self) {}
 
@@ -80,6 +85,10 @@ pub(crate) trait Driver: Send + Sized + 'static {
 struct Skeleton<D>(D, Duration);
 
 impl<D: Driver> Client for Skeleton<D> {
+    fn ready(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(self.0.get_ready(self.1))
+    }
+
     fn disable_failover(&mut self) {
         self.0.disable_failover();
     }

@@ -85,3 +85,4 @@ mod upgrades;
 mod virtual_machine;
 mod virtual_servers;
 mod virtual_time;
+mod web_calls;

@@ -1,16 +1,23 @@
-//! Fills in the placeholders in the pointers of a call, as in `value = "/{key}"`, and notes whether they fit.
+//! Fills in the placeholders in the pointers and the expected texts of a call, as in `value = "/{key}"`, and notes whether they fit.
 
 use std::borrow::Cow;
 
 use partita_history::{Outcome, Value};
 
-use super::extract_from_response::{Condition, Pointer};
-use super::http_client::{Attempt, Call, HttpClient, argument, describe};
+use super::extract_from_response::{Condition, Lookup, Pointer, fill_known};
+use super::http_client::{Attempt, Call, HttpClient, ResponseMatcher, argument, describe};
 use super::pointer_fit::Key;
 use super::saved_values::{self, Origin, Saved};
 use crate::client_skeleton::to_json;
 use crate::http::HttpResponse;
 use crate::{Reads, Request};
+
+pub(super) fn filled_matchers(list: &[ResponseMatcher], value: Lookup<'_>) -> Vec<ResponseMatcher> {
+    Vec::from_iter(list.iter().map(|it| match it {
+        ResponseMatcher::Text(text) => ResponseMatcher::Text(fill_known(text, value)),
+        ResponseMatcher::Status(_) => it.clone(),
+    }))
+}
 
 impl HttpClient {
     /// Notes whether `observed` found a value in a refusal. A wrong `value` or `ok` shows in the history; this one would only
@@ -40,7 +47,7 @@ impl HttpClient {
         }
     }
 
-    /// The call, with the pointers that this request needs.
+    /// The call, with the pointers and texts that this request needs.
     pub(super) fn with_pointers<'a>(
         &self,
         call: &'a Call,
@@ -52,7 +59,11 @@ impl HttpClient {
             Origin::Header(_) => None,
         });
         let mut pointers = call.value.iter().chain(&call.observed).chain(to_save);
+        let mut matchers = [&call.null, &call.done, &call.info, &call.fail, &call.elsewhere]
+            .into_iter()
+            .flatten();
         if !pointers.any(Pointer::may_have_placeholders)
+            && !matchers.any(|it| matches!(it, ResponseMatcher::Text(text) if text.contains('{')))
             && !call.ok.iter().any(Condition::may_have_placeholders)
         {
             return Cow::Borrowed(call);
@@ -74,6 +85,11 @@ impl HttpClient {
             observed: call.observed.as_ref().map(|pointer| pointer.filled(&value)),
             ok: call.ok.as_ref().map(|condition| condition.filled(&value)),
             save: saved_values::filled(&call.save, &value),
+            null: filled_matchers(&call.null, &value),
+            done: filled_matchers(&call.done, &value),
+            info: filled_matchers(&call.info, &value),
+            fail: filled_matchers(&call.fail, &value),
+            elsewhere: filled_matchers(&call.elsewhere, &value),
             ..call.clone()
         })
     }

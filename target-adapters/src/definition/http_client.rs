@@ -1,9 +1,13 @@
 //! The HTTP client of a definition: fills in request templates, and tries other nodes where that is safe.
 
+mod cookies;
+mod session;
+mod steps;
+
 use std::borrow::Cow;
 use std::fmt::Write as _;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use base64::Engine;
@@ -14,14 +18,17 @@ use reqwest::Method;
 use reqwest::header::{HeaderMap, HeaderName, LOCATION};
 use tokio::time::{Instant, sleep};
 
+pub(super) use self::session::SessionSpec;
+use self::session::{NoLogin, Session};
+use self::steps::Prepared;
 use super::DefinedTarget;
 use super::extract_from_response::{self, Condition, Pointer};
 use super::http_transport::Transport;
-use super::saved_values::{self, Origin, Saved};
-use super::template::{Encoding, Template};
-use crate::client_skeleton::{Driver, OpError, to_json};
+use super::saved_values::{Origin, Saved};
+use super::template::{COOKIE_OF, Encoding, FIELD_OF, Template};
+use crate::client_skeleton::{Driver, OpError, not_sent, to_json};
 use crate::http::HttpResponse;
-use crate::{Completion, Node, Reads, Request, Role};
+use crate::{ClientError, ClientOptions, Completion, Node, Reads, Request, Role};
 
 /// The placeholders of a call.
 pub(super) const PLACEHOLDERS: &[&str] = &["key", "value", "from", "to", "client", "local"];
@@ -38,6 +45,9 @@ pub(super) const CREATE: &str = "create";
 /// The calls that depend on the state of their object, which a step before them can read.
 pub(super) const CONDITIONAL: [&str; 4] = ["cas", CREATE, "acquire", "release"];
 
+/// Begins a text that is compared with where a redirect leads.
+const LOCATION_IS: &str = "location:";
+
 /// An HTTP request. Its path begins with `/`, so that it can't leave the node.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct HttpRequest {
@@ -52,6 +62,8 @@ pub(super) struct Call {
     /// The index of the role whose nodes get it, if not all that serve clients do.
     pub(super) role: Option<usize>,
     pub(super) ask: HttpRequest,
+    /// Whether the values in its body are percent-encoded.
+    pub(super) is_form: bool,
     /// Where the result is; by default it is the whole response.
     pub(super) value: Option<Pointer>,
     /// Responses that mean "no value".
@@ -70,7 +82,7 @@ pub(super) struct Call {
     pub(super) elsewhere: Vec<ResponseMatcher>,
     /// Where a refused compare-and-set has the value that it observed.
     pub(super) observed: Option<Pointer>,
-    /// Whether the pointer has ever found a value.
+    /// Whether the pointer has ever found a value; for an object of the user's, whether an answer was ever JSON.
     pub(super) has_found: Arc<AtomicBool>,
     /// Has a change of any object of this type been acknowledged?
     pub(super) is_written: Arc<AtomicBool>,
@@ -89,8 +101,40 @@ pub(super) enum ResponseMatcher {
     Text(String),
 }
 
+pub(super) fn any_matches(list: &[ResponseMatcher], answer: &HttpResponse) -> bool {
+    list.iter().any(|it| it.matches(answer))
+}
+
+impl HttpResponse {
+    /// Where it redirects to.
+    pub(super) fn location(&self) -> Option<&str> {
+        let location = self.headers.get(LOCATION)?.to_str().ok();
+        location.filter(|_| (300..400).contains(&self.status))
+    }
+
+    pub(super) fn described(&self) -> String {
+        match self.location() {
+            Some(to) if self.body.is_empty() => describe(self.status, format!("to {to}").as_bytes()),
+            _ => describe(self.status, &self.body),
+        }
+    }
+}
+
 impl ResponseMatcher {
-    /// Whether the response matches.
+    fn matches(&self, answer: &HttpResponse) -> bool {
+        if let (ResponseMatcher::Text(text), Some(to)) = (self, answer.location())
+            && let Some(start) = text.strip_prefix(LOCATION_IS)
+        {
+            // The front page is the start of every path.
+            return match (start.trim(), session::path_of(to)) {
+                ("/", path) => cookies::without_query(path) == "/",
+                (start, path) => path.starts_with(start),
+            };
+        }
+        self.is_in(answer.status, &answer.body)
+    }
+
+    /// Whether the status or the body matches.
     pub(super) fn is_in(&self, status: u16, body: &[u8]) -> bool {
         match self {
             ResponseMatcher::Status(named) => status == *named,
@@ -127,21 +171,9 @@ pub(super) struct HttpClient {
     pub(super) calls: &'static Calls,
     pub(super) name: String,
     pub(super) reads: Reads,
-}
-
-impl HttpRequest {
-    /// The path and the body, with placeholders filled in by `value`.
-    fn filled<'a>(
-        &self,
-        value: impl Fn(&str, Encoding, Location) -> Cow<'a, str>,
-    ) -> (String, Option<String>) {
-        let path = self.path.fill(|name, form| value(name, form, Location::Path));
-        let body = self.body.as_ref();
-        (
-            path,
-            body.map(|body| body.fill(|name, form| value(name, form, Location::Body))),
-        )
-    }
+    session: Mutex<Session>,
+    /// Whether it has yet to try to log in.
+    is_new: bool,
 }
 
 impl Call {
@@ -149,6 +181,16 @@ impl Call {
     pub(super) fn says(&self, name: &str) -> bool {
         let mut requests = self.before.iter().chain([self]).map(|step| &step.ask);
         requests.any(|ask| ask.path.has(name) || ask.body.as_ref().is_some_and(|body| body.has(name)))
+    }
+
+    /// A field that one of its requests needs, and that the value lacks.
+    fn missing_field(&self, object: &str, request: Request<'_>) -> Option<&str> {
+        let templates = self.before.iter().chain([self]).flat_map(|step| {
+            let headers = step.headers.iter().map(|(_, value)| value);
+            headers.chain([&step.ask.path]).chain(&step.ask.body)
+        });
+        let mut names = templates.flat_map(Template::names);
+        names.find(|name| name.starts_with(FIELD_OF) && argument(object, request, name).is_none())
     }
 
     /// Whether its body has quotes of its own around this placeholder.
@@ -202,7 +244,7 @@ pub(super) fn written(value: &Value, form: Encoding, location: Location) -> Cow<
     let text = match (form, location) {
         (Encoding::Base64, _) => base64(&plain()),
         (Encoding::Plain, Location::Body) => return to_json(value).into(),
-        (Encoding::Plain, _) => plain(),
+        (Encoding::Plain | Encoding::Path, _) => plain(),
     };
     if location != Location::Path {
         return text.into();
@@ -211,6 +253,7 @@ pub(super) fn written(value: &Value, form: Encoding, location: Location) -> Cow<
     for byte in text.bytes() {
         match byte {
             b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => path.push(byte.into()),
+            b'/' if form == Encoding::Path => path.push('/'),
             _ => drop(write!(path, "%{byte:02X}")),
         }
     }
@@ -229,6 +272,14 @@ fn is_called_a_read(object: &str, f: &str) -> bool {
 
 /// The part of a request that a placeholder stands for; `None` if it stands for none.
 pub(super) fn argument<'a>(object: &str, request: Request<'a>, name: &str) -> Option<&'a Value> {
+    if let Some(fields) = name.strip_prefix(FIELD_OF) {
+        return fields
+            .split('.')
+            .try_fold(request.value, |value, field| match value {
+                Value::List(items) => items.get(field.parse::<usize>().ok()?),
+                _ => value.get(field),
+            });
+    }
     let (from, to) = request.value.as_pair().unzip();
     let part = match name {
         _ if object == object::ORDERED_MAP.name => return request.value.get(name),
@@ -265,6 +316,13 @@ impl Driver for HttpClient {
         self.fails_over = false;
     }
 
+    async fn get_ready(&mut self, timeout: Duration) {
+        // Hashing a password takes long. After a failure, the operation tries again and says why.
+        if std::mem::take(&mut self.is_new) {
+            let _ = self.logged_in(self.home, Instant::now() + timeout).await;
+        }
+    }
+
     async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
         // Not every system can express null as a value, so many have a separate call for this.
         let f = match request.value.as_pair() {
@@ -274,6 +332,10 @@ impl Driver for HttpClient {
         let Some(call) = self.calls.get(f) else {
             return Err(OpError::Definite(format!("the definition has no `{f}`")));
         };
+        if let Some(name) = call.missing_field(self.object, request) {
+            let why = format!("there is no {{{name}}} in {}", to_json(request.value));
+            return Err(OpError::Definite(not_sent(why)));
+        }
 
         let is_read = is_called_a_read(self.object, f);
         let stays = !self.fails_over || (is_read && self.reads == Reads::Local);
@@ -326,9 +388,38 @@ impl Driver for HttpClient {
 }
 
 impl HttpClient {
+    pub(super) fn new(
+        target: DefinedTarget,
+        calls: &'static Calls,
+        cluster: &[Node],
+        (home, name): (usize, &str),
+        options: ClientOptions,
+    ) -> Result<HttpClient, ClientError> {
+        Ok(HttpClient {
+            target,
+            transport: Transport::new(options.timeout, None)?,
+            cluster: cluster.to_vec(),
+            home,
+            at: [home; 2],
+            fails_over: true,
+            object: options.object,
+            calls,
+            name: name.to_owned(),
+            reads: options.reads,
+            session: Mutex::default(),
+            is_new: true,
+        })
+    }
+
     /// Makes a call at a node. `at` follows redirects.
     async fn try_at(&self, at: &mut usize, call: &Call, request: Request<'_>, deadline: Instant) -> Attempt {
-        let mut saved = self.target.saved();
+        let mut saved = match self.logged_in(*at, deadline).await {
+            Ok(saved) => saved,
+            Err(NoLogin::Unanswered(why)) => {
+                return Attempt::Unreachable(Completion::refused(request, not_sent(why)));
+            }
+            Err(NoLogin::Refused(why)) => return Attempt::Done(Completion::refused(request, not_sent(why))),
+        };
         for (number, step) in (1..).zip(&call.before) {
             let step = &*self.with_pointers(step, request, &saved);
             let answer = self.exchange(at, step, request, &saved, true, deadline).await;
@@ -339,7 +430,11 @@ impl HttpClient {
                     format!("{}, because of step {number}: {why}", Cause::NotSent),
                 )
             };
-            match answer.map(|answer| step.prepare(self.object, request, &answer)) {
+            let prepare = |answer: HttpResponse| match self.is_sent_to_login(step, &answer) {
+                true => Prepared::Elsewhere(answer.described()),
+                false => step.prepare(self.object, request, &answer),
+            };
+            match answer.map(prepare) {
                 Ok(Prepared::Proceed(more)) => saved.extend(more),
                 Ok(Prepared::Decided(completion)) => return Attempt::Done(completion),
                 Ok(Prepared::Refused(why)) => return Attempt::Done(not_sent(why)),
@@ -347,21 +442,18 @@ impl HttpClient {
                 Err(error) => return Attempt::Unreachable(not_sent(error.into())),
             }
         }
+        let filled = &*self.with_pointers(call, request, &saved);
+        let is_harmless = only_reads(self.object, request.f);
         match self
-            .exchange(
-                at,
-                call,
-                request,
-                &saved,
-                only_reads(self.object, request.f),
-                deadline,
-            )
+            .exchange(at, filled, request, &saved, is_harmless, deadline)
             .await
         {
+            Ok(answer) if self.is_sent_to_login(filled, &answer) => Attempt::Done(Completion::unknown(
+                request,
+                format!("sent to the login page: {}", answer.described()),
+            )),
             Ok(answer) => {
-                let attempt =
-                    self.with_pointers(call, request, &saved)
-                        .interpret(self.object, request, &answer);
+                let attempt = filled.interpret(self.object, request, &answer);
                 self.note_observed(call, request, &attempt, &answer);
                 attempt
             }
@@ -382,7 +474,10 @@ impl HttpClient {
         deadline: Instant,
     ) -> Result<HttpResponse, OpError> {
         let fill = |name: &str, form, location| {
-            let value = match (name, saved.get(name)) {
+            let cookie = name
+                .starts_with(COOKIE_OF)
+                .then(|| self.cookie(name).unwrap_or_default());
+            let value = match (name, cookie.or_else(|| saved.get(name).cloned())) {
                 (_, Some(text)) if (form, location) == (Encoding::Plain, Location::Body) => {
                     return text.into();
                 }
@@ -401,7 +496,13 @@ impl HttpClient {
                 value => written(value, form, location),
             }
         };
-        let (mut path, body) = call.ask.filled(fill);
+        let mut path = call.ask.path.fill(|name, form| fill(name, form, Location::Path));
+        let in_body = if call.is_form {
+            Location::Path
+        } else {
+            Location::Body
+        };
+        let body = (call.ask.body.as_ref()).map(|body| body.fill(|name, form| fill(name, form, in_body)));
         let stays = is_called_a_read(self.object, request.f) && self.reads == Reads::Local;
         let mut redirects = 0;
         loop {
@@ -409,6 +510,7 @@ impl HttpClient {
             let mut outgoing = self
                 .target
                 .outgoing(node, node.client, method, &path, body.clone())?;
+            self.add_session(&mut outgoing.headers, &path, saved)?;
             add_headers(&mut outgoing.headers, &call.headers, |name, form| {
                 fill(name, form, Location::Header)
             })?;
@@ -418,7 +520,7 @@ impl HttpClient {
                 let sent = format!("{method} {path} {}", body.as_deref().unwrap_or_default());
                 let sent: Vec<_> = sent.split_whitespace().collect();
                 let answer = match &answer {
-                    Ok(answer) => describe(answer.status, &answer.body),
+                    Ok(answer) => answer.described(),
                     Err(error) => error.clone().into(),
                 };
                 (
@@ -427,14 +529,18 @@ impl HttpClient {
                 )
             });
             let answer = answer?;
+            self.keep_cookies(&path, &answer);
             if is_cut_off(&answer) {
                 return Err(OpError::unclear("a padded value that ends with the connection"));
             }
-            let says = |list: &[ResponseMatcher]| list.iter().any(|it| it.is_in(answer.status, &answer.body));
+            let says = |list: &[ResponseMatcher]| any_matches(list, &answer);
             let is_certain = says(&call.elsewhere) && !says(&call.info) && !says(&call.fail);
             let is_plain = !says(&call.null) && !says(&call.done) && !says(&call.fail);
             let may_follow = (is_certain || (is_harmless && is_plain)) && !stays && redirects < REDIRECTS_MAX;
-            match self.redirect(&answer).filter(|_| may_follow) {
+            match self
+                .redirect(&answer)
+                .filter(|_| may_follow && !self.leads_to_login(&answer))
+            {
                 Some(next) => (*at, path) = next,
                 None => return Ok(answer),
             }
@@ -482,66 +588,6 @@ impl HttpClient {
         };
         let node = self.cluster.iter().position(is_meant)?;
         Some((node, uri.path_and_query()?.to_string()))
-    }
-}
-
-/// What the answer to a step before a call leads to.
-enum Prepared {
-    /// The next request, with these further values.
-    Proceed(Saved),
-    /// The object's state does not allow the operation, or is damaged.
-    Decided(Completion),
-    Refused(String),
-    /// Another node may do better.
-    Elsewhere(String),
-}
-
-impl Call {
-    fn prepare(&self, object: &str, request: Request<'_>, answer: &HttpResponse) -> Prepared {
-        let says = |list: &[ResponseMatcher]| list.iter().any(|it| it.is_in(answer.status, &answer.body));
-        let (json, shown) = (extract_from_response::json(&answer.body), || {
-            describe(answer.status, &answer.body)
-        });
-        if says(&self.fail) && !says(&self.info) {
-            return Prepared::Refused(shown());
-        }
-        if self.value.is_some() {
-            let expected = match request.f {
-                "cas" => request.value.as_pair().map_or(&Value::Null, |(from, _)| from),
-                // A lock is free, or held with this token.
-                _ => request.value,
-            };
-            let read = Request {
-                f: "read",
-                value: &Value::Null,
-                ..request
-            };
-            match self.interpret(object, read, answer) {
-                Attempt::Done(read) if read.error.is_none() && read.value == *expected => {}
-                Attempt::Done(read) if read.value.as_unreadable().is_some() => {
-                    return Prepared::Decided(read);
-                }
-                Attempt::Done(read) => {
-                    return Prepared::Decided(match read.error {
-                        // Its first words may keep the run from passing.
-                        Some(why) => Completion::refused(request, why),
-                        None => Completion::not_applied(request, read.value),
-                    });
-                }
-                Attempt::Redirect(_) | Attempt::Unreachable(_) => return Prepared::Elsewhere(shown()),
-            }
-        } else if says(&self.info)
-            || says(&self.elsewhere)
-            || !((200..300).contains(&answer.status) || says(&self.done))
-        {
-            return Prepared::Elsewhere(shown());
-        } else if self.ok.as_ref().is_some_and(|ok| !ok.holds(&json)) {
-            return Prepared::Refused(shown());
-        }
-        match saved_values::extract(&self.save, &answer.headers, &json) {
-            Ok(saved) => Prepared::Proceed(saved),
-            Err(why) => Prepared::Refused(format!("{why}: {}", shown())),
-        }
     }
 }
 

@@ -14,7 +14,7 @@ use serde_json::Value as Json;
 
 use super::error_heuristics;
 use super::extract_from_response::{self, Condition, Pointer, signature_in};
-use super::http_client::{Attempt, Call, ResponseMatcher, describe, only_reads};
+use super::http_client::{Attempt, Call, ResponseMatcher, any_matches, describe, only_reads};
 use crate::http::HttpResponse;
 use crate::{Completion, Request};
 
@@ -32,28 +32,36 @@ impl Call {
     /// What an answer says of the operation.
     pub(super) fn interpret(&self, object: &str, request: Request<'_>, answer: &HttpResponse) -> Attempt {
         let (status, body) = (answer.status, &answer.body[..]);
-        let says = |list: &[ResponseMatcher]| list.iter().any(|matcher| matcher.is_in(status, body));
+        let says = |list: &[ResponseMatcher]| any_matches(list, answer);
         // Whatever went wrong, a read has changed nothing.
         let open = |completion| match only_reads(object, request.f) {
             true => Attempt::Redirect(completion),
             false => Attempt::Done(completion),
         };
         if says(&self.info) {
-            return open(Completion::unknown(request, describe(status, body)));
+            return open(Completion::unknown(request, answer.described()));
         }
         if says(&self.fail) {
-            let refused = || Completion::refused(request, describe(status, body));
+            let refused = || Completion::refused(request, answer.described());
             return Attempt::Done(
                 self.refusal_with_value(object, request, body)
                     .unwrap_or_else(refused),
             );
         }
         if says(&self.elsewhere) {
-            return Attempt::Redirect(Completion::refused(request, describe(status, body)));
+            return Attempt::Redirect(Completion::refused(request, answer.described()));
         }
         let json = extract_from_response::json(body);
         let is_done = says(&self.done);
         let is_success = is_done || ((200..300).contains(&status) && status != ACCEPTED);
+        // Unlike JSON, a text does not show that its end is missing.
+        let is_whole = || answer.is_framed || body.trim_ascii_end().ends_with(b"</html>");
+        if is_success && self.reads_text() && !is_whole() {
+            return Attempt::Done(Completion::unclear(
+                request,
+                "a text without a length, which may be cut off",
+            ));
+        }
         if object::find(object).is_none() {
             return Attempt::Done(self.of_own_type(object, request, answer, &json, is_success));
         }
@@ -80,7 +88,7 @@ impl Call {
             }
         }
         if !is_success {
-            return open(Completion::unknown(request, describe(status, body)));
+            return open(Completion::unknown(request, answer.described()));
         }
         Attempt::Done(self.understand(object, request, answer, &json, is_done))
     }
@@ -121,23 +129,27 @@ impl Call {
             return done(None);
         }
         if !is_success {
-            return Completion::unknown(request, describe(status, body));
+            return Completion::unknown(request, answer.described());
         }
-        let is_vouched_for = self.ok.is_some() || self.done.iter().any(|it| it.is_in(status, body));
+        let is_vouched_for = self.ok.is_some() || any_matches(&self.done, answer);
         let is_left_out = |ok: &Condition| self.missing_is_false && json.is_object() && ok.is_missing(json);
         let is_unclear =
-            may_be_cut_off(answer) && !body.is_empty() || !is_vouched_for && error_heuristics::is_error(json);
+            may_be_cut_off(answer) && !body.is_empty() || !is_vouched_for && self.is_doubtful(json);
         match self
             .ok
             .as_ref()
             .map(|ok| ok.decide(json).or(is_left_out(ok).then_some(false)))
         {
-            _ if is_unclear => Completion::unclear(request, describe(status, body)),
-            Some(None) => Completion::unclear(request, describe(status, body)),
-            Some(Some(false)) => Completion::refused(request, describe(status, body)),
+            _ if is_unclear => Completion::unclear(request, answer.described()),
+            Some(None) => Completion::unclear(request, answer.described()),
+            Some(Some(false)) => Completion::refused(request, answer.described()),
             // Without a length, the body may have been lost with the connection.
-            _ if body.is_empty() && !answer.is_framed && status != NO_CONTENT => {
-                Completion::unclear(request, describe(status, body))
+            _ if body.is_empty()
+                && !answer.is_framed
+                && status != NO_CONTENT
+                && answer.location().is_none() =>
+            {
+                Completion::unclear(request, answer.described())
             }
             _ if body.is_empty() && self.value.is_none() => done(None),
             _ => match self.result(self.value.as_ref(), json) {
@@ -145,6 +157,29 @@ impl Call {
                 None => no_result(request, answer),
             },
         }
+    }
+
+    fn reads_text(&self) -> bool {
+        self.value.as_ref().is_some_and(Pointer::is_of_text)
+    }
+
+    /// Whether an answer with a success status may be an error, for a call that expects pages or texts.
+    fn is_doubtful_text(&self, json: &Json) -> bool {
+        match error_heuristics::is_error_page(json) {
+            // A form that is refused comes back as a page with a 200.
+            Some(is_error) => is_error || self.is_form && !self.finds_a_value(json),
+            None => error_heuristics::is_error(json),
+        }
+    }
+
+    /// The same for any function of the user's. A `get` may be for a page, unless it is known to give JSON.
+    fn is_doubtful(&self, json: &Json) -> bool {
+        if self.reads_text() || self.is_form {
+            return self.is_doubtful_text(json);
+        }
+        let gives_json = self.has_found.fetch_or(!json.is_string(), Relaxed) || self.value.is_some();
+        let is_for_a_page = self.ask.method == reqwest::Method::GET && !gives_json;
+        error_heuristics::is_error(json) && (!is_for_a_page || self.is_doubtful_text(json))
     }
 
     /// Interprets a response with a success status.
@@ -157,7 +192,10 @@ impl Call {
         is_done: bool,
     ) -> Completion {
         let unclear = || Completion::unclear(request, describe(answer.status, &answer.body));
-        let is_error = error_heuristics::is_error(json);
+        let is_error = match self.reads_text() || self.is_form {
+            true => self.is_doubtful_text(json),
+            false => error_heuristics::is_error(json),
+        };
         if let Some(ok) = &self.ok {
             let is_left_out = self.missing_is_false && json.is_object() && ok.is_missing(json) && !is_error;
             match ok.decide(json) {

@@ -55,7 +55,6 @@ use partita_target::Stages;
 
 use self::administrator::DefinedAdministrator;
 use self::http_client::HttpClient;
-use self::http_transport::Transport;
 use self::multiplexed_program_client::{SharedClient, SharedProgram};
 use self::placeholders::NodeContext;
 use self::pointer_fit::PointerFit;
@@ -509,19 +508,9 @@ impl Target for DefinedTarget {
                 Box::new(SharedClient::new(self.clone(), cluster, serving, name, options))
             }
             Clients::Http(calls) => {
-                let client = HttpClient {
-                    target: self.clone(),
-                    transport: Transport::new(options.timeout, None)?,
-                    cluster: cluster.to_vec(),
-                    home: node,
-                    at: [node; 2],
-                    fails_over: true,
-                    object: options.object,
-                    calls: calls.get(options.object).ok_or("there are no such objects")?,
-                    name: name.to_owned(),
-                    reads: options.reads,
-                };
-                client.into_client(options.timeout)
+                let calls = calls.get(options.object).ok_or("there are no such objects")?;
+                HttpClient::new(self.clone(), calls, cluster, (node, name), options)?
+                    .into_client(options.timeout)
             }
         };
         Ok(self.definition.store.keys.around(options.object, client))

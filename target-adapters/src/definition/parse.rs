@@ -157,7 +157,8 @@ impl Source<'_> {
         let later = [of_node.as_slice(), &saved].concat();
 
         let (faults, fault_commands) = self.faults(&tables.fault, &later)?;
-        let (clients, mut functions) = self.clients(tables, &of_node, &saved)?;
+        let (session, of_calls) = self.session(&tables.client, &saved)?;
+        let (clients, mut functions) = self.clients(tables, &of_node, &of_calls)?;
         let words = Words {
             at_start: &of_node,
             bootstrapped: &bootstrapped,
@@ -208,7 +209,8 @@ impl Source<'_> {
             usual_version: None,
             version: self.optional_command(node.version.as_ref(), OF_DEFINITION)?,
             diagnostics: self.optional_command(node.diagnostics.as_ref(), &later)?,
-            headers: self.headers(&tables.client.headers, &saved)?,
+            headers: session.others(self.headers(&tables.client.headers, &saved)?),
+            session,
             authority: (tables.client.authority.as_ref())
                 .map(|path| self.template(path, &[OF_DEFINITION, &["shared"]].concat()))
                 .transpose()?,

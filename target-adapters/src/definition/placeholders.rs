@@ -190,7 +190,7 @@ impl Placeholders {
 
 fn formed(text: String, form: Encoding) -> Cow<'static, str> {
     match form {
-        Encoding::Plain => text.into(),
+        Encoding::Plain | Encoding::Path => text.into(),
         Encoding::Base64 => super::http_client::base64(&text).into(),
     }
 }

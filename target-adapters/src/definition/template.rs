@@ -5,6 +5,11 @@
 
 use std::borrow::Cow;
 
+/// Begins the placeholder of a field, as in `{value.items.0}`.
+pub(super) const FIELD_OF: &str = "value.";
+/// Begins that of a cookie.
+pub(super) const COOKIE_OF: &str = "cookie.";
+
 /// A text with placeholders.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Template {
@@ -22,6 +27,8 @@ enum Part {
 pub(super) enum Encoding {
     Plain,
     Base64,
+    /// As text that keeps its slashes.
+    Path,
 }
 
 impl Template {
@@ -33,6 +40,7 @@ impl Template {
         let mut parts = Vec::new();
         let mut plain = String::new();
         let mut rest = text;
+        let hole = |text| dotted(text, names).or_else(|| hole(text));
         while let Some(at) = rest.find('{') {
             plain.push_str(&rest[..at]);
             rest = &rest[at..];
@@ -45,11 +53,14 @@ impl Template {
                 let (name, form) = match word.split_once(':') {
                     None => (word, Encoding::Plain),
                     Some((name, "base64")) => (name, Encoding::Base64),
+                    Some((name, "path")) => (name, Encoding::Path),
                     Some((_, form)) => {
-                        return Err(format!("unknown form `{form}` in `{{{word}}}`; there is: base64"));
+                        return Err(format!(
+                            "unknown form `{form}` in `{{{word}}}`; there are: base64, path"
+                        ));
                     }
                 };
-                if !names.contains(&name) {
+                if !names.contains(&name) && !name.contains('.') {
                     let names: Vec<_> = names.iter().map(|name| format!("{{{name}}}")).collect();
                     return Err(format!(
                         "unknown placeholder `{{{name}}}`; there are: {} (`{{{{{name}}}}}` gives `{{{name}}}` itself)",
@@ -104,7 +115,7 @@ impl Template {
         for part in self.parts {
             let inserted = match &part {
                 Part::Placeholder { name, form } => match (variable(name), form) {
-                    (Some(_), Encoding::Base64) => {
+                    (Some(_), Encoding::Base64 | Encoding::Path) => {
                         return Err(format!("the variable `{name}` takes no form"));
                     }
                     (template, _) => template.transpose()?,
@@ -142,10 +153,31 @@ impl Template {
         self.parts.iter().map(text).collect()
     }
 
+    /// The body of a form with these fields. `encode` gets the names, and the text around placeholders.
+    pub(super) fn form(fields: Vec<(&str, Template)>, encode: impl Fn(&str) -> String) -> Template {
+        let mut parts = Vec::new();
+        for (name, value) in fields {
+            let separator = if parts.is_empty() { "" } else { "&" };
+            parts.push(Part::Text(format!("{separator}{}=", encode(name))));
+            parts.extend(value.parts.into_iter().map(|part| match part {
+                Part::Text(text) => Part::Text(encode(&text)),
+                Part::Placeholder { .. } => part,
+            }));
+        }
+        Template { parts }
+    }
+
+    /// The names of its placeholders.
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.parts.iter().filter_map(|part| match part {
+            Part::Placeholder { name, .. } => Some(name.as_str()),
+            Part::Text(_) => None,
+        })
+    }
+
     /// Does it have this placeholder?
     pub(super) fn has(&self, wanted: &str) -> bool {
-        let is_wanted = |part: &Part| matches!(part, Part::Placeholder { name, .. } if name == wanted);
-        self.parts.iter().any(is_wanted)
+        self.names().any(|name| name == wanted)
     }
 
     /// Whether this placeholder stands in plain form within double quotes, as in `{"v": "{value}"}`.
@@ -181,6 +213,15 @@ fn hole(text: &str) -> Option<&str> {
     let begins = word.starts_with(|c: char| c.is_ascii_lowercase());
     let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == ':';
     (is_ended && begins && word.chars().all(plain)).then_some(word)
+}
+
+/// The same for a field where there is a `{value}`, and for a cookie where there is a `{client}`. Elsewhere, as in a command, such
+/// braces stand for themselves.
+fn dotted<'a>(text: &'a str, names: &[&str]) -> Option<&'a str> {
+    let (word, _) = text.strip_prefix('{')?.split_once('}')?;
+    let is_of = |start: &str, owner: &str| word.starts_with(start) && names.contains(&owner);
+    let is_plain = word.chars().all(|c| c.is_alphanumeric() || "_-.:".contains(c));
+    (is_plain && (is_of(FIELD_OF, "value") || is_of(COOKIE_OF, "client"))).then_some(word)
 }
 
 /// Splits a command into words at whitespace, except within quotes.
@@ -236,7 +277,11 @@ mod tests {
             wrong.starts_with("unknown placeholder `{prot}`; there are: {port}, {value}"),
             "{wrong}"
         );
-        assert!(filled("{value:hex}").unwrap_err().contains("there is: base64"));
+        assert!(
+            filled("{value:hex}")
+                .unwrap_err()
+                .contains("there are: base64, path")
+        );
     }
 
     #[test]

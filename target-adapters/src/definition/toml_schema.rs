@@ -185,6 +185,7 @@ pub(super) struct Cluster {
     pub(super) start_limit: Option<Spanned<String>>,
     pub(super) recovery_limit: Option<Spanned<String>>,
     pub(super) least_nodes: Option<Spanned<u8>>,
+    /// For a shipped definition: how its URL begins when it is a role.
     pub(super) url_scheme: Option<String>,
 }
 
@@ -239,6 +240,8 @@ pub(super) struct Client {
     pub(super) local_reads: bool,
     pub(super) shared: bool,
     pub(super) authority: Option<Text>,
+    pub(super) cookies: Option<bool>,
+    pub(super) login: Vec<Spanned<Call>>,
     pub(super) headers: BTreeMap<Spanned<String>, Spanned<String>>,
     pub(super) info: Matchers,
     pub(super) fail: Matchers,
@@ -321,6 +324,7 @@ pub(super) struct Call {
     pub(super) patch: Option<Text>,
     pub(super) delete: Option<Text>,
     pub(super) body: Option<Text>,
+    pub(super) form: Option<BTreeMap<String, Text>>,
     pub(super) value: Option<Spanned<String>>,
     #[serde(default)]
     pub(super) null: Matchers,

@@ -9,7 +9,7 @@ use partita_target::{Url, Variable};
 use reqwest::header::HeaderName;
 
 use super::extract_from_response::{Condition, Pointer};
-use super::http_client::{Calls, HttpRequest, ResponseMatcher};
+use super::http_client::{Calls, HttpRequest, ResponseMatcher, SessionSpec};
 use super::placeholders::Placeholders;
 use super::saved_values::Origin;
 use super::template::Template;
@@ -75,6 +75,7 @@ pub(super) struct Definition {
     /// The file of the certificates that HTTPS trusts. Without one, requests use HTTP.
     pub(super) authority: Option<Template>,
     pub(super) clients: Clients,
+    pub(super) session: SessionSpec,
     pub(super) functions: Functions,
     pub(super) store: Store,
     /// The calls that must change nothing.

@@ -137,9 +137,13 @@ fn advice(tried: &[Attempt]) -> &'static str {
     if any(&|it| it.value.as_unreadable().is_some() || cause(it).is_some_and(Cause::lacks_result)) {
         "; an answer holds no value that Partita wrote: say where the value is (`value`, `observed`), or which answer means that there is none, as in null = 404"
     } else if is_unknown(Cause::Unclear) {
-        "; an answer says neither yes nor no: look at `ok`, and if the system leaves out what is false, add missing_is_false = true"
+        "; an answer says neither yes nor no: look at `ok`, and if the system leaves out what is false, add missing_is_false = true; for a page, name a text that shows success, as in done = \"Thanks\""
     } else if is_unknown(Cause::Status(202)) {
         "; HTTP 202 leaves open whether it happened: if this system has done it by then, add done = 202"
+    } else if is_unknown(Cause::Status(302)) || is_unknown(Cause::Status(303)) {
+        "; if a redirect means success, say where it leads, as in done = \"location:/orders/\"; if it asks for a login, add [client] login"
+    } else if is_unknown(Cause::Status(401)) || is_unknown(Cause::Status(403)) {
+        "; the client may need [client] login, or a token against CSRF (docs/definitions.md#sessions)"
     } else if is_unknown(Cause::Status(400)) {
         "; HTTP 400 often means that the request is wrong: compare what was sent with what the system expects"
     } else if any(&|it| it.outcome == Outcome::Info && matches!(cause(it), Some(Cause::Status(_)))) {

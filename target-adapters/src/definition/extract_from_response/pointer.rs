@@ -12,6 +12,8 @@ use crate::definition::error_heuristics;
 
 /// A JSON pointer (RFC 6901) such as `/kvs/0/value`, with three additions. The step `*` stands for every item or member. After
 /// a step, `:base64` or `:json` decodes a string. At the end, `:length` counts. A member that has such a name comes first.
+///
+/// For an answer that is not JSON, `text:<b>*</b>` finds the first text between those two, and `texts:` finds all.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::definition) struct Pointer {
     path: String,
@@ -25,6 +27,11 @@ enum Form {
     Base64,
     /// The number of items of a list.
     Length,
+    /// The path is a pattern of text, with its wildcard at this offset.
+    Text {
+        at: usize,
+        all: bool,
+    },
 }
 
 const WILDCARD: &str = "*";
@@ -52,6 +59,19 @@ impl Pointer {
     /// # Errors
     /// If the text is not a pointer.
     pub(in crate::definition) fn parse(text: &str) -> Result<Pointer, String> {
+        if let Some((kind @ ("text" | "texts"), pattern)) = text.split_once(':') {
+            let at = pattern
+                .find(WILDCARD)
+                .filter(|_| pattern.matches(WILDCARD).count() == 1);
+            let at = at.ok_or("a pattern has one `*` where the value is, as in \"text:<b>*</b>\"")?;
+            return Ok(Pointer {
+                path: pattern.to_owned(),
+                form: Form::Text {
+                    at,
+                    all: kind == "texts",
+                },
+            });
+        }
         let (path, form) = match text.rsplit_once(':') {
             Some((path, "base64")) => (path, Form::Base64),
             Some((path, "length")) => (path, Form::Length),
@@ -72,8 +92,25 @@ impl Pointer {
         self.path.contains('{')
     }
 
+    pub(in crate::definition) fn is_of_text(&self) -> bool {
+        matches!(self.form, Form::Text { .. })
+    }
+
     /// The same with placeholders filled in. A value stays within its step, whatever it holds.
     pub(in crate::definition) fn filled(&self, value: Lookup<'_>) -> Pointer {
+        if let Form::Text { at, all } = self.form {
+            let (before, rest) = (
+                fill_known(&self.path[..at], value),
+                fill_known(&self.path[at..], value),
+            );
+            return Pointer {
+                form: Form::Text {
+                    at: before.len(),
+                    all,
+                },
+                path: before + &rest,
+            };
+        }
         let escape = |text: String| text.replace('~', "~0").replace('/', "~1");
         Pointer {
             path: fill_escaped(&self.path, value, escape),
@@ -108,6 +145,16 @@ impl Pointer {
         let one = |value: Json| Found::One(Cow::Owned(value));
         match (self.form, found) {
             (Form::Plain, found) => found,
+            (Form::Text { at, all }, _) => {
+                // JSON is no page, so it must not give an empty list.
+                let page = (answer.is_string() || answer.is_number()).then(|| text(answer))?;
+                let found = between(&page, &self.path[..at], &self.path[at + 1..]);
+                if all {
+                    Some(Found::Many(found))
+                } else {
+                    found.into_iter().next().map(one)
+                }
+            }
             (Form::Base64, Some(Found::One(found))) => from_base64(&found).map(one),
             (Form::Base64, Some(Found::Many(many))) => many
                 .iter()
@@ -150,12 +197,33 @@ impl Pointer {
 impl fmt::Display for Pointer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ending = match self.form {
+            Form::Text { all, .. } => return write!(f, "text{}:{}", if all { "s" } else { "" }, self.path),
             Form::Plain => "",
             Form::Base64 => ":base64",
             Form::Length => ":length",
         };
         write!(f, "{}{ending}", self.path)
     }
+}
+
+/// Each text between these two. If one is empty, the start or the end of the line takes its place.
+fn between(page: &str, before: &str, after: &str) -> Vec<Json> {
+    let rests = match before {
+        "" => Vec::from_iter(page.lines()),
+        _ => Vec::from_iter(
+            page.match_indices(before)
+                .map(|(at, _)| &page[at + before.len()..]),
+        ),
+    };
+    let found = rests.into_iter().filter_map(|rest| match after {
+        "" => rest.lines().next(),
+        _ => Some(rest.split_once(after)?.0),
+    });
+    // A token such as `007` must stay as it is.
+    Vec::from_iter(found.map(str::trim).map(|text| match text.parse::<i64>() {
+        Ok(number) if number.to_string() == text => number.into(),
+        _ => text.into(),
+    }))
 }
 
 /// A step without the decodings after it.

@@ -6,16 +6,75 @@ use std::sync::Arc;
 use partita_history::Value;
 use partita_history::object::{self, ORDERED_MAP, ObjectType, REGISTER};
 use partita_target::RECOVER;
+use reqwest::header::CONTENT_TYPE;
 use toml::Spanned;
 
 use super::{Source, setup_steps};
+use crate::definition::call_pointers::filled_matchers;
 use crate::definition::extract_from_response::{Condition, Pointer};
-use crate::definition::http_client::{self, Call, Calls, DIRECTORY, HttpRequest, MAP_PLACEHOLDERS};
-use crate::definition::template::Template;
+use crate::definition::http_client::{
+    self, Call, Calls, DIRECTORY, HttpRequest, Location, MAP_PLACEHOLDERS, SessionSpec,
+};
+use crate::definition::template::{COOKIE_OF, Encoding, Template};
 use crate::definition::toml_schema;
 use crate::definition::validated::{Clients, Functions};
 
+const FORM: &str = "application/x-www-form-urlencoded";
+
 impl Source<'_> {
+    /// The session, and the names of the values that it and the cluster save.
+    pub(super) fn session<'a>(
+        &self,
+        all: &'a toml_schema::Client,
+        saved: &[&'a str],
+    ) -> Result<(SessionSpec, Vec<&'a str>), String> {
+        if let Some(command) = all
+            .command
+            .as_ref()
+            .filter(|_| !all.login.is_empty() || all.cookies.is_some())
+        {
+            let message = "`login` and `cookies` are for HTTP calls: a client program keeps its own session";
+            return Err(self.wrong(command.span(), message));
+        }
+        let (mut login, mut own) = (Vec::new(), Vec::<&str>::new());
+        for step in &all.login {
+            let keys = step.get_ref();
+            if !keys.before.is_empty()
+                || keys.observed.is_some()
+                || keys.value.is_some()
+                || !keys.null.0.is_empty()
+            {
+                let message = "a step of `login` has no `before`, `observed`, `value` or `null`";
+                return Err(self.wrong(step.span(), message));
+            }
+            login.push(self.request(step, all, &[saved, &own, &["client"]].concat())?);
+            own.extend(keys.save.keys().map(|name| name.get_ref().as_str()));
+        }
+        let (words, mut headers) = ([saved, &own, &["client"]].concat(), Vec::new());
+        for (name, text) in &all.headers {
+            // Other headers may have any braces.
+            match self.template(text, &words) {
+                Ok(value)
+                    if value
+                        .names()
+                        .any(|it| it.starts_with(COOKIE_OF) || own.contains(&it)) =>
+                {
+                    headers.push((self.header_name(name)?, value));
+                }
+                _ => {}
+            }
+        }
+        let cookies = all.cookies;
+        Ok((
+            SessionSpec {
+                cookies,
+                login,
+                headers,
+            },
+            [saved, &own].concat(),
+        ))
+    }
+
     pub(super) fn clients(
         &self,
         tables: &toml_schema::Definition,
@@ -70,7 +129,9 @@ impl Source<'_> {
             }
             let mut of_object = Calls::new();
             for (f, call) in table {
-                of_object.insert(self.own_name(f)?, self.call(None, call, &tables.client, saved)?);
+                let mut parsed = self.call(None, call, &tables.client, saved)?;
+                parsed.is_form |= spells_out_a_form(&parsed, call.get_ref(), &tables.client);
+                of_object.insert(self.own_name(f)?, parsed);
             }
             let name = self.own_name(name)?;
             functions.push((name, &*Vec::from_iter(of_object.keys().copied()).leak()));
@@ -259,7 +320,27 @@ impl Source<'_> {
             .body
             .as_ref()
             .map(|body| self.parse(body, |text| json_body(self.expanded(text, words)?)));
-        let (body, path) = (body.transpose()?, self.path(path, words)?);
+        let (mut body, path) = (body.transpose()?, self.path(path, words)?);
+        let mut headers = Vec::new();
+        if let Some(form) = &call.form {
+            if body.is_some() || call.get.is_some() {
+                let message = "`form` is the body of a request, so it goes with neither `body` nor `get`";
+                return Err(self.wrong(table.span(), message));
+            }
+            let fields = form
+                .iter()
+                .map(|(name, value)| Ok((name.as_str(), self.template(value, words)?)));
+            let encode =
+                |text: &str| http_client::written(&text.into(), Encoding::Plain, Location::Path).into_owned();
+            body = Some(Template::form(fields.collect::<Result<_, String>>()?, encode));
+            headers.push((CONTENT_TYPE, Template::lenient(FORM, &[])));
+        }
+        for (name, value) in &call.headers {
+            headers.push((self.header_name(name)?, self.template(value, words)?));
+        }
+        let expanded = |list: &toml_schema::Matchers| {
+            filled_matchers(&list.0, &|name| Some(self.variables.get(name)?.get_ref().clone()))
+        };
         if call.missing_is_false && call.ok.is_none() {
             let message =
                 "missing_is_false is about the member that `ok` names: add it, as in ok = \"/succeeded\"";
@@ -269,23 +350,31 @@ impl Source<'_> {
             role: self.addressee(call.role.as_ref(), true)?,
             ask: HttpRequest { method, path, body },
             value: self.optional_pattern(&call.value, words, Pointer::parse)?,
-            null: call.null.0.clone(),
+            null: expanded(&call.null),
             ok: self.optional_pattern(&call.ok, words, Condition::parse)?,
-            fail: call.fail.0.clone(),
-            elsewhere: all.fail.0.clone(),
-            info: [&call.info.0[..], &all.info.0].concat(),
-            done: call.done.0.clone(),
+            fail: expanded(&call.fail),
+            elsewhere: expanded(&all.fail),
+            info: [expanded(&call.info), expanded(&all.info)].concat(),
+            done: expanded(&call.done),
             missing_is_false: call.missing_is_false,
             has_found: Arc::default(),
             is_written: Arc::default(),
             observed: self.optional_pattern(&call.observed, words, Pointer::parse)?,
-            headers: (call.headers.iter())
-                .map(|(name, value)| Ok((self.header_name(name)?, self.template(value, words)?)))
-                .collect::<Result<_, String>>()?,
+            headers,
+            is_form: call.form.is_some(),
             before: Vec::new(),
             save: self.save(&call.save, words)?,
         })
     }
+}
+
+/// Whether a body such as `name={value}` is sent with the type of a form. One with JSON in a field needs JSON's quotes.
+fn spells_out_a_form(parsed: &Call, call: &toml_schema::Call, all: &toml_schema::Client) -> bool {
+    let mut headers = call.headers.iter().chain(&all.headers);
+    let kind = headers.find(|(name, _)| name.get_ref().eq_ignore_ascii_case(CONTENT_TYPE.as_str()));
+    let text = parsed.ask.body.as_ref().map(|body| body.fill(|_, _| "".into()));
+    kind.is_some_and(|(_, kind)| kind.get_ref().starts_with(FORM))
+        && text.is_some_and(|text| text.contains('=') && !text.contains(['{', '[', '"', ' ']))
 }
 
 /// Checks a body. One that looks like JSON must be valid JSON once it is filled in.
@@ -297,7 +386,7 @@ fn json_body(body: Template) -> Result<Template, String> {
             } else {
                 Value::Int(1)
             };
-            http_client::written(&value, form, http_client::Location::Body)
+            http_client::written(&value, form, Location::Body)
         });
         if let Err(error) = serde_json::from_str::<serde_json::Value>(&filled) {
             return Err(format!(
