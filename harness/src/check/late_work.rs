@@ -176,7 +176,7 @@ impl<'a> Trial<'a> {
         self.changed(|id, _| (id < self.first_final).then_some((Outcome::Info, Value::Null)))
     }
 
-    fn verdict(&self, history: Option<History>) -> Option<Verdict> {
+    pub(crate) fn verdict(&self, history: Option<History>) -> Option<Verdict> {
         let history = history?;
         let check = Check::new(&history, self.check.model, self.check.options);
         Some(check.judge(self.stop).ok()?.analysis().verdict)

@@ -14,16 +14,18 @@ import faulthandler, os, runpy, signal, sys
 del sys.argv[0]
 sys.path[0] = os.path.dirname(sys.argv[0])
 faulthandler.register(signal.SIGQUIT)
-source = os.environ.pop("PARTITA_PYTHON")
+sources = os.environ.pop("PARTITA_PYTHON").split("\f")
 from importlib.util import find_spec
 found = find_spec("partita")
 if not (found and found.origin):
-    module = sys.modules["partita"] = type(sys)("partita")
-    exec(compile(source, "<partita>", "exec"), module.__dict__)
+    module = sys.modules["partita"] = sys.modules["partita.script"] = type(sys)("partita")
+    module.__package__ = "partita"
+    for source in sources:
+        exec(compile(source, "<partita>", "exec"), module.__dict__)
 runpy.run_path(sys.argv[0], run_name="__main__")
 "#;
-/// A link to the package's file, because maturin moves the package elsewhere in a source distribution.
-const PYTHON_PACKAGE: &str = include_str!("script.py");
+/// Links to the package's files, because maturin moves the package elsewhere in a source distribution.
+const PYTHON_PACKAGE: &str = concat!(include_str!("script.py"), "\x0c", include_str!("promises.py"));
 
 /// A running script. Dropping it ends the script and its children, and so does our own death.
 pub(super) struct Process {

@@ -58,7 +58,7 @@ fn a_hunt_loses_the_answer_to_a_payment_and_the_sample_charges_twice() {
         &home,
         "hunt shop/shop.toml --time-budget 5m --shrink-time 0s",
     ));
-    assert!(said.contains("invalid: double charge"), "{said}");
+    assert!(said.contains("invalid: order done twice"), "{said}");
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn work_that_never_settles_is_named_and_a_worker_that_cannot_start_fails_the_sta
     );
     let run_dir = told["run_dir"].as_str().unwrap();
     let page = fs::read_to_string(home.path().join(run_dir).join("report.html")).unwrap();
-    assert!(page.contains("may be late or lost") && !page.contains("never charged"));
+    assert!(page.contains("may be late or lost") && !page.contains("does not list it"));
     let checked = run(&home, &format!("check {run_dir} --model shop/promise.py"));
     assert_eq!(checked.status.code(), Some(2), "{}", printed(&checked));
 

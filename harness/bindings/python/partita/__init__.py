@@ -2,19 +2,25 @@
 
 from .command import NotValid, Result, check, run
 from .history import Call, History
+from .promises import AtLeastOnce, AtMostOnce, Promises, SumKept, Unique
 from .script import AnyOf, Check, Model, Op, Refused, Report, Workload, serve
 
 __all__ = [
     "AnyOf",
+    "AtLeastOnce",
+    "AtMostOnce",
     "Call",
     "Check",
     "History",
     "Model",
     "NotValid",
     "Op",
+    "Promises",
     "Refused",
     "Report",
     "Result",
+    "SumKept",
+    "Unique",
     "Workload",
     "check",
     "run",

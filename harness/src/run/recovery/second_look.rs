@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use partita_checker::Check;
-use partita_history::{OpId, Outcome, Value};
+use partita_checker::{Anomaly, Check, Verdict};
+use partita_history::{History, OpId, Outcome, Value};
 use partita_targets::Request;
 use tokio::time::{Instant, sleep};
 
@@ -50,9 +50,24 @@ pub(super) async fn read_again(
     let trial = Trial::new(Check::new(&history, plan.models[0], &options), began_ns, &stop);
     let reads = history.operations().enumerate().skip(trial.first_final);
     let reads = Vec::from_iter(reads.filter(|(_, it)| it.outcome == Outcome::Ok));
-    let count = |history: &_| trial.findings_in(history).map(|(anomalies, _)| anomalies.len());
-    let found = if reads.is_empty() { None } else { count(&history) };
-    let Some(found) = found.filter(|&found| found > 0 && trial.certain().is_empty()) else {
+    let count = |history: History| match trial.findings_in(&history) {
+        Some((anomalies, _)) => Some(anomalies.len()),
+        // The work has come, and another part of the check has seen too little.
+        None => (trial.verdict(Some(history)) == Some(Verdict::NotExercised)).then_some(0),
+    };
+    // Beside a duplicate, late work must not be reported as a second bug.
+    let is_in_doubt = |found: &[Anomaly]| {
+        let certain = trial.certain();
+        found
+            .iter()
+            .any(|it| certain.iter().all(|other| other.name != it.name))
+    };
+    let found = if reads.is_empty() {
+        None
+    } else {
+        trial.findings_in(&history)
+    };
+    let Some((found, _)) = found.filter(|(found, _)| !found.is_empty() && is_in_doubt(found)) else {
         return Ok(None);
     };
     run.progress.phase("settling");
@@ -87,7 +102,7 @@ pub(super) async fn read_again(
             }
         }
         let later = || trial.changed(|id, _| Some((Outcome::Ok, results.get(&id)?.clone())));
-        if results != before && later().and_then(|it| count(&it)).is_some_and(|now| now < found) {
+        if results != before && later().and_then(count).is_some_and(|now| now < found.len()) {
             return Ok(Some(Settling::ReadTooEarly(began.elapsed())));
         }
     }
