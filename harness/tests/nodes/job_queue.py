@@ -15,6 +15,9 @@ def serve(address, folder):
             if self.command == "POST":
                 (folder / f"{self.path[1:]}.todo").touch()
             done = [it.stem for it in folder.glob("*.done")]
+            if self.path == "/done" and (folder / "doubles").exists():
+                done += ["j1", "j1"]
+                (folder / "read").touch()
             body = json.dumps(done if self.path == "/done" else {"jobs": len(list(folder.glob("*.todo")))}).encode()
             self.send_response(200)
             self.send_header("Content-Length", str(len(body)))
@@ -30,6 +33,8 @@ def serve(address, folder):
 def work(flaw, folder):
     def drain():
         for job in folder.glob("*.todo"):
+            if flaw == "doubles" and not (folder / "read").exists():
+                return
             if flaw == "slow" and len(list(folder.glob("*.done"))) < 6:
                 time.sleep(1)
             if flaw == "loses" and job.stem != "j1":
@@ -40,6 +45,7 @@ def work(flaw, folder):
     started = folder / "started"
     is_restart = started.exists()
     started.touch()
+    (folder / flaw).touch()
     if is_restart:
         # Only its own line in the log may make it count as ready.
         time.sleep(3)
@@ -74,6 +80,8 @@ def script():
     class AllRan(partita.Check):
         def check(self, history, report):
             for read in (op for op in history if op.f == "done" and op.is_ok):
+                if read.result:
+                    partita.AtMostOnce("job", "done").check(history, report)
                 for job in history:
                     if job.f == "job" and job.is_ok and job.key not in read.result:
                         report.anomaly("never ran", f"{job.key} never ran.", [job, read])
