@@ -6,8 +6,6 @@
 package partita
 
 import (
-	"fmt"
-	"os"
 	"testing"
 	"time"
 
@@ -42,8 +40,8 @@ func Assert(t testing.TB, model porcupine.Model, history []porcupine.Operation) 
 	}
 }
 
-// Check judges a history. After the time limit and a fifth more, the verdict is "unknown"; 0 or less is no limit, as in
-// Porcupine. An error is no verdict.
+// Check judges a history, and explains a violation in a story and a report. After the time limit and a fifth more, the verdict is
+// "unknown"; 0 or less is no limit, as in Porcupine. An error is no verdict.
 func Check(model porcupine.Model, history []porcupine.Operation, limit time.Duration) (Result, error) {
 	parts, err := ofOperations(model, history)
 	if err != nil {
@@ -51,7 +49,7 @@ func Check(model porcupine.Model, history []porcupine.Operation, limit time.Dura
 	} else if len(history) == 0 {
 		return Result{Verdict: "not-exercised", Story: "The history is empty."}, nil
 	}
-	result, _, err := judge(model, parts, limit, false)
+	result, _, err := judge(model, parts, limit, withStory)
 	if result.Verdict != "valid" {
 		return result, err
 	}
@@ -63,7 +61,7 @@ func Check(model porcupine.Model, history []porcupine.Operation, limit time.Dura
 	return Result{Verdict: "not-exercised", Story: "Every outcome is unknown, so nothing could be judged."}, nil
 }
 
-// CheckOperations takes the place of porcupine.CheckOperations. It prints why on standard error if it returns false, and
+// CheckOperations takes the place of porcupine.CheckOperations. It prints and writes nothing; Check and Assert say why. It
 // panics if the model panics or the history is malformed.
 func CheckOperations(model porcupine.Model, history []porcupine.Operation) bool {
 	return CheckOperationsTimeout(model, history, 0) == porcupine.Ok
@@ -72,13 +70,13 @@ func CheckOperations(model porcupine.Model, history []porcupine.Operation) bool 
 // CheckOperationsTimeout takes the place of porcupine.CheckOperationsTimeout, likewise. It may take a fifth longer than the
 // timeout, so that Porcupine has all of that for itself.
 func CheckOperationsTimeout(model porcupine.Model, history []porcupine.Operation, timeout time.Duration) porcupine.CheckResult {
-	verdict, _ := asPorcupine(model, must(ofOperations(model, history)), timeout, false)
+	verdict, _ := asPorcupine(model, must(ofOperations(model, history)), timeout, onlyVerdict)
 	return verdict
 }
 
 // CheckOperationsVerbose takes the place of porcupine.CheckOperationsVerbose, likewise. What it returns fits porcupine.Visualize.
 func CheckOperationsVerbose(model porcupine.Model, history []porcupine.Operation, timeout time.Duration) (porcupine.CheckResult, porcupine.LinearizationInfo) {
-	return asPorcupine(model, must(ofOperations(model, history)), timeout, true)
+	return asPorcupine(model, must(ofOperations(model, history)), timeout, withInfo)
 }
 
 // CheckEvents takes the place of porcupine.CheckEvents, likewise.
@@ -88,17 +86,17 @@ func CheckEvents(model porcupine.Model, history []porcupine.Event) bool {
 
 // CheckEventsTimeout takes the place of porcupine.CheckEventsTimeout, likewise.
 func CheckEventsTimeout(model porcupine.Model, history []porcupine.Event, timeout time.Duration) porcupine.CheckResult {
-	verdict, _ := asPorcupine(model, must(ofEvents(model, history)), timeout, false)
+	verdict, _ := asPorcupine(model, must(ofEvents(model, history)), timeout, onlyVerdict)
 	return verdict
 }
 
 // CheckEventsVerbose takes the place of porcupine.CheckEventsVerbose, likewise.
 func CheckEventsVerbose(model porcupine.Model, history []porcupine.Event, timeout time.Duration) (porcupine.CheckResult, porcupine.LinearizationInfo) {
-	return asPorcupine(model, must(ofEvents(model, history)), timeout, true)
+	return asPorcupine(model, must(ofEvents(model, history)), timeout, withInfo)
 }
 
-func asPorcupine(model porcupine.Model, parts []part, limit time.Duration, isVerbose bool) (porcupine.CheckResult, porcupine.LinearizationInfo) {
-	result, info, err := judge(model, parts, limit, isVerbose)
+func asPorcupine(model porcupine.Model, parts []part, limit time.Duration, wanted detail) (porcupine.CheckResult, porcupine.LinearizationInfo) {
+	result, info, err := judge(model, parts, limit, wanted)
 	if err != nil {
 		panic(err)
 	}
@@ -106,10 +104,8 @@ func asPorcupine(model porcupine.Model, parts []part, limit time.Duration, isVer
 	case "valid":
 		return porcupine.Ok, info
 	case "invalid":
-		fmt.Fprintln(os.Stderr, "partita:", result)
 		return porcupine.Illegal, info
 	}
-	fmt.Fprintln(os.Stderr, "partita:", result)
 	return porcupine.Unknown, info
 }
 

@@ -89,11 +89,11 @@ func TestANegativeLimitIsNone(t *testing.T) {
 	}
 }
 
-func TestVerdictsAreThoseOfPorcupine(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
-	random, passes := rand.New(rand.NewSource(1)), 0
-	const histories = 100
-	for number := 0; number < histories; number++ {
+const histories = 120
+
+func smallHistories() (all [][]porcupine.Operation) {
+	random := rand.New(rand.NewSource(1))
+	for len(all) < histories {
 		var history []porcupine.Operation
 		for len(history) < 4 {
 			operation := porcupine.Operation{Input: random.Intn(3), Output: random.Intn(2), Call: random.Int63n(6) - 3}
@@ -102,6 +102,34 @@ func TestVerdictsAreThoseOfPorcupine(t *testing.T) {
 			}
 			history = append(history, operation)
 		}
+		all = append(all, history)
+	}
+	return all
+}
+
+func BenchmarkSmallHistories(b *testing.B) {
+	all := smallHistories()
+	checks := map[string]func(porcupine.Model, []porcupine.Operation) bool{"porcupine": porcupine.CheckOperations, "partita": partita.CheckOperations}
+	for name, check := range checks {
+		b.Run(name, func(b *testing.B) {
+			for at := 0; at < b.N*histories; at++ {
+				check(stackOfTwo, all[at%histories])
+			}
+		})
+	}
+}
+
+func TestVerdictsAreThoseOfPorcupineAndAsSilent(t *testing.T) {
+	folder, passes := t.TempDir(), 0
+	t.Setenv("TMPDIR", folder)
+	printed, err := os.CreateTemp(folder, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func(out, err *os.File) { os.Stdout, os.Stderr = out, err }(os.Stdout, os.Stderr)
+	os.Stdout, os.Stderr = printed, printed
+	for _, history := range smallHistories() {
+		partita.CheckOperationsVerbose(stackOfTwo, history, 0)
 		expected := porcupine.CheckOperations(stackOfTwo, history)
 		if partita.CheckOperations(stackOfTwo, history) != expected {
 			t.Fatalf("Porcupine says %v of %+v", expected, history)
@@ -111,6 +139,10 @@ func TestVerdictsAreThoseOfPorcupine(t *testing.T) {
 	}
 	if passes < histories/20 || passes > histories-histories/20 {
 		t.Fatalf("%d of the histories are linearizable", passes)
+	}
+	text, _ := os.ReadFile(printed.Name())
+	if files, _ := os.ReadDir(folder); len(text) > 0 || len(files) != 1 {
+		t.Fatalf("%d files, and this text: %s", len(files), text)
 	}
 }
 

@@ -54,9 +54,18 @@ type group struct {
 	info      porcupine.LinearizationInfo
 }
 
-func judge(given porcupine.Model, parts []part, limit time.Duration, isVerbose bool) (Result, porcupine.LinearizationInfo, error) {
+// A detail is what a caller wants to know.
+type detail int
+
+const (
+	onlyVerdict detail = iota
+	withInfo
+	withStory
+)
+
+func judge(given porcupine.Model, parts []part, limit time.Duration, wanted detail) (Result, porcupine.LinearizationInfo, error) {
 	var info porcupine.LinearizationInfo
-	began := time.Now()
+	began, isVerbose := time.Now(), wanted == withInfo
 	model, err := newCheckedModel(given)
 	if err != nil {
 		return Result{}, info, err
@@ -107,7 +116,7 @@ func judge(given porcupine.Model, parts []part, limit time.Duration, isVerbose b
 		switch g.verdict {
 		case porcupine.Illegal:
 			end()
-			return g.explain(model, parts, time.Since(began)), info, nil
+			return g.explain(model, parts, time.Since(began), wanted == withStory), info, nil
 		case porcupine.Unknown:
 			result = Result{Verdict: "unknown", Story: fmt.Sprintf("The search did not end within %v.", limit)}
 		}

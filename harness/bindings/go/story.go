@@ -23,7 +23,7 @@ const (
 
 // explain tells of a group in which Porcupine found no order. That is a violation, unless the search for the story shows that
 // the model has misled Porcupine. Then nothing is known, since the other groups were cut short.
-func (g *group) explain(model *checkedModel, all []part, taken time.Duration) Result {
+func (g *group) explain(model *checkedModel, all []part, taken time.Duration, isTold bool) Result {
 	found := g.found(model, storyTime+taken/20)
 	s := found.guilty
 	suspects := 0
@@ -43,6 +43,8 @@ func (g *group) explain(model *checkedModel, all []part, taken time.Duration) Re
 	case s == nil:
 		return g.misled(all, "But there is an order that Step accepts. "+
 			"See whether the model's Equal takes different states for the same.")
+	case !isTold:
+		return Result{Verdict: "invalid"}
 	case s.outcome == broken:
 		return g.withoutStory(all, fmt.Sprintf("There is no story, as the model broke in the search for one: %v.", s.failure))
 	case suspects > 1 || s.best.furthest == nil:
