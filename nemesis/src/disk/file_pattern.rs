@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::file_kind::file_kind;
 
 /// Paths below a node's data directory: `*` stands for any text, of any length and with slashes in it, `?` for any one
-/// character; all else for itself. A pattern also matches the files whose [kind](file_kind) it is.
+/// character; all else for itself. One with `#` is also tried on the [kind](file_kind) of a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FilePattern(String);
 
@@ -27,11 +27,13 @@ impl FilePattern {
 
     /// Whether this path matches. Invalid UTF-8 is converted lossily.
     pub(crate) fn matches(&self, path: &Path) -> bool {
-        if (self.0.contains('#') || self.0 == ".") && file_kind(path) == self.0 {
-            return true;
-        }
+        let may_be_kind = self.0.contains('#') || self.0 == ".";
+        may_be_kind && self.matches_text(&file_kind(path)) || self.matches_text(&path.to_string_lossy())
+    }
+
+    fn matches_text(&self, text: &str) -> bool {
         let pattern: Vec<char> = self.0.chars().collect();
-        let text: Vec<char> = path.to_string_lossy().chars().collect();
+        let text: Vec<char> = text.chars().collect();
         let (mut at, mut in_text) = (0, 0);
         // For backtracking: the position of the last star, and the end of the text that it matches so far.
         let mut star: Option<(usize, usize)> = None;
@@ -85,6 +87,8 @@ mod tests {
             ("[a]", "a", false),
             ("log-#", "log-12", true),
             ("log-#", "log-12.tmp", false),
+            ("*/#.log", "wal/12.log", true),
+            ("*/#.log", "wal/main.log", false),
             (".", "", true),
         ] {
             assert_eq!(
