@@ -98,6 +98,7 @@ impl SentFiles {
             {
                 let path = canonical(Path::new(&format!("{folder}/")))?.join(name);
                 words[at].replace_range(start.., &there(&path));
+                self.scripts.extend(with_modules(path.clone()));
                 self.programs.insert(path);
             }
         }
@@ -149,11 +150,13 @@ pub(super) fn unpack(archive: impl Read, home: &Path) -> anyhow::Result<()> {
             files::save(&copy(path), text)?;
         }
     }
-    Ok(sent
-        .programs
-        .iter()
-        .filter(|path| is_here(path))
-        .try_for_each(use_own)?)
+    for path in &sent.programs {
+        let own = |sent: PathBuf| path.with_file_name(sent.file_name().unwrap_or_default());
+        if with_modules(copy(path)).into_iter().all(|it| is_here(&own(it))) {
+            use_own(path)?;
+        }
+    }
+    Ok(())
 }
 
 /// A text of the shard that runs in `home`, with the user's paths for those of the copies; none if it names no copy.
@@ -165,6 +168,22 @@ pub(super) fn with_original_paths(text: &[u8], home: &Path) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_program_that_is_a_script_runs_with_the_modules_that_were_sent() {
+        let home = tempfile::tempdir().unwrap();
+        let [node, util, far] = ["node.py", "util.py", "far"].map(|name| home.path().join(name));
+        fs::write(&node, "import util").unwrap();
+        fs::write(&util, "new").unwrap();
+        let (mut sent, mut archive) = (SentFiles::default(), Vec::new());
+        let mut words = ["--binary".into(), node.display().to_string()];
+        sent.add_programs(&mut words).unwrap();
+        sent.pack("", &mut archive).unwrap();
+        fs::write(&util, "old").unwrap();
+        unpack(&archive[..], &far).unwrap();
+        let used = far.join(&words[1]).canonicalize().unwrap();
+        assert_eq!(fs::read_to_string(used.with_file_name("util.py")).unwrap(), "new");
+    }
 
     #[test]
     fn what_is_named_is_sent_and_used_unless_the_machine_has_the_same() {
