@@ -353,8 +353,28 @@ pub fn unlisted(checker: &'static dyn HistoryChecker) -> &'static Model {
     &registration.model
 }
 
+/// Whether a user's model or check may have the name of this built-in one, which is newer than they may be.
+fn yields_its_name(name: &str) -> bool {
+    name == sql::MODEL.name
+}
+
+fn added() -> impl Iterator<Item = &'static Model> {
+    let checkers = ADDED_CHECKERS.get().into_iter().flatten().map(|it| &it.model);
+    ADDED_MODELS.get().into_iter().flatten().chain(checkers)
+}
+
+/// Whether this name leads to a built-in model.
+pub(crate) fn is_built_in(name: &str) -> bool {
+    ALL.iter().any(|it| it.name == name) && !is_added(name)
+}
+
+fn is_added(name: &str) -> bool {
+    added().any(|it| it.name == name)
+}
+
 fn assert_new(names: impl Iterator<Item = &'static str>) {
-    let mut taken: Vec<&str> = all().map(|model| model.name).collect();
+    let built_in = ALL.iter().filter(|model| !yields_its_name(model.name));
+    let mut taken: Vec<&str> = built_in.chain(added()).map(|model| model.name).collect();
     for name in names {
         assert!(
             !taken.contains(&name),
@@ -366,10 +386,7 @@ fn assert_new(names: impl Iterator<Item = &'static str>) {
 
 /// All models: the built-in ones, then those from [`add`] and [`add_checkers`].
 pub fn all() -> impl Iterator<Item = &'static Model> {
-    let checkers = ADDED_CHECKERS.get().into_iter().flatten().map(|it| &it.model);
-    ALL.iter()
-        .chain(ADDED_MODELS.get().into_iter().flatten())
-        .chain(checkers)
+    ALL.iter().filter(|it| !is_added(it.name)).chain(added())
 }
 
 /// The registration of a model. The specification says which it is: a user's own model may have any name.
@@ -386,7 +403,7 @@ pub(crate) fn of(model: &Model, options: &Options) -> &'static Registration {
 
 pub(crate) fn named(name: &str) -> &'static Registration {
     static USERS_OWN: Registration = plain(*DEFAULT);
-    let mut all = BUILT_IN.iter().chain(ADDED_CHECKERS.get().into_iter().flatten());
+    let mut all = ADDED_CHECKERS.get().into_iter().flatten().chain(BUILT_IN.iter());
     all.find(|it| it.model.name == name).unwrap_or(&USERS_OWN)
 }
 
@@ -415,6 +432,12 @@ impl Model {
         let named = |name| all().find(|model| model.name == name);
         named(name)
             .or_else(|| named(name.strip_prefix(levels::SEQUENTIAL)?)?.at(levels::ObjectLevel::Sequential))
+    }
+
+    /// Whether this name leads to the built-in model `sql`. A program may have given it to a model or a check of its own.
+    #[doc(hidden)]
+    pub fn is_sql(name: &str) -> bool {
+        name == sql::MODEL.name && !is_added(name)
     }
 
     /// Whether histories are checked for [isolation levels](crate::transactions::Level).

@@ -221,7 +221,7 @@ pub(crate) fn is_weaker_level(check: &Analysis) -> bool {
 /// A check with its model: `linearizability (cas-register)`.
 pub(crate) fn check(check: &Analysis) -> String {
     match check.model.as_str() {
-        "" | "sql" => check.checker.clone(),
+        model if model.is_empty() || partita_checker::Model::is_sql(model) => check.checker.clone(),
         // A script, whose name has a dot, is both.
         model if model == check.checker && model.contains('.') => model.to_owned(),
         model => format!("{} ({model})", check.checker),

@@ -27,9 +27,6 @@ struct Step {
 }
 
 impl SqlLife {
-    /// The name of the model that finds them.
-    pub const MODEL: &str = "sql";
-
     pub(crate) fn new(operation: OpId, it: Violation) -> SqlLife {
         let steps = it.lines.into_iter().map(|line| Step {
             column: line.column,

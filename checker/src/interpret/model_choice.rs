@@ -78,7 +78,8 @@ pub(super) fn choose(
     }
     // Its check has no specification that could say which functions it knows.
     let named = named.or_else(|| Model::by_name("echo").filter(|_| names == ["echo"]));
-    let is_sql = !names.is_empty()
+    let is_sql = Model::is_sql(sql::MODEL.name)
+        && !names.is_empty()
         && names
             .iter()
             .all(|f| [sql::LIFE, sql::SHRINK, sql::TALLY].contains(f));

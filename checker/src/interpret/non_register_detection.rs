@@ -7,7 +7,7 @@ use super::Note;
 use super::model_mismatch::ModelMismatch;
 use crate::checking::check;
 use crate::models::transaction::{TXN, is_transaction};
-use crate::registry::{ALL, DEFAULT};
+use crate::registry::{DEFAULT, is_built_in};
 use crate::specification::{InitialState, Model, Options};
 use crate::unreadable_results::shown;
 use crate::verdict::Verdict;
@@ -139,7 +139,7 @@ pub(super) fn has_values(history: &History, model: &Model, options: &Options) ->
         .peekable();
     let is_empty = options.initial.is_null()
         && (options.before == InitialState::Same || options.before == InitialState::nothing());
-    let is_ours = ALL.iter().any(|ours| ours.name == model.name);
+    let is_ours = is_built_in(model.name);
     if is_ours && is_empty && changes.peek().is_some() && changes.all(|it| it.input().is_null()) {
         let why = "no write has a value: put it into `value`, or name its column, as in --columns value=NAME";
         return Err(misfit(history, model.name, why.to_owned()));

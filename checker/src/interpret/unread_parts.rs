@@ -6,7 +6,7 @@ use partita_history::{History, Operation, Outcome, Row, Value};
 use super::model_mismatch::ModelMismatch;
 use crate::input_error::InputError;
 use crate::kafka_log;
-use crate::registry::ALL;
+use crate::registry::is_built_in;
 use crate::specification::{Model, Specification};
 
 /// The members that a model reads in a map, or in each map of a list.
@@ -147,7 +147,7 @@ pub(super) fn values(
     specification: &dyn Specification,
 ) -> Result<(), ModelMismatch> {
     // A user's own model reads what its author wants it to.
-    if !model.has_specification() || ALL.iter().all(|ours| ours.name != model.name) {
+    if !model.has_specification() || !is_built_in(model.name) {
         return Ok(());
     }
     let mut unread = Unread::default();

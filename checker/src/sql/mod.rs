@@ -23,7 +23,7 @@ use crate::specification::Model;
 use crate::verdict::{Analysis, Anomaly, Verdict};
 
 pub const MODEL: Model = unspecified(
-    SqlLife::MODEL,
+    "sql",
     "interleaved SQL transactions: each life equals replays of its transactions in some order",
 );
 

@@ -10,6 +10,7 @@ use serde::Deserialize;
 
 use super::request::FORMAT;
 use super::{FAULTS_MAX, ON_THIS_MACHINE, Plan, RunRequest};
+use crate::registry::name_lookup::is_sql;
 use crate::registry::target_and_fault_lookup;
 use crate::verdict::failure::Failure;
 
@@ -73,7 +74,7 @@ impl RunRequest {
     /// Asks for the faults that are planned, and for no others, so that no other counts as not exercised.
     pub(crate) fn name_faults(&mut self) {
         // Its steps say which faults it has, or its lives end in those that are named.
-        if self.steps.is_some() || self.workload.as_deref() == Some(partita_workloads::sql::NAME) {
+        if self.steps.is_some() || self.workload.as_deref().is_some_and(is_sql) {
             return;
         }
         let faults = self.faults.iter();

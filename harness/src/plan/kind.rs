@@ -12,6 +12,7 @@ use partita_workloads::Workload;
 use partita_workloads::ordered_map::has_lives;
 
 use super::{Placement, Plan, RunRequest, failpoints};
+use crate::registry::name_lookup::is_sql;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Load {
@@ -27,7 +28,7 @@ impl Load {
     pub(super) fn of(workload: &dyn Workload) -> Load {
         if has_lives(workload) {
             Load::Lives
-        } else if workload.name() == partita_workloads::sql::NAME {
+        } else if is_sql(workload.name()) {
             Load::Sql
         } else {
             Load::Clients

@@ -86,7 +86,7 @@ pub(crate) use self::schedule_syntax::ScheduleTable;
 pub(crate) use self::target_defaults::LONGEST_MS;
 pub(crate) use self::until::Until;
 pub(crate) use self::value_size::ValueSize;
-use crate::registry::name_lookup::unknown;
+use crate::registry::name_lookup::{built_in_workload, unknown};
 use crate::verdict::failure::Failure;
 
 /// Few enough that a node that was away for some seconds needs a snapshot, at the default rate.
@@ -343,7 +343,7 @@ impl Plan {
             return partita_workloads::shortfalls_on_map(history, least);
         }
         // A user's workload may call a function only after the load.
-        let load_ns = match partita_workloads::find(self.workload.name()) {
+        let load_ns = match built_in_workload(self.workload.name()) {
             Some(_) => u64::MAX,
             None => self.time_limit_ms.saturating_mul(1_000_000),
         };

@@ -59,7 +59,7 @@ impl Consistency {
     pub(crate) fn concerns(self, model: &Model) -> bool {
         match self {
             Self::Object(_) => model.level().is_some(),
-            Self::Isolation(_) => model.has_levels() || model.name == sql::MODEL.name,
+            Self::Isolation(_) => model.has_levels() || Model::is_sql(model.name),
             Self::StrongSessionCausal => model.has_levels() || model.name == STRONG_SESSION_CAUSAL.name,
         }
     }
@@ -69,7 +69,7 @@ impl Consistency {
     /// # Errors
     /// When it concerns none of them, or one does not have this level. `what` names them: ``workload `lock` ``.
     pub(crate) fn apply(self, models: &[&'static Model], what: &str) -> anyhow::Result<Vec<&'static Model>> {
-        if models.iter().any(|model| model.name == sql::MODEL.name)
+        if models.iter().any(|model| Model::is_sql(model.name))
             && self.isolation().and_then(sql::level).is_none()
         {
             bail!(

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use anyhow::{Context, anyhow};
 use partita_checker::Model;
 use partita_protocols::{Defect, ProtocolKind};
-use partita_workloads::Workload;
+use partita_workloads::{Workload, sql};
 
 use crate::script::{self, Script};
 
@@ -59,7 +59,29 @@ pub(crate) static ADDED_WORKLOADS: OnceLock<Vec<&'static dyn Workload>> = OnceLo
 /// All workloads.
 pub(crate) fn workloads() -> impl Iterator<Item = &'static dyn Workload> {
     let added = ADDED_WORKLOADS.get().into_iter().flatten();
-    partita_workloads::ALL.iter().chain(added).copied()
+    let built_in = partita_workloads::ALL.iter();
+    built_in
+        .filter(|it| !is_replaced(it.name()))
+        .chain(added)
+        .copied()
+}
+
+/// Whether the program has taken the name of this built-in workload, or of its model. Only a name that is newer than the program
+/// may be can be taken.
+fn is_replaced(name: &str) -> bool {
+    let mut added = ADDED_WORKLOADS.get().into_iter().flatten();
+    name == sql::NAME && (added.any(|it| it.name() == name) || !Model::is_sql(name))
+}
+
+/// The built-in workload to which this name or alias leads.
+pub(crate) fn built_in_workload(name: &str) -> Option<&'static dyn Workload> {
+    partita_workloads::find(name).filter(|it| !is_replaced(it.name()))
+}
+
+/// Whether this name leads to the built-in workload `sql`.
+#[cfg(target_os = "linux")]
+pub(crate) fn is_sql(workload: &str) -> bool {
+    workload == sql::NAME && !is_replaced(workload)
 }
 
 /// The workload of this name or alias.
@@ -67,7 +89,7 @@ pub(crate) fn workload(name: &str) -> anyhow::Result<&'static dyn Workload> {
     let found = workloads().find(|workload| workload.name() == name);
     let names = || workloads().map(|workload| workload.name());
     found
-        .or_else(|| partita_workloads::find(name))
+        .or_else(|| built_in_workload(name))
         .with_context(|| unknown("workload", name, names()))
 }
 

@@ -64,7 +64,7 @@ impl Symptom {
 
     /// Whether a life of the workload `sql` has it.
     pub(super) fn is_sql(&self) -> bool {
-        self.checker == partita_checker::sql::MODEL.name
+        Model::is_sql(&self.checker)
     }
 
     /// Whether few bugs have it.

@@ -147,7 +147,11 @@ impl CheckKind {
 
     /// The kind of a stored result.
     pub(crate) fn of(check: &Analysis) -> Self {
-        check.checker.clone().into()
+        // A program's own check is also its model, and may have any name.
+        match check.checker == check.model {
+            true => Self::Other,
+            false => check.checker.clone().into(),
+        }
     }
 
     /// The name of the safety violation that this check finds inside the nodes, whatever clients saw.

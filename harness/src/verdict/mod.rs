@@ -166,7 +166,7 @@ fn reason_for_pass(summary: &Summary) -> String {
     if let Some(check) = summary
         .checks
         .iter()
-        .find(|it| it.model == partita_checker::findings::SqlLife::MODEL)
+        .find(|it| partita_checker::Model::is_sql(&it.model))
     {
         return check.reason.clone();
     }

@@ -363,6 +363,72 @@ fn a_check_of_ones_own_decides_a_run_and_is_known_to_every_command() {
     assert!(stock.contains("`small-quota`"), "{stock}");
 }
 
+/// Programs could use the name `sql` before Partita did.
+struct OwnSql;
+
+impl Workload for OwnSql {
+    fn name(&self) -> &'static str {
+        "sql"
+    }
+
+    fn summary(&self) -> &'static str {
+        "registers"
+    }
+
+    fn object(&self) -> &'static str {
+        plain_register().object()
+    }
+
+    fn functions(&self) -> &'static [&'static str] {
+        plain_register().functions()
+    }
+
+    fn model(&self) -> &'static str {
+        "sql"
+    }
+
+    fn generator(&self) -> Box<dyn Generator> {
+        plain_register().generator()
+    }
+}
+
+#[test]
+fn a_workload_and_a_model_of_ones_own_may_be_named_sql() {
+    let _turn = turn();
+    let run = until_enough(|factor| {
+        let test = partita::test(&Added).nodes(3).workload(&OwnSql).nemesis("none");
+        let test = test.model(Model {
+            name: "sql",
+            ..REGISTER
+        });
+        let run = test.time_limit(factor * Duration::from_secs(1)).run();
+        match run.is_valid() || run.is_invalid() {
+            true => Ok(run),
+            false => Err(run.to_string()),
+        }
+    });
+    let junit = std::fs::read_to_string(run.directory().join("junit.xml")).unwrap();
+    assert!(
+        run.is_valid() && junit.contains("linearizability (sql)"),
+        "{run}{junit}"
+    );
+}
+
+#[test]
+fn a_check_of_ones_own_may_be_named_sql() {
+    let _turn = turn();
+    let run = until_enough(|factor| {
+        let test = partita::test(&Added).nodes(3).workload(&OwnSql).nemesis("none");
+        let test = test.checker(&WriteQuota("sql", 1));
+        let run = test.time_limit(factor * Duration::from_secs(1)).run();
+        match run.is_invalid() {
+            true => Ok(run),
+            false => Err(run.to_string()),
+        }
+    });
+    assert!(run.to_string().contains("One write too many succeeded."), "{run}");
+}
+
 #[test]
 #[should_panic(expected = "has no verdict")]
 fn a_run_that_can_not_be_made_is_no_violation() {

@@ -44,7 +44,7 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
         .summary
         .checks
         .iter()
-        .any(|it| it.model == partita_checker::findings::SqlLife::MODEL);
+        .any(|it| partita_checker::Model::is_sql(&it.model));
     if is_sql || run.history.get(anomaly.culprit).is_none() {
         return Evidence::default();
     }

@@ -120,7 +120,7 @@ fn render(run: &Report<'_>, attached: &Attachments, lines: usize) -> String {
     cause(&mut out, run, lines / 2);
     if let Some((check, anomaly)) = run.anomalies().next() {
         describe(&mut out, run, check, anomaly);
-        if check.model != partita_checker::findings::SqlLife::MODEL {
+        if !Model::is_sql(&check.model) {
             operations(&mut out, run, anomaly, lines / 12);
         }
         paragraph(&mut out, &run.more_violations(1).unwrap_or_default());
@@ -217,7 +217,7 @@ fn promise(check: &Analysis) -> String {
         "processes" => "No node ends unless a fault explains it.",
         "recovery" => "After all faults are healed, the system serves its clients again.",
         "replicas" => "Nodes at the same position of the log have the same data.",
-        "sql" => &check.reason,
+        name if Model::is_sql(name) => &check.reason,
         "leaders" => "No term has two leaders.",
         "invariants" => "Every step of a node keeps the invariants of its protocol.",
         _ => match Model::by_name(&check.model).and_then(Model::level) {

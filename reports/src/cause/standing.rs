@@ -41,7 +41,7 @@ pub(crate) fn standing(run: &Report<'_>) -> Option<String> {
     // The script of an SQL life says whether it has a crash.
     let is_sql = run
         .main_check()
-        .is_some_and(|it| it.model == partita_checker::findings::SqlLife::MODEL);
+        .is_some_and(|it| partita_checker::Model::is_sql(&it.model));
     if run.verdict() != Verdict::Invalid || is_sql {
         return None;
     }

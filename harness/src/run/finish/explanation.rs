@@ -8,6 +8,7 @@ use partita_history::History;
 use partita_reports::run::Summary;
 use tokio::sync::oneshot;
 
+use crate::registry::name_lookup::built_in_workload;
 use crate::run::checks::online_checker::OnlineResult;
 use crate::run::observe::node_diagnostics::{DOUBT, HINT};
 use crate::verdict;
@@ -84,7 +85,7 @@ fn lint(summary: &mut Summary, history: &History, model: &str) {
     let is_built_in = partita_targets::find(&summary.target).is_some();
     findings.retain(|finding| !is_built_in || finding.kind != FindingKind::IndeterminateFail);
     // Our own workloads repeat values on purpose or not at all.
-    let is_ours = partita_workloads::find(&summary.workload).is_some();
+    let is_ours = built_in_workload(&summary.workload).is_some();
     findings.retain(|finding| !is_ours || finding.kind != FindingKind::RepeatedValues);
     if !findings.is_empty() {
         let texts = findings.iter().map(|it| format!("{}: {}", it.kind, it.text));

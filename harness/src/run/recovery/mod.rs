@@ -32,6 +32,7 @@ use super::observe::recovery_failure::RecoveryFailure;
 use super::observe::work_in_flight::{Settling, seconds};
 use crate::check::late_work::{NOT_SETTLED, Work};
 use crate::plan::OnViolation;
+use crate::registry::name_lookup::built_in_workload;
 use crate::verdict::EndReason;
 
 /// How often to restart nodes that exited because of what a fault left behind.
@@ -189,7 +190,7 @@ async fn resume_load(
         run.workload.object() == object::REGISTER.name && run.workload.functions().contains(&"read");
     // A write would mend a register on which replicas disagree, and a user's own workload may rely on the keys that it chose.
     let would_mend = overwrites && run.plan.models[0].level() == Some(ObjectLevel::Eventual);
-    service().end_load(!would_mend && partita_workloads::find(run.workload.name()).is_some());
+    service().end_load(!would_mend && built_in_workload(run.workload.name()).is_some());
     if service().is_restored() || !observed.not_recovered.is_empty() {
         return Ok(next);
     }

@@ -6,6 +6,7 @@ use partita_workloads::ordered_map::{LIVES, has_lives, is_on_map};
 use partita_workloads::{Workload, covered_by};
 
 use crate::plan::{Plan, fitting_workloads, is_crash};
+use crate::registry::name_lookup::built_in_workload;
 use crate::verdict::groups::need::STOP;
 
 /// A workload weighs as much as it has functions, up to this number: more kinds of calls reach more code. The known bugs of etcd need
@@ -62,7 +63,7 @@ fn has_lives_without_map(plan: &Plan) -> bool {
         .iter()
         .any(|(name, _)| fault::find(name).is_some_and(is_crash))
         && facts.run_defaults.without_faults.iter().all(|it| it != STOP);
-    let has_our_checks = plan.model.is_none() && partita_workloads::find(plan.workload.name()).is_some();
+    let has_our_checks = plan.model.is_none() && built_in_workload(plan.workload.name()).is_some();
     is_own_store
         && can_be_emptied
         && must_survive_restarts
@@ -86,7 +87,7 @@ fn other_workloads(plan: &Plan) -> Vec<&'static dyn Workload> {
     let mut fitting = fitting_workloads(plan.target, plan.placement.is_attached()).unwrap_or_default();
     fitting.retain(|it| with_workload(plan, *it).is_some());
     // A model or a workload of the user's may promise less of that object than ours check.
-    let is_own = plan.model.is_some() || partita_workloads::find(plan.workload.name()).is_none();
+    let is_own = plan.model.is_some() || built_in_workload(plan.workload.name()).is_none();
     fitting.retain(|it| !is_own || it.object() != plan.workload.object() || it.remembers() || is_on_map(*it));
     let names = Vec::from_iter(fitting.iter().map(|it| it.name()));
     let is_covered = |it: &dyn Workload| covered_by(it).is_some_and(|other| names.contains(&other));
