@@ -1,5 +1,6 @@
 //! `partita hunt TARGET`: searches for a violation with many short runs. The work is done in [`crate::search::hunt`].
 
+mod for_ci;
 mod on_machines;
 mod output;
 
@@ -24,7 +25,7 @@ use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::directory;
 use crate::run::progress::{self, Progress};
 use crate::search::driver::Driver;
-use crate::search::hunt::directory::HuntDir;
+use crate::search::hunt::directory::{HuntDir, JUNIT, MARKDOWN, PAGE};
 use crate::search::hunt::reproduce::{Reproduction, confirm, reproduce};
 use crate::search::hunt::run_episodes::Episodes;
 use crate::search::hunt::saved_state::Corpus;
@@ -120,6 +121,9 @@ impl clap::Args for Given {
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let ended = hunt(arguments);
+    if let Err(failure) = &ended {
+        add_to_step_summary(for_ci::failure(failure));
+    }
     if arguments.shard.is_some() && HuntDir::exists(&arguments.dir) {
         if let Err(failure) = &ended {
             let result = json_result(Verdict::HarnessFailure, json!({"reason": failure.message()}));
@@ -128,6 +132,12 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         send_results::linger(&arguments.dir, arguments.linger.unwrap_or_default());
     }
     ended
+}
+
+fn add_to_step_summary(markdown: String) {
+    if let Err(error) = terminal::add_to_step_summary(|| markdown) {
+        say(&format!("warning: can't write the step's summary: {error}"));
+    }
 }
 
 /// What the command line asks for, with or without `--plan`.
@@ -151,6 +161,29 @@ fn resume(directory: &Path) -> anyhow::Result<Hunt> {
     let request = run_options::parse_command(&dir.corpus.command)
         .with_context(|| format!("the command of the hunt in `{}`", directory.display()))?;
     Hunt::new(dir, Plan::new(request)?)
+}
+
+/// The hunt of this plan in `--dir`.
+fn resume_or_begin(
+    directory: &Path,
+    plan: Plan,
+    varied: BTreeSet<String>,
+    is_seed_given: bool,
+) -> anyhow::Result<Hunt> {
+    if HuntDir::exists(directory) {
+        let has_only_state = HuntDir::has_only_state(directory);
+        let resumed = resume(directory).and_then(|hunt| {
+            hunt.check_same(directory, &plan, varied.clone(), is_seed_given)?;
+            Ok(hunt)
+        });
+        if resumed.is_ok() || !has_only_state {
+            return resumed;
+        }
+        // Otherwise a nightly job would fail until somebody cleared its cache.
+        say("the stored hunt has other options or can't be read, so a new one begins");
+        HuntDir::discard_state(directory)?;
+    }
+    Hunt::begin(directory, plan, varied)
 }
 
 /// A shard of the hunt in the file `like`.
@@ -194,16 +227,11 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
             for (node, container) in Programs::locate(&plan)?.containers {
                 say(&format!("{node} is {container}"));
             }
-            if HuntDir::exists(&directory) {
-                let hunt = resume(&directory).map_err(Failure::Usage)?;
-                hunt.check_same(&directory, &plan, varied, given.contains("seed"))
-                    .map(|()| hunt)
-            } else {
-                Hunt::begin(&directory, plan, varied)
-            }
+            resume_or_begin(&directory, plan, varied, given.contains("seed"))
         }
     };
     let mut hunt = hunt.map_err(Failure::Usage)?.with_possible_faults()?;
+    hunt.dir.remove_result();
     if arguments.shard.is_none() {
         hunt.read_marks().map_err(Failure::Usage)?;
     }
@@ -265,9 +293,17 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         reproduction.map(|reproduction| (finding, reproduction))
     });
     let summary = HuntSummary::new(&hunt, found.transpose()?, keeps_going, progress.is_interrupted());
-    if let Err(error) = files::write(&hunt.dir.path, output::PAGE, &output::page(&summary)) {
-        say(&format!("warning: {error:#}"));
+    let markdown = for_ci::markdown(&summary);
+    for (name, text) in [
+        (PAGE, &output::page(&summary)),
+        (MARKDOWN, &markdown),
+        (JUNIT, &for_ci::junit(&summary)),
+    ] {
+        if let Err(error) = files::write(&hunt.dir.path, name, text) {
+            say(&format!("warning: {error:#}"));
+        }
     }
+    add_to_step_summary(markdown);
     match json {
         true => print_json(&output::json(&summary)),
         false => super::print_painted(&output::text(&summary)),

@@ -11,6 +11,7 @@ mod causes;
 mod challenges;
 mod change_stream;
 mod checking;
+mod ci_templates;
 mod config_file;
 mod consistency_levels;
 mod containers;

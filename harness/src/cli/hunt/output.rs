@@ -10,8 +10,10 @@ use super::super::shrink;
 use super::super::terminal::painted;
 use super::units::counted;
 use crate::os::own_executable::{command, quoted};
+use crate::registry::name_lookup::is_sql;
 use crate::search::hunt::Hunt;
 use crate::search::hunt::coverage::ObservationKind;
+use crate::search::hunt::directory::PAGE;
 use crate::search::hunt::run_episodes::Episode;
 use crate::search::hunt::saved_state::{Corpus, Unexplained, named};
 use crate::search::hunt::summary::{HuntSummary, minutes};
@@ -19,7 +21,6 @@ use crate::text::console::json_result;
 use crate::text::html_builder::{self, Html, html};
 use crate::verdict::groups::show;
 
-pub(super) const PAGE: &str = "index.html";
 /// So many of an episode's faults fit into its line.
 const FAULTS_MAX: usize = 3;
 /// So many functions or values are named in the text.
@@ -77,7 +78,7 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>) -> String {
             "{seconds:>5.0} s  episode {number} can't be judged: {}",
             partita_history::printable(&outcome.reason)
         ),
-        Episode::Ended(schedule, _) if schedule.workload.as_deref() == Some(partita_workloads::sql::NAME) => {
+        Episode::Ended(schedule, _) if schedule.workload.as_deref().is_some_and(is_sql) => {
             let with = String::from_iter(schedule.variables.iter().map(|it| format!("; {it}")));
             format!(
                 "{seconds:>5.0} s  episode {number}: {} valid lives so far{with}",
@@ -143,7 +144,7 @@ pub(super) fn page(summary: &HuntSummary<'_>) -> String {
 }
 
 /// The violation that has ended the hunt, or else what the hunt did and what it left undone.
-fn details(summary: &HuntSummary<'_>) -> String {
+pub(super) fn details(summary: &HuntSummary<'_>) -> String {
     let (corpus, mut text) = (summary.corpus, String::new());
     if let Some((finding, reproduction)) = summary
         .found
@@ -166,6 +167,10 @@ fn details(summary: &HuntSummary<'_>) -> String {
         let report = reproduction.report(finding);
         text += &format!("  report: {}\n", quoted(&report.display().to_string()));
         return text + &format!("  look for other bugs: {}\n", summary.resume());
+    }
+    if summary.session.before > 0 {
+        let before = counted(summary.session.before, "earlier episode");
+        text += &format!("  resumed: the totals below include {before}, and the verdict does not\n");
     }
     text += &format!("  succeeded: {}", counted(corpus.operations, "operation"));
     text.extend((corpus.lives > 0).then(|| format!(", with {} lives", corpus.lives)));

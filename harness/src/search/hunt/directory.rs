@@ -5,7 +5,11 @@
 //! runs/             the run directories of episodes that showed something new
 //! small-plan.toml   after a violation: the smallest plan that still fails
 //! index.html        the result, with the groups of violations
+//! summary.md        the same as Markdown
+//! junit.xml         the same for a CI system
 //! ```
+//!
+//! A CI job carries only `corpus.json` from night to night. That stays small, and brings no old result along.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -19,6 +23,10 @@ use crate::os::files;
 
 /// The file with the state of the hunt.
 const FILE: &str = files::HUNT;
+const RUNS: &str = "runs";
+pub(crate) const PAGE: &str = "index.html";
+pub(crate) const MARKDOWN: &str = "summary.md";
+pub(crate) const JUNIT: &str = "junit.xml";
 
 /// A hunt in its directory.
 pub(crate) struct HuntDir {
@@ -26,6 +34,8 @@ pub(crate) struct HuntDir {
     pub(crate) corpus: Corpus,
     /// The run directories of finished episodes. Each is removed once the corpus does not name it.
     pub(crate) ended: BTreeSet<String>,
+    /// Whether it was resumed from [its state alone](HuntDir::has_only_state). The program and the machine may then be others.
+    pub(crate) is_carried_over: bool,
     /// Locks the directory while the hunt runs.
     _lock: File,
 }
@@ -34,6 +44,18 @@ impl HuntDir {
     /// Is there a hunt in this directory?
     pub(crate) fn exists(directory: &Path) -> bool {
         directory.join(FILE).is_file()
+    }
+
+    /// Whether nothing but the state is there, so that no evidence is lost with it.
+    pub(crate) fn has_only_state(directory: &Path) -> bool {
+        HuntDir::exists(directory) && fs::read_dir(directory).is_ok_and(|entries| entries.count() == 1)
+    }
+
+    /// Empties such a directory, after an attempt to resume it.
+    pub(crate) fn discard_state(directory: &Path) -> anyhow::Result<()> {
+        let _lock = lock(directory)?;
+        let _ = fs::remove_dir(directory.join(RUNS));
+        fs::remove_file(directory.join(FILE)).with_context(|| format!("`{}`", directory.display()))
     }
 
     /// Makes the directory of a new hunt.
@@ -53,6 +75,7 @@ impl HuntDir {
             _lock: lock(directory)?,
             path: directory.canonicalize().with_context(cannot)?,
             corpus,
+            is_carried_over: false,
             ended: BTreeSet::new(),
         };
         fs::create_dir(dir.runs()).with_context(cannot)?;
@@ -79,17 +102,48 @@ impl HuntDir {
             path: directory.canonicalize().with_context(about)?,
             corpus: Corpus::parse(&text).with_context(about)?,
             ended: BTreeSet::new(),
+            is_carried_over: HuntDir::has_only_state(directory),
             _lock: lock,
         };
+        dir.forget_missing_runs();
+        if dir.is_carried_over {
+            dir.corpus.capacity = Default::default();
+        }
         fs::create_dir_all(dir.runs()).with_context(about)?;
         // A killed hunt leaves runs behind.
         dir.save_and_clean()?;
         Ok(dir)
     }
 
+    fn forget_missing_runs(&mut self) {
+        let (runs, corpus) = (self.runs(), &mut self.corpus);
+        let is_there = |run: &String| runs.join(run).is_dir();
+        corpus.found.retain(|it| is_there(&it.run));
+        corpus
+            .unexplained
+            .retain(|it| it.run.as_ref().map_or(!self.is_carried_over, is_there));
+        for kept in &mut corpus.kept {
+            kept.run.take_if(|run| !is_there(run));
+        }
+        for case in corpus
+            .cases
+            .iter_mut()
+            .filter(|it| !self.path.join(&it.run).is_dir())
+        {
+            case.plan.clear();
+        }
+    }
+
+    /// Removes what a CI system would show as the result, even if this hunt never gets to one.
+    pub(crate) fn remove_result(&self) {
+        for name in [MARKDOWN, JUNIT] {
+            let _ = fs::remove_file(self.path.join(name));
+        }
+    }
+
     /// Where run directories are made.
     pub(crate) fn runs(&self) -> PathBuf {
-        self.path.join("runs")
+        self.path.join(RUNS)
     }
 
     /// Writes the corpus, and removes the finished runs that it does not name.

@@ -42,6 +42,7 @@ pub(crate) use self::choices::VARIED;
 use self::choices::search_space;
 use self::directory::HuntDir;
 use self::saved_state::{Corpus, Schedule};
+use self::summary::Work;
 use crate::os::own_executable::command;
 use crate::plan::{DrawnByLives, OnViolation, Plan, RunRequest, node_names, variables};
 use crate::search::tally::Tally;
@@ -57,6 +58,8 @@ pub(crate) const FAULTS: &str = "hard";
 pub(crate) const EPISODE_SECONDS: u64 = 10;
 /// Clusters of our own servers for each core. Even a debug build keeps up with that.
 const OURS_PER_CORE: usize = 4;
+/// A case without a mark or a run is forgotten once it has stayed away for so many episodes.
+const FORGOTTEN_AFTER: u64 = 1_000;
 
 /// What `partita hunt` alone asks for.
 pub(crate) fn default_request() -> RunRequest {
@@ -112,6 +115,7 @@ pub(crate) struct Session {
     /// How many episodes had ended before, and how many of those had failed.
     pub(crate) before: u64,
     pub(crate) failed_before: u64,
+    pub(crate) work_before: Work,
     pub(crate) tally: Tally,
     /// Episodes that broke after they may have had a violation.
     pub(crate) broke_late: u64,
@@ -171,6 +175,9 @@ impl Hunt {
         for case in &mut self.dir.corpus.cases {
             case.known = known::note(&self.marks, case);
         }
+        let oldest = self.session.before.saturating_sub(FORGOTTEN_AFTER);
+        let cases = &mut self.dir.corpus.cases;
+        cases.retain(|it| it.known.is_some() || it.has_run() || it.last > oldest);
         Ok(())
     }
 
@@ -230,6 +237,7 @@ impl Hunt {
             session: Session {
                 before: dir.corpus.begun(),
                 failed_before: dir.corpus.found.len() as u64,
+                work_before: Work::since(&dir.corpus, Work::default()),
                 ..Session::default()
             },
             dir,

@@ -91,7 +91,7 @@ struct Hunting<'a> {
     before: f64,
     /// The number of the next episode.
     number: u64,
-    /// How often the first episode broke, and whether it is to be retried.
+    /// How often the first episode broke, and whether it is to run again: for that reason, or on a program that may have changed.
     first_broke: usize,
     is_first_due: bool,
     found: Option<Finding>,
@@ -111,7 +111,7 @@ impl Episodes<'_> {
             before: hunt.dir.corpus.seconds,
             number: hunt.dir.corpus.begun() + hunt.dir.corpus.skipped,
             first_broke: 0,
-            is_first_due: false,
+            is_first_due: hunt.dir.is_carried_over && !hunt.plan.is_sql(),
             found: None,
             hunt,
         };
@@ -241,7 +241,7 @@ impl Hunting<'_> {
         }
         let marked = self.hunt.marks.iter().map(|it| &it.needs);
         if marked
-            .chain(corpus.cases.iter().map(|it| &it.needs))
+            .chain(corpus.cases.iter().filter(|it| it.has_run()).map(|it| &it.needs))
             .flatten()
             .any(Need::is_failpoint)
         {
@@ -367,9 +367,11 @@ impl Hunting<'_> {
         // Otherwise the search would go back to the point that has failed, before all others.
         self.count_visits(outcome)?;
         let (began, corpus) = (Instant::now(), &self.hunt.dir.corpus);
+        // A case whose run is gone needs a new example, which is shrunk in full.
+        let earlier = Vec::from_iter(corpus.cases.iter().filter(|it| it.has_run()).cloned());
         let sorter = Sorter {
             marks: &self.hunt.marks,
-            earlier: &corpus.cases,
+            earlier: &earlier,
             time: self.how.shrink_time,
             jobs: shrink::jobs(self.how.driver.jobs),
             is_interrupted: self.how.driver.is_interrupted,

@@ -21,6 +21,34 @@ use crate::verdict::groups::show::Listing;
 const ABSENT_TIMES: u64 = 5;
 const ABSENT_MIN: u64 = 20;
 
+/// The counts of a [`Corpus`] that say whether enough was tested.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Work {
+    episodes: u64,
+    starved: u64,
+    unchecked: u64,
+    broken: u64,
+    /// How many faults were planned, and how many took effect.
+    planned: u64,
+    took: u64,
+    pub(crate) seconds: f64,
+}
+
+impl Work {
+    pub(crate) fn since(corpus: &Corpus, before: Work) -> Work {
+        let faults = || corpus.faults.values();
+        Work {
+            episodes: corpus.episodes - before.episodes,
+            starved: corpus.starved - before.starved,
+            unchecked: corpus.unchecked - before.unchecked,
+            broken: corpus.broken - before.broken,
+            planned: faults().map(|it| it.planned).sum::<u64>() - before.planned,
+            took: faults().map(|it| it.took).sum::<u64>() - before.took,
+            seconds: corpus.seconds - before.seconds,
+        }
+    }
+}
+
 /// A hunt that is over.
 pub(crate) struct HuntSummary<'a> {
     pub(crate) corpus: &'a Corpus,
@@ -81,12 +109,17 @@ impl<'a> HuntSummary<'a> {
         }
     }
 
-    /// Violations count since the hunt was started or resumed, and the work that was done counts since its first episode.
+    /// What was done since the hunt was started or resumed.
+    pub(crate) fn work(&self) -> Work {
+        Work::since(self.corpus, self.session.work_before)
+    }
+
+    /// Earlier episodes don't count: they would let a night pass in which nothing worked.
     fn judged(&self) -> (Verdict, String) {
-        let (corpus, session) = (self.corpus, &self.session);
-        let took_any = corpus.faults.is_empty() || corpus.faults.values().any(|tally| tally.took > 0);
-        let too_little = match (corpus.unchecked, corpus.starved) {
-            (0, starved) if starved == corpus.episodes => "too few operations succeeded in each".into(),
+        let (work, session) = (self.work(), &self.session);
+        let took_any = work.planned == 0 || work.took > 0;
+        let too_little = match (work.unchecked, work.starved) {
+            (0, starved) if starved == work.episodes => "too few operations succeeded in each".into(),
             (0, starved) => format!("too few operations succeeded in {starved} of them"),
             (unchecked, 0) => format!("a check could not be made in {unchecked} of them"),
             (unchecked, starved) => format!(
@@ -95,22 +128,20 @@ impl<'a> HuntSummary<'a> {
         };
         let summary = Summary {
             tally: Tally {
-                finished: corpus.episodes,
+                finished: work.episodes,
                 violated: session.tally.violated.max(self.found.is_some().into()),
                 unjudged: session.tally.unjudged + session.broke_late,
-                too_little: corpus.starved + corpus.unchecked,
-                broken: corpus.broken,
+                too_little: work.starved + work.unchecked,
+                broken: work.broken,
                 ..session.tally
             },
             noun: "episode",
-            aside: Some(minutes(corpus.seconds)),
+            aside: Some(minutes(work.seconds)),
             first: None,
             too_little: Some(too_little),
             lack: match self.is_interrupted {
                 true => Some("then the hunt was interrupted"),
-                false => {
-                    (!took_any && 2 * corpus.unchecked <= corpus.episodes).then_some("no fault took effect")
-                }
+                false => (!took_any && 2 * work.unchecked <= work.episodes).then_some("no fault took effect"),
             },
         };
         summary.judged()
@@ -142,8 +173,8 @@ impl<'a> HuntSummary<'a> {
             return format!(
                 "{} of violations in {} ({}): {}",
                 counted(new.len() as u64, "new group"),
-                counted(self.corpus.episodes, "episode"),
-                minutes(self.corpus.seconds),
+                counted(self.work().episodes, "episode"),
+                minutes(self.work().seconds),
                 groups::names(new.iter().map(|it| it.lead()))
             );
         }

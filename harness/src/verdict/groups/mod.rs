@@ -57,7 +57,7 @@ pub(crate) struct Case {
     pub(crate) steps: Vec<String>,
     /// The run that found the example, from the directory of the hunt or the night.
     pub(crate) run: PathBuf,
-    /// The name of the shrunk plan in that run.
+    /// The name of the shrunk plan in that run. It is empty once the run is gone.
     pub(crate) plan: String,
 }
 
@@ -75,7 +75,7 @@ impl Case {
             same.first_seen.clone(),
             self.last,
         );
-        if self.shrank < same.shrank {
+        if self.shrank < same.shrank || !same.has_run() {
             std::mem::swap(same, &mut self);
         }
         (same.count, same.first, same.first_seen, same.last) = seen;
@@ -92,6 +92,10 @@ impl Case {
     /// Whether it is a life of the workload `sql`. Its steps are then the lines of a script.
     pub(crate) fn is_sql(&self) -> bool {
         self.symptom == partita_workloads::sql::NAME
+    }
+
+    pub(crate) fn has_run(&self) -> bool {
+        !self.plan.is_empty()
     }
 
     pub(crate) fn repeats(&self) -> bool {
@@ -173,6 +177,9 @@ impl<'a> Group<'a> {
                 Some(group) => group.0.push(case),
                 None => groups.push(Group(vec![case])),
             }
+        }
+        for group in &mut groups {
+            group.0.sort_by_key(|it| !it.has_run());
         }
         groups.sort_by_key(|it| (it.is_known(), it.earliest().first));
         groups

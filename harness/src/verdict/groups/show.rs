@@ -123,17 +123,23 @@ impl Listing<'_> {
                 self.seen(&group)
             );
             if group.is_known() {
-                text += &format!("  reproduce: {}\n", self.command(lead));
+                text.extend(
+                    lead.has_run()
+                        .then(|| format!("  reproduce: {}\n", self.command(lead))),
+                );
                 continue;
             }
             for (at, case) in group.0.iter().enumerate() {
                 text.extend((at > 0).then(|| format!("  probably the same cause: {}\n", case.headline())));
                 let report = quoted(&self.report(case).display().to_string());
-                let lines = case.few_steps().map(|step| format!("  {step}")).chain([
-                    case.story.clone(),
+                let files = [
                     format!("reproduce: {}", self.command(case)),
                     format!("report: {report}"),
-                ]);
+                ];
+                let lines = case.few_steps().map(|step| format!("  {step}"));
+                let lines = lines
+                    .chain([case.story.clone()])
+                    .chain(files.into_iter().filter(|_| case.has_run()));
                 let indent = if at > 0 { "    " } else { "  " };
                 text.extend(lines.map(|line| format!("{indent}{}\n", printable(&line))));
             }
@@ -166,14 +172,19 @@ impl Listing<'_> {
                 Some(run) => (run, "the shrunk steps"),
                 None => (case.run.clone(), "the run that found it"),
             };
-            html!(
-                "{}<p>{}\n<p><a href=\"{}/report.html\">Report of {}</a><br><code>{}</code>\n",
-                Html::from_iter(also.into_iter().chain(steps)),
-                case.story,
+            let files = html!(
+                "<p><a href=\"{}/report.html\">Report of {}</a><br><code>{}</code>\n",
                 run.display(),
                 what,
                 self.command(case)
-            )
+            );
+            let parts = [
+                also,
+                steps,
+                Some(html!("<p>{}\n", case.story)),
+                case.has_run().then_some(files),
+            ];
+            Html::from_iter(parts.into_iter().flatten())
         };
         let group = |(number, group): (u32, Group<'_>)| {
             let mark = (!group.is_known()).then(|| {
@@ -198,13 +209,14 @@ impl Listing<'_> {
 
     pub(crate) fn json(&self) -> Vec<serde_json::Value> {
         let group = |group: &Group<'_>| {
+            let kept = Some(group.lead()).filter(|it| it.has_run());
             json!({
                 "status": self.status(group),
                 "headline": group.lead().headline(),
                 "count": group.count(),
                 "first_seen": group.earliest().first_seen,
-                "command": self.command(group.lead()),
-                "report": self.report(group.lead()).display().to_string(),
+                "command": kept.map(|it| self.command(it)).unwrap_or_default(),
+                "report": kept.map(|it| self.report(it).display().to_string()).unwrap_or_default(),
                 "mark": Self::mark(group),
                 "mark_file": self.marks.display().to_string(),
                 "cases": group.0,

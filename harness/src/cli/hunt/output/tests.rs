@@ -14,6 +14,7 @@ use crate::search::hunt::Session;
 use crate::search::hunt::reproduce::Reproduction;
 use crate::search::hunt::run_episodes::Finding;
 use crate::search::hunt::saved_state::tests::{corpus, result, schedule};
+use crate::search::hunt::summary::Work;
 use crate::text::documented_formats::assert_documented;
 use crate::verdict::groups::Case;
 use crate::verdict::groups::tests::{case, marks_of};
@@ -98,6 +99,24 @@ fn no_episode_and_no_gap_is_left_out_of_a_pass() {
     assert_documented("partita hunt --json", &json(&ended(&corpus)));
     corpus.broken = 5;
     assert_eq!(ended(&corpus).verdict(), Verdict::NotExercised);
+}
+
+#[test]
+fn earlier_work_does_not_let_a_resumed_hunt_pass() {
+    for (is_starved, took, verdict) in [
+        (false, 1, Verdict::Valid),
+        (true, 1, Verdict::NotExercised),
+        (false, 0, Verdict::NotExercised),
+    ] {
+        let mut corpus = three_episodes();
+        let before = Work::since(&corpus, Work::default());
+        let mut tonight = result(&[], 0..took);
+        tonight.is_starved = is_starved;
+        corpus.record(schedule(&[("kill", "one")]), "run", tonight);
+        let mut resumed = ended(&corpus);
+        resumed.session.work_before = before;
+        assert_eq!(resumed.verdict(), verdict);
+    }
 }
 
 #[test]
