@@ -4,7 +4,10 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{partita, printed, root, skip_without, turn, until};
+use partita_nemesis::fault;
+use partita_nemesis::sandbox::NetworkKind;
+
+use crate::support::{partita, printed, root, skip_optional, skip_without, turn, until};
 
 /// All that a template caches of a hunt.
 const STATE: &str = ".partita/hunt/corpus.json";
@@ -99,4 +102,33 @@ fn a_night_fails_for_a_new_bug_or_an_error_and_goes_on_from_its_cache() {
         "{broken}"
     );
     assert!(broken.contains("a new one begins"), "{broken}");
+}
+
+/// Otherwise a hunt in an unprivileged container draws them, and its episodes break.
+#[test]
+fn faults_that_need_namespaces_are_known_to_be_impossible_without_them() {
+    // A user without a mapping has no privileges, and may make no further namespaces.
+    let words = ["--user", env!("CARGO_BIN_EXE_partita"), "list", "faults"];
+    let output = Command::new("unshare")
+        .args(words)
+        .output()
+        .ok()
+        .filter(|it| it.status.success());
+    if skip_optional("unshare and user namespaces", output.is_some()) {
+        return;
+    }
+    let listed = printed(&output.unwrap());
+    for fault in fault::ALL
+        .iter()
+        .filter(|it| !it.facts().networks.contains(&NetworkKind::Proxy))
+    {
+        let line = listed
+            .lines()
+            .find(|it| it.split_whitespace().next() == Some(fault.name()));
+        assert!(
+            line.is_some_and(|it| it.contains("Not here")),
+            "{}: {line:?}",
+            fault.name()
+        );
+    }
 }

@@ -17,7 +17,7 @@ use super::builtin_definition::Builtin;
 use super::injection_context::{ExplicitVictims, Hit, Injection, nothing_to_heal};
 use crate::fault_evidence::Evidence;
 use crate::network::{Endpoint, Interference, Link, address};
-use crate::sandbox::NetworkKind;
+use crate::sandbox::{self, NetworkKind};
 use crate::shape::links;
 use crate::tcp_table;
 
@@ -32,7 +32,7 @@ pub(super) const RESET: Builtin = Builtin {
     needs_connections: true,
     lasts: false,
     roles: &[FaultRole::Storm],
-    impossible: tcp_table::why_unreachable,
+    impossible: || sandbox::why_only_proxy().or_else(tcp_table::why_unreachable),
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

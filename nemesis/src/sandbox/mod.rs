@@ -246,6 +246,15 @@ pub(crate) fn why_no_switch() -> Option<String> {
     tried_once(&TRIED, || namespaces::isolation(true).and_then(preflight::switch))
 }
 
+/// Why no network of namespaces is possible here, and how to change that. Tried like [`why_no_switch`].
+pub(crate) fn why_only_proxy() -> Option<String> {
+    static TRIED: OnceLock<Option<String>> = OnceLock::new();
+    why_no_switch()?;
+    tried_once(&TRIED, || {
+        attempt(NetworkKind::Netns, &SearchPath::from_environment()).map(drop)
+    })
+}
+
 /// Why processes can't get another time since boot here, and how to change that. Tried like [`why_no_switch`].
 pub(crate) fn why_no_time_namespace() -> Option<String> {
     static TRIED: OnceLock<Option<String>> = OnceLock::new();
