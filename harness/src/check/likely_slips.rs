@@ -20,7 +20,8 @@ pub(super) fn all_overlap(history: &History) -> Option<String> {
 
 /// Why a verdict is in doubt, if two keys differ only in their type. They print alike.
 pub(super) fn keys_of_two_types(history: &History) -> Option<String> {
-    let keys = BTreeSet::from_iter(history.operations().filter_map(|operation| operation.key));
+    // An `Operation` would build the values of each transaction, which takes longer than the whole check.
+    let keys = BTreeSet::from_iter(history.rows().filter_map(|row| row.key()));
     let mut numbers = keys.iter().filter(|key| matches!(key, Value::Int(_)));
     let key = numbers.find(|key| keys.contains(&Value::Str(key.to_string())))?;
     Some(format!(
