@@ -280,7 +280,7 @@ jobs:
         with:
           persist-credentials: false
       - run: ci/debian-packages iproute2 libpython3.11-testsuite python3 util-linux
-      - run: cargo build --locked
+      - run: cargo build --locked --profile test
       - run: /usr/bin/python3 ci/cpython/compare.py target/debug/partita
       - run: PARTITA_PROGRAMS=5000 cargo test --locked -p partita-virtual-time --lib drawn_programs
       - name: Results and logs
