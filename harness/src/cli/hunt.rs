@@ -25,7 +25,7 @@ use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::directory;
 use crate::run::progress::{self, Progress};
 use crate::search::driver::Driver;
-use crate::search::hunt::directory::{HuntDir, JUNIT, MARKDOWN, PAGE};
+use crate::search::hunt::directory::{HuntDir, JUNIT, MARKDOWN, PAGE, SET_ASIDE};
 use crate::search::hunt::reproduce::{Reproduction, confirm, reproduce};
 use crate::search::hunt::run_episodes::Episodes;
 use crate::search::hunt::saved_state::Corpus;
@@ -180,8 +180,10 @@ fn resume_or_begin(
             return resumed;
         }
         // Otherwise a nightly job would fail until somebody cleared its cache.
-        say("the stored hunt has other options or can't be read, so a new one begins");
-        HuntDir::discard_state(directory)?;
+        say(&format!(
+            "the stored hunt has other options or can't be read, so it becomes {SET_ASIDE}, and a new one begins"
+        ));
+        HuntDir::set_state_aside(directory)?;
     }
     Hunt::begin(directory, plan, varied)
 }

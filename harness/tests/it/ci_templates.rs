@@ -102,6 +102,7 @@ fn a_night_fails_for_a_new_bug_or_an_error_and_goes_on_from_its_cache() {
         "{broken}"
     );
     assert!(broken.contains("a new one begins"), "{broken}");
+    assert!(home.join(".partita/hunt/corpus.json.old").exists());
 }
 
 /// Otherwise a hunt in an unprivileged container draws them, and its episodes break.

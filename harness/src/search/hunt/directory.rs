@@ -23,6 +23,8 @@ use crate::os::files;
 
 /// The file with the state of the hunt.
 const FILE: &str = files::HUNT;
+/// A state that could not be continued.
+pub(crate) const SET_ASIDE: &str = "corpus.json.old";
 const RUNS: &str = "runs";
 pub(crate) const PAGE: &str = "index.html";
 pub(crate) const MARKDOWN: &str = "summary.md";
@@ -51,11 +53,12 @@ impl HuntDir {
         HuntDir::exists(directory) && fs::read_dir(directory).is_ok_and(|entries| entries.count() == 1)
     }
 
-    /// Empties such a directory, after an attempt to resume it.
-    pub(crate) fn discard_state(directory: &Path) -> anyhow::Result<()> {
+    /// Makes room for a new hunt in such a directory, after an attempt to resume it.
+    pub(crate) fn set_state_aside(directory: &Path) -> anyhow::Result<()> {
         let _lock = lock(directory)?;
         let _ = fs::remove_dir(directory.join(RUNS));
-        fs::remove_file(directory.join(FILE)).with_context(|| format!("`{}`", directory.display()))
+        fs::rename(directory.join(FILE), directory.join(SET_ASIDE))
+            .with_context(|| format!("`{}`", directory.display()))
     }
 
     /// Makes the directory of a new hunt.
@@ -65,7 +68,8 @@ impl HuntDir {
     pub(crate) fn create(directory: &Path, corpus: Corpus) -> anyhow::Result<HuntDir> {
         let cannot = || format!("can't create the hunt's directory, `{}`", directory.display());
         fs::create_dir_all(directory).with_context(cannot)?;
-        if fs::read_dir(directory).with_context(cannot)?.next().is_some() {
+        let mut entries = fs::read_dir(directory).with_context(cannot)?;
+        if !entries.all(|entry| entry.is_ok_and(|it| it.file_name() == SET_ASIDE)) {
             bail!(
                 "`{}` is not empty and holds no hunt: name another directory",
                 directory.display()
