@@ -51,9 +51,11 @@ pub(super) fn indeterminate_fail(test: &LintContext<'_>) -> Option<Finding> {
         let was_not_sent = cause.map_or_else(|| says(NOT_SENT), |cause| cause == Cause::NotSent);
         says(INDETERMINATE) && !was_not_sent && !says(DEFINITE)
     };
-    let found = test.ids(|op| {
+    let mut found = test.ids(|op| {
         op.outcome() == Outcome::Fail && op.error().is_some_and(is_open) && test.may_change(op.operation())
     });
+    // Only a few are named, and only a removal can explain a loss.
+    found.sort_by_key(|&id| matches!(test.operation(id).f, "enqueue" | "push" | "add"));
     about(FindingKind::IndeterminateFail, found, |first, others| {
         let operation = test.operation(first);
         format!(

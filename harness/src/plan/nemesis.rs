@@ -175,15 +175,15 @@ impl Constraints<'_> {
         }
     }
 
-    /// The faults that the target takes out of every set: a run demands only what the system's makers promise.
-    fn unpromised(&self) -> anyhow::Result<&'static [String]> {
+    /// Checks the faults that the target takes out of every set: a run demands only what the system's makers promise.
+    fn check_unpromised(&self) -> anyhow::Result<()> {
         let names = self.target.facts().run_defaults.without_faults;
         match names.iter().find(|name| fault::find(name).is_none()) {
             Some(name) => bail!(
                 "`without_faults` of `{}` has `{name}`, which is none of `partita list faults`",
                 self.target.name()
             ),
-            None => Ok(names),
+            None => Ok(()),
         }
     }
 
@@ -216,9 +216,9 @@ impl Constraints<'_> {
         for asked in asked {
             let before = before.replace(asked.as_str());
             if let Some(set) = Set::find(asked) {
-                let unpromised = self.unpromised()?;
+                self.check_unpromised()?;
                 for fault in set.faults() {
-                    let is_unpromised = unpromised.iter().any(|name| name == fault.name());
+                    let is_unpromised = super::left_out::is_unpromised(self.target, fault.name());
                     let is_spared = set.name == DEFAULT
                         && fault.facts().crash_rank > 0
                         && !self.target.facts().is_durable;

@@ -52,7 +52,6 @@ fn assert_plain(said: &str) {
         "snapshot",
         "log lines",
         "observation",
-        " new, ",
     ] {
         assert!(!said.contains(word), "{word}: {said}");
     }

@@ -9,6 +9,7 @@ mod lives;
 mod node_names;
 mod node_setup;
 mod restarts;
+mod slow_exits;
 mod stdio_cluster;
 mod supervisor_channel;
 mod through_agents;
@@ -110,6 +111,7 @@ pub struct Cluster {
     pub(crate) corrupted: CorruptedNodes,
     /// The nodes that stay down after an exit with 0.
     may_finish: Mutex<BTreeSet<usize>>,
+    slow_exits: Mutex<slow_exits::SlowExits>,
     /// The nodes that the latest fault hit.
     last_hit: Mutex<Option<Vec<usize>>>,
     /// When each fault last began to interfere with links, or struck at its failpoint.
@@ -202,6 +204,7 @@ impl Cluster {
             commands: InForce::default(),
             corrupted: CorruptedNodes::default(),
             may_finish: Mutex::default(),
+            slow_exits: Mutex::default(),
             last_hit: Mutex::default(),
             imposed: Mutex::default(),
             disk_losses: Mutex::default(),

@@ -1,7 +1,5 @@
 //! Processes end because they are asked to, as at every deployment, and later start again.
 
-use std::time::Duration;
-
 use partita_generator::possible_fault::FaultRole;
 
 use super::builtin_definition::Builtin;
@@ -23,9 +21,6 @@ pub(super) const STOP: Builtin = Builtin {
     ..Builtin::PLAIN
 };
 
-/// How long a node may take to end by itself. Then it is killed, as service managers do it.
-const GRACE: Duration = Duration::from_secs(5);
-
 async fn inject(hit: Hit<'_>) -> Injection {
     let nodes = hit.running()?;
     let evidence = stop(hit.cluster, &nodes).await;
@@ -36,11 +31,11 @@ async fn inject(hit: Hit<'_>) -> Injection {
 pub(super) async fn stop(cluster: &Cluster, nodes: &[usize]) -> Evidence {
     let ask = |&node: &usize| Some((node, cluster.terminate(node)?));
     let asked: Vec<(usize, i32)> = nodes.iter().filter_map(ask).collect();
-    let began = tokio::time::Instant::now();
+    let (began, grace) = (tokio::time::Instant::now(), cluster.grace());
     let mut evidence = Evidence::default();
     for (node, pid) in asked {
         let who = format!("{} (pid {pid})", cluster.name(node));
-        match cluster.wait_for_exit(node, pid, GRACE).await {
+        match cluster.wait_for_exit(node, pid, grace).await {
             Some(ProcessState::Killed(exit)) if exit.signal() != Some(9) => {
                 let ms = began.elapsed().as_millis();
                 evidence.note(format!("{who} ended within {ms} ms ({exit})"));
@@ -52,10 +47,10 @@ pub(super) async fn stop(cluster: &Cluster, nodes: &[usize]) -> Evidence {
                 ));
             }
             None => {
-                cluster.kill(node);
-                let state = cluster.wait_for_exit(node, pid, GRACE).await;
+                cluster.kill_overdue(node);
+                let state = cluster.wait_for_exit(node, pid, grace).await;
                 let state = state.map_or("still there".to_owned(), |state| state.to_string());
-                let grace = GRACE.as_secs();
+                let grace = grace.as_secs();
                 evidence.doubt(format!(
                     "{who} did not end within {grace} s and was killed: its process is {state}"
                 ));

@@ -121,6 +121,8 @@ pub struct Forms {
     pub(crate) patience_ms: u32,
     pub(crate) lives_per_schema: usize,
     pub(crate) cluster: bool,
+    /// Whether the server has refused an `INSERT` of several rows.
+    pub(crate) inserts_singly: bool,
     pub(crate) tuning: Vec<String>,
     pub(crate) hurry: Vec<String>,
     pub(crate) exceptions: Vec<Exception>,

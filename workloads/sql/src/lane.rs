@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use crate::draw::{self, Family};
 use crate::forms::{Forms, Meaning};
 use crate::interleave::{Pace, interleave};
-use crate::probe::{Refused, probe};
+use crate::probe::{Refused, probe, try_set_up};
 use crate::replay::{Replays, confirm};
 use crate::server::Server;
 use crate::{Failure, Host, Later};
@@ -107,8 +107,13 @@ impl Lane {
                 .await
                 .inspect_err(|_| self.server.abandon())?;
             (self.server.schema, self.replays) = (None, Replays::default());
+            let mut ready = self.set_up(&life).await;
+            // No probe comes before a stored life.
+            if matches!(ready, Err(Failure::Error(_))) && try_set_up(&mut self.server).await.is_ok() {
+                ready = self.set_up(&life).await;
+            }
+            ready.inspect_err(|_| self.server.abandon())?;
             // A person may have written the rows in another order or spelling than the server's.
-            self.set_up(&life).await.inspect_err(|_| self.server.abandon())?;
             life.rows = self.server.read().await.inspect_err(|_| self.server.abandon())?;
             self.perform(life, Pace::single(25), true).await
         })

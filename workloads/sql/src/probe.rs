@@ -18,6 +18,9 @@ pub struct Refused {
 pub(crate) async fn probe(server: &mut Server) -> Result<Vec<Refused>, Failure> {
     let mut forms = server.forms.clone();
     server.connect(false).await?;
+    try_set_up(server).await?;
+    server.schema = None;
+    let undropped = server.drop_tables().await?;
     server.make_tables(&forms.schema(2, &[])).await?;
     server
         .run(server.keeper, &[forms.begin.as_str(), "COMMIT"])
@@ -48,7 +51,42 @@ pub(crate) async fn probe(server: &mut Server) -> Result<Vec<Refused>, Failure> 
         )));
     }
     server.forms = accepted;
+    refused.extend(undropped.map(|error| Refused {
+        form: "DROP TABLE".into(),
+        error: error.to_string(),
+    }));
     Ok(refused)
+}
+
+/// Finds out how to give a life its first rows. Otherwise only the lives with the fewest rows might begin, and pass.
+pub(crate) async fn try_set_up(server: &mut Server) -> Result<(), Failure> {
+    let mut refusal = String::new();
+    for singly in [false, true] {
+        (server.forms.inserts_singly, server.schema) = (singly, None);
+        server.make_tables(&server.forms.schema(1, &[])).await?;
+        match load_in_each_way(server).await {
+            Err(Failure::Error(error))
+                if server.forms.means(&error, Meaning::Constraint)
+                    || server.forms.means(&error, Meaning::Conflict) =>
+            {
+                return Ok(());
+            }
+            Err(Failure::Error(error)) => refusal = error,
+            other => return other,
+        }
+    }
+    Err(Failure::Error(format!(
+        "lives need `INSERT INTO t VALUES (1, 1, NULL, 1)`, `SELECT * FROM t`, `DELETE FROM t WHERE k IN (1, 2)` and \
+         `DELETE FROM t`; the server refused one of them with {refusal}"
+    )))
+}
+
+async fn load_in_each_way(server: &mut Server) -> Result<(), Failure> {
+    server.rows = None;
+    let rows = vec!["1, 1, NULL, 1".to_owned(), "2, 2, 2, 2".to_owned()];
+    server.load(&vec![rows].into(), false).await?;
+    server.read().await?;
+    server.load(&vec![Vec::new()].into(), false).await
 }
 
 async fn attempt(server: &mut Server, form: &Form) -> Result<(), Failure> {

@@ -183,11 +183,23 @@ impl Server {
         self.run(self.keeper, &[sql]).await.map(drop)
     }
 
+    async fn drop_table(&mut self, table: &str) -> Result<(), Failure> {
+        match self.write(&format!("DROP TABLE IF EXISTS {table}")).await {
+            // Standard SQL has no `IF EXISTS`.
+            Err(Failure::Error(error)) if !self.forms.means(&error, Meaning::Conflict) => {}
+            other => return other,
+        }
+        match self.write(&format!("DROP TABLE {table}")).await {
+            Err(Failure::Error(error)) if self.forms.means(&error, Meaning::NoTable) => Ok(()),
+            other => other,
+        }
+    }
+
     /// Drops the tables, each before the one that it refers to. Returns the last error of those that have to stay.
-    async fn drop_tables(&mut self) -> Result<Option<Failure>, Failure> {
+    pub(crate) async fn drop_tables(&mut self) -> Result<Option<Failure>, Failure> {
         let mut refusal = None;
         while let Some(table) = self.made.last().cloned() {
-            match self.write(&format!("DROP TABLE IF EXISTS {table}")).await {
+            match self.drop_table(&table).await {
                 Err(error @ Failure::Error(_)) => {
                     self.abandoned.insert(0, table);
                     refusal = Some(error);
@@ -233,10 +245,10 @@ impl Server {
             self.made.push(with_tables(MARKS, &self.prefix));
             self.write(&format!("CREATE TABLE {MARKS} (k int PRIMARY KEY, v int)"))
                 .await?;
-            self.write(&format!(
-                "INSERT INTO {MARKS} VALUES (0, 0), (1, 0), (2, 0), (3, 0)"
-            ))
-            .await?;
+            for session in 0..SESSIONS {
+                self.write(&format!("INSERT INTO {MARKS} VALUES ({session}, 0)"))
+                    .await?;
+            }
             self.catch_up(self.keeper, &[0, 1, 2, 3]).await?;
             self.find_writers().await?;
         }
@@ -326,7 +338,7 @@ impl Server {
             if backwards {
                 new.reverse();
             }
-            if !new.is_empty() {
+            for new in new.chunks(if self.forms.inserts_singly { 1 } else { usize::MAX }) {
                 sql.push(format!("INSERT INTO {table} VALUES ({})", new.join("), (")));
             }
         }

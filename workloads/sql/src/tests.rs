@@ -36,6 +36,8 @@ type Tables = BTreeMap<String, Vec<Vec<Value>>>;
 #[derive(Default)]
 struct Database {
     flaw: Flaw,
+    /// It refuses a statement with any of these.
+    lacks: &'static [&'static str],
     time: u64,
     tables: Tables,
     /// What the tables held up to each time.
@@ -145,6 +147,7 @@ impl Connection {
                     }
                 }
             }
+            _ if database.lacks.iter().any(|it| sql.contains(it)) => result = error("42601"),
             _ if self.replica && !sql.starts_with("SELECT") => result = error("25006"),
             _ if flaw == Flaw::RandomCounts && sql.starts_with("ADD") => result = Ok(Value::Int(time as i64)),
             _ => result = evaluate(sql, self.transaction.as_mut().unwrap_or(&mut tables)),
@@ -354,4 +357,41 @@ fn mariadb_has_mysqls_exception_only_without_snapshot_isolation() {
     };
     assert!(has("mysql", "snapshot-isolation") && has("mariadb", "repeatable-read"));
     assert!(!has("mariadb", "snapshot-isolation") && !has("mysql", "read-committed"));
+}
+
+#[test]
+fn the_set_up_does_without_what_a_server_lacks_or_says_that_it_cannot() {
+    let lacking = |lacks: &'static [&'static str]| {
+        let fake = Fake(Arc::default());
+        fake.database().lacks = lacks;
+        let forms = Forms::new("fake", "serializable", Some(FORMS), &[]).unwrap();
+        let options = Options {
+            level: Level::Serializable,
+            seed: 1,
+            prefix: "own".into(),
+            cluster: false,
+        };
+        (fake.clone(), Lane::new(Arc::new(fake), forms, options))
+    };
+    let (fake, mut lane) = lacking(&["), (", "IF EXISTS"]);
+    fake.finish(lane.probe()).unwrap();
+    let mut lives = (0..300).map(|_| fake.finish(lane.next(false)).unwrap().record.life);
+    let life = lives.find(|it| it.rows[0].len() > 1).unwrap();
+    fake.finish(lane.close()).unwrap();
+    assert!(fake.database().tables.is_empty());
+
+    let (fake, mut lane) = lacking(&["), ("]);
+    assert_eq!(fake.finish(lane.play(&life)).unwrap().verdict, Verdict::Valid);
+    let (fake, mut lane) = lacking(&["DROP"]);
+    assert_eq!(
+        fake.finish(lane.probe()).unwrap().pop().unwrap().form,
+        "DROP TABLE"
+    );
+    let (fake, mut lane) = lacking(&[" IN ("]);
+    assert!(
+        fake.finish(lane.probe())
+            .unwrap_err()
+            .to_string()
+            .starts_with("lives need")
+    );
 }

@@ -15,7 +15,7 @@ use crate::search::hunt::Hunt;
 use crate::search::hunt::coverage::ObservationKind;
 use crate::search::hunt::directory::PAGE;
 use crate::search::hunt::run_episodes::Episode;
-use crate::search::hunt::saved_state::{Corpus, Unexplained};
+use crate::search::hunt::saved_state::{Corpus, Unexplained, WEAK};
 use crate::search::hunt::summary::{HuntSummary, minutes};
 use crate::text::console::json_result;
 use crate::text::html_builder::{self, Html, html};
@@ -70,9 +70,9 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>, has_replicas: bool) -
                 case.headline()
             )
         }
-        Episode::Late(outcome) => format!(
-            "{seconds:>5.0} s  episode {number}: the cluster did not recover in time, but its machine may have been busy, and no repeat confirmed the failure: {}",
-            outcome.run_dir.display()
+        Episode::Late(reason) => format!(
+            "{seconds:>5.0} s  episode {number} can't be judged: {}",
+            printable(reason)
         ),
         Episode::Unjudged(outcome) => format!(
             "{seconds:>5.0} s  episode {number} can't be judged: {}",
@@ -109,7 +109,8 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>, has_replicas: bool) -
             let nodes = counted(schedule.nodes as u64, "node");
             let parts = [nodes].into_iter().chain(schedule.workload.clone()).chain(faults);
             format!(
-                "{seconds:>5.0} s  episode {number}: {new} new, {} in all{points}; {}",
+                "{seconds:>5.0} s  episode {number}: {}, {} in all{points}; {}",
+                counted(*new as u64, "new observation"),
                 corpus.observations.len(),
                 Vec::from_iter(parts).join(", ")
             )
@@ -208,25 +209,34 @@ pub(super) fn details(summary: &HuntSummary<'_>) -> String {
     }
     text += &past_violations(summary);
     text += &gaps(summary);
-    let kinds = ObservationKind::ALL.map(|(kind, name)| (corpus.count(kind), name));
-    let kinds = kinds
-        .iter()
-        .filter(|(count, _)| *count > 0 && summary.has_replicas);
-    let kinds: Vec<_> = kinds
-        .map(|&(count, [one, many])| format!("{count} {}", if count == 1 { one } else { many }))
-        .collect();
+    let is_shown =
+        |kind| summary.has_peers || ![ObservationKind::Role, ObservationKind::Cluster].contains(&kind);
+    let kinds = ObservationKind::ALL
+        .into_iter()
+        .filter(|&(kind, _)| summary.has_replicas && is_shown(kind));
+    let kinds = Vec::from_iter(kinds.filter_map(|(kind, [one, many])| match corpus.count(kind) {
+        0 => None,
+        1 => Some(format!("1 kind of {one}")),
+        count => Some(format!("{count} different {many}")),
+    }));
     let took = corpus.faults.iter().filter(|(_, tally)| tally.took > 0);
     let names: BTreeSet<_> = took.clone().map(|(name, _)| name.split(':').next()).collect();
     text += &listed("seen", &kinds);
     text += &format!(
-        "  took effect: {}, in {}",
+        "  took effect: {}, in {}\n",
         counted(names.len() as u64, "fault"),
         counted(took.count() as u64, "shape")
     );
-    text += &match summary.never_took.as_slice() {
-        [] => "\n".to_owned(),
-        never => format!("; never: {}\n", never.join(", ")),
+    let was_planned = |name: &String| {
+        corpus
+            .faults
+            .keys()
+            .any(|it| it.split(':').next() == Some(name.as_str()))
     };
+    let never = summary.never_took.iter().map(|&name| name.to_owned());
+    let (in_vain, unplanned): (Vec<_>, Vec<_>) = never.partition(was_planned);
+    text += &listed("planned, but never took effect", &in_vain);
+    text += &listed("never planned", &unplanned);
     let waste = corpus.effort.waste();
     let wasted = (waste.faults.iter().map(|it| format!("{it} (never took effect)")))
         .chain(waste.links.iter().map(|it| format!("{it} (no connection)")))
@@ -289,12 +299,17 @@ fn past_violations(summary: &HuntSummary<'_>) -> String {
 /// What the episodes did not check, and those that came to no result.
 fn gaps(summary: &HuntSummary<'_>) -> String {
     let (corpus, mut text) = (summary.corpus, String::new());
-    for gap in summary.gaps.values() {
-        let share = match gap.episodes < corpus.episodes {
+    for (subject, gap) in &summary.gaps {
+        let label = if subject == WEAK {
+            "weakly tested"
+        } else {
+            "not checked"
+        };
+        let share = match gap.episodes < corpus.episodes || subject == WEAK {
             true => format!(" in {}", counted(gap.episodes, "episode")),
             false => String::new(),
         };
-        text += &format!("  not checked{share}: {}\n", printable(&gap.what));
+        text += &format!("  {label}{share}: {}\n", printable(&gap.what));
     }
     if corpus.cut_short > 0 {
         text += &format!("  cut short: {}\n", counted(corpus.cut_short, "more episode"));
@@ -320,7 +335,7 @@ fn listed(what: &str, names: &[String]) -> String {
 /// Which roles nodes had, and which of these no fault hit.
 fn roles(summary: &HuntSummary<'_>) -> String {
     let roles = &summary.corpus.roles;
-    if roles.is_empty() {
+    if roles.is_empty() || !summary.has_peers {
         return String::new();
     }
     let all: Vec<&str> = roles.keys().map(String::as_str).collect();

@@ -1,7 +1,7 @@
 //! The smoke test of `partita check-target`: tries each function once on a cluster without faults, to see whether Partita
 //! understands the system.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context;
 use futures_util::future::OptionFuture;
@@ -96,14 +96,7 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
     }
     let own = run.workload.object();
     if run.plan.is_sql() {
-        let select = Value::List(vec!["SELECT 1".into()]);
-        for (f, value, expected) in [(sql::DIALECT, Value::Null, ""), (sql::EXECUTE, select, "[[[1]]]")] {
-            tried.push(
-                caller
-                    .call(sql::NAME, homes[0], &Op { f, key: None, value }, Some(expected))
-                    .await?,
-            );
-        }
+        tried.extend(try_sql(&mut caller, homes[0]).await?);
     } else if object::find(own).is_none() {
         follow_workload::confirm(&mut caller, run.workload, &mut tried).await?;
         unconfirmed.extend(untried(own, run.workload.functions(), &tried));
@@ -160,6 +153,43 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
         tried,
         unconfirmed,
     })
+}
+
+/// Asks for the dialect and for one row. Standard SQL has no `SELECT` without `FROM`, so that may take a table.
+async fn try_sql(caller: &mut Caller<'_>, node: usize) -> anyhow::Result<Vec<Attempt>> {
+    const ONE: &str = "[[[1]]]";
+    let op = |f, value| Op { f, key: None, value };
+    let execute = |text: String| op(sql::EXECUTE, Value::List(vec![Value::Str(text)]));
+    let mut tried = vec![
+        caller
+            .call(sql::NAME, node, &op(sql::DIALECT, Value::Null), Some(""))
+            .await?,
+    ];
+    let bare = caller
+        .call(sql::NAME, node, &execute("SELECT 1".into()), Some(ONE))
+        .await?;
+    if bare.completion.outcome != Outcome::Fail {
+        tried.push(bare);
+        return Ok(tried);
+    }
+    let table = format!(
+        "partita_{:x}",
+        UNIX_EPOCH.elapsed().unwrap_or_default().as_micros()
+    );
+    let mut client = caller.client(sql::NAME, node)?;
+    for (text, expected) in [
+        (format!("CREATE TABLE {table} (k int PRIMARY KEY)"), ""),
+        (format!("INSERT INTO {table} VALUES (1)"), ""),
+        (format!("SELECT * FROM {table}"), ONE),
+        (format!("DROP TABLE {table}"), ""),
+    ] {
+        tried.push(
+            caller
+                .perform(&mut *client, (sql::NAME, node), &execute(text), Some(expected))
+                .await?,
+        );
+    }
+    Ok(tried)
 }
 
 /// Tries `recover` on an empty directory. An error is only a doubt, since the store may need the files of its setup.

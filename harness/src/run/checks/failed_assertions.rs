@@ -6,7 +6,6 @@ use super::Evidence;
 use crate::verdict::CheckOutcome;
 
 pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
-    let unpromised = run.plan.target.facts().run_defaults.without_faults;
     let failed = run.observed.assertion_failed_ns.unwrap_or(u64::MAX);
     // A fault may take effect at any time after it has begun.
     let took_effect = |id| {
@@ -16,7 +15,8 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
         })
     };
     let mut faults = run.history.faults.iter();
-    let fault = faults.find(|it| it.time <= failed && unpromised.contains(&it.f) && took_effect(it.value.id));
+    let fault =
+        faults.find(|it| it.time <= failed && run.plan.is_unpromised(&it.f) && took_effect(it.value.id));
     Some(match (run.observed.assertions.clone()?, fault) {
         (CheckOutcome::Invalid(said), Some(fault)) => CheckOutcome::Unknown(format!(
             "after `{}`, which the system does not promise to survive, {said}. Run it again without that fault",

@@ -18,6 +18,7 @@ mod thresholds;
 mod unexpected_exits;
 mod unfit_pointers;
 mod unparsed_read_responses;
+pub(super) mod unpromised_kill;
 pub(super) mod unused_disks;
 pub(super) mod watchers;
 mod work_settled;
@@ -142,6 +143,12 @@ pub(super) fn judge(
         };
         if let Some(result) = check(&evidence) {
             results.add(kind, result);
+        }
+    }
+    if let Some(node) = observed.killed_overdue.as_ref().filter(|_| plan.must_not_kill()) {
+        summary.facts.insert(unpromised_kill::KILLED.into(), node.clone());
+        for check in &mut results.checks {
+            unpromised_kill::excuse(check, node);
         }
     }
     summary.time_zero_us = observed.time_zero_us;

@@ -360,3 +360,31 @@ fn thresholds_judge_the_nodes_and_never_pass_without_their_figure() {
         );
     }
 }
+
+#[test]
+fn a_kill_that_was_neither_promised_nor_asked_for_blames_nobody() {
+    use crate::plan::tests::{DEFINITION, asked};
+    for (without, nemesis, killed, expected) in [
+        ("kill", "hard", Some("n1"), Verdict::Unknown),
+        ("kill", "hard", None, Verdict::Invalid),
+        ("kill", "hard,kill", Some("n1"), Verdict::Invalid),
+        ("pause", "hard", Some("n1"), Verdict::Invalid),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("store.toml");
+        std::fs::write(
+            &file,
+            format!("{DEFINITION}\n[run]\nwithout_faults = ['{without}']"),
+        )
+        .unwrap();
+        let plan = asked(&format!("{} --nemesis {nemesis}", file.display())).unwrap();
+        assert_eq!(plan.left_out.contains_key("restart-storm"), without == "kill");
+        let observed = Observations {
+            killed_overdue: killed.map(str::to_owned),
+            ..Observations::default()
+        };
+        let (judged, why) = verdict(&plan, &rich_history(), &observed, Verdict::Invalid);
+        assert_eq!(judged, expected, "{why}");
+        assert_eq!(why.contains("Partita killed it"), expected == Verdict::Unknown);
+    }
+}

@@ -142,6 +142,9 @@ pub(crate) async fn start_nodes(
     steps: Option<PathBuf>,
     needs: Needs,
 ) -> anyhow::Result<Option<(Launcher, StatusPoller)>> {
+    if run.plan.must_not_kill() {
+        cluster.wait_longer_for_exits();
+    }
     let for_cluster = |target| ClusterTarget::with(target, &run.plan.cluster_options(&run.directory));
     let mut launcher = Launcher {
         target: for_cluster(run.target),

@@ -182,7 +182,7 @@ pub(crate) async fn restart_gracefully(cluster: &Cluster, nodes: &[usize]) -> an
     }
     for (node, pid) in asked {
         if runs(&(node, pid)) {
-            cluster.kill(node);
+            cluster.kill_overdue(node);
         }
         cluster.wait_for_exit(node, pid, STOP_LIMIT).await;
     }

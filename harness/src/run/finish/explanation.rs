@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, AnomalyKind, Finding, FindingKind, Model, Options, Verdict};
-use partita_history::History;
+use partita_history::{History, Outcome};
 use partita_reports::run::Summary;
 use tokio::sync::oneshot;
 
 use crate::registry::name_lookup::built_in_workload;
 use crate::run::checks::online_checker::OnlineResult;
+use crate::run::checks::unpromised_kill;
 use crate::run::observe::node_diagnostics::{DOUBT, HINT};
 use crate::verdict;
 
@@ -46,9 +47,17 @@ impl PendingExplanation {
     /// # Errors
     /// When the online checker disagrees.
     pub(crate) async fn wait(self, summary: &mut Summary) -> anyhow::Result<(History, Vec<Findings>)> {
-        let findings = if let Ok((explained, findings)) = self.explained.await {
+        let findings = if let Ok((mut explained, mut findings)) = self.explained.await {
             self.online.agree(&explained)?;
-            lint(summary, &self.history, &explained.model);
+            if let Some(node) = summary
+                .facts
+                .get(unpromised_kill::KILLED)
+                .filter(|_| summary.verdict == Verdict::Unknown)
+            {
+                unpromised_kill::excuse(&mut explained, node);
+                findings.clear();
+            }
+            lint(summary, &self.history, &explained);
             if explained.model == "ordered-map"
                 && explained
                     .anomalies
@@ -76,8 +85,8 @@ impl PendingExplanation {
 }
 
 /// Adds the linter's findings to the facts.
-fn lint(summary: &mut Summary, history: &History, model: &str) {
-    let Some(model) = Model::by_name(model) else {
+fn lint(summary: &mut Summary, history: &History, check: &Analysis) {
+    let Some(model) = Model::by_name(&check.model) else {
         return;
     };
     let mut findings = partita_checker::lint(history, model, &Options::default());
@@ -93,11 +102,52 @@ fn lint(summary: &mut Summary, history: &History, model: &str) {
             .facts
             .insert("about the test".to_owned(), Vec::from_iter(texts).join(" "));
     }
+    let kinds = Vec::from_iter(check.anomalies.iter().map(|it| it.kind()));
+    findings.retain(|finding| may_explain(finding, history, &kinds));
     let last = |kind| findings.iter().rfind(|finding: &&Finding| finding.kind == kind);
     if let Some(finding) = last(FindingKind::IndeterminateFail).or(last(FindingKind::FailedButSeen))
         && summary.verdict == Verdict::Invalid
         && !is_built_in
     {
         summary.facts.insert(DOUBT.to_owned(), finding.text.clone());
+    }
+}
+
+/// An addition that has happened after all can't make another one disappear.
+fn may_explain(finding: &Finding, history: &History, anomalies: &[AnomalyKind]) -> bool {
+    use AnomalyKind::{ElementVanished, LostElement, LostItem};
+    let is_loss = |kind: &AnomalyKind| matches!(kind, LostItem | LostElement | ElementVanished);
+    let mut named = finding.operations.iter().map(|&id| history.operation(id));
+    anomalies.is_empty()
+        || !anomalies.iter().all(is_loss)
+        || named.any(|it| it.outcome == Outcome::Fail && !matches!(it.f, "enqueue" | "push" | "add"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_failed_removal_may_explain_a_loss() {
+        let explains = |last, anomaly| {
+            let mut lines = String::new();
+            for (n, f) in ["enqueue"; 9].into_iter().chain([last]).enumerate() {
+                let value = (f == "enqueue").then_some(n);
+                for (kind, error) in [("invoke", None), ("fail", Some("timed out"))] {
+                    let event = serde_json::json!({"time": n, "process": n, "type": kind, "f": f, "value": value, "error": error});
+                    lines += &format!("{event}\n");
+                }
+            }
+            let history = partita_history::jsonl::read(lines.as_bytes(), false).unwrap();
+            let model = Model::by_name("eventual-queue").unwrap();
+            let findings = partita_checker::lint(&history, model, &Options::default());
+            let finding = findings
+                .iter()
+                .find(|it| it.kind == FindingKind::IndeterminateFail);
+            may_explain(finding.unwrap(), &history, &[anomaly])
+        };
+        assert!(!explains("enqueue", AnomalyKind::LostItem));
+        assert!(explains("dequeue", AnomalyKind::LostItem));
+        assert!(explains("enqueue", AnomalyKind::UnexpectedItem));
     }
 }

@@ -12,14 +12,15 @@ use partita_targets::RecordedMessage;
 
 use super::capacity::Capacity;
 use super::coverage::observe;
-use super::saved_state::EpisodeResult;
+use super::saved_state::{EpisodeResult, WEAK};
 use super::{busy_machine, offered};
 use crate::os::files;
 use crate::plan::{Load, Plan};
 use crate::run::directory;
 use crate::run::finish::message_diagram;
-use crate::run::subprocess::{self, Outcome};
-use crate::verdict::CheckKind;
+use crate::run::subprocess::{self, Check, Outcome};
+use crate::text::units::counted;
+use crate::verdict::{CheckKind, EndReason};
 
 /// How often an episode is tried again whose cluster did not recover in time.
 const LATE_TRIES: usize = 3;
@@ -41,33 +42,88 @@ impl<E: Into<anyhow::Error>> From<E> for Broken {
     }
 }
 
-/// Whether the only violation is a late recovery that a busy machine may explain, and no repeat within `time` has any.
-pub(super) fn was_only_slow(
+/// The repeats of a late recovery, none of which had a violation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Repeats {
+    recovered: u64,
+    /// Those that broke, were cut short, or could not check the recovery.
+    open: u64,
+}
+
+impl Repeats {
+    /// Repeats for so long, and returns `None` at a violation. The first repeat may take longer, since no less than the whole
+    /// limit of the recovery can confirm the failure.
+    fn within(time: Duration, mut run: impl FnMut(Duration) -> Option<Outcome>) -> Option<Repeats> {
+        let (began, mut repeats) = (Instant::now(), Repeats::default());
+        let has_recovered = |it: &Check| it.checker == CheckKind::Recovery && it.verdict == Verdict::Valid;
+        for number in 0..LATE_TRIES {
+            let left = time.saturating_sub(began.elapsed());
+            if left.is_zero() {
+                break;
+            }
+            match run(if number == 0 { Duration::MAX } else { left }) {
+                Some(it) if it.verdict == Verdict::Invalid => return None,
+                Some(it) if it.ended != EndReason::Interrupted && it.checks.iter().any(has_recovered) => {
+                    repeats.recovered += 1
+                }
+                _ => repeats.open += 1,
+            }
+        }
+        Some(repeats)
+    }
+
+    /// The failure, and why it is no violation.
+    pub(super) fn explain(self, outcome: &Outcome) -> String {
+        let repeats = match (self.recovered, self.open) {
+            (0, 0) => "there was no time for a repeat (--shrink-time)".into(),
+            (0, _) => "no repeat came to a result".into(),
+            (recovered, 0) => format!("it recovered in {}", counted(recovered, "repeat")),
+            (recovered, open) => format!(
+                "it recovered in {}, while {open} more came to no result",
+                counted(recovered, "repeat")
+            ),
+        };
+        let failure = outcome.reason.lines().next().unwrap_or_default();
+        format!(
+            "{failure}; but its machine may have been busy, and {repeats}. To try again: {}",
+            outcome.command
+        )
+    }
+}
+
+/// What the repeats did, if the only violation is a late recovery that a busy machine may explain, and no repeat has any.
+pub(super) fn unconfirmed(
     plan: &Plan,
     outcome: &Outcome,
     runs: &Path,
     time: Duration,
     is_cancelled: &dyn Fn() -> bool,
-) -> bool {
-    let began = Instant::now();
-    let left = || time.saturating_sub(began.elapsed());
-    let is_cancelled = || is_cancelled() || left().is_zero();
-    let fails_again = |_| {
-        let again = (!is_cancelled()).then(|| {
-            subprocess::run(
-                &as_carried_out(plan, &outcome.run_dir)?,
-                runs,
-                &[],
-                left(),
-                &is_cancelled,
-            )
-        });
-        again.is_some_and(|again| again.is_ok_and(|outcome| outcome.verdict == Verdict::Invalid))
+) -> Option<Repeats> {
+    let repeat = |limit| {
+        let began = Instant::now();
+        let plan = as_carried_out(plan, &outcome.run_dir)
+            .ok()
+            .filter(|_| !is_cancelled())?;
+        subprocess::run(&plan, runs, &[], limit, &|| {
+            is_cancelled() || began.elapsed() >= limit
+        })
+        .ok()
     };
-    outcome.is_only_late()
+    let is_doubtful = outcome.is_only_late()
         && !plan.has_virtual_servers()
-        && (!plan.placement.is_local() || busy_machine::may_be_to_blame())
-        && !(0..LATE_TRIES).any(fails_again)
+        && (!plan.placement.is_local() || busy_machine::may_be_to_blame());
+    is_doubtful.then(|| Repeats::within(time, repeat))?
+}
+
+/// Whether a check could not be made that leaves an episode without a result. A fault that misses is common in a hunt, and without
+/// files, one that only delays fsync has merely missed. A crash that had no files to harm would be counted as survived.
+pub(super) fn is_open(check: &Check, plan: &Plan) -> bool {
+    let only_delays = || {
+        plan.disk_faults()
+            .iter()
+            .all(|it| ["slow-fsync", "stuck-fsync"].contains(it))
+    };
+    check.verdict == Verdict::NotExercised && !(check.checker == CheckKind::Disks && only_delays())
 }
 
 /// The plan with the calls at which its run has crashed nodes, or with the steps of the life that went wrong.
@@ -138,6 +194,8 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
         |subject: &str| ![CheckKind::Values, CheckKind::Functions].contains(&subject.to_owned().into());
     let gaps = run.summary.gaps().filter(|(subject, _)| is_own(subject));
     let gaps = gaps.chain(unmade.map(|check| (&*check.checker, &*check.reason)));
+    let weak = run.summary.tested.as_ref().filter(|it| it.weakly && !is_starved);
+    let weak = weak.map(|it| (WEAK.to_owned(), format!("in the latest, {}", it.why.join(", "))));
     EpisodeResult {
         // A database logs each statement that fails, and hardly two are alike.
         observations: if plan.is_sql() {
@@ -150,6 +208,7 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
         is_padded: plan.padding().is_some(),
         gaps: gaps
             .map(|(subject, what)| (subject.into(), what.into()))
+            .chain(weak)
             .collect(),
         answered: answered.clamp(0.0, 1.0),
         took: took
@@ -162,5 +221,53 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
         lives: Default::default(),
         took_in_lives: in_lives.map(|event| event.f.clone()).collect(),
         called: BTreeMap::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::tests::plan;
+
+    fn check(checker: CheckKind, verdict: Verdict) -> Check {
+        Check {
+            checker,
+            verdict,
+            reason: String::new(),
+        }
+    }
+
+    #[test]
+    fn the_first_repeat_runs_to_its_end_and_one_that_is_cut_short_has_not_recovered() {
+        let hour = Duration::from_secs(3_600);
+        let repeats = |time, verdict| {
+            Repeats::within(time, |limit| {
+                (limit > hour).then(|| Outcome {
+                    verdict,
+                    ended: EndReason::TimeLimit,
+                    checks: vec![check(CheckKind::Recovery, verdict)],
+                    ..Outcome::default()
+                })
+            })
+        };
+        assert_eq!(repeats(hour, Verdict::Invalid), None);
+        assert_eq!(
+            repeats(hour, Verdict::Valid),
+            Some(Repeats {
+                recovered: 1,
+                open: 2
+            })
+        );
+        assert_eq!(
+            repeats(Duration::ZERO, Verdict::Invalid),
+            Some(Repeats::default())
+        );
+    }
+
+    #[test]
+    fn without_files_a_power_cut_voids_an_episode_and_a_slow_fsync_does_not() {
+        let no_files = check(CheckKind::Disks, Verdict::NotExercised);
+        assert!(is_open(&no_files, &plan("power-cut")));
+        assert!(!is_open(&no_files, &plan("slow-fsync,stuck-fsync")));
     }
 }

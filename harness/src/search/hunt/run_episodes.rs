@@ -6,7 +6,7 @@ use anyhow::Context;
 use partita_checker::Verdict;
 
 use super::Hunt;
-use super::episode::{self, Broken, Finished};
+use super::episode::{self, Broken, Finished, Repeats};
 use super::saved_state::{Corpus, Schedule, StoredViolation};
 use super::steering::{Steering, with_aimed_crashes};
 use crate::nights::night::merge::target_version;
@@ -15,7 +15,7 @@ use crate::plan::Plan;
 use crate::reproduce::shrink::{self, Sorter};
 use crate::run::cluster::padding_trial;
 use crate::run::directory;
-use crate::run::subprocess::{self, Outcome};
+use crate::run::subprocess::Outcome;
 use crate::search::driver::{Driver, Search, Turn};
 use crate::search::tally::Ending;
 use crate::verdict::EndReason;
@@ -50,8 +50,8 @@ pub(crate) enum Episode<'a> {
     Violated,
     /// It has shown this case.
     Sorted(&'a Case),
-    /// The cluster did not recover in time, and did when the same was tried again.
-    Late(&'a Outcome),
+    /// The cluster did not recover in time, which is no violation for this reason.
+    Late(&'a str),
     /// It has ended with the verdict *unknown*.
     Unjudged(&'a Outcome),
     /// The system refused its padded values, in this way.
@@ -76,7 +76,7 @@ struct Planned {
 
 struct Ran {
     ended: Result<Finished, Broken>,
-    was_only_slow: bool,
+    unconfirmed: Option<Repeats>,
     /// Whether another episode had ended the hunt by then.
     is_outdated: bool,
 }
@@ -118,14 +118,14 @@ impl Episodes<'_> {
         let run = |planned: Planned, turn: &Turn<'_>| {
             let ended = episode::run(&planned.plan, &runs, turn.is_outdated);
             let is_over = || (turn.is_outdated)() || (self.driver.is_interrupted)();
-            let was_only_slow = ended.as_ref().is_ok_and(|(outcome, ..)| {
-                episode::was_only_slow(&planned.plan, outcome, &runs, self.shrink_time, &is_over)
+            let unconfirmed = ended.as_ref().ok().and_then(|(outcome, ..)| {
+                episode::unconfirmed(&planned.plan, outcome, &runs, self.shrink_time, &is_over)
             });
             (
                 planned,
                 Ran {
                     ended,
-                    was_only_slow,
+                    unconfirmed,
                     is_outdated: (turn.is_outdated)(),
                 },
             )
@@ -190,9 +190,12 @@ impl Search for Hunting<'_> {
                 let dir = &mut self.hunt.dir;
                 dir.ended.insert(run.clone());
                 dir.corpus.target_version = target_version(&outcome.run_dir);
-                match outcome.verdict {
-                    Verdict::Invalid if ran.was_only_slow => self.late(&outcome, run, ran.is_outdated),
-                    Verdict::Invalid => self.violated(planned, (outcome, run, result))?,
+                match (outcome.verdict, ran.unconfirmed) {
+                    (_, Some(repeats)) => {
+                        dir.corpus.note_use(&planned.schedule, &result);
+                        self.late(&outcome, run, repeats, ran.is_outdated)
+                    }
+                    (Verdict::Invalid, _) => self.violated(planned, (outcome, run, result))?,
                     _ if outcome.ended == EndReason::Interrupted => self.cut_short(),
                     _ => self.ended(planned, (outcome, run, result))?,
                 }
@@ -308,11 +311,13 @@ impl Hunting<'_> {
         corpus.found.push(StoredViolation { run, findings });
     }
 
-    fn late(&mut self, outcome: &Outcome, run: String, is_outdated: bool) -> Ending {
+    fn late(&mut self, outcome: &Outcome, run: String, repeats: Repeats, is_outdated: bool) -> Ending {
+        let reason = repeats.explain(outcome);
+        self.hunt.dir.corpus.keep_unexplained(Some(run.clone()), &reason);
         self.keep_failed(outcome, run);
         // Otherwise its repeats were cut short, and say nothing.
         if !is_outdated {
-            self.tell(Episode::Late(outcome));
+            self.tell(Episode::Late(&reason));
         }
         Ending::Unjudged
     }
@@ -404,8 +409,7 @@ impl Hunting<'_> {
 
     /// Records an episode that has finished without a violation.
     fn ended(&mut self, planned: Planned, (outcome, run, result): Finished) -> anyhow::Result<Ending> {
-        // A fault that misses is common in a hunt, but a check that can't be made leaves the episode without a result.
-        let is_open = |check: &subprocess::Check| check.verdict == Verdict::NotExercised;
+        let is_open = |check| episode::is_open(check, &planned.plan);
         let is_unchecked = !result.is_starved && outcome.checks.iter().any(is_open);
         let ending = if outcome.verdict == Verdict::Unknown {
             self.hunt

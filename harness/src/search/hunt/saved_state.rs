@@ -18,6 +18,8 @@ use crate::verdict::groups::Case;
 
 /// The version of `corpus.json`.
 pub(crate) const FORMAT: u32 = 1;
+/// The subject of the gap that counts weak passes.
+pub(crate) const WEAK: &str = "weakly-tested";
 /// How many episodes are kept, with their run directories.
 const KEPT_MAX: usize = 30;
 /// How many unexplained failures are kept. A hunt with more has one cause for most of them.

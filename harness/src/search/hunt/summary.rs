@@ -65,6 +65,8 @@ pub(crate) struct HuntSummary<'a> {
     /// Whether a leader was to be expected.
     pub(crate) has_leader: bool,
     pub(crate) has_replicas: bool,
+    /// Whether there are several nodes. The role of a single one says nothing.
+    pub(crate) has_peers: bool,
     pub(crate) found: Option<(Finding, Reproduction)>,
     pub(crate) is_interrupted: bool,
 }
@@ -106,6 +108,7 @@ impl<'a> HuntSummary<'a> {
             keeps_going,
             has_leader: hunt.plan.target.facts().has_leader,
             has_replicas: hunt.plan.target.facts().has_replicas,
+            has_peers: hunt.plan.nodes.len() > 1,
             found,
             is_interrupted,
         }

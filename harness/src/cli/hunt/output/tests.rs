@@ -48,6 +48,7 @@ fn ended(corpus: &Corpus) -> HuntSummary<'_> {
         keeps_going: false,
         has_leader: true,
         has_replicas: true,
+        has_peers: true,
         found: None,
         is_interrupted: false,
     }
@@ -84,6 +85,7 @@ fn a_pass_says_how_many_episodes_were_not_checked() {
 fn no_episode_and_no_gap_is_left_out_of_a_pass() {
     let mut corpus = three_episodes();
     let mut blind = result(&[], 0..2);
+    blind.gaps.insert(WEAK.into(), "few writes".into());
     blind.gaps.insert("replicas".into(), "n2 gave no checksum".into());
     corpus.record(schedule(&[("kill", "one")]), "run", blind);
     (corpus.broken, corpus.cut_short) = (1, 2);
@@ -92,6 +94,7 @@ fn no_episode_and_no_gap_is_left_out_of_a_pass() {
     for line in [
         "valid: nothing was violated in 4 episodes (40 s; 1 more broke)\n",
         "  not checked in 1 episode: n2 gave no checksum\n",
+        "  weakly tested in 1 episode: few writes\n",
         "  cut short: 2 more episodes\n",
         "  unexplained: n1 did not start\n    kept: 'runs/a hunt/runs/b'\n",
     ] {
@@ -146,7 +149,7 @@ fn a_hunt_that_found_nothing_says_how_far_it_got() {
     insta::assert_snapshot!("nothing-json", pretty(&told));
     let lines = [
         line(&corpus, &Episode::Ended(&corpus.kept[0].schedule, 2), true),
-        line(&corpus, &Episode::Late(&Outcome::default()), true),
+        line(&corpus, &Episode::Late("the cluster did not recover"), true),
         line(
             &corpus,
             &Episode::Broke(&anyhow::anyhow!("no network\nand the end of each log")),
@@ -268,4 +271,20 @@ fn the_verdict_is_no_better_than_what_was_done() {
     assert_eq!(with(1, true).verdict(), Verdict::Unknown);
     let nothing = crate::search::hunt::saved_state::tests::corpus();
     assert_eq!(ended(&nothing).verdict(), Verdict::NotExercised);
+}
+
+#[test]
+fn faults_that_missed_are_apart_from_those_never_planned_and_one_node_has_no_roles() {
+    let mut corpus = three_episodes();
+    corpus.observations[0].kind = ObservationKind::Role;
+    let printed = text(&HuntSummary {
+        never_took: vec!["pause", "stop"],
+        has_peers: false,
+        ..ended(&corpus)
+    });
+    assert!(
+        printed.contains("never took effect: pause\n  never planned: stop\n"),
+        "{printed}"
+    );
+    assert!(!printed.contains("role"), "{printed}");
 }

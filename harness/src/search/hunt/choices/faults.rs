@@ -72,7 +72,7 @@ pub(super) fn of_cluster(plan: &Plan, nodes: usize) -> anyhow::Result<(usize, Ve
     let may_miss = resized
         .left_out
         .keys()
-        .filter(|name| !is_users(name) && !is_unpromised(plan, name))
+        .filter(|name| !is_users(name) && !plan.is_unpromised(name))
         .filter_map(|name| fault::find(name));
     let may_miss =
         may_miss.filter(|it| it.facts().needs_connections && fault::roles(*it).contains(&FaultRole::Storm));
@@ -96,11 +96,6 @@ pub(super) fn aimed(plan: &Plan) -> BTreeSet<String> {
     aimed.map(|&(name, _)| name.to_owned()).collect()
 }
 
-fn is_unpromised(plan: &Plan, name: &str) -> bool {
-    let unpromised = plan.target.facts().run_defaults.without_faults;
-    unpromised.iter().any(|it| it == name)
-}
-
 fn is_named(plan: &Plan, fault: &PossibleFault) -> bool {
     plan.asked_by_name().any(|named| named.name() == fault.name)
 }
@@ -109,7 +104,7 @@ fn is_named(plan: &Plan, fault: &PossibleFault) -> bool {
 fn beyond_sets(plan: &Plan, role: FaultRole) -> Option<PossibleFault> {
     let found = fault::all().find(|fault| {
         fault::roles(*fault).contains(&role)
-            && !is_unpromised(plan, fault.name())
+            && !plan.is_unpromised(fault.name())
             && plan
                 .varied(|request| request.nemesis = vec![fault.name().into()])
                 .is_ok()
@@ -126,9 +121,7 @@ pub(super) fn strict_crash(plan: &Plan, focus: Focus) -> Option<PossibleFault> {
 
 pub(super) fn failed_call(plan: &Plan, focus: Focus) -> Option<PossibleFault> {
     // A definition may be older than that fault, and exclude only those that fail all calls.
-    let is_added = !["io-errors", "disk-full"]
-        .iter()
-        .any(|it| is_unpromised(plan, it))
+    let is_added = !["io-errors", "disk-full"].iter().any(|it| plan.is_unpromised(it))
         && has_disks(plan)
         && focus != Focus::RandomFaults
         && (asks_for(plan, &[failpoints::SET]) || asks_for(plan, WIDE_SETS));
@@ -137,7 +130,7 @@ pub(super) fn failed_call(plan: &Plan, focus: Focus) -> Option<PossibleFault> {
 
 /// No set has it for a single node, but a store with checksums has asked for it.
 pub(super) fn flipped_bit(plan: &Plan) -> Option<PossibleFault> {
-    let is_added = asks_for(plan, WIDE_SETS) && !is_unpromised(plan, BIT_ROT);
+    let is_added = asks_for(plan, WIDE_SETS) && !plan.is_unpromised(BIT_ROT);
     let fault = fault::possible(fault::find(BIT_ROT)?, [""; 0]);
     (plan.can_flip_bits() && (is_added || is_named(plan, &fault))).then_some(fault)
 }
