@@ -169,7 +169,8 @@ pub(super) fn details(summary: &HuntSummary<'_>) -> String {
             .filter(|it| !has_steps && !it.story.is_empty());
         text.extend(first.map(|it| format!("  {}\n", excerpt(&it.story))));
         text += &match reproduction.runs {
-            0 => "  again: there was no time to run the same plan again (--shrink-time)\n".to_owned(),
+            0 => "  again: there was no time to count how often the same plan fails (--shrink-time)\n"
+                .to_owned(),
             runs => format!(
                 "  again: the same plan failed the same way in {} of {}\n",
                 reproduction.hits,

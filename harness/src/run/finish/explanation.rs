@@ -104,6 +104,10 @@ fn lint(summary: &mut Summary, history: &History, check: &Analysis) {
     }
     let kinds = Vec::from_iter(check.anomalies.iter().map(|it| it.kind()));
     findings.retain(|finding| may_explain(finding, history, &kinds));
+    if check.model == "eventual-queue" && kinds.contains(&AnomalyKind::LostItem) {
+        // A dequeue takes one item at most.
+        findings.retain(|finding| finding.count >= never_dequeued(history));
+    }
     let last = |kind| findings.iter().rfind(|finding: &&Finding| finding.kind == kind);
     if let Some(finding) = last(FindingKind::IndeterminateFail).or(last(FindingKind::FailedButSeen))
         && summary.verdict == Verdict::Invalid
@@ -123,9 +127,51 @@ fn may_explain(finding: &Finding, history: &History, anomalies: &[AnomalyKind]) 
         || named.any(|it| it.outcome == Outcome::Fail && !matches!(it.f, "enqueue" | "push" | "add"))
 }
 
+/// At least so many acknowledged items did not come out of a queue.
+fn never_dequeued(history: &History) -> usize {
+    let (mut added, mut taken) = (0_usize, 0);
+    for row in history.rows() {
+        match (row.f(), row.outcome()) {
+            ("enqueue", outcome) => added += usize::from(outcome == Outcome::Ok),
+            (_, Outcome::Fail) => {}
+            ("dequeue", Outcome::Ok) if row.output().is_null() => {}
+            ("dequeue", _) => taken += 1,
+            // It may have taken all.
+            _ => return 0,
+        }
+    }
+    added.saturating_sub(taken)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn items_that_may_have_come_out_are_not_missing() {
+        let dequeues = [
+            ("dequeue", "ok", "1"),
+            ("dequeue", "ok", "null"),
+            ("dequeue", "info", "null"),
+            ("dequeue", "fail", "null"),
+        ];
+        let mut lines = String::new();
+        for (n, (f, end, value)) in [("enqueue", "ok", "1"); 5]
+            .into_iter()
+            .chain(dequeues)
+            .enumerate()
+        {
+            for kind in ["invoke", end] {
+                lines +=
+                    &format!(r#"{{"time":{n},"process":{n},"type":"{kind}","f":"{f}","value":{value}}}"#);
+                lines.push('\n');
+            }
+        }
+        assert_eq!(
+            never_dequeued(&partita_history::jsonl::read(lines.as_bytes(), false).unwrap()),
+            3
+        );
+    }
 
     #[test]
     fn only_a_failed_removal_may_explain_a_loss() {

@@ -46,9 +46,10 @@ impl Lanes {
             progress: progress.clone(),
             database: Arc::new(Database::new(plan, live)),
             ledger: Mutex::new(Ledger::new(Arc::clone(&live.recorder), plan.sql_level())),
+            // Some servers allow only 31 characters in a name, and those of indexes begin with this.
             prefix: format!(
-                "partita_{:x}_",
-                UNIX_EPOCH.elapsed().unwrap_or_default().as_micros()
+                "partita_{:08x}_",
+                UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() & 0xffff_ffff
             ),
             is_stopped: AtomicBool::new(false),
             shrinking: tokio::sync::Mutex::new(()),
