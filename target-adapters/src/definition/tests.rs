@@ -112,8 +112,8 @@ async fn members_that_cannot_be_read_end_the_start() {
     ))
     .unwrap();
     let observer = target.observer(&cluster, None, wait_limit()).unwrap();
-    let deadline = Instant::now() + wait_limit();
-    while target.remarks().is_empty() && Instant::now() < deadline {
+    let deadline = tokio::time::Instant::now() + wait_limit();
+    while target.remarks().is_empty() && tokio::time::Instant::now() < deadline {
         observer.status(0).await.unwrap();
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
