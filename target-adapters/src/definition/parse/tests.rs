@@ -413,12 +413,12 @@ fn the_roles_of_an_application_start_in_order_and_know_each_others_addresses() {
 #[test]
 fn a_role_calls_those_whose_address_it_has_and_gets_the_time_of_its_health_check() {
     let more = "[role.cron]\ncommand = 'c {db_host}'\nport = false\ndepends_on.api.condition = 'service_started'\n\
-                healthcheck = { test = 'true', start_period = '1m30s', interval = '5s' }";
+                healthcheck = { test = 'true', start_period = '2m30s', interval = '5s' }";
     let read = definition(&format!("{APPLICATION}{more}")).unwrap();
     let cron = read.placeholders.roles[3];
     assert_eq!((cron.depends_on, cron.calls), (&[2][..], &[0][..]));
     assert!(cron.waits_for.is_empty());
-    assert_eq!(read.limits[0].map(|it| it.as_secs()), Some(105));
+    assert_eq!(read.limits[0].map(|it| it.as_secs()), Some(165));
 }
 
 #[test]
