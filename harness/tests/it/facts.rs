@@ -148,6 +148,7 @@ fn a_wrapper_with_the_older_methods_has_the_targets_facts() {
         // Later facts have no method.
         (expected.takes_padded_values, expected.stages) = (false, None);
         (expected.url, expected.least_nodes) = (None, 1);
+        expected.has_client_program = false;
         (expected.variables, expected.maintenance, expected.has_setup_steps) = (&[], &[], false);
         expected.convergence_limit.get_or_insert(expected.recovery_limit);
         expected
