@@ -5,6 +5,7 @@
 
 use std::cmp::Reverse;
 
+use percent_encoding::percent_decode_str;
 use reqwest::header::{HeaderMap, HeaderValue, SET_COOKIE};
 
 /// The years by which servers say that a cookie has expired.
@@ -77,16 +78,7 @@ impl Cookies {
     /// A value without its percent-encoding, as a page's script would copy it into a request.
     pub(super) fn value(&self, name: &str) -> Option<String> {
         let cookie = self.0.iter().find(|it| it.name == name)?;
-        let mut parts = cookie.value.trim_matches('"').split('%');
-        let mut bytes = Vec::from(parts.next()?);
-        for part in parts {
-            let (byte, rest) = match part.get(..2).and_then(|hex| u8::from_str_radix(hex, 16).ok()) {
-                Some(byte) => (byte, &part[2..]),
-                None => (b'%', part),
-            };
-            bytes.push(byte);
-            bytes.extend(rest.bytes());
-        }
-        Some(String::from_utf8_lossy(&bytes).into_owned())
+        let decoded = percent_decode_str(cookie.value.trim_matches('"'));
+        Some(decoded.decode_utf8_lossy().into_owned())
     }
 }
