@@ -1,4 +1,4 @@
-# Runs .ci/run and ci/semver on every push and pull request, and tries the commands that work on macOS.
+# Runs .ci/run on every push and pull request, and tries the commands that work on macOS.
 name: ci
 
 on:
@@ -21,6 +21,8 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # ci/semver compares with the last release.
+          fetch-depth: 0
       # Debian 12 has Go 1.19.
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
@@ -33,21 +35,6 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: .ci/run
-
-  # Programs that use our crates must still build.
-  api:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    container: rust:1.95-bookworm
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-          # ci/semver compares with the last release.
-          fetch-depth: 0
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: ci/semver
-      - run: cargo check --manifest-path checker/benchmarks/Cargo.toml --locked --all-targets
 
   macos:
     runs-on: macos-15
