@@ -27,8 +27,8 @@ json = { post = "/echo/", body = '{"a": {value.a}}' }
 post = { post = "/{key}", form = {}, done = 302, fail = "{value} is {gone}" }
 buy = { post = "/{key}", form = {}, done = "location:/thanks" }
 page = { get = "/{key}" }
-first = { get = "/{key}", value = "text:<li>*</li>" }
-all = { get = "/{key}", value = "texts:<li>*</li>" }
+first = { get = "/{key}", value = "text:<li>*</li>", done = "<ul>" }
+all = { get = "/{key}", value = "texts:<li>*</li>", done = "<ul>" }
 logins = { get = "/logins" }
 "#;
 
@@ -84,6 +84,7 @@ fn mistakes_are_named_and_final_reads_are_tried() {
             ("form = {},", "form = {}, body = '',"),
             "neither `body` nor `get`",
         ),
+        ("list", (", done = \"<ul>\"", ""), "only the right answer has"),
         ("list", ("<li>*", "<li>"), "a pattern has one `*`"),
         ("list", ("{client}", "{key}"), "unknown placeholder `{key}`"),
     ] {
@@ -91,5 +92,24 @@ fn mistakes_are_named_and_final_reads_are_tried() {
             return;
         };
         assert!(said.contains(part), "{said}");
+    }
+}
+
+#[test]
+fn only_the_client_of_a_web_site_keeps_cookies() {
+    for (more, keeps) in [
+        ("", false),
+        ("client.cookies = true", true),
+        ("object.site.send = { post = '/', form = {} }", true),
+        ("object.site.send.get = '/{cookie.a}'", true),
+    ] {
+        let calls = "cookies inner form spelt json post buy page first all logins".split(' ');
+        let calls = String::from_iter(calls.map(|f| format!("object.site.{f}.get = '/sticky'\n")));
+        let session = &DEFINITION[DEFINITION.find("[client]").unwrap()..];
+        let Some(said) = said("check-target site.toml", (session, &(calls + more))) else {
+            return;
+        };
+        assert!(said.contains("any replica"), "{said}");
+        assert_eq!(said.contains("same replica"), keeps, "{more}: {said}");
     }
 }

@@ -5,17 +5,20 @@ import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl
 
-LIST = "<html><title>Orders</title><p class=error></p><li>7</li><li> 007 </li></html>"
+LIST = "<html><title>Orders</title><p class=error></p><ul><li>7</li><li> 007 </li></html>"
 PAGES = {"/list": LIST, "/broken": "<html><title>Server error</title></html>", "/lamp": "lamp is sold out", "/number": "5"}
+PAGES["/empty"] = "<html><title>Pending orders</title><ul></ul></html>"
+PAGES["/sorry"] = "<html><title>Orders</title>Back soon</html>"
+PAGES["/menu"] = "<html><title>Orders</title><li>Home</li>Back soon</html>"
 TOKEN = "XSRF-TOKEN=new%3D"
 CALLS = [
     ("cookies", "k", None, "ok", [TOKEN, "session=client-0"]),
     ("inner", "k", None, "ok", [TOKEN, "inner=1", "session=client-0"]),
     ("form", "x y/z", {"user": {"Id": 7}, "items": [0, "&ä"]}, "ok", ["/echo/7/x%20y/z", "a%20b=%26%C3%A4%21"]),
     ("form", "k", {"user": {}}, "fail", None),
-    ("spelt", "x/y", "b c", "ok", ["/echo/x%2Fy", "a=b%20c"]),
+    ("spelt", "x/y", "b c", "ok", ["/echo/x%2Fy", 'a="b c"']),
     ("json", "k", {"a": "b"}, "ok", ["/echo/", '{"a": "b"}']),
-    ("page", "list", None, "ok", LIST),
+    ("all", "empty", None, "ok", []),
     ("first", "list", None, "ok", 7),
     ("all", "list", None, "ok", [7, "007"]),
     ("post", "lamp", "lamp", "fail", None),
@@ -31,6 +34,11 @@ CALLS = [
     ("post", "list", None, "info", None),
     ("page", "broken", None, "info", None),
     ("all", "broken", None, "info", None),
+    ("all", "sorry", None, "info", None),
+    ("all", "menu", None, "info", None),
+    ("first", "menu", None, "info", None),
+    ("all", "half", None, "info", None),
+    ("page", "sorry", None, "info", None),
     ("all", "cut", None, "info", None),
     ("page", "number", None, "ok", 5),
     ("page", "list", None, "info", None),
@@ -60,6 +68,10 @@ class Site(BaseHTTPRequestHandler):
         cookies = sorted(filter(None, self.headers.get("Cookie", "").split("; ")))
         if self.path == "/login/":
             self.log_in(dict(parse_qsl(body)) if "form" in self.headers["Content-Type"] else {}, cookies)
+        elif self.path == "/sticky":
+            self.answer(200, '"same replica"' if cookies else '"any replica"', "Set-Cookie: replica=1")
+        elif self.path == "/half":
+            self.answer(500, PAGES["/empty"])
         elif sessions.isdisjoint(cookies):
             self.answer(401 if self.command == "GET" else 302, "", f"Location: /login/?next={self.path}")
         elif (self.headers["X-Token"], self.headers["Authorization"]) != ("new=", "Bearer b"):

@@ -28,6 +28,18 @@ fn may_find_nothing(object: &str, f: &str) -> bool {
     only_reads(object, f) || f == "dequeue"
 }
 
+fn is_success(status: u16) -> bool {
+    (200..300).contains(&status) && status != ACCEPTED
+}
+
+/// For an answer that is no success, and that nothing in the definition explains.
+fn unconfirmed(request: Request<'_>, answer: &HttpResponse) -> Completion {
+    match is_success(answer.status) {
+        true => Completion::unclear(request, format!("`done` does not match {}", answer.described())),
+        false => Completion::unknown(request, answer.described()),
+    }
+}
+
 impl Call {
     /// What an answer says of the operation.
     pub(super) fn interpret(&self, object: &str, request: Request<'_>, answer: &HttpResponse) -> Attempt {
@@ -53,7 +65,11 @@ impl Call {
         }
         let json = extract_from_response::json(body);
         let is_done = says(&self.done);
-        let is_success = is_done || ((200..300).contains(&status) && status != ACCEPTED);
+        let is_success = match self.reads_text() {
+            // A page of an error may have any title and a 200, or a 500 and the words of the right page.
+            true => is_done && (is_success(status) || self.done.contains(&ResponseMatcher::Status(status))),
+            false => is_done || is_success(status),
+        };
         // Unlike JSON, a text does not show that its end is missing.
         let is_whole = || answer.is_framed || body.trim_ascii_end().ends_with(b"</html>");
         if is_success && self.reads_text() && !is_whole() {
@@ -88,7 +104,7 @@ impl Call {
             }
         }
         if !is_success {
-            return open(Completion::unknown(request, answer.described()));
+            return open(unconfirmed(request, answer));
         }
         Attempt::Done(self.understand(object, request, answer, &json, is_done))
     }
@@ -129,7 +145,7 @@ impl Call {
             return done(None);
         }
         if !is_success {
-            return Completion::unknown(request, answer.described());
+            return unconfirmed(request, answer);
         }
         let is_vouched_for = self.ok.is_some() || any_matches(&self.done, answer);
         let is_left_out = |ok: &Condition| self.missing_is_false && json.is_object() && ok.is_missing(json);
@@ -159,27 +175,13 @@ impl Call {
         }
     }
 
-    fn reads_text(&self) -> bool {
+    pub(super) fn reads_text(&self) -> bool {
         self.value.as_ref().is_some_and(Pointer::is_of_text)
     }
 
-    /// Whether an answer with a success status may be an error, for a call that expects pages or texts.
-    fn is_doubtful_text(&self, json: &Json) -> bool {
-        match error_heuristics::is_error_page(json) {
-            // A form that is refused comes back as a page with a 200.
-            Some(is_error) => is_error || self.is_form && !self.finds_a_value(json),
-            None => error_heuristics::is_error(json),
-        }
-    }
-
-    /// The same for any function of the user's. A `get` may be for a page, unless it is known to give JSON.
+    /// Whether an answer with a success status may be an error. A form that is refused comes back as a page with a 200.
     fn is_doubtful(&self, json: &Json) -> bool {
-        if self.reads_text() || self.is_form {
-            return self.is_doubtful_text(json);
-        }
-        let gives_json = self.has_found.fetch_or(!json.is_string(), Relaxed) || self.value.is_some();
-        let is_for_a_page = self.ask.method == reqwest::Method::GET && !gives_json;
-        error_heuristics::is_error(json) && (!is_for_a_page || self.is_doubtful_text(json))
+        error_heuristics::is_error(json) || self.is_form && error_heuristics::is_page(json)
     }
 
     /// Interprets a response with a success status.
@@ -192,10 +194,7 @@ impl Call {
         is_done: bool,
     ) -> Completion {
         let unclear = || Completion::unclear(request, describe(answer.status, &answer.body));
-        let is_error = match self.reads_text() || self.is_form {
-            true => self.is_doubtful_text(json),
-            false => error_heuristics::is_error(json),
-        };
+        let is_error = !self.reads_text() && self.is_doubtful(json);
         if let Some(ok) = &self.ok {
             let is_left_out = self.missing_is_false && json.is_object() && ok.is_missing(json) && !is_error;
             match ok.decide(json) {
@@ -262,6 +261,7 @@ impl Call {
         }
         let is_empty = found.as_str() == Some("") && (self.null.is_empty() || answer.status == NO_CONTENT);
         match &result {
+            None if self.reads_text() => no_result(request, answer),
             // The body is not valid JSON, so no pointer can match.
             None if json.is_string() && !is_empty && signature_in(object, request.f).returns_written => {
                 Completion::unreadable(&answer.body)

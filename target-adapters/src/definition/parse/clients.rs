@@ -129,9 +129,7 @@ impl Source<'_> {
             }
             let mut of_object = Calls::new();
             for (f, call) in table {
-                let mut parsed = self.call(None, call, &tables.client, saved)?;
-                parsed.is_form |= spells_out_a_form(&parsed, call.get_ref(), &tables.client);
-                of_object.insert(self.own_name(f)?, parsed);
+                of_object.insert(self.own_name(f)?, self.call(None, call, &tables.client, saved)?);
             }
             let name = self.own_name(name)?;
             functions.push((name, &*Vec::from_iter(of_object.keys().copied()).leak()));
@@ -346,7 +344,7 @@ impl Source<'_> {
                 "missing_is_false is about the member that `ok` names: add it, as in ok = \"/succeeded\"";
             return Err(self.wrong(table.span(), message));
         }
-        Ok(Call {
+        let parsed = Call {
             role: self.addressee(call.role.as_ref(), true)?,
             ask: HttpRequest { method, path, body },
             value: self.optional_pattern(&call.value, words, Pointer::parse)?,
@@ -364,17 +362,14 @@ impl Source<'_> {
             is_form: call.form.is_some(),
             before: Vec::new(),
             save: self.save(&call.save, words)?,
-        })
+        };
+        if parsed.reads_text() && parsed.done.is_empty() {
+            let message = "a page of an error could be taken for the result: add words that only the right answer has, even if it \
+                           lists nothing, as in done = \"Your orders\". If no error has the status 200, write done = 200";
+            return Err(self.wrong(table.span(), message));
+        }
+        Ok(parsed)
     }
-}
-
-/// Whether a body such as `name={value}` is sent with the type of a form. One with JSON in a field needs JSON's quotes.
-fn spells_out_a_form(parsed: &Call, call: &toml_schema::Call, all: &toml_schema::Client) -> bool {
-    let mut headers = call.headers.iter().chain(&all.headers);
-    let kind = headers.find(|(name, _)| name.get_ref().eq_ignore_ascii_case(CONTENT_TYPE.as_str()));
-    let text = parsed.ask.body.as_ref().map(|body| body.fill(|_, _| "".into()));
-    kind.is_some_and(|(_, kind)| kind.get_ref().starts_with(FORM))
-        && text.is_some_and(|text| text.contains('=') && !text.contains(['{', '[', '"', ' ']))
 }
 
 /// Checks a body. One that looks like JSON must be valid JSON once it is filled in.
