@@ -102,9 +102,10 @@ impl Failpoint {
         !matches!(self.place, Place::Call(_))
     }
 
-    /// The same with another time to wait, which is written in whole seconds.
+    /// The same with another time to wait, cut to whole seconds, but at least one.
     #[doc(hidden)]
     pub fn within(self, within: Duration) -> Failpoint {
+        let within = Duration::from_secs(within.as_secs().max(1));
         Failpoint { within, ..self }
     }
 
@@ -198,18 +199,15 @@ impl Failpoint {
         };
         let cause = words.next_if_eq(&"during");
         let cause = cause.map(|_| words.next().ok_or("a fault after `during`"));
-        let seconds = words.next_if_eq(&"within").map(|_| {
-            let seconds = words.next().and_then(|word| word.strip_suffix('s'));
-            seconds
-                .and_then(|it| positive(it).ok())
-                .ok_or("whole seconds after `within`")
+        let within = words.next_if_eq(&"within").map(|_| {
+            let time = words.next().and_then(|word| partita_history::duration(word).ok());
+            let time = time.filter(|it| (1..=1_000_000_000).contains(&it.as_millis()));
+            time.ok_or("a time such as 3s or 500ms after `within`")
         });
         let mut failpoint = Failpoint {
             place,
             cause: cause.transpose()?.map(str::to_owned),
-            within: seconds
-                .transpose()?
-                .map_or(WITHIN, |it| Duration::from_secs(it as u64)),
+            within: within.transpose()?.unwrap_or(WITHIN),
             then: Vec::new(),
         };
         while !failpoint.searches() && words.next_if_eq(&"then").is_some() {
@@ -296,7 +294,7 @@ impl fmt::Display for Failpoint {
             write!(f, " during {cause}")?;
         }
         if self.within != WITHIN {
-            write!(f, " within {}s", self.within.as_secs().max(1))?;
+            write!(f, " within {}s", self.within.as_secs_f64())?;
         }
         self.then
             .iter()
@@ -326,6 +324,7 @@ mod tests {
             "after link of file following mkdir of then then before truncate 2 of #.log following start",
             "at any crash point during compact within 3s",
             "at any new crash point",
+            "before rename within 0.25s",
         ] {
             assert_eq!(parsed(text).to_string(), text);
         }

@@ -154,7 +154,7 @@ pub(super) async fn strike(
     }));
     let why = tokio::select! {
         () = armed.until_held() => None,
-        why = &mut patience => Some(why.unwrap_or_else(|_| format!("{} s passed", failpoint.within.as_secs()))),
+        why = &mut patience => Some(why.unwrap_or_else(|_| format!("{} s passed", failpoint.within.as_secs_f64()))),
     };
     // The call may have come, and still be under way.
     if let Some(why) = why
@@ -340,7 +340,7 @@ mod tests {
             ("after write of /var/db", "expected paths below"),
             ("after write of file 0", "expected a number from 1"),
             ("after write during", "expected a fault"),
-            ("after write within 5", "expected whole seconds"),
+            ("after write within 5", "expected a time such as"),
             ("after write of a b", "expected no further words"),
             ("after write during membership", "the fault must be one of: "),
         ] {
