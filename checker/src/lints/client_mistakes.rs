@@ -3,7 +3,7 @@
 use partita_history::{Cause, Moment, OpId, Outcome};
 use rustc_hash::FxHashMap;
 
-use super::{Finding, FindingKind, LintContext, about};
+use super::{Finding, FindingKind, LintContext, about, may_have_removed};
 use crate::prose::{Nanos, client_via};
 
 /// What errors say after which nobody can know whether the operation happened, in lower case.
@@ -55,7 +55,7 @@ pub(super) fn indeterminate_fail(test: &LintContext<'_>) -> Option<Finding> {
         op.outcome() == Outcome::Fail && op.error().is_some_and(is_open) && test.may_change(op.operation())
     });
     // Only a few are named, and only a removal can explain a loss.
-    found.sort_by_key(|&id| matches!(test.operation(id).f, "enqueue" | "push" | "add"));
+    found.sort_by_key(|&id| !may_have_removed(test.history.row(id)));
     about(FindingKind::IndeterminateFail, found, |first, others| {
         let operation = test.operation(first);
         format!(

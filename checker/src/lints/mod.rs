@@ -90,6 +90,21 @@ pub struct Finding {
     pub text: String,
 }
 
+impl Finding {
+    /// Whether a failure that it names may have taken an item away.
+    #[doc(hidden)]
+    pub fn may_explain_a_loss(&self, history: &History) -> bool {
+        self.operations
+            .iter()
+            .any(|&id| may_have_removed(history.row(id)))
+    }
+}
+
+/// An addition that has happened after all can't make another one disappear.
+fn may_have_removed(row: Row<'_>) -> bool {
+    row.outcome() == Outcome::Fail && !matches!(row.f(), "enqueue" | "push" | "add")
+}
+
 /// Runs all lints: the general ones, and of the others those that are `applicable`.
 pub(crate) fn findings(
     history: &History,

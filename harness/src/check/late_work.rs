@@ -8,12 +8,13 @@ use partita_checker::findings::{Fate, Findings};
 use partita_checker::{Analysis, Anomaly, Check, Verdict};
 use partita_history::{History, OpId, Operation, Outcome, Value};
 
+use super::circumstances::UnpromisedKill;
 use crate::script;
 
 /// The fact of a run that has [`Work::InDoubt`].
 pub(crate) const NOT_SETTLED: &str = "not settled";
 
-type Stop<'a> = &'a (dyn Fn() -> bool + Sync);
+pub(crate) type Stop<'a> = &'a (dyn Fn() -> bool + Sync);
 
 /// What a run knows about the work in flight at its final reads.
 #[derive(Clone, Debug)]
@@ -31,7 +32,7 @@ pub(crate) enum Work {
     InDoubt(String),
 }
 
-/// What that changes in the result of a check.
+/// What that, or a kill, changes in the result of a check.
 pub(crate) enum Correction {
     Nothing,
     /// The violation is about work that is missing for good, because of this.
@@ -42,6 +43,10 @@ pub(crate) enum Correction {
     Withdraw(String),
     /// The history says nothing about the system, because of this.
     Void(String),
+    /// Only these anomalies came before a kill that the system need not survive.
+    BeforeKill(Vec<Anomaly>),
+    /// None is known to have come before it.
+    AfterKill(UnpromisedKill),
 }
 
 impl FinalReads {
@@ -93,42 +98,69 @@ impl Correction {
                 analysis.reason = format!("{said}. What the final reads miss is lost: {why}.")
             }
             Correction::Keep(anomalies) => {
-                let names = BTreeSet::from_iter(anomalies.iter().map(|it| it.name.as_str()));
-                let names = Vec::from_iter(names).join(", ");
-                analysis.reason = format!("The check found what no waiting can repair: {names}.");
+                analysis.reason = format!(
+                    "The check found what no waiting can repair: {}.",
+                    names(anomalies)
+                );
                 analysis.anomalies.clone_from(anomalies);
             }
-            Correction::Withdraw(why) | Correction::Void(why) => {
-                analysis.reason = match self {
-                    Correction::Void(_) => format!("Nothing could be judged: {why}."),
-                    _ => format!("What the final reads miss may be late or lost: {why}."),
-                };
-                analysis.verdict = self.what_is_left();
-                analysis.anomalies.clear();
-                analysis.isolation = None;
-                for key in &mut analysis.keys {
-                    key.verdict = key.verdict.min(analysis.verdict);
-                }
+            Correction::BeforeKill(anomalies) => {
+                analysis.reason = format!(
+                    "This came before Partita killed a node at a slow stop: {}.",
+                    names(anomalies)
+                );
+                keep_only(&mut analysis, anomalies, Verdict::Unknown);
             }
+            Correction::AfterKill(kill) => {
+                let reason = kill.may_explain(&analysis.reason);
+                self.withdraw(&mut analysis, reason);
+            }
+            Correction::Withdraw(why) => {
+                self.withdraw(
+                    &mut analysis,
+                    format!("What the final reads miss may be late or lost: {why}."),
+                );
+            }
+            Correction::Void(why) => self.withdraw(&mut analysis, format!("Nothing could be judged: {why}.")),
         }
         analysis
+    }
+
+    fn withdraw(&self, analysis: &mut Analysis, reason: String) {
+        (analysis.verdict, analysis.reason) = (self.what_is_left(), reason);
+        keep_only(analysis, &[], self.what_is_left());
     }
 
     pub(crate) fn applied_to_findings(&self, mut findings: Findings) -> Findings {
         match self {
             Correction::Nothing | Correction::Lost(_) => {}
-            Correction::Keep(anomalies) => {
+            Correction::Keep(anomalies) | Correction::BeforeKill(anomalies) => {
                 let mut kinds = std::mem::take(&mut findings.kinds);
                 kinds.retain(|kind| anomalies.iter().any(|it| it.name == kind.name));
                 findings.withdraw_violations();
-                findings.kinds = kinds;
+                (findings.kinds, findings.permanent_loss) = (kinds, None);
             }
-            Correction::Withdraw(_) | Correction::Void(_) => {
+            Correction::Withdraw(_) | Correction::Void(_) | Correction::AfterKill(_) => {
                 findings.withdraw_violations();
                 (findings.verdict, findings.permanent_loss) = (self.what_is_left(), None);
             }
         }
         findings
+    }
+}
+
+fn names(anomalies: &[Anomaly]) -> String {
+    let names = BTreeSet::from_iter(anomalies.iter().map(|it| it.name.as_str()));
+    Vec::from_iter(names).join(", ")
+}
+
+/// Keys without one of these anomalies get at worst the verdict `others`.
+fn keep_only(analysis: &mut Analysis, anomalies: &[Anomaly], others: Verdict) {
+    (analysis.anomalies, analysis.isolation) = (anomalies.to_vec(), None);
+    for key in &mut analysis.keys {
+        if !anomalies.iter().any(|it| key.key.is_none() || it.key == key.key) {
+            key.verdict = key.verdict.min(others);
+        }
     }
 }
 
@@ -193,7 +225,7 @@ impl<'a> Trial<'a> {
         )
     }
 
-    /// All that a script finds in a history; none if it breaks on it, or can't decide.
+    /// All that the check finds in a history; none if it breaks on it, or can't decide.
     pub(crate) fn findings_in(&self, history: &History) -> Option<(Vec<Anomaly>, Findings)> {
         let mut options = self.check.options.clone();
         options.explained_max = usize::MAX;

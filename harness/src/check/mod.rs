@@ -5,9 +5,12 @@
 //!   [`detect_jepsen_workload`]: one in a store of Jepsen or Maelstrom is checked for what its workload promises.
 //! - [`initial`]: applies `--initial`. [`unread_columns`]: tries whether what was not read explains a violation.
 //! - [`likely_slips`]: signs that the history is not what its author meant.
-//! - [`late_work`]: takes back the violations that work in flight may explain, here and in a run.
+//! - [`late_work`]: takes back the violations that work in flight may explain, here and in a run. [`before_kill`]: the same for
+//!   a kill that is among the run's [`circumstances`].
 
+pub(crate) mod before_kill;
 pub(crate) mod choose_model;
+pub(crate) mod circumstances;
 mod detect_jepsen_workload;
 mod find_history;
 mod initial;
@@ -26,9 +29,11 @@ use partita_checker::{Analysis, Check, Engine, Finding, FindingKind, ObjectLevel
 use partita_history::format::unread;
 
 use crate::os::checker_budget::CheckerBudget;
+use crate::script;
 use crate::text::units;
 use crate::verdict::failure::Failure;
 use choose_model::Interpretation;
+use circumstances::Circumstances;
 use late_work::Correction;
 
 /// The fact of a run that says why what its last reads lack may only be late.
@@ -84,6 +89,8 @@ pub(crate) fn check<'a>(
         "search" => Engine::Search,
         _ => Engine::Auto,
     };
+    let run = Circumstances::read(run_settings::directory(file)).map_err(Failure::Usage)?;
+    input.model = script::with_key_prefix(input.model, &run.key_prefix);
     let (history, model, options) = (&input.history, input.model, &input.options);
     let budget = CheckerBudget::begin(limits.time, limits.memory);
     let stop = || budget.is_spent();
@@ -98,8 +105,10 @@ pub(crate) fn check<'a>(
             ..Check::new(history, model, options)
         };
         let judged = check.judge(&stop)?;
-        let correct = |it: &late_work::FinalReads| it.correction(check, judged.analysis().verdict, &stop);
-        let correction = doubtful_reads.as_ref().map_or(Correction::Nothing, correct);
+        let verdict = judged.analysis().verdict;
+        let correction = before_kill::correction(run.unpromised_kill.as_ref(), check, verdict, &stop)
+            .or_else(|| Some(doubtful_reads.as_ref()?.correction(check, verdict, &stop)))
+            .unwrap_or(Correction::Nothing);
         Ok((judged, correction))
     };
     // All that decides the exit code comes first: explanations and tables may use up the time.

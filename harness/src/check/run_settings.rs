@@ -62,12 +62,17 @@ struct Isolation {
     consistency: Level,
 }
 
-/// A fact of a run, which is given by its directory or its history.
-pub(super) fn fact(path: &Path, name: &str) -> Option<String> {
+/// The directory of a run, which is given by that or by its history.
+pub(super) fn directory(path: &Path) -> &Path {
     let is_history = path
         .file_name()
         .is_some_and(|it| it.to_string_lossy().starts_with("history.jsonl"));
-    let run = path.parent().filter(|_| is_history).unwrap_or(path);
+    path.parent().filter(|_| is_history).unwrap_or(path)
+}
+
+/// A fact of such a run.
+pub(super) fn fact(path: &Path, name: &str) -> Option<String> {
+    let run = directory(path);
     let Summary { mut facts, .. } = serde_json::from_slice(&fs::read(run.join("verdict.json")).ok()?).ok()?;
     facts.remove(name)
 }

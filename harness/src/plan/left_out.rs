@@ -3,29 +3,9 @@
 use std::fmt;
 
 use partita_nemesis::fault;
-use partita_targets::Target;
 use serde::{Deserialize, Serialize};
 
 use super::Plan;
-
-const KILL: &str = "kill";
-/// The other faults that kill a node, and start it on the files that are left.
-const WITH_A_KILL: [&str; 8] = [
-    "bit-rot",
-    "failed-call",
-    "kill-in-snapshot",
-    "other-boot",
-    "power-cut",
-    "restart-storm",
-    "strict-power-cut",
-    "torn-writes",
-];
-
-/// Whether `without_faults` has this fault, or the kill that is a part of it.
-pub(super) fn is_unpromised(target: &dyn Target, fault: &str) -> bool {
-    let mut names = target.facts().run_defaults.without_faults.iter();
-    names.any(|name| name == fault || name == KILL && WITH_A_KILL.contains(&fault))
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
@@ -79,15 +59,6 @@ impl From<String> for LeftOut {
 }
 
 impl Plan {
-    pub(crate) fn is_unpromised(&self, fault: &str) -> bool {
-        is_unpromised(self.target, fault)
-    }
-
-    /// Whether the system does not promise to survive a kill, and the user has not asked for one all the same.
-    pub(crate) fn must_not_kill(&self) -> bool {
-        self.is_unpromised(KILL) && self.asked_by_name().all(|it| it.name() != KILL)
-    }
-
     /// The faults that were left out, but for those that operate a replicated database if the target is none.
     pub(crate) fn missed_faults(&self) -> impl Iterator<Item = (&String, &LeftOut)> {
         let is_for_replicas = |name: &str| {

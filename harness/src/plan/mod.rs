@@ -9,7 +9,7 @@
 //! - [`command_line`]: writes a request or a plan as a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, which
 //!   [`schedule_syntax`] parses.
-//! - [`left_out`]: why a fault of a set is not planned.
+//! - [`left_out`]: why a fault of a set is not planned. [`unpromised`]: what `without_faults` means.
 //! - [`nemesis_syntax`]: how faults are named. [`faults_by_role`]: faults that are aimed at a role.
 //! - [`flip_flop`]: the tracks and shapes of `--nemesis-flip-flop`.
 //! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the calls to a disk at which faults strike.
@@ -47,6 +47,7 @@ mod scripts;
 mod sql;
 mod strict_disks;
 mod target_defaults;
+mod unpromised;
 mod until;
 mod validate_thresholds;
 mod value_size;

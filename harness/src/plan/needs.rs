@@ -208,7 +208,7 @@ impl Plan {
         let facts = self.target.facts();
         !self.placement.is_attached()
             && facts.faults.iter().all(|own| own.name != planned)
-            && facts.run_defaults.without_faults.iter().all(|it| it != milder)
+            && !self.is_unpromised(milder)
     }
 
     fn milder_step(&self, step: &FaultStep, allowed: &Needs) -> Option<Step> {

@@ -11,6 +11,7 @@ use partita_targets::{Capability, Target};
 use super::nemesis_syntax::{DEFAULT, NONE, named};
 use super::{
     Clock, FAULTS_MAX, LeftOut, Placement, Plan, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, unknown,
+    unpromised,
 };
 
 const TOO_MANY: &str = "that would be too many faults: raise --nemesis-interval, or lower --time-limit";
@@ -175,16 +176,20 @@ impl Constraints<'_> {
         }
     }
 
-    /// Checks the faults that the target takes out of every set: a run demands only what the system's makers promise.
-    fn check_unpromised(&self) -> anyhow::Result<()> {
-        let names = self.target.facts().run_defaults.without_faults;
-        match names.iter().find(|name| fault::find(name).is_none()) {
-            Some(name) => bail!(
-                "`without_faults` of `{}` has `{name}`, which is none of `partita list faults`",
-                self.target.name()
-            ),
-            None => Ok(()),
+    /// A fault of a set, aimed at the roles that promise to survive it if not all do. `None` if that leaves no shape.
+    fn as_promised(&self, fault: &dyn Fault) -> anyhow::Result<Option<FaultKind>> {
+        let mut kind = self.kind(fault, None)?;
+        if !unpromised::anywhere(self.target, fault.name()) {
+            return Ok(Some(kind));
         }
+        let (roles, all) = (self.target.facts().roles, std::mem::take(&mut kind.shapes));
+        for role in roles {
+            if !unpromised::for_role(self.target, fault.name(), role.name) {
+                let aimed = faults_by_role::aim(fault, all.clone(), role.name, roles, self.nodes.len());
+                kind.shapes.extend(aimed.unwrap_or_default());
+            }
+        }
+        Ok(Some(kind).filter(|it| !it.shapes.is_empty()))
     }
 
     /// The faults asked for, each once, in the shapes that are possible with these nodes; and what was left out of a
@@ -216,9 +221,8 @@ impl Constraints<'_> {
         for asked in asked {
             let before = before.replace(asked.as_str());
             if let Some(set) = Set::find(asked) {
-                self.check_unpromised()?;
+                unpromised::check(self.target)?;
                 for fault in set.faults() {
-                    let is_unpromised = super::left_out::is_unpromised(self.target, fault.name());
                     let is_spared = set.name == DEFAULT
                         && fault.facts().crash_rank > 0
                         && !self.target.facts().is_durable;
@@ -229,11 +233,15 @@ impl Constraints<'_> {
                         .then_some(LeftOut::NotDurable)
                         .or(may_miss.then_some(LeftOut::MayMiss));
                     let why = spared.or_else(|| self.lacks(fault, None).map(LeftOut::Impossible));
-                    match why.or(is_unpromised.then_some(LeftOut::Unpromised)) {
-                        Some(why) => drop(left_out.insert(fault.name().to_owned(), why)),
-                        None => kinds.push(Asked {
+                    let kind = match why {
+                        Some(why) => Err(why),
+                        None => self.as_promised(fault)?.ok_or(LeftOut::Unpromised),
+                    };
+                    match kind {
+                        Err(why) => drop(left_out.insert(fault.name().to_owned(), why)),
+                        Ok(kind) => kinds.push(Asked {
                             fault,
-                            kind: self.kind(fault, None)?,
+                            kind,
                             as_listed: None,
                         }),
                     }

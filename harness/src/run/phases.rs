@@ -11,6 +11,7 @@ use partita_targets::Remark;
 use tokio::task::JoinSet;
 
 use super::checks::online_checker::{OnlineChecker, Tap};
+use super::checks::unpromised_kill;
 use super::checks::watchers::Watchers;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::{self, LiveCluster};
@@ -131,6 +132,7 @@ impl Test {
             run.plan.check_generator()?;
         }
         note_remarks(run, &live, observed)?;
+        unpromised_kill::note(run.plan, &run.directory, cluster, observed)?;
         observed.stalls = hits::stalls(cluster, live.recorder.moment(0).into_std());
 
         // 6. The history is complete, so it can be checked while the nodes are compared.

@@ -140,8 +140,11 @@ impl Script {
             let (mut connection, _) = Connection::open(&self.path, context.stop)?;
             let all = history.operations().enumerate();
             let all = Vec::from_iter(all.map(|(id, it)| json(&Sent::whole(Some(id), &it))));
-            let members = format!("\"operations\":[{}]", all.join(","));
+            let mut members = format!("\"operations\":[{}]", all.join(","));
             drop(all);
+            if !self.key_prefix.is_empty() {
+                members += &format!(",\"key_prefix\":{}", json(&self.key_prefix));
+            }
             let answer = connection.ask("check", &members, Duration::MAX, context.stop)?;
             let checked: Checked = answer.parse()?;
             checked

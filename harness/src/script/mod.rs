@@ -9,7 +9,6 @@
 mod checker;
 mod connection;
 mod launch;
-pub(crate) mod modules;
 mod wide_integers;
 mod workload;
 
@@ -20,6 +19,7 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 use anyhow::{Context, bail};
 use partita_checker::Model;
 use partita_history::{Operation, Outcome, Value};
+pub(crate) use partita_target::script_modules as modules;
 use partita_workloads::Workload;
 use serde::{Deserialize, Serialize};
 
@@ -35,12 +35,32 @@ pub(crate) fn is_path(name: &str) -> bool {
     name.contains(['.', '/'])
 }
 
+static LOADED: Mutex<BTreeMap<PathBuf, &'static Script>> = Mutex::new(BTreeMap::new());
+
+/// The same model. If it is a script's, its check is told what the cluster got before each key.
+pub(crate) fn with_key_prefix(model: &'static Model, prefix: &str) -> &'static Model {
+    let loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
+    let is_its = |script: &Script| script.as_model.get().is_some_and(|it| std::ptr::eq(*it, model));
+    let Some(script) = loaded.values().find(|it| !prefix.is_empty() && is_its(it)) else {
+        return model;
+    };
+    let serves = Serves {
+        model: script.serves.model.clone(),
+        check: script.serves.check,
+        workload: None,
+    };
+    Script::leaked(&script.path, serves, prefix)
+        .model()
+        .unwrap_or(model)
+}
+
 /// A program, and what it serves.
 pub(crate) struct Script {
     pub(crate) path: PathBuf,
     /// What results call it. It has a dot, so it can't be taken for a built-in name.
     name: String,
     serves: Serves,
+    key_prefix: String,
     /// The first error of a generator, which has no other way to report one.
     failure: OnceLock<String>,
     as_model: OnceLock<&'static Model>,
@@ -62,7 +82,6 @@ impl Script {
     /// # Errors
     /// When it can't be started, or does not answer as the protocol says.
     pub(crate) fn load(path: &str) -> anyhow::Result<&'static Script> {
-        static LOADED: Mutex<BTreeMap<PathBuf, &'static Script>> = Mutex::new(BTreeMap::new());
         let cannot = || format!("the script `{path}` can't be read");
         let absolute = std::path::absolute(path).with_context(cannot)?;
         let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
@@ -73,16 +92,21 @@ impl Script {
             bail!("`{path}` is a folder: name the script in it");
         }
         let (_, serves) = Connection::open(&absolute, &|| false).with_context(|| format!("`{path}`"))?;
-        let script = Box::leak(Box::new(Script {
-            name: name_of(&absolute),
-            path: absolute.clone(),
+        let script = Script::leaked(&absolute, serves, "");
+        loaded.insert(absolute, script);
+        Ok(script)
+    }
+
+    fn leaked(path: &Path, serves: Serves, key_prefix: &str) -> &'static Script {
+        Box::leak(Box::new(Script {
+            name: name_of(path),
+            path: path.to_owned(),
             serves,
+            key_prefix: key_prefix.to_owned(),
             failure: OnceLock::new(),
             as_model: OnceLock::new(),
             as_workload: OnceLock::new(),
-        }));
-        loaded.insert(absolute, script);
-        Ok(script)
+        }))
     }
 
     /// Its model and its check as one, if it has either.

@@ -173,7 +173,7 @@ fn a_wrapper_with_the_older_methods_has_the_faults_facts() {
         // These have no older method.
         (expected.since, expected.jepsen_shapes) = (0, &[]);
         (expected.roles, expected.units) = (None, &[]);
-        expected.breaks_promises = false;
+        (expected.breaks_promises, expected.crashes) = (false, false);
         (expected.in_virtual_time, expected.needs_real_time) = (false, true);
         assert_eq!(format!("{:?}", Wrapper(fault).facts()), format!("{expected:?}"));
     }

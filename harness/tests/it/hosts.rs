@@ -89,6 +89,14 @@ fn at_home(home: &Path, line: &str) -> Command {
 fn a_definition_runs_behind_an_agent_and_leaves_nothing() {
     let _turn = turn();
     let Some(home) = home() else { return };
+    // Its modules must go with it.
+    let store = home.path().join("odd_store.py");
+    fs::write(
+        &store,
+        format!("import beside\n{}", fs::read_to_string(&store).unwrap()),
+    )
+    .unwrap();
+    fs::write(home.path().join("beside.py"), "").unwrap();
     let output = run(
         home.path(),
         "--hosts far --nemesis pause:all,delay:all-clients --time-limit 10s",

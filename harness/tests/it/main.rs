@@ -81,6 +81,7 @@ mod support;
 mod transactions;
 mod twins;
 mod unclear_answers;
+mod unpromised;
 mod unread_data;
 mod upgrades;
 mod virtual_machine;

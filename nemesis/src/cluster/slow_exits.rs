@@ -1,6 +1,6 @@
 //! Nodes that are asked to end, and take too long.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::Cluster;
 
@@ -12,7 +12,7 @@ const LONG_GRACE: Duration = Duration::from_secs(20);
 #[derive(Debug, Default)]
 pub(super) struct SlowExits {
     is_patient: bool,
-    first_killed: Option<usize>,
+    killed: Vec<(usize, Instant)>,
 }
 
 impl Cluster {
@@ -32,14 +32,15 @@ impl Cluster {
     /// Kills a node that was only meant to stop.
     #[doc(hidden)]
     pub fn kill_overdue(&self, node: usize) {
+        let now = tokio::time::Instant::now().into_std();
         if self.kill(node).is_some() {
-            self.slow_exits.lock().first_killed.get_or_insert(node);
+            self.slow_exits.lock().killed.push((node, now));
         }
     }
 
-    /// The first node that was killed in that way.
+    /// The nodes that were killed in that way, and when, in order.
     #[doc(hidden)]
-    pub fn killed_overdue(&self) -> Option<&str> {
-        self.slow_exits.lock().first_killed.map(|node| self.name(node))
+    pub fn killed_overdue(&self) -> Vec<(usize, Instant)> {
+        self.slow_exits.lock().killed.clone()
     }
 }

@@ -35,6 +35,7 @@ pub(super) const BIT_ROT: Builtin = Builtin {
     category: Category::Disk,
     roles: &[FaultRole::FileDamage],
     units: &[(COUNT.name, Unit::Places)],
+    crashes: true,
     inject: |hit| Box::pin(inject(hit, &KINDS[..1])),
     ..Builtin::PLAIN
 };

@@ -51,6 +51,7 @@ pub(super) struct Builtin {
     pub(super) crash_rank: u8,
     pub(super) isolates: bool,
     pub(super) breaks_promises: bool,
+    pub(super) crashes: bool,
     /// Faults of links need not say so.
     pub(super) in_virtual_time: bool,
     pub(super) needs_real_time: bool,
@@ -96,6 +97,7 @@ impl Builtin {
         crash_rank: 0,
         isolates: false,
         breaks_promises: false,
+        crashes: false,
         in_virtual_time: false,
         needs_real_time: false,
         settings: &[],
@@ -196,6 +198,7 @@ impl Fault for Builtin {
             slows: has(FaultRole::Slowdown),
             isolates: self.isolates,
             breaks_promises: self.breaks_promises,
+            crashes: self.crashes,
             in_virtual_time: self.in_virtual_time || self.explicit_victims == ExplicitVictims::Links,
             needs_real_time: self.needs_real_time,
             settings: self.settings,

@@ -80,6 +80,9 @@ pub struct FaultFacts {
     /// Whether it makes a node forget what it has promised, without a trace. Most protocols don't survive that, so it is in no set.
     #[doc(hidden)]
     pub breaks_promises: bool,
+    /// Whether it may kill a node, and start it on the files that are left.
+    #[doc(hidden)]
+    pub crashes: bool,
     /// The shapes that Jepsen draws, if it has this fault. `--nemesis-flip-flop` prefers them.
     #[doc(hidden)]
     pub jepsen_shapes: &'static [&'static str],
@@ -126,6 +129,7 @@ impl Default for FaultFacts {
             roles: None,
             units: &[],
             breaks_promises: false,
+            crashes: false,
             jepsen_shapes: &[],
             in_virtual_time: false,
             needs_real_time: true,

@@ -27,6 +27,7 @@ pub(super) const FAILED_CALL: Builtin = Builtin {
     category: Category::Disk,
     roles: &[FaultRole::FailedCall],
     settings: &[HOW, THEN],
+    crashes: true,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

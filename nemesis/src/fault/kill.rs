@@ -26,6 +26,7 @@ pub(super) const KILL: Builtin = Builtin {
     ],
     crash_rank: 1,
     in_virtual_time: true,
+    crashes: true,
     inject: |hit| Box::pin(inject(hit)),
     on_containers: Some(Access::Restart),
     ..Builtin::PLAIN

@@ -16,6 +16,7 @@ pub(super) const KILL_IN_SNAPSHOT: Builtin = Builtin {
     nodes_were: "killed during a snapshot",
     needs: Some(Capability::Snapshots),
     needs_real_time: true,
+    crashes: true,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

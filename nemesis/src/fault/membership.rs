@@ -32,6 +32,8 @@ pub(super) const MEMBERSHIP: Builtin = Builtin {
         let administrator = context.administrator.as_ref()?;
         (shape.course == Course::KillLeader).then(|| administrator.settling())
     },
+    // In the shape `leader-killed`.
+    crashes: true,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

@@ -19,6 +19,7 @@ pub(super) const POWER_CUT: Builtin = Builtin {
     category: Category::Disk,
     roles: &[FaultRole::Outage, FaultRole::AtCrashPoints],
     crash_rank: 2,
+    crashes: true,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

@@ -16,6 +16,7 @@ pub(super) const OTHER_BOOT: Builtin = Builtin {
     nodes_were: "restarted with another boot time",
     impossible: crate::sandbox::why_no_time_namespace,
     needs_real_time: true,
+    crashes: true,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

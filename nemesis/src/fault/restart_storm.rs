@@ -17,6 +17,7 @@ pub(super) const RESTART_STORM: Builtin = Builtin {
     nodes_were: "killed and restarted several times",
     lasts: false,
     in_virtual_time: true,
+    crashes: true,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

@@ -15,6 +15,7 @@ pub(super) const TORN_WRITES: Builtin = Builtin {
     isolates: true,
     needs_disk: Some(DiskSupport::Everything),
     category: Category::Disk,
+    crashes: true,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };

@@ -123,17 +123,20 @@ impl RemoteNode {
             .as_ref()
             .zip(folder)
             .and_then(|(file, folder)| file.strip_prefix(folder).ok());
-        match within
-            .filter(|within| !within.components().any(|part| part == Component::ParentDir))
-            .zip(file.as_ref())
-        {
-            // A relative path means the same there, and may not be meant as a path at all.
-            Some((within, file)) if path.is_relative() => self
-                .copy(file, Path::new("folder").join(within))
-                .map(|_| word.to_owned()),
-            Some((within, file)) => self.copy(file, Path::new("folder").join(within)),
-            None => Ok(self.translate_text(word)),
+        let within = within.filter(|within| !within.components().any(|part| part == Component::ParentDir));
+        let Some((within, file)) = within.zip(file.as_ref()) else {
+            return Ok(self.translate_text(word));
+        };
+        let to = Path::new("folder").join(within);
+        for module in partita_target::script_modules::with_modules(file.clone()) {
+            self.copy(&module, to.with_file_name(module.file_name().unwrap_or_default()))?;
         }
+        // A relative path means the same there, and may not be meant as a path at all.
+        Ok(if path.is_relative() {
+            word.to_owned()
+        } else {
+            self.there(to)
+        })
     }
 
     /// Copies a file once, and returns its path there.

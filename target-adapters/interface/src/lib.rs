@@ -130,6 +130,8 @@ pub mod padding;
 mod recorded_message;
 mod relay;
 #[doc(hidden)]
+pub mod script_modules;
+#[doc(hidden)]
 pub mod stack_trace;
 mod status_observer;
 mod target;

@@ -45,16 +45,11 @@ def _is_final(read: Op, calls: list[Op]) -> bool:
     return read.is_ok and all(op.precedes(read) if op.is_ok else op.invoked < read.invoked for op in calls)
 
 
-def _listed(read: Op) -> Counter[str]:
-    import re
-
+def _listed(read: Op, report: Report) -> Counter[str]:
     items = [] if read.result is None else read.result
     if not isinstance(items, list) or any(isinstance(it, (list, dict)) for it in items):
         raise TypeError(f'`{read.f}` must return a list of keys, not {items!r:.100}: point to them, as in value = "/orders/*/id"')
-    texts = [str(it) for it in items]
-    # On an existing cluster, keys are sent with a prefix that has the time of the run. Earlier runs have left theirs.
-    prefix = max((found[0] for it in texts if (found := re.match("partita-[0-9a-f]{13}-", it))), default="")
-    return Counter(it.removeprefix(prefix) for it in texts)
+    return Counter(str(it).removeprefix(report.key_prefix) for it in items)
 
 
 class _Promise(Check):
@@ -91,7 +86,7 @@ class _OfItems(_Promise):
         most: dict[str, tuple[int, Op]] = {}
         for read in history:
             if read.f == self.read and read.is_ok:
-                for item, copies in _listed(read).items():
+                for item, copies in _listed(read, report).items():
                     if item in calls and (item not in most or copies > most[item][0]):
                         most[item] = copies, read
         if self._final_reads(self.read, history, report) and not most:
@@ -117,7 +112,7 @@ class AtLeastOnce(_OfItems):
         calls = _grouped(history, self.f, self.item)
         accepted = {}
         for read in self._final_reads(self.stored, history, report) if self.stored else ():
-            accepted.update({item: (f"`{read.f}` lists", [calls[item][0], read]) for item in _listed(read) if item in calls})
+            accepted.update({item: (f"`{read.f}` lists", [calls[item][0], read]) for item in _listed(read, report) if item in calls})
         if self.stored and not accepted:
             report.not_exercised(f"`{self.stored}` showed nothing of any `{self.f}`.")
         return accepted | {item: (f"`{self.f}` succeeded for", [op]) for item, ops in calls.items() for op in ops if op.is_ok}
@@ -127,7 +122,7 @@ class AtLeastOnce(_OfItems):
         reads = self._final_reads(self.read, history, report)
         if not accepted:
             report.not_exercised(f"No `{self.f}` succeeded.")
-        listed = {item for read in reads for item in _listed(read)}
+        listed = {item for read in reads for item in _listed(read, report)}
         doubt = f" It lists only other things, such as {min(listed):.60}." if listed and listed.isdisjoint(accepted) else ""
         for item, (reason, shown) in accepted.items():
             if reads and item not in listed:

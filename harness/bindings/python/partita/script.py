@@ -115,6 +115,9 @@ class Model:
 class Report:
     """What a check has found."""
 
+    key_prefix = ""
+    """What an existing cluster got before each key. `Op.key` lacks it, but results may have it."""
+
     def __init__(self) -> None:
         self._answer: dict[str, Any] = {"verdict": "valid", "anomalies": []}
         self._items: list[dict[str, Any]] = []
@@ -283,6 +286,7 @@ class Server:
             return _states(self._model.init(request["key"]))
         if kind == "check":
             report = Report()
+            report.key_prefix = request.get("key_prefix", "")
             history = [_op(op) for op in request["operations"]]
             _Results.were_read = False
             if self._check.check(history, report) is not None:  # type: ignore[func-returns-value]

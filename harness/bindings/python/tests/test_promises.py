@@ -13,9 +13,10 @@ from partita.script import _op
 Call = tuple[str, str, str, Any]
 
 
-def found(check: Check, calls: list[Call]) -> str:
+def found(check: Check, calls: list[Call], key_prefix: str = "") -> str:
     """The names of the anomalies, or else the verdict."""
     history, report = [], Report()
+    report.key_prefix = key_prefix
     for at, (f, key, outcome, value) in enumerate(calls):
         end = None if outcome == "info" else 2 * at + 1
         times = {"id": at, "process": at, "node": None, "invoked": 2 * at, "invoked_ns": 2 * at, "completed": end, "completed_ns": end}
@@ -92,8 +93,9 @@ def test_any_amounts_must_add_up(total: Any, expected: str) -> None:
 
 
 def test_lists_of_an_existing_cluster_and_of_rows() -> None:
-    listed = ["partita-6000000000001-a", "partita-6000000000002-a"]
-    assert found(Promises("shop", LEAST, MOST), [*calls("a:ok"), ("list", "all", "ok", listed)]) == "valid"
+    history = [*calls("a:ok"), ("list", "all", "ok", ["partita-6000000000001-a", "partita-6000000000002-a"])]
+    assert found(Promises("shop", LEAST, MOST), history, "partita-6000000000001-") == "valid"
+    assert found(LEAST, history, "partita-6000000000003-") == "do lost"
     with pytest.raises(TypeError, match="must return a list of keys"):
         found(LEAST, [*calls("a:ok"), ("list", "all", "ok", [{"id": "a"}])])
 

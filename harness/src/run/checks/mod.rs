@@ -142,13 +142,7 @@ pub(super) fn judge(
             earlier: &results.checks,
         };
         if let Some(result) = check(&evidence) {
-            results.add(kind, result);
-        }
-    }
-    if let Some(node) = observed.killed_overdue.as_ref().filter(|_| plan.must_not_kill()) {
-        summary.facts.insert(unpromised_kill::KILLED.into(), node.clone());
-        for check in &mut results.checks {
-            unpromised_kill::excuse(check, node);
+            results.add(kind, unpromised_kill::excuse(observed, kind, result));
         }
     }
     summary.time_zero_us = observed.time_zero_us;

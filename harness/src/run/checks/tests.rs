@@ -362,29 +362,18 @@ fn thresholds_judge_the_nodes_and_never_pass_without_their_figure() {
 }
 
 #[test]
-fn a_kill_that_was_neither_promised_nor_asked_for_blames_nobody() {
-    use crate::plan::tests::{DEFINITION, asked};
-    for (without, nemesis, killed, expected) in [
-        ("kill", "hard", Some("n1"), Verdict::Unknown),
-        ("kill", "hard", None, Verdict::Invalid),
-        ("kill", "hard,kill", Some("n1"), Verdict::Invalid),
-        ("pause", "hard", Some("n1"), Verdict::Invalid),
-    ] {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("store.toml");
-        std::fs::write(
-            &file,
-            format!("{DEFINITION}\n[run]\nwithout_faults = ['{without}']"),
-        )
-        .unwrap();
-        let plan = asked(&format!("{} --nemesis {nemesis}", file.display())).unwrap();
-        assert_eq!(plan.left_out.contains_key("restart-storm"), without == "kill");
-        let observed = Observations {
-            killed_overdue: killed.map(str::to_owned),
+fn an_unpromised_kill_excuses_only_a_later_exit() {
+    let plan = crate::plan::tests::plan("kill");
+    for (time, expected) in [(4, Verdict::Unknown), (6, Verdict::Invalid)] {
+        let mut observed = Observations {
+            unexpected_exits: Some(vec!["n1: exit status: 1".into()]),
+            first_exit: Some(("n1".into(), 5)),
             ..Observations::default()
         };
-        let (judged, why) = verdict(&plan, &rich_history(), &observed, Verdict::Invalid);
+        let node = "n1".into();
+        observed.circumstances.unpromised_kill =
+            Some(crate::check::circumstances::UnpromisedKill { node, time });
+        let (judged, why) = verdict(&plan, &rich_history(), &observed, Verdict::Valid);
         assert_eq!(judged, expected, "{why}");
-        assert_eq!(why.contains("Partita killed it"), expected == Verdict::Unknown);
     }
 }

@@ -1,23 +1,44 @@
-//! Holds nothing against a system that Partita has killed at a slow stop, if it does not promise to survive a kill.
+//! Notes an [`UnpromisedKill`], and takes back what the checks of the nodes may have found because of it.
 
-use partita_checker::{Analysis, Verdict};
+use std::path::Path;
 
-/// The fact that names such a node.
-pub(crate) const KILLED: &str = "killed at a slow stop";
+use partita_nemesis::Cluster;
 
-/// Turns a violation into *unknown*.
-pub(crate) fn excuse(check: &mut Analysis, node: &str) {
-    if check.verdict == Verdict::Invalid {
-        *check = Analysis {
-            checker: check.checker.clone(),
-            model: check.model.clone(),
-            verdict: Verdict::Unknown,
-            reason: format!(
-                "{node} did not stop in time, so Partita killed it. The system does not promise to survive a kill, which may \
-                 explain this: {}",
-                check.reason
-            ),
-            ..Analysis::default()
-        };
+use crate::check::circumstances::UnpromisedKill;
+use crate::plan::Plan;
+use crate::run::observe::controller_observations::Observations;
+use crate::verdict::{CheckKind, CheckOutcome};
+
+/// Call it when no node will be stopped any more.
+pub(crate) fn note(
+    plan: &Plan,
+    directory: &Path,
+    cluster: &Cluster,
+    observed: &mut Observations,
+) -> anyhow::Result<()> {
+    let mut killed = cluster.killed_overdue().into_iter();
+    let Some(((node, at), began)) = killed.find(|it| plan.must_not_kill(it.0)).zip(observed.began) else {
+        return Ok(());
+    };
+    observed.fact("killed at a slow stop", cluster.name(node));
+    observed.circumstances.unpromised_kill = Some(UnpromisedKill {
+        node: cluster.name(node).to_owned(),
+        time: at.saturating_duration_since(began).as_nanos().try_into()?,
+    });
+    observed.circumstances.write(directory)
+}
+
+/// Turns a violation into *unknown*, unless it is known to have come first.
+pub(super) fn excuse(observed: &Observations, kind: CheckKind, outcome: CheckOutcome) -> CheckOutcome {
+    let time = match kind {
+        CheckKind::Processes => observed.first_exit.as_ref().map(|it| it.1),
+        CheckKind::Assertions => observed.assertion_failed_ns,
+        _ => None,
+    };
+    match (outcome, &observed.circumstances.unpromised_kill) {
+        (CheckOutcome::Invalid(what), Some(kill)) if time.is_none_or(|it| it >= kill.time) => {
+            CheckOutcome::Unknown(kill.may_explain(&what))
+        }
+        (outcome, _) => outcome,
     }
 }

@@ -142,7 +142,7 @@ pub(crate) async fn start_nodes(
     steps: Option<PathBuf>,
     needs: Needs,
 ) -> anyhow::Result<Option<(Launcher, StatusPoller)>> {
-    if run.plan.must_not_kill() {
+    if (0..run.plan.nodes.len()).any(|node| run.plan.must_not_kill(node)) {
         cluster.wait_longer_for_exits();
     }
     let for_cluster = |target| ClusterTarget::with(target, &run.plan.cluster_options(&run.directory));
@@ -404,6 +404,8 @@ impl LiveCluster {
             .note_cost(observed, "time to first operation", since_command);
         if !factory.prefix.is_empty() && !plan.is_sql() {
             observed.fact("names of keys begin with", &factory.prefix);
+            observed.circumstances.key_prefix.clone_from(&factory.prefix);
+            observed.circumstances.write(&run.directory)?;
         }
         let clients = Arc::new(Clients {
             factory,

@@ -10,7 +10,6 @@ use tokio::sync::oneshot;
 
 use crate::registry::name_lookup::built_in_workload;
 use crate::run::checks::online_checker::OnlineResult;
-use crate::run::checks::unpromised_kill;
 use crate::run::observe::node_diagnostics::{DOUBT, HINT};
 use crate::verdict;
 
@@ -47,16 +46,8 @@ impl PendingExplanation {
     /// # Errors
     /// When the online checker disagrees.
     pub(crate) async fn wait(self, summary: &mut Summary) -> anyhow::Result<(History, Vec<Findings>)> {
-        let findings = if let Ok((mut explained, mut findings)) = self.explained.await {
+        let findings = if let Ok((explained, findings)) = self.explained.await {
             self.online.agree(&explained)?;
-            if let Some(node) = summary
-                .facts
-                .get(unpromised_kill::KILLED)
-                .filter(|_| summary.verdict == Verdict::Unknown)
-            {
-                unpromised_kill::excuse(&mut explained, node);
-                findings.clear();
-            }
             lint(summary, &self.history, &explained);
             if explained.model == "ordered-map"
                 && explained
@@ -117,14 +108,10 @@ fn lint(summary: &mut Summary, history: &History, check: &Analysis) {
     }
 }
 
-/// An addition that has happened after all can't make another one disappear.
 fn may_explain(finding: &Finding, history: &History, anomalies: &[AnomalyKind]) -> bool {
     use AnomalyKind::{ElementVanished, LostElement, LostItem};
     let is_loss = |kind: &AnomalyKind| matches!(kind, LostItem | LostElement | ElementVanished);
-    let mut named = finding.operations.iter().map(|&id| history.operation(id));
-    anomalies.is_empty()
-        || !anomalies.iter().all(is_loss)
-        || named.any(|it| it.outcome == Outcome::Fail && !matches!(it.f, "enqueue" | "push" | "add"))
+    anomalies.is_empty() || !anomalies.iter().all(is_loss) || finding.may_explain_a_loss(history)
 }
 
 /// At least so many acknowledged items did not come out of a queue.

@@ -15,12 +15,13 @@ use tokio::sync::oneshot;
 
 use super::explanation::Explained;
 use crate::check::late_work::{Correction, FinalReads};
-use crate::check::likely_slips;
+use crate::check::{before_kill, likely_slips};
 use crate::os::checker_budget::CheckerBudget;
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::gossip_stats::StableLatency;
 use crate::run::observe::phase_timings::PhaseTimer;
+use crate::script;
 
 /// How long to spend on explaining a violation: about what a person who already has the verdict will wait. After that the
 /// explanation is brief; `partita check` takes as long as it needs.
@@ -65,7 +66,16 @@ impl OfflineChecker {
         let waiting = run.times.lap("verdict");
         let (send_judged, judged) = oneshot::channel();
         let (send_explained, explained) = oneshot::channel();
-        let models = run.plan.models.clone();
+        let (prefix, kill) = (
+            &observed.circumstances.key_prefix,
+            observed.circumstances.unpromised_kill.clone(),
+        );
+        let models = Vec::from_iter(
+            run.plan
+                .models
+                .iter()
+                .map(|it| script::with_key_prefix(it, prefix)),
+        );
         let options = run.plan.checker_options();
         let limit = Duration::from_millis(run.plan.checker_time_ms);
         let path = run.directory.join("history.jsonl");
@@ -89,10 +99,11 @@ impl OfflineChecker {
             let echoes = has_users_client
                 .then(|| likely_slips::only_echoes(&history))
                 .flatten();
-            let correction = |check: Check<'_>, verdict| match (&echoes, &final_reads) {
-                (Some(why), _) => Correction::Void(why.clone()),
-                (None, Some(final_reads)) => final_reads.correction(check, verdict, &stop),
-                (None, None) => Correction::Nothing,
+            let correction = |check: Check<'_>, verdict| match &echoes {
+                Some(why) => Correction::Void(why.clone()),
+                None => before_kill::correction(kill.as_ref(), check, verdict, &stop)
+                    .or_else(|| Some(final_reads.as_ref()?.correction(check, verdict, &stop)))
+                    .unwrap_or(Correction::Nothing),
             };
             let of_first = judged
                 .as_ref()

@@ -56,7 +56,6 @@ pub(crate) fn record_exits(
             failure.add_panic(&cluster.log_tail(node, PANIC_LINES));
         }
     }
-    observed.killed_overdue = cluster.killed_overdue().map(str::to_owned);
     let is_empty = |node| unused_disks::has_no_file(&cluster.data(node));
     observed.has_no_data = run.plan.placement.is_local() && (0..cluster.len()).all(is_empty);
     observed.facts.extend(cluster.facts().clone());

@@ -10,6 +10,7 @@ use super::gossip_stats::Figures;
 use super::recovery_failure::RecoveryFailure;
 use super::replica_trail::Divergence;
 use super::work_in_flight::Settling;
+use crate::check::circumstances::Circumstances;
 use crate::plan::Step;
 use crate::run::progress::Counts;
 use crate::verdict::{CheckOutcome, EndReason};
@@ -56,8 +57,7 @@ pub(crate) struct Observations {
     pub(crate) excused_exits: u64,
     /// The node that had the first of them, and when on the run's clock.
     pub(crate) first_exit: Option<(String, u64)>,
-    /// The first node that Partita killed because it did not stop in time.
-    pub(crate) killed_overdue: Option<String>,
+    pub(crate) circumstances: Circumstances,
     /// Whether the data directories of all nodes were seen to be empty in the end.
     pub(crate) has_no_data: bool,
     /// When the last life began. Faults before that have hit other data.

@@ -47,7 +47,8 @@ pub(super) async fn read_again(
     let options = plan.checker_options();
     let in_time = until(wait.saturating_add(Duration::from_millis(plan.checker_time_ms)));
     let stop = || !in_time();
-    let trial = Trial::new(Check::new(&history, plan.models[0], &options), began_ns, &stop);
+    let model = script::with_key_prefix(plan.models[0], &factory.prefix);
+    let trial = Trial::new(Check::new(&history, model, &options), began_ns, &stop);
     let reads = history.operations().enumerate().skip(trial.first_final);
     let reads = Vec::from_iter(reads.filter(|(_, it)| it.outcome == Outcome::Ok));
     let count = |history: History| match trial.findings_in(&history) {

@@ -71,9 +71,8 @@ pub(super) async fn settle(
     run.progress.phase("settling");
     let _lap = run.times.lap("settling");
     // A restart is a `stop`, which the definition may exclude.
-    let may_restart =
-        run.deployment.sees_processes() && !facts.run_defaults.without_faults.iter().any(|it| it == "stop");
-    let is_own = |&node: &usize| may_restart && facts.role(node).is_restarted_when_stuck;
+    let may_restart = |node| run.deployment.sees_processes() && !run.plan.is_unpromised_at("stop", node);
+    let is_own = |&node: &usize| may_restart(node) && facts.role(node).is_restarted_when_stuck;
     let programs = Vec::from_iter((0..cluster.len()).filter(is_own));
     let names = Vec::from_iter(programs.iter().map(|&node| cluster.name(node).to_owned()));
     let waiter = Waiter {

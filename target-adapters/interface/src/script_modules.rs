@@ -8,7 +8,7 @@ use std::path::PathBuf;
 const SCRIPTS: [&str; 8] = ["py", "rb", "js", "mjs", "cjs", "sh", "lua", "pl"];
 
 /// A file and, if it is a script, the scripts of its kind beside it whose names it has on a line that loads something; and so on.
-pub(crate) fn with_modules(file: PathBuf) -> BTreeSet<PathBuf> {
+pub fn with_modules(file: PathBuf) -> BTreeSet<PathBuf> {
     const LOADS: [&str; 7] = [
         "import",
         "from",

@@ -1,0 +1,53 @@
+//! `circumstances.json`: what the checks of a run's history must know, and the history does not say.
+
+use std::path::Path;
+
+use anyhow::Context;
+use partita_history::{clock, printable};
+use serde::{Deserialize, Serialize};
+
+use crate::os::files;
+
+const FILE: &str = "circumstances.json";
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Circumstances {
+    /// What the cluster got before each key. Results may have it too.
+    pub(crate) key_prefix: String,
+    pub(crate) unpromised_kill: Option<UnpromisedKill>,
+}
+
+/// The first kill of a node that did not stop in time, and that does not promise to survive a kill.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct UnpromisedKill {
+    pub(crate) node: String,
+    /// On the run's clock.
+    pub(crate) time: u64,
+}
+
+impl Circumstances {
+    /// Most runs have no such file.
+    pub(super) fn read(run: &Path) -> anyhow::Result<Circumstances> {
+        match run.join(FILE) {
+            file if file.exists() => files::read_json(&file),
+            _ => Ok(Circumstances::default()),
+        }
+    }
+
+    pub(crate) fn write(&self, run: &Path) -> anyhow::Result<()> {
+        std::fs::write(run.join(FILE), serde_json::to_vec(self)?)
+            .with_context(|| format!("can't write `{FILE}`"))
+    }
+}
+
+impl UnpromisedKill {
+    /// The reason for *unknown*, from that for a violation.
+    pub(crate) fn may_explain(&self, violation: &str) -> String {
+        format!(
+            "{} did not stop in time, so Partita killed it at {}. It does not promise to survive a kill, which may explain this: {violation}",
+            printable(&self.node),
+            clock(self.time, 3)
+        )
+    }
+}
