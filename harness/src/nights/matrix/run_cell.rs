@@ -110,6 +110,7 @@ pub(crate) fn sorted(
             let sorter = Sorter {
                 marks: &marks,
                 earlier: &earlier,
+                usual_load: None,
                 time,
                 jobs: 1,
                 is_interrupted: &|| false,

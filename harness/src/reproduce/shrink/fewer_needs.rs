@@ -1,15 +1,22 @@
 //! The order in which a plan is made smaller to learn what its violation needs. Nodes, clients and the rate say little about a
-//! cause, so they stay.
+//! cause, so they are not reduced.
 
 use super::other_ways::making_up_for;
 use super::plan_reductions::changed;
 use super::search::Search;
 use crate::plan::{Plan, Step};
-use crate::verdict::groups::need::{Need, Needs, with_milder};
+use crate::verdict::groups::need::{Need, Needs, has_fault, with_milder};
 
 const TRYING: &str = "trying what the violation needs";
 /// Where a seed decides what a crash loses, or how threads run, a plan is also tried with so many others.
 const OTHER_SEEDS: u64 = 4;
+
+/// How hard clients work.
+#[derive(Clone, Copy)]
+pub(crate) struct Load {
+    pub(crate) clients: u32,
+    pub(crate) rate: f64,
+}
 
 impl Search<'_, '_> {
     /// The most that the violation can need of a plan. The last words of a node say more than where it had crashed before.
@@ -25,7 +32,7 @@ impl Search<'_, '_> {
 
     /// Tries the plan with only what earlier violations needed. Returns whether it fails so, and passes without any of that.
     /// That takes a few runs, where shrinking takes dozens.
-    pub(super) fn needs_as_before(&mut self, guesses: &[Needs]) -> anyhow::Result<bool> {
+    pub(super) fn needs_as_before(&mut self, guesses: &[Needs], usual: Option<Load>) -> anyhow::Result<bool> {
         let (short, whole) = (self.until_violation(), self.plan());
         let (has, granted) = (with_milder(&short.needs()), &whole.needs() - &self.needs());
         let guesses = Vec::from_iter(guesses.iter().filter(|it| it.is_subset(&has)));
@@ -33,7 +40,11 @@ impl Search<'_, '_> {
         let plans = [&short, whole]
             .into_iter()
             .flat_map(|plan| guesses.iter().map(move |guess| (plan, *guess)));
-        let plans = plans.filter_map(|(plan, guess)| {
+        // Under a light load, a race that needs no fault shows only while one widens its window, and almost any will do.
+        let busier = usual.and_then(|it| self.with_at_least(it));
+        let races = guesses.iter().filter(|it| !has_fault(it));
+        let races = races.filter_map(|guess| Some((busier.as_ref()?, *guess)));
+        let plans = races.chain(plans).filter_map(|(plan, guess)| {
             changed(plan, |it| plan.keep_only(it, &with_milder(&(guess | &granted))))
         });
         if !self.any_fails(plans.collect())? {
@@ -44,6 +55,23 @@ impl Search<'_, '_> {
         fewer.retain(|it| !self.may_fail_by_luck(it) || self.always_fails(it));
         let has_fewer = self.once(|search| search.improve(TRYING, fewer))?;
         Ok(!has_fewer && !self.trials.is_over() && guesses.contains(&&needs))
+    }
+
+    /// The best plan with this load, if it has less. More load alone could make a recovery late.
+    fn with_at_least(&self, Load { clients, rate }: Load) -> Option<Plan> {
+        let plan = self.plan();
+        let is_lighter = plan.concurrency < clients || plan.rate < rate;
+        if !is_lighter || plan.has_lives() || self.symptom.is_incidental() {
+            return None;
+        }
+        changed(plan, |it| {
+            (it.concurrency, it.rate) = (Some(plan.concurrency.max(clients)), Some(plan.rate.max(rate)));
+        })
+    }
+
+    pub(super) fn try_without_faults(&mut self) -> anyhow::Result<bool> {
+        let calm = self.with_only([self.needs().into_iter().filter(Need::is_of_load).collect()]);
+        self.once(|search| search.improve("trying no faults", calm))
     }
 
     /// Shrinks the plan to what its violation needs. Returns whether there was time to try it without each of that.
@@ -64,8 +92,7 @@ impl Search<'_, '_> {
                 }
             }
         }
-        let calm = self.with_only([self.needs().into_iter().filter(Need::is_of_load).collect()]);
-        self.once(|search| search.improve("trying no faults", calm))?;
+        self.try_without_faults()?;
         self.likeliest_faults()?;
         if !self.trials.is_repeated() {
             return Ok(false);

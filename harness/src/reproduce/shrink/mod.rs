@@ -44,6 +44,7 @@ use anyhow::Context;
 
 use self::child_runs::ChildRuns;
 pub(crate) use self::child_runs::{Options, rate_of_other_seeds};
+pub(crate) use self::fewer_needs::Load;
 pub(crate) use self::progress::Progress;
 use self::search::Search;
 pub(crate) use self::shrunk::Shrunk;

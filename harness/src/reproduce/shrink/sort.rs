@@ -9,6 +9,7 @@ use humantime::format_rfc3339_seconds;
 use partita_nemesis::fault::Failpoint;
 
 use super::child_runs::{ChildRuns, Options};
+use super::fewer_needs::Load;
 use super::search::Search;
 use super::sighting::{Sighting, Violations};
 use super::trials::{Runner, Tally, Trials};
@@ -16,7 +17,7 @@ use crate::os::files;
 use crate::plan::Plan;
 use crate::reproduce::symptom::Symptom;
 use crate::verdict::groups::known::{self, Mark};
-use crate::verdict::groups::need::{Needs, with_milder};
+use crate::verdict::groups::need::{Needs, has_fault, with_milder};
 use crate::verdict::groups::{Case, Shrank, are_known};
 
 /// A plan must pass so often without something to show that it needs that, and fail so often with it.
@@ -38,6 +39,8 @@ pub(super) struct Found {
 pub(crate) struct Sorter<'a> {
     pub(crate) marks: &'a [Mark],
     pub(crate) earlier: &'a [Case],
+    /// That of most runs, where they differ in it.
+    pub(crate) usual_load: Option<Load>,
     /// The time for each symptom of a run.
     pub(crate) time: Duration,
     pub(crate) jobs: usize,
@@ -196,7 +199,8 @@ impl Sorter<'_> {
         }
         let is_done = search.find_needs()?;
         search.without_stand_ins(&self.guesses(&untried, true, true))?;
-        if search.trials.is_repeated() {
+        // It is chance if only the plan with the later faults has shown it again.
+        if search.trials.is_repeated() && (!is_plain || search.needs().is_empty()) {
             let is_sure = search.needs().is_empty() || is_done && search.trials.fails_each_time()?;
             let case = self.described(
                 search,
@@ -219,9 +223,22 @@ impl Sorter<'_> {
             });
         }
         if is_plain || !search.trials.has_run_original() {
-            return Ok(if is_plain { plain } else { untried });
+            let known = self.described(search, found, has, Shrank::Partly).known;
+            let known =
+                known.filter(|_| self.may_stay_unsettled(&untried) && search.trials.has_run_without_faults());
+            return Ok(if is_plain {
+                plain
+            } else {
+                Case { known, ..untried }
+            });
         }
         Ok(self.unrepeated(search, found, untried))
+    }
+
+    /// Whether marks would cover it, even if shrinking got no further.
+    fn may_stay_unsettled(&self, untried: &Case) -> bool {
+        let marks = Vec::from_iter(self.marks.iter().filter(|it| it.unsettled).cloned());
+        untried.is_unsettled() && known::note(&marks, untried).is_some()
     }
 
     /// The case of a violation that does not come again. It takes the needs of a mark or an earlier case, if its run had them.
@@ -241,7 +258,12 @@ impl Sorter<'_> {
         found: &Found,
         untried: &Case,
     ) -> anyhow::Result<Option<Case>> {
-        if !search.needs_as_before(&self.guesses(untried, goes_by_steps(search), true))? {
+        let guesses = self.guesses(untried, goes_by_steps(search), true);
+        // Guesses with faults could take all the time.
+        if self.may_stay_unsettled(untried) && guesses.iter().all(has_fault) {
+            search.try_without_faults()?;
+        }
+        if !search.needs_as_before(&guesses, self.usual_load)? {
             return Ok(None);
         }
         let case = self.described(search, found, search.needs(), Shrank::Fully);
@@ -296,11 +318,16 @@ impl Sorter<'_> {
             run: Default::default(),
             plan: String::new(),
         };
-        case.known = known::note(self.marks, &case);
-        let marks = self
-            .marks
+        // Without such a run, it may be a new bug that needs no fault.
+        let marks = Vec::from_iter(self.marks.iter().map(|mark| Mark {
+            unsettled: mark.unsettled && search.trials.has_run_without_faults(),
+            ..mark.clone()
+        }));
+        case.known = known::note(&marks, &case);
+        let marks = marks
             .iter()
-            .filter(|mark| case.known.is_some() && mark.is_about(&case));
+            .filter(|mark| case.known.is_some() && mark.is_about(&case))
+            .filter(|mark| mark.all_needs().any(|it| *it == case.needs));
         case.or_needs = marks
             .flat_map(Mark::all_needs)
             .filter(|it| **it != case.needs)

@@ -6,16 +6,16 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::{Random, random};
 use rand::RngExt;
 
-use super::Sorter;
 use super::guesses::{Evidence, restarts};
 use super::plan_reductions::changed;
 use super::search::Search;
 use super::sighting::{Nearness, Request, Sighting, Span};
 use super::trials::{Failing, Purpose, Runner, Tally, Trials, Tried};
+use super::{Load, Sorter};
 use crate::plan::Plan;
 use crate::plan::tests::asked;
 use crate::reproduce::symptom::Symptom;
-use crate::verdict::groups::tests::{case, marks_of, needs};
+use crate::verdict::groups::tests::{case, marks_of, needs, unsettled};
 use crate::verdict::groups::{Case, Shrank};
 
 /// What a run of a plan gives, by a random number below 1.
@@ -373,10 +373,19 @@ fn sorted(cause: &str, earlier: &[Case], runs: usize) -> (Case, usize) {
         let has = crate::verdict::groups::need::with_milder(&plan.needs());
         fails(loss(plan, &ids(plan)), needs(cause).is_subset(&has))
     };
-    let (plan, fake) = (fourteen("raft"), Fake::new(&system, 1, 0));
+    sorted_beside(case("lost write", "pause"), &system, earlier, runs)
+}
+
+/// The same in any system, with the mark of any case. Most episodes have twice the rate.
+fn sorted_beside(marked: Case, system: System<'_>, earlier: &[Case], runs: usize) -> (Case, usize) {
+    let (plan, fake) = (fourteen("raft"), Fake::new(system, 1, 0));
     fake.left.set(runs);
     let sorter = Sorter {
-        marks: &marks_of(&[case("lost write", "pause")]),
+        marks: &marks_of(&[marked]),
+        usual_load: Some(Load {
+            clients: plan.concurrency,
+            rate: 2.0 * plan.rate,
+        }),
         earlier,
         time: Default::default(),
         jobs: 1,
@@ -408,6 +417,66 @@ fn a_violation_that_does_not_repeat_or_has_no_time_to_is_new() {
         (Shrank::NotRepeated, None)
     );
     assert_eq!(told(sorted("pause", &[], 0)), (Shrank::Partly, None));
+}
+
+#[test]
+fn a_fault_is_no_need_if_a_marked_race_shows_without_it_under_the_usual_load() {
+    let light = fourteen("raft");
+    for (has_race, needed) in [(true, ""), (false, "pause")] {
+        let system = |plan: &Plan, _| match has_race && plan.rate > light.rate {
+            true => fails(loss(&light, &[0]), true),
+            false => fails(loss(plan, &ids(plan)), needs("pause").is_subset(&plan.needs())),
+        };
+        let (case, _) = sorted_beside(case("lost write", ""), &system, &[], usize::MAX);
+        assert_eq!((case.needs, case.known.is_some()), (needs(needed), has_race));
+    }
+}
+
+#[test]
+fn an_unsettled_mark_covers_no_violation_that_may_need_no_fault_or_proves_to_need_another() {
+    let original = fourteen("raft");
+    let is_known = |marked: &str, cause: &str, runs| {
+        let system = |plan: &Plan, _| {
+            let sighting = loss(plan, &ids(plan)).or_else(|| loss(&original, &[0]));
+            fails(sighting, needs(cause).is_subset(&plan.needs()))
+        };
+        sorted_beside(unsettled("lost write", marked), &system, &[], runs)
+            .0
+            .known
+            .is_some()
+    };
+    for runs in [0, 1, 2, 3, usize::MAX] {
+        let is_cut_short = (1..=3).contains(&runs);
+        assert_eq!(is_known("reset", "pause", runs), is_cut_short, "{runs}");
+        assert_eq!(is_known("kill, pause", "pause", runs), runs > 0, "{runs}");
+        assert!(!is_known("kill, pause", "", runs), "{runs}");
+    }
+}
+
+#[test]
+fn a_violation_that_came_before_all_faults_needs_none_of_them() {
+    let plan = fourteen("raft --workload plain-register");
+    let early = Sighting {
+        certain_ms: 40,
+        contradicted_ms: None,
+        ..loss(&plan, &[0]).unwrap()
+    };
+    let system = |it: &Plan, _| fails(Some(early.clone()), it.faults == plan.faults);
+    let sorter = Sorter {
+        marks: &[],
+        earlier: &[],
+        usual_load: None,
+        time: Default::default(),
+        jobs: 1,
+        is_interrupted: &|| false,
+    };
+    let found = super::sort::Found {
+        sighting: early.clone(),
+        ..Default::default()
+    };
+    let symptom = Symptom::of(&Default::default(), None);
+    let case = sorter.case(&plan, &symptom, &found, &Fake::new(&system, 1, 0));
+    assert_eq!(case.unwrap().needs, needs(""));
 }
 
 #[test]

@@ -205,6 +205,12 @@ impl<'a> Trials<'a> {
                 .any(|it| it.tally.runs > 0)
     }
 
+    /// Whether a run of clients without any fault has had a verdict.
+    pub(super) fn has_run_without_faults(&self) -> bool {
+        let mut judged = self.records.iter().filter(|it| it.tally.runs > 0);
+        judged.any(|it| it.request.faults.is_empty() && it.request.steps.is_none())
+    }
+
     /// Those of these plans that fail the same way in one run. The best stays as it is.
     pub(super) fn failing(&mut self, mut plans: Vec<Plan>) -> Vec<Plan> {
         let batches = plans.chunks(self.runner.jobs());

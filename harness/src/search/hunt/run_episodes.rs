@@ -12,7 +12,7 @@ use super::steering::{Steering, with_aimed_crashes};
 use crate::nights::night::merge::target_version;
 use crate::os::files;
 use crate::plan::Plan;
-use crate::reproduce::shrink::{self, Sorter};
+use crate::reproduce::shrink::{self, Load, Sorter};
 use crate::run::cluster::padding_trial;
 use crate::run::directory;
 use crate::run::subprocess::Outcome;
@@ -374,9 +374,16 @@ impl Hunting<'_> {
         let (began, corpus) = (Instant::now(), &self.hunt.dir.corpus);
         // A case whose run is gone needs a new example, which is shrunk in full.
         let earlier = Vec::from_iter(corpus.cases.iter().filter(|it| it.has_run()).cloned());
+        let usual = self
+            .hunt
+            .space
+            .concurrency
+            .first()
+            .zip(self.hunt.space.rates.first());
         let sorter = Sorter {
             marks: &self.hunt.marks,
             earlier: &earlier,
+            usual_load: usual.map(|(&clients, &rate)| Load { clients, rate }),
             time: self.how.shrink_time,
             jobs: shrink::jobs(self.how.driver.jobs),
             is_interrupted: self.how.driver.is_interrupted,

@@ -8,7 +8,7 @@ use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
 use super::Case;
-use super::need::{Need, Needs};
+use super::need::{Need, Needs, has_fault, with_milder};
 
 /// One `[[known]]`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -22,6 +22,9 @@ pub(crate) struct Mark {
     /// Whether it is for violations that shrinking could not repeat.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) unrepeated: bool,
+    /// Whether it also covers violations of which shrinking has not settled the faults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) unsettled: bool,
     /// The user's own, such as a link to an issue.
     #[serde(default)]
     pub(crate) note: String,
@@ -76,11 +79,17 @@ pub(crate) fn lines(cases: &[&Case]) -> String {
                 needs: case.needs.clone(),
                 or_needs: case.or_needs.clone(),
                 unrepeated: !case.repeats(),
+                unsettled: goes_by_name(case),
                 note: String::new(),
             }),
         }
     }
     toml::to_string(&File { known }).unwrap_or_default()
+}
+
+/// Whether its mark is printed with `unsettled`: its anomaly says much, and it will come with other faults the next time.
+pub(crate) fn goes_by_name(case: &Case) -> bool {
+    case.is_telling && (case.is_unsettled() || case.steps.is_empty() && case.needs.is_empty())
 }
 
 /// If the marks cover every anomaly of this case: the note of the first.
@@ -114,13 +123,17 @@ impl Mark {
             && self.all_needs().any(fits)
     }
 
-    /// One need more or less may be another bug, so they must be equal.
+    /// One need more or less may be another bug, so they must be equal, unless the user has accepted that doubt.
     pub(crate) fn is_about(&self, case: &Case) -> bool {
         if case.is_sql() {
             return self.covers_sql(&case.needs, case.repeats());
         }
-        (&self.object, self.unrepeated) == (&case.object, !case.repeats())
-            && self.all_needs().any(|it| *it == case.needs)
+        let is_equal = self.unrepeated != case.repeats() && self.all_needs().any(|it| *it == case.needs);
+        // A bug that needs no fault at all is worse than the one that was marked.
+        let is_less =
+            has_fault(&case.needs) && self.all_needs().any(|it| case.needs.is_subset(&with_milder(it)));
+        self.object == case.object
+            && (is_equal || self.unsettled && (is_less || case.is_unsettled()))
             && case.anomalies.iter().any(|name| self.anomalies.contains(name))
     }
 }

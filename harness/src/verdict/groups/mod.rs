@@ -15,7 +15,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use self::need::{Need, Needs, with_milder, without_milder};
+use self::need::{Need, Needs, has_fault, with_milder, without_milder};
 
 /// How far shrinking got; the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -102,13 +102,23 @@ impl Case {
         self.shrank != Shrank::NotRepeated
     }
 
+    /// Whether its faults may be only those that its episode happened to have. A life is too quick to shrink for that.
+    pub(crate) fn is_unsettled(&self) -> bool {
+        self.steps.is_empty()
+            && match self.shrank {
+                Shrank::Fully => false,
+                Shrank::Partly => has_fault(&self.needs),
+                Shrank::NotRepeated => true,
+            }
+    }
+
     fn common_needs(&self, other: &Case) -> Needs {
         without_milder(&(&with_milder(&self.needs) & &with_milder(&other.needs)))
     }
 
     pub(crate) fn is_same(&self, other: &Case) -> bool {
         // Violations that don't repeat shrink only by what their runs have in common.
-        let share_a_fault = || !self.common_needs(other).iter().all(Need::is_of_load);
+        let share_a_fault = || has_fault(&self.common_needs(other));
         (&self.symptom, &self.object, &self.known) == (&other.symptom, &other.object, &other.known)
             && self.repeats() == other.repeats()
             && (self.needs == other.needs || !self.repeats() && self.known.is_none() && share_a_fault())
@@ -141,6 +151,7 @@ impl Case {
             match self.object == lead.object {
                 true => {
                     own == leads
+                        || self.is_telling && self.is_unsettled()
                         || may_have_more
                             && leads
                                 .iter()

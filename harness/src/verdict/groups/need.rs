@@ -76,6 +76,10 @@ impl Need {
     }
 }
 
+pub(crate) fn has_fault(needs: &Needs) -> bool {
+    !needs.iter().all(Need::is_of_load)
+}
+
 /// These needs, and all that they include.
 pub(crate) fn with_milder(needs: &Needs) -> Needs {
     needs.iter().flat_map(Need::and_milder).collect()

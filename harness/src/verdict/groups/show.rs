@@ -107,6 +107,10 @@ impl Listing<'_> {
                 group.last()
             ),
         };
+        let doubtful = group.0.iter().filter(|it| group.is_known() && it.is_unsettled());
+        if let count @ 1.. = doubtful.map(|it| it.count).sum::<u64>() {
+            text += &format!("; {count} did not shrink in full, and may be another bug");
+        }
         let note = group.lead().known.as_deref().filter(|note| !note.is_empty());
         text.extend(note.map(|note| format!("; {}", printable(note))));
         text
@@ -154,6 +158,9 @@ impl Listing<'_> {
 
     fn mark(group: &Group<'_>) -> String {
         let warning = match group.0.iter().all(|it| it.repeats()) {
+            _ if group.0.iter().any(|it| known::goes_by_name(it)) => {
+                "# A mark with `unsettled` also covers any other bug that has its anomaly and does not shrink in full.\n"
+            }
             true => "",
             false => {
                 "# A mark with `unrepeated` also covers any other bug that has its anomaly and is too rare to repeat.\n"

@@ -34,6 +34,16 @@ pub(crate) fn case(anomaly: &str, needed: &str) -> Case {
     }
 }
 
+/// A broken promise that there was no time to shrink.
+pub(crate) fn unsettled(anomaly: &str, needed: &str) -> Case {
+    Case {
+        symptom: anomaly.into(),
+        is_telling: true,
+        shrank: Shrank::Partly,
+        ..case(anomaly, needed)
+    }
+}
+
 fn read(text: &str) -> anyhow::Result<Vec<Mark>> {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, text).unwrap();
@@ -68,6 +78,24 @@ fn a_mark_covers_its_own_case_and_nothing_that_differs() {
         change(&mut other);
         assert_eq!(known::note(&marks, &other), None, "{other:?}");
     }
+}
+
+#[test]
+fn a_broken_promise_is_one_group_with_one_mark_whatever_faults_its_episodes_had() {
+    let mut cases = Vec::from(["kill", "delay, reset", "pause"].map(|it| unsettled("deposit lost", it)));
+    cases.push(unsettled("order lost", "kill"));
+    let mut marks = marks_of(&cases);
+    assert_eq!((Group::all(&cases).len(), marks.len()), (2, 2));
+
+    let next = unsettled("order lost", "partition");
+    assert!(known::note(&marks, &next).is_some());
+    assert_eq!(known::note(&marks, &unsettled("order twice", "kill")), None);
+    marks[1].unsettled = false;
+    assert_eq!(known::note(&marks, &next), None);
+
+    // Many bugs lose a write.
+    cases[0].is_telling = false;
+    assert!(!marks_of(&cases)[0].unsettled);
 }
 
 #[test]

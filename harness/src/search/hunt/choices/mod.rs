@@ -12,7 +12,7 @@ use partita_targets::Role;
 pub(crate) use self::faults::check_failpoints;
 use crate::plan::{Plan, node_names, variables};
 
-/// Factors for the number of clients and for the rate. The default load finds the most bugs.
+/// Factors for the number of clients and for the rate. The default load comes first, and finds the most bugs.
 const CLIENTS: [f64; 4] = [1.0, 1.0, 0.3, 3.0];
 const RATES: [f64; 4] = [1.0, 1.0, 0.2, 4.0];
 /// In virtual time an episode costs in proportion to its requests, so more episodes with fewer find more.
