@@ -222,15 +222,14 @@ impl Sorter<'_> {
                 case
             });
         }
-        if is_plain || !search.trials.has_run_original() {
+        if is_plain {
+            return Ok(plain);
+        }
+        if !search.trials.has_run_original() {
             let known = self.described(search, found, has, Shrank::Partly).known;
             let known =
                 known.filter(|_| self.may_stay_unsettled(&untried) && search.trials.has_run_without_faults());
-            return Ok(if is_plain {
-                plain
-            } else {
-                Case { known, ..untried }
-            });
+            return Ok(Case { known, ..untried });
         }
         Ok(self.unrepeated(search, found, untried))
     }

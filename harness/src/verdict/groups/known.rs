@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use partita_checker::AnomalyKind::{NewOldInversion, NotLinearizable, StaleRead};
 use serde::{Deserialize, Serialize};
 
 use super::Case;
@@ -74,7 +75,7 @@ pub(crate) fn lines(cases: &[&Case]) -> String {
                 .or_needs
                 .extend(case.or_needs.iter().filter(|it| **it != mark.needs).cloned()),
             None => known.push(Mark {
-                anomalies: case.anomalies.clone(),
+                anomalies: names_to_mark(case),
                 object: case.object.clone(),
                 needs: case.needs.clone(),
                 or_needs: case.or_needs.clone(),
@@ -85,6 +86,15 @@ pub(crate) fn lines(cases: &[&Case]) -> String {
         }
     }
     toml::to_string(&File { known }).unwrap_or_default()
+}
+
+/// Among concurrent writes, a read of an old value now and then fits no pattern, and gets only the general name.
+fn names_to_mark(case: &Case) -> Vec<String> {
+    let has = |name: &str| case.anomalies.iter().any(|it| it == name);
+    let is_old_read = has(StaleRead.name()) || has(NewOldInversion.name());
+    let lacks_it = is_old_read && case.steps.is_empty() && !has(NotLinearizable.name());
+    let general = lacks_it.then(|| NotLinearizable.name().to_owned());
+    case.anomalies.iter().cloned().chain(general).collect()
 }
 
 /// Whether its mark is printed with `unsettled`: its anomaly says much, and it will come with other faults the next time.

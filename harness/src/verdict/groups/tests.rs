@@ -99,6 +99,12 @@ fn a_broken_promise_is_one_group_with_one_mark_whatever_faults_its_episodes_had(
 }
 
 #[test]
+fn the_mark_of_a_stale_read_has_the_general_name_too() {
+    let marks = marks_of(&[case("stale read", "pause")]);
+    assert_eq!(marks[0].anomalies, ["stale read", "not linearizable"]);
+}
+
+#[test]
 fn marks_are_read_as_windows_saves_them_and_a_slip_is_refused_with_its_line() {
     let text = known::lines(&[&case("lost write", "kill")]);
     let saved = format!("\u{feff}{}", text.replace('\n', "\r\n"));
