@@ -89,10 +89,13 @@ pub(super) fn of_cluster(plan: &Plan, nodes: usize) -> anyhow::Result<(usize, Ve
     Ok((nodes, faults.collect::<anyhow::Result<_>>()?))
 }
 
-/// The faults that were asked for only with their victims.
+/// The faults that were asked for only with their victims, or that some roles are spared.
 pub(super) fn aimed(plan: &Plan) -> BTreeSet<String> {
     let asked = plan.asked();
-    let aimed = asked.iter().filter(|&&(name, _)| !asked.contains(&(name, None)));
+    let spares = |name: &str| plan.is_unpromised(name) && plan.nemesis.iter().all(|it| it != name);
+    let aimed = asked
+        .iter()
+        .filter(|&&(name, _)| !asked.contains(&(name, None)) || spares(name));
     aimed.map(|&(name, _)| name.to_owned()).collect()
 }
 
@@ -114,7 +117,11 @@ fn beyond_sets(plan: &Plan, role: FaultRole) -> Option<PossibleFault> {
 
 /// The crash on strict disks that the hunt adds. One that was named is among the cluster's faults already.
 pub(super) fn strict_crash(plan: &Plan, focus: Focus) -> Option<PossibleFault> {
-    let is_added = !has_disks_anyway(plan) && (asks_for(plan, &[failpoints::SET]) || focus == Focus::Disk);
+    let is_spared = aimed(plan)
+        .iter()
+        .any(|it| crashes_disk(it) && plan.is_unpromised(it));
+    let is_added =
+        !has_disks_anyway(plan) && !is_spared && (asks_for(plan, &[failpoints::SET]) || focus == Focus::Disk);
     let crash = is_added.then(|| beyond_sets(plan, FaultRole::StrictCrash))?;
     crash.filter(|it| !is_named(plan, it))
 }
@@ -133,4 +140,19 @@ pub(super) fn flipped_bit(plan: &Plan) -> Option<PossibleFault> {
     let is_added = asks_for(plan, WIDE_SETS) && !plan.is_unpromised(BIT_ROT);
     let fault = fault::possible(fault::find(BIT_ROT)?, [""; 0]);
     (plan.can_flip_bits() && (is_added || is_named(plan, &fault))).then_some(fault)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn themes_choose_no_victims_for_a_fault_that_a_role_is_spared() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("app.toml");
+        let roles = "node.command = 'a'\nclient.command = 'c'\nrole.api.nodes = 1\nrole.worker.nodes = 1";
+        std::fs::write(&file, format!("{roles}\nrun.without_faults = ['kill@worker']")).unwrap();
+        let plan = crate::plan::tests::asked(&format!("{} --nemesis hard", file.display())).unwrap();
+        assert_eq!(Vec::from_iter(aimed(&plan)), ["kill"]);
+    }
 }
