@@ -97,9 +97,25 @@ pub(super) fn is_error(answer: &Json) -> bool {
         || (!is_damaged && is_bad(answer))
 }
 
-/// Whether the answer is HTML, or a part of it.
-pub(super) fn is_page(answer: &Json) -> bool {
-    answer.as_str().is_some_and(|it| it.starts_with('<'))
+/// If the answer is a page of HTML, whether it looks like that of an error. The title decides, as any page may have such words in
+/// its styles and scripts.
+pub(super) fn is_error_page(answer: &Json) -> Option<bool> {
+    let page = answer
+        .as_str()
+        .filter(|it| it.starts_with('<'))?
+        .to_ascii_lowercase();
+    let title = page
+        .split_once("<title>")
+        .and_then(|(_, rest)| rest.split('<').next());
+    let said = title.unwrap_or(&page);
+    let is_error = is_doubt(&said.into())
+        || ["fail", "maintenance", "gateway"]
+            .iter()
+            .any(|it| said.contains(it));
+    ["<!doctype html", "<html", "<form"]
+        .iter()
+        .any(|it| page.contains(it))
+        .then_some(is_error)
 }
 
 /// Does it deny that the operation was done, as `false` and `{"ok": false}` do?

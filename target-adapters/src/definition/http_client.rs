@@ -82,7 +82,7 @@ pub(super) struct Call {
     pub(super) elsewhere: Vec<ResponseMatcher>,
     /// Where a refused compare-and-set has the value that it observed.
     pub(super) observed: Option<Pointer>,
-    /// Whether the pointer has ever found a value.
+    /// Whether the pointer has ever found a value; for an object of the user's, whether an answer was ever JSON.
     pub(super) has_found: Arc<AtomicBool>,
     /// Has a change of any object of this type been acknowledged?
     pub(super) is_written: Arc<AtomicBool>,
@@ -183,18 +183,13 @@ impl Call {
         requests.any(|ask| ask.path.has(name) || ask.body.as_ref().is_some_and(|body| body.has(name)))
     }
 
-    /// The placeholders of all its requests.
-    fn placeholders(&self) -> impl Iterator<Item = &str> {
+    /// A field that one of its requests needs, and that the value lacks.
+    fn missing_field(&self, object: &str, request: Request<'_>) -> Option<&str> {
         let templates = self.before.iter().chain([self]).flat_map(|step| {
             let headers = step.headers.iter().map(|(_, value)| value);
             headers.chain([&step.ask.path]).chain(&step.ask.body)
         });
-        templates.flat_map(Template::names)
-    }
-
-    /// A field that one of its requests needs, and that the value lacks.
-    fn missing_field(&self, object: &str, request: Request<'_>) -> Option<&str> {
-        let mut names = self.placeholders();
+        let mut names = templates.flat_map(Template::names);
         names.find(|name| name.starts_with(FIELD_OF) && argument(object, request, name).is_none())
     }
 

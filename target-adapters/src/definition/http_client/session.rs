@@ -1,7 +1,7 @@
 //! What a client keeps between its calls, and how it logs in.
 
-use partita_history::Value;
-use reqwest::header::{COOKIE, HeaderMap, HeaderName, SET_COOKIE};
+use partita_history::{Value, object};
+use reqwest::header::{COOKIE, HeaderMap, HeaderName};
 use tokio::time::Instant;
 
 use super::cookies::{Cookies, without_query};
@@ -58,16 +58,10 @@ impl HttpClient {
         lock(&self.session).cookies.value(name)
     }
 
-    /// Whether the definition is that of a web site. A cookie that ties any other client to one replica would hide stale reads.
-    fn is_like_a_browser(&self) -> bool {
-        let shows_it = |call: &Call| call.is_form || call.placeholders().any(|it| it.starts_with(COOKIE_OF));
-        !self.spec().login.is_empty() || !self.spec().headers.is_empty() || self.calls.values().any(shows_it)
-    }
-
     pub(super) fn keep_cookies(&self, path: &str, answer: &HttpResponse) {
-        if answer.headers.contains_key(SET_COOKIE)
-            && self.spec().cookies.unwrap_or_else(|| self.is_like_a_browser())
-        {
+        // A cookie that ties a store's client to one replica would hide stale reads.
+        let is_usual = object::find(self.object).is_none() || !self.spec().login.is_empty();
+        if self.spec().cookies.unwrap_or(is_usual) {
             lock(&self.session).cookies.keep(path, &answer.headers);
         }
     }
