@@ -8,7 +8,9 @@ use partita_reports::write;
 use crate::sample::{self, Course};
 use crate::written;
 
-const BROWSERS: [&str; 4] = [
+/// The first is Chromium without its own windows, and needs much less time to start.
+const BROWSERS: [&str; 5] = [
+    "chromium-headless-shell",
     "chromium",
     "chromium-browser",
     "google-chrome",
