@@ -8,6 +8,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::formats::assert_documented;
+use crate::longer_runs::LongerRuns;
 use crate::support::{has_netns, json, partita, printed, root, skip_without, small_turn};
 
 #[test]
@@ -44,10 +45,13 @@ fn resets_shrink_to_one_lost_reply_which_tells_a_fix_from_a_rebuild() {
         assert_eq!(output.status.code(), Some(code), "{line}: {}", printed(&output));
         json(&output)
     };
-    let found = call(
-        1,
-        "run counter.toml --schedule resets.toml --time-limit 20s --on-violation stop --seed 1",
-    );
+    // On a starved machine, clients are so slow that few resets meet a reply.
+    let line = "run counter.toml --schedule resets.toml --time-limit 20s --on-violation stop --seed 1 --json";
+    let output = partita(&Vec::from_iter(line.split(' ')))
+        .current_dir(&home)
+        .output_for(1);
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
+    let found = json(&output);
     let run = found["run_dir"].as_str().unwrap();
     assert_eq!(call(1, &format!("shrink {run} --jobs 1"))["after"]["faults"], 1);
 
