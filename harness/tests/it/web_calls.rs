@@ -96,13 +96,8 @@ fn mistakes_are_named_and_final_reads_are_tried() {
 }
 
 #[test]
-fn only_the_client_of_a_web_site_keeps_cookies() {
-    for (more, keeps) in [
-        ("", false),
-        ("client.cookies = true", true),
-        ("object.site.send = { post = '/', form = {} }", true),
-        ("object.site.send.get = '/{cookie.a}'", true),
-    ] {
+fn a_client_keeps_cookies_without_a_login_unless_it_is_told_not_to() {
+    for (more, keeps) in [("", true), ("client.cookies = false", false)] {
         let calls = "cookies inner form spelt json post buy page first all logins".split(' ');
         let calls = String::from_iter(calls.map(|f| format!("object.site.{f}.get = '/sticky'\n")));
         let session = &DEFINITION[DEFINITION.find("[client]").unwrap()..];

@@ -147,7 +147,8 @@ impl Call {
         if !is_success {
             return unconfirmed(request, answer);
         }
-        let is_vouched_for = self.ok.is_some() || any_matches(&self.done, answer);
+        let is_vouched_for =
+            self.is_wanted_page(json) || self.ok.is_some() || any_matches(&self.done, answer);
         let is_left_out = |ok: &Condition| self.missing_is_false && json.is_object() && ok.is_missing(json);
         let is_unclear =
             may_be_cut_off(answer) && !body.is_empty() || !is_vouched_for && self.is_doubtful(json);
@@ -181,7 +182,16 @@ impl Call {
 
     /// Whether an answer with a success status may be an error. A form that is refused comes back as a page with a 200.
     fn is_doubtful(&self, json: &Json) -> bool {
-        error_heuristics::is_error(json) || self.is_form && error_heuristics::is_page(json)
+        error_heuristics::is_error(json)
+            || self.is_form && json.as_str().is_some_and(|it| it.starts_with('<'))
+    }
+
+    /// Whether the answer is a page that the user's check is to get whole. A `get` may be for one, unless it is known to give JSON.
+    fn is_wanted_page(&self, json: &Json) -> bool {
+        let gives_json = self.has_found.fetch_or(!json.is_string(), Relaxed) || self.value.is_some();
+        self.ask.method == reqwest::Method::GET
+            && !gives_json
+            && error_heuristics::is_error_page(json) == Some(false)
     }
 
     /// Interprets a response with a success status.

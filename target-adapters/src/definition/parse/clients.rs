@@ -129,7 +129,9 @@ impl Source<'_> {
             }
             let mut of_object = Calls::new();
             for (f, call) in table {
-                of_object.insert(self.own_name(f)?, self.call(None, call, &tables.client, saved)?);
+                let mut parsed = self.call(None, call, &tables.client, saved)?;
+                parsed.is_form |= spells_out_a_form(&parsed, call.get_ref(), &tables.client);
+                of_object.insert(self.own_name(f)?, parsed);
             }
             let name = self.own_name(name)?;
             functions.push((name, &*Vec::from_iter(of_object.keys().copied()).leak()));
@@ -370,6 +372,15 @@ impl Source<'_> {
         }
         Ok(parsed)
     }
+}
+
+/// Whether a body such as `name={value}` is sent with the type of a form. One with JSON in a field needs JSON's quotes.
+fn spells_out_a_form(parsed: &Call, call: &toml_schema::Call, all: &toml_schema::Client) -> bool {
+    let mut headers = call.headers.iter().chain(&all.headers);
+    let kind = headers.find(|(name, _)| name.get_ref().eq_ignore_ascii_case(CONTENT_TYPE.as_str()));
+    let text = parsed.ask.body.as_ref().map(|body| body.fill(|_, _| "".into()));
+    kind.is_some_and(|(_, kind)| kind.get_ref().starts_with(FORM))
+        && text.is_some_and(|text| text.contains('=') && !text.contains(['{', '[', '"', ' ']))
 }
 
 /// Checks a body. One that looks like JSON must be valid JSON once it is filled in.
