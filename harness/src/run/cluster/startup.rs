@@ -184,7 +184,7 @@ pub(crate) async fn start_nodes(
     };
     // Asks again and again until all these nodes are ready. Without any, it waits until the cluster is initialized.
     let wait_for = async |needed: &[usize]| {
-        let deadline = Instant::now() + limit;
+        let (deadline, mut pause) = (Instant::now() + limit, INITIALIZE_PAUSE);
         loop {
             let mut state = target.found(nodes, source, INITIALIZE_TIMEOUT).await;
             if !needed.is_empty() {
@@ -197,7 +197,11 @@ pub(crate) async fn start_nodes(
             if Instant::now() >= deadline {
                 return Err(not_ready(format!("after {} s: {why}", limit.as_secs())));
             }
-            tokio::time::sleep(INITIALIZE_PAUSE).await;
+            tokio::time::sleep(pause).await;
+            // A wrong password should not cost somebody's server thousands of logins.
+            if run.plan.placement.is_attached() {
+                pause = (pause * 2).min(Duration::from_secs(1));
+            }
         }
     };
     let ready = async {
