@@ -1,19 +1,17 @@
 //! The store under faults. The tests run at the same time.
 
-use std::env;
 use std::process::Command;
-use std::sync::LazyLock;
 use std::time::Duration;
 
 use own_store::OwnStore;
 
-static STORE: LazyLock<OwnStore> = LazyLock::new(|| OwnStore {
-    server: env::var("CARGO_BIN_EXE_own-store-server").unwrap().leak(),
-});
+const STORE: &OwnStore = &OwnStore {
+    server: env!("CARGO_BIN_EXE_own-store-server"),
+};
 
 #[test]
 fn stays_linearizable_under_partitions() {
-    let run = partita::test(&*STORE)
+    let run = partita::test(STORE)
         .nodes(3)
         .nemesis("partition,kill")
         .time_limit(Duration::from_secs(20))
@@ -23,7 +21,7 @@ fn stays_linearizable_under_partitions() {
 
 #[test]
 fn reads_from_a_cache_may_be_old() {
-    let run = partita::test(&*STORE)
+    let run = partita::test(STORE)
         .nodes(3)
         .nemesis("none")
         .time_limit(Duration::from_secs(10))
@@ -34,7 +32,7 @@ fn reads_from_a_cache_may_be_old() {
 
 #[test]
 fn the_program_is_a_whole_partita() {
-    let mut command = Command::new(env::var("CARGO_BIN_EXE_own-store").unwrap());
+    let mut command = Command::new(env!("CARGO_BIN_EXE_own-store"));
     command.args("run raft --nodes 3 --nemesis none --time-limit 10s".split(' '));
     let folder = env!("CARGO_TARGET_TMPDIR");
     let output = command
