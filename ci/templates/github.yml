@@ -43,9 +43,7 @@ jobs:
             sudo apt-get install -y -qq --no-install-recommends ca-certificates curl gcc libc6-dev
             PATH=$PATH:$HOME/.cargo/bin
             command -v rustup || curl -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal --default-toolchain none
-            # The compiler is faster with huge pages.
-            MALLOC_CONF=thp:always,metadata_thp:always,narenas:1 \
-              rustup run --install 1.95.0 cargo install --locked --force --root .partita --git "$PARTITA_GIT" --rev "$PARTITA_REV" partita
+            rustup run --install 1.95.0 cargo install --locked --force --root .partita --git "$PARTITA_GIT" --rev "$PARTITA_REV" partita
           fi
       - if: steps.program.outputs.cache-hit != 'true'
         uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5

@@ -29,9 +29,7 @@ partita:
         apt-get install -y -qq --no-install-recommends ca-certificates curl gcc libc6-dev
         PATH=$PATH:$HOME/.cargo/bin
         command -v rustup || curl -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal --default-toolchain none
-        # The compiler is faster with huge pages.
-        MALLOC_CONF=thp:always,metadata_thp:always,narenas:1 \
-          rustup run --install 1.95.0 cargo install --locked --force --root .partita --git "$PARTITA_GIT" --rev "$PARTITA_REV" partita
+        rustup run --install 1.95.0 cargo install --locked --force --root .partita --git "$PARTITA_GIT" --rev "$PARTITA_REV" partita
       fi
     # Build your system here.
     - apt-get install -y -qq --no-install-recommends python3
