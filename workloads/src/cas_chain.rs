@@ -8,7 +8,7 @@ use rand::RngExt;
 
 use crate::builtin_definition::Builtin;
 use crate::key_rotation::Keys;
-use crate::register::REGISTER;
+use crate::register::{PREFIX, REGISTER};
 
 /// Each value replaces the one before by compare-and-set. A replica that lacks one link of such a chain refuses all later ones, so a
 /// single read shows the loss, however much later that replica gets to answer.
@@ -17,7 +17,7 @@ pub(crate) const CAS_CHAIN: Builtin = Builtin {
     summary: "reads, and compare-and-sets that each build on the last, so that no later write hides a lost one; must be linearizable",
     generator: |_| {
         Box::new(Operations {
-            keys: Keys::new('r', KEYS, OPS_PER_KEY),
+            keys: Keys::new(PREFIX, KEYS, OPS_PER_KEY),
             last_value: 0,
             registers: BTreeMap::new(),
         })

@@ -77,6 +77,12 @@ impl Keys {
     }
 }
 
-fn name(prefix: char, number: u64) -> Value {
+/// The number in the name of a key.
+pub(crate) fn number(key: &Value) -> Option<u64> {
+    let Value::Str(name) = key else { return None };
+    name.get(1..)?.parse().ok()
+}
+
+pub(crate) fn name(prefix: char, number: u64) -> Value {
     Value::Str(format!("{prefix}{number}"))
 }

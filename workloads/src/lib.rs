@@ -1,11 +1,14 @@
 //! Workloads: the operations that clients perform, and the model that must explain their results. Each has a file, and a line
 //! in [`ALL`]. `builtin_definition` is the form in which they are declared; `key_rotation`, `rotating_register_groups` and `transactions` are shared helpers.
+//! `cold_keys` adds old data to those that overwrite registers.
 
 mod agreement;
 mod bank;
 mod broadcast_and_crdts;
 mod builtin_definition;
 mod cas_chain;
+#[doc(hidden)]
+pub mod cold_keys;
 mod counter;
 mod echo;
 mod kafka;
@@ -133,7 +136,6 @@ pub fn covered_by(workload: &dyn Workload) -> Option<&'static str> {
     let pairs = [
         (&register::PLAIN, &register::REGISTER),
         (&register::LIN_KV, &register::REGISTER),
-        (&cas_chain::CAS_CHAIN, &register::REGISTER),
         (&txn_register::TXN_RW_REGISTER, &txn_register::TXN_REGISTER),
         (&broadcast_and_crdts::G_SET, &set::SET),
         (&broadcast_and_crdts::G_COUNTER, &counter::COUNTER),

@@ -37,7 +37,7 @@ pub(crate) const LIN_KV: Builtin = Builtin {
     summary: "reads, writes and compare-and-sets of the values 0 to 4, as in Maelstrom; must be linearizable",
     generator: |_| {
         Box::new(Operations {
-            keys: Keys::new('r', 2, 100),
+            keys: Keys::new(PREFIX, 2, 100),
             values: Some(5),
             ..Operations::new(true)
         })
@@ -45,8 +45,10 @@ pub(crate) const LIN_KV: Builtin = Builtin {
     ..REGISTER
 };
 
+/// How the names of registers begin.
+pub(crate) const PREFIX: char = 'r';
 /// Registers in use at a time.
-const KEYS: usize = 5;
+pub(crate) const KEYS: usize = 5;
 /// Operations on one register before the next takes its place: long enough to outlive most faults.
 const OPS_PER_KEY: u32 = 600;
 /// The percentage of reads, for a client that also writes,
@@ -70,7 +72,7 @@ impl Operations {
     fn new(compares: bool) -> Self {
         Operations {
             compares,
-            keys: Keys::new('r', KEYS, OPS_PER_KEY),
+            keys: Keys::new(PREFIX, KEYS, OPS_PER_KEY),
             values: None,
             last_value: 0,
             seen: BTreeMap::new(),

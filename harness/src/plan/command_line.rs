@@ -82,6 +82,9 @@ impl Plan {
         request
             .rate
             .take_if(|rate| self.unset.rate || Some(*rate) == defaults.rate);
+        if !self.takes_cold_keys() {
+            request.cold_keys = super::request::COLD_KEYS;
+        }
         omit(&mut request.snapshot_entries, Some(SNAPSHOT_ENTRIES));
         request.lease_reads &= !self.defect.is_some_and(Defect::needs_leases);
         request
@@ -147,6 +150,7 @@ impl RunRequest {
             key_skew,
             key_count,
             max_writes_per_key,
+            cold_keys,
             value_size,
             variables,
             topology,
@@ -217,6 +221,7 @@ impl RunRequest {
         words.value("key-skew", *key_skew);
         words.value("key-count", *key_count);
         words.value("max-writes-per-key", *max_writes_per_key);
+        words.value("cold-keys", unless(*cold_keys, default.cold_keys));
         words.value("value-size", *value_size);
         for variable in variables {
             words.value("variable", Some(variable));

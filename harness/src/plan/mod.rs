@@ -3,7 +3,7 @@
 //! - [`request`]: what was asked, which is also what `plan.toml` holds. [`option_values`], [`option_error`]: single options.
 //! - [`resolve`]: from a request to a [`Plan`]. [`target_defaults`]: the defaults that depend on the target.
 //! - [`kind`]: what makes the load and the time. [`placement`]: where the nodes are.
-//! - [`nodes`]: their number, names, arguments and latency. [`value_size`]: how large values are.
+//! - [`nodes`]: their number, names, arguments and latency. [`value_size`]: how large values are. [`cold_keys`]: which runs have those.
 //! - [`checks`]: what judges the history. [`validate_thresholds`]: what judges its figures.
 //! - [`attach`]: a cluster that already runs, [written](attach_syntax) node by node. [`hosts`]: nodes on other machines.
 //! - [`command_line`]: writes a request or a plan as a command line.
@@ -20,6 +20,7 @@
 mod attach;
 mod attach_syntax;
 mod checks;
+mod cold_keys;
 mod command_line;
 pub(crate) mod failpoints;
 mod fault_triggers;

@@ -59,7 +59,11 @@ impl Plan {
 
     /// The same workload without one function, and that function: `plain-register` has no `cas`, nor `create`, which is a `cas` from nothing.
     fn plainer_workload(&self) -> Option<(&'static str, &'static str)> {
-        let plain = partita_workloads::find(&format!("plain-{}", self.workload.name()))?;
+        let name = match partita_workloads::cold_keys::fit(self.workload) {
+            true => self.workload.object(),
+            false => self.workload.name(),
+        };
+        let plain = partita_workloads::find(&format!("plain-{name}"))?;
         let mut lacks = self
             .workload
             .functions()

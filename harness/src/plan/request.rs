@@ -24,6 +24,8 @@ use crate::verdict::groups::known::Mark;
 
 /// The version of `plan.toml`.
 pub(super) const FORMAT: u32 = 1;
+/// A run at the default rate gets to so many in about five minutes.
+pub(super) const COLD_KEYS: u32 = 1_000;
 
 /// What to do when the online checker sees a violation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -126,6 +128,11 @@ pub(crate) struct RunRequest {
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(WRITES_PER_KEY))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) max_writes_per_key: Option<u32>,
+    /// For registers on a cluster: the most keys that are written once and then only read, which shows lost data
+    #[arg(long, value_name = "COUNT", default_value_t = COLD_KEYS)]
+    // A plan that is older than this option has none.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) cold_keys: u32,
     /// Pad values to this size, such as 4KiB, or to sizes in a range, such as 100B..64KiB; from 32B to 1MiB. Reads verify the
     /// padding [default: small integers]
     #[arg(long, value_name = "SIZE")]
@@ -323,6 +330,7 @@ impl Default for RunRequest {
             key_skew: None,
             key_count: None,
             max_writes_per_key: None,
+            cold_keys: COLD_KEYS,
             value_size: None,
             variables: Vec::new(),
             topology: None,

@@ -192,7 +192,7 @@ async fn worker(
             object::CRASH => Completion::unknown(request, "the client is replaced on purpose"),
             _ => client.perform(request).await,
         };
-        operations.note_service(turn, &op, &completion, began.elapsed());
+        operations.note_service(process, turn, &op, &completion, began.elapsed());
         let unknown = completion.outcome == Outcome::Info;
         let answered = is_answer(
             completion.outcome,

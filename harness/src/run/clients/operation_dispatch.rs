@@ -10,6 +10,7 @@ use partita_generator::{Client, Generator, Op, Poll, Random, Turn, UntilOk, rand
 use partita_history::ordered_map::RESTART;
 use partita_history::{EventType, OpEvent, Outcome, Value};
 use partita_targets::Completion;
+use partita_workloads::cold_keys::ColdKeys;
 use tokio::time::Instant;
 
 use super::restarts::{self, Restarts};
@@ -29,12 +30,16 @@ pub(crate) struct Operations {
     recorder: Arc<Recorder>,
     /// If not, all keys of the workload mean the target's only object.
     has_keys: bool,
+    /// The names of the nodes that serve clients.
+    homes: Vec<String>,
     pub(crate) service: Arc<Mutex<ServiceRecord>>,
     inner: Mutex<Inner>,
 }
 
 struct Inner {
     generator: Box<dyn Generator>,
+    /// Until the load ends, if it has any.
+    cold_keys: Option<ColdKeys>,
     pace: Pace,
     /// They replace the pace during a load in virtual time.
     request_times: Option<RequestTimes>,
@@ -62,6 +67,9 @@ impl Operations {
     ) -> Operations {
         let inner = Inner {
             generator,
+            cold_keys: plan
+                .most_cold_keys()
+                .map(|most| ColdKeys::new(most, plan.homes().len())),
             pace: Pace::new(plan.seed, plan.rate),
             request_times,
             seed: plan.seed,
@@ -82,6 +90,7 @@ impl Operations {
             service: Arc::new(Mutex::new(service)),
             recorder,
             has_keys: plan.target.has_keys(plan.workload.object()),
+            homes: plan.home_names(),
             inner: Mutex::new(inner),
         }
     }
@@ -116,6 +125,9 @@ impl Operations {
         };
         let Poll::Op(op) = &mut next else { return Ok(next) };
         op.key.take_if(|_| !self.has_keys);
+        if let Some(cold_keys) = &mut inner.cold_keys {
+            cold_keys.redirect(op, client.process, turn.node, &mut inner.rng);
+        }
         let invocation = OpEvent {
             key: op.key.clone(),
             node: node.map(str::to_owned),
@@ -126,7 +138,22 @@ impl Operations {
     }
 
     /// Records how a worker's node has served an operation that ends now.
-    pub(crate) fn note_service(&self, turn: Turn, op: &Op, completion: &Completion, took: Duration) {
+    pub(crate) fn note_service(
+        &self,
+        process: u64,
+        turn: Turn,
+        op: &Op,
+        completion: &Completion,
+        took: Duration,
+    ) {
+        if let Some(cold_keys) = &mut lock(&self.inner).cold_keys {
+            let node = completion.node.as_deref().and_then(|name| self.home(name));
+            let served_by = (completion.outcome == Outcome::Ok).then(|| node.unwrap_or(turn.node));
+            // The recovery would overwrite a key that is on record, and demand that the system has room for it.
+            if cold_keys.complete(process, turn.node, served_by) {
+                return;
+            }
+        }
         let ended = self.recorder.now();
         let began = ended.saturating_sub(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
         lock(&self.service).note(&Ended {
@@ -170,6 +197,22 @@ impl Operations {
             }
         }
         inner.record(&self.recorder, completion)
+    }
+
+    fn home(&self, name: &str) -> Option<usize> {
+        self.homes.iter().position(|it| it == name)
+    }
+
+    /// Has the load read all cold keys at the node of this name.
+    pub(crate) fn read_cold_keys_at(&self, name: &str) {
+        if let (Some(cold_keys), Some(node)) = (&mut lock(&self.inner).cold_keys, self.home(name)) {
+            cold_keys.read_at(node);
+        }
+    }
+
+    /// Ends the use of cold keys, and returns them.
+    pub(crate) fn take_cold_keys(&self) -> Option<ColdKeys> {
+        lock(&self.inner).cold_keys.take()
     }
 
     /// From now on, gives out the [resumed load](ResumedLoad), at the pace given.

@@ -291,6 +291,11 @@ impl StatusPoller {
             .collect()
     }
 
+    /// The status that each node gave when it was last asked.
+    pub(crate) fn latest(&self) -> Vec<Option<Status>> {
+        lock(&self.seen).last.clone()
+    }
+
     /// The positions in the statuses so far.
     pub(crate) fn progress(&self) -> ReplicaProgress {
         lock(&self.seen).progress.clone()

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use futures_util::future::{LocalBoxFuture, OptionFuture};
+use partita_history::FaultPhase;
 use partita_nemesis::{Cluster, schedule};
 use tokio::sync::watch;
 
@@ -47,7 +48,7 @@ impl RunLoad for Clients {
                 biased;
                 next = work_under_faults(run, live, watchers, observed) => next?,
                 never = async {
-                    replica_catch_up::follow_checksums(run, live, &mut checksums).await;
+                    tokio::join!(replica_catch_up::follow_checksums(run, live, &mut checksums), follow_leaders_and_snapshots(run, live));
                     std::future::pending().await
                 } => never,
             };
@@ -151,6 +152,28 @@ async fn work_under_faults(
     Ok(next)
 }
 
+/// Has the cold keys read at each node that becomes the leader, or installs a snapshot.
+async fn follow_leaders_and_snapshots(run: &RunContext<'_>, live: &LiveCluster) {
+    let mut before = vec![(false, None); run.plan.nodes.len()];
+    while run.plan.most_cold_keys().is_some() {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        for ((status, before), name) in live
+            .status
+            .latest()
+            .into_iter()
+            .zip(&mut before)
+            .zip(&run.plan.nodes)
+        {
+            let Some(status) = status else { continue };
+            let now = (status.role == "leader", status.snapshots_installed);
+            if now.0 && !before.0 || now.1 > before.1 {
+                live.clients.operations.read_cold_keys_at(name);
+            }
+            *before = now;
+        }
+    }
+}
+
 /// Waits until an agent is lost, and says which.
 async fn lost_agent(cluster: &Cluster) -> String {
     loop {
@@ -173,13 +196,17 @@ async fn all_exited(cluster: &Cluster) {
 fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
     let (progress, recorder) = (run.progress.clone(), Arc::clone(&live.recorder));
     let clock = Arc::clone(&live.recorder);
-    let service = Arc::clone(&live.clients.operations.service);
+    let clients = Arc::clone(&live.clients);
     let cluster = Arc::clone(&live.faults.cluster);
     schedule::Nemesis {
         context: live.faults.clone(),
         sink: Arc::new(move |fault, value| {
             progress.fault(recorder.now(), fault, &value);
-            lock(&service).note_fault(&value, recorder.now());
+            lock(&clients.operations.service).note_fault(&value, recorder.now());
+            // They have restarted, or are about to catch up.
+            for node in value.nodes.iter().filter(|_| value.phase == FaultPhase::Healed) {
+                clients.operations.read_cold_keys_at(node);
+            }
             let losses = cluster.take_disk_losses(value.id);
             recorder.fault(fault, value, &losses);
         }),

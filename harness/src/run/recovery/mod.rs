@@ -18,6 +18,7 @@ use partita_history::object;
 use partita_nemesis::fault::{self, Capability};
 use partita_nemesis::schedule;
 use partita_targets::Remark;
+use partita_workloads::cold_keys::ColdKeys;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -64,6 +65,7 @@ pub(super) async fn heal_and_read(
             return Ok(());
         }
     }
+    let cold_keys = live.clients.operations.take_cold_keys();
     let next = resume_load(run, live, online, next, observed).await?;
     let has_recovered = observed.not_recovered.is_empty();
     let is_hurried = || run.progress.is_interrupted() || is_invalid(live, online);
@@ -76,7 +78,7 @@ pub(super) async fn heal_and_read(
         observed.remarks.push(Remark::Note(note));
     }
     observed.final_reads_began_ns = live.recorder.now();
-    final_reads(run, live, online, next, violated, observed).await?;
+    final_reads(run, live, online, next, cold_keys, violated, observed).await?;
     let has_settled = matches!(observed.settling, Some(Settling::InTime(_) | Settling::Late(_)));
     if (has_settled || observed.settling.is_none()) && !is_invalid(live, online) {
         // No run has so many processes.
@@ -239,6 +241,17 @@ fn changes_members(fault: &str) -> bool {
     fault::find(fault).is_some_and(|fault| fault.facts().needs == Some(Capability::Members))
 }
 
+/// Lets the clients work until they are done, or for so long. Returns the number of the next process.
+async fn work_for(live: &LiveCluster, next: u64, limit: Duration) -> anyhow::Result<u64> {
+    let (stop, stopped) = watch::channel(false);
+    let mut work = pin!(live.clients.work(next, &stopped));
+    if let Ok(done) = tokio::time::timeout(limit, &mut work).await {
+        return done;
+    }
+    stop.send_replace(true);
+    work.await
+}
+
 /// Why final reads end before all are answered.
 enum Unfinished {
     /// Their time is up.
@@ -256,7 +269,8 @@ async fn final_reads(
     run: &RunContext<'_>,
     live: &LiveCluster,
     online: &OnlineChecker,
-    next: u64,
+    mut next: u64,
+    cold_keys: Option<ColdKeys>,
     violated: impl Future<Output = ()>,
     observed: &mut Observations,
 ) -> anyhow::Result<()> {
@@ -266,6 +280,20 @@ async fn final_reads(
     let (began, mut generator) = (Instant::now(), operations.take_final());
     let began_ms = live.recorder.now() / 1_000_000;
     observed.fact(partita_reports::FINAL_READS_BEGAN, format!("{began_ms} ms"));
+    if let Some(cold_keys) = cold_keys {
+        operations.finally(
+            cold_keys.final_reads(generator),
+            Pace::new(run.plan.seed, FINAL_RATE.max(run.plan.rate)),
+        );
+        let is_certain = !observed.not_recovered.is_empty() || is_invalid(live, online);
+        let limit = if is_certain {
+            Duration::ZERO
+        } else {
+            run.target.facts().recovery_limit
+        };
+        next = work_for(live, next, limit).await?;
+        generator = operations.take_final();
+    }
     let is_eventual = run.plan.models[0].level() == Some(ObjectLevel::Eventual);
     let rounds = (is_eventual && !generator.polls())
         .then(|| Rounds::new(&mut *generator, run.plan, live.recorder.counts().invoked));

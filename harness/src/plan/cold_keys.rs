@@ -1,0 +1,38 @@
+//! Which runs have [cold keys](partita_workloads::cold_keys), and how many.
+
+use partita_checker::ObjectLevel;
+
+use super::Plan;
+use crate::registry::consistency::Consistency;
+
+/// With padded values, all cold keys together hold about so many bytes at most. A system that was set up for five large values must
+/// not run out of room.
+const BYTES_MAX: usize = 512 << 10;
+
+impl Plan {
+    /// Whether it tests the replicas of linearizable registers. Other checks may not judge each key by itself, and Maelstrom's nodes
+    /// get Maelstrom's load.
+    pub(super) fn takes_cold_keys(&self) -> bool {
+        let facts = self.target.facts();
+        // A cluster that was shrunk to one node keeps its load.
+        let is_cluster = self.nodes.len() > 1 || facts.works_alone && facts.usual_nodes > 1;
+        is_cluster
+            && facts.has_replicas
+            && !facts.relays_messages
+            && partita_workloads::cold_keys::fit(self.workload)
+            && self.target.has_keys(self.workload.object())
+            && self.model.is_none()
+            && matches!(
+                self.consistency,
+                None | Some(Consistency::Object(ObjectLevel::Linearizable))
+            )
+    }
+
+    /// The most cold keys at a time, if it has any.
+    pub(crate) fn most_cold_keys(&self) -> Option<u32> {
+        let room = self
+            .padding()
+            .map_or(u32::MAX, |it| (BYTES_MAX / it.mean()) as u32);
+        Some(self.cold_keys.min(room)).filter(|&most| most > 0 && self.takes_cold_keys())
+    }
+}
