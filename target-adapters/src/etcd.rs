@@ -11,11 +11,14 @@ mod lease_keepalive;
 mod members;
 mod mvcc_client;
 mod mvcc_translation;
+mod side_load;
 mod status_observer;
 mod stress_flags;
 mod transactions;
 mod upgrades;
+mod variables;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
@@ -26,7 +29,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use partita_history::Value;
 use partita_history::object::{ACCOUNTS, MULTI_LIST, MULTI_REGISTER, MVCC, REGISTER};
-use partita_target::Url;
+use partita_target::{ClusterOptions, MemberFacts, SnapshotEvidence, Url};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -34,7 +37,9 @@ use self::administrator::EtcdAdministrator;
 use self::lease_keepalive::{Keepalives, Lease};
 use self::members::peer_url;
 use self::mvcc_client::MvccClient;
+use self::side_load::SideLoad;
 use self::status_observer::EtcdObserver;
+use self::variables::{Setup, VARIABLES};
 use crate::bank_over_registers;
 use crate::client_skeleton::{Driver, OpError, from_json, to_json};
 use crate::constant_methods_macro::facts;
@@ -53,6 +58,9 @@ pub(crate) struct Etcd {
     is_leased: bool,
     /// The lease of the cluster that this was made for.
     lease: Option<Arc<Lease>>,
+    setup: Setup,
+    /// That cluster's, if it is for a run.
+    side_load: Option<Arc<SideLoad>>,
 }
 
 /// Keys have no lease.
@@ -61,6 +69,8 @@ pub(crate) const PLAIN: Etcd = Etcd {
     summary: "etcd 3.4 or later (Debian: apt-get install etcd-server; another version: --binary PATH)",
     is_leased: false,
     lease: None,
+    setup: Setup::USUAL,
+    side_load: None,
 };
 /// Keys are attached to a lease.
 pub(crate) const LEASED: Etcd = Etcd {
@@ -68,7 +78,18 @@ pub(crate) const LEASED: Etcd = Etcd {
     summary: "etcd with all keys attached to one lease, which is kept alive: no key may disappear",
     is_leased: true,
     lease: None,
+    setup: Setup::USUAL,
+    side_load: None,
 };
+
+/// The target of this name with these values for its variables; `None` if it is not etcd.
+pub(crate) fn with_variables(
+    name: &str,
+    values: &BTreeMap<String, String>,
+) -> Option<Result<&'static dyn Target, String>> {
+    let usual = [PLAIN, LEASED].into_iter().find(|it| it.name == name)?;
+    Some(Setup::of(values).map(|setup| &*Box::leak(Box::new(Etcd { setup, ..usual })) as _))
+}
 
 impl Etcd {
     /// The lease that all clients of a cluster share. Without [`Target::for_cluster`], each client keeps it alive on its own.
@@ -99,6 +120,11 @@ impl Target for Etcd {
         administers: &[Capability::Members, Capability::Leadership, Capability::Snapshots],
         is_maintained: true,
         ends_when_removed: true,
+        members: MemberFacts { has_learners: true, can_move: true, can_grow_from_one: true, ..MemberFacts::default() },
+        // `applySnapshot` in etcdserver/server.go.
+        snapshot_evidence: Some(SnapshotEvidence::Log(r#""applied snapshot""#)),
+        has_atomic_checksums: true,
+        variables: &*VARIABLES,
         works_alone: true,
         takes_padded_values: true,
     }
@@ -107,9 +133,18 @@ impl Target for Etcd {
         self.is_leased.then(|| -> Arc<dyn Target> {
             Arc::new(Etcd {
                 lease: Some(Arc::default()),
+                side_load: None,
                 ..*self
             })
         })
+    }
+
+    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+        Some(Arc::new(Etcd {
+            lease: self.is_leased.then(Arc::default),
+            side_load: Some(Arc::new(SideLoad::new(self.setup, options.object))),
+            ..*self
+        }))
     }
 
     fn compatibility(&self, from: &Program, to: &Program) -> Compatibility {
@@ -149,7 +184,7 @@ impl Target for Etcd {
         option("heartbeat-interval", HEARTBEAT_MS.to_string());
         option("election-timeout", ELECTION_MS.to_string());
         let index = cluster.iter().position(|other| other == node).unwrap_or(0);
-        command.extend(stress_flags::flags(&program.version, index));
+        command.extend(stress_flags::flags(&program.version, index, self.setup));
         let members = join_cluster::Joining {
             nodes: cluster
                 .iter()
@@ -172,7 +207,7 @@ impl Target for Etcd {
         })
     }
 
-    /// Grants the lease and keeps it alive.
+    /// Begins the side load, grants the lease and keeps it alive.
     fn found<'a>(
         &'a self,
         cluster: &'a [Node],
@@ -180,6 +215,9 @@ impl Target for Etcd {
         timeout: Duration,
     ) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
+            if let Some(side_load) = &self.side_load {
+                side_load.begin(cluster, source, timeout).await?;
+            }
             match self.lease() {
                 None => Ok(()),
                 Some(lease) => lease.keepalives(cluster, source, timeout).await.map(drop),
@@ -222,7 +260,9 @@ impl Target for Etcd {
         cluster: &[Node],
         timeout: Duration,
     ) -> Result<Option<Box<dyn Administrator>>, ClientError> {
-        Ok(Some(Box::new(EtcdAdministrator::new(cluster, timeout)?)))
+        Ok(Some(Box::new(EtcdAdministrator::new(
+            cluster, self.setup, timeout,
+        )?)))
     }
 }
 

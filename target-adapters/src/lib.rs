@@ -127,10 +127,10 @@ pub fn with_variables(
     target: &dyn Target,
     values: BTreeMap<String, String>,
 ) -> Result<&'static dyn Target, String> {
-    let copy = target
-        .facts()
-        .definition
-        .ok_or("only a definition has variables")?;
+    let Some(copy) = target.facts().definition else {
+        return etcd::with_variables(target.name(), &values)
+            .ok_or("only a definition and etcd have variables")?;
+    };
     Ok(definition::with_variables(target.name(), copy, values)?)
 }
 

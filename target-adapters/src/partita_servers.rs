@@ -15,6 +15,7 @@ use partita_history::object::{
     WRITE_ONCE_REGISTER,
 };
 use partita_protocols::{ProtocolKind, Serves};
+use partita_target::{MemberFacts, SnapshotEvidence};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -74,6 +75,8 @@ impl Target for PartitaServer {
         name: self.0.name(),
         summary: self.0.facts().summary,
         is_ours: true,
+        members: MemberFacts { can_grow_from_one: true, ..MemberFacts::default() },
+        snapshot_evidence: self.0.facts().is_administered.then_some(SnapshotEvidence::Status),
         takes_padded_values: true,
         objects: match self.0.facts().serves {
             Serves::Store => STORE,

@@ -83,9 +83,11 @@ impl Effort {
         } else if rate_share.is_some_and(|share| share < RATE_SHARE_MIN) {
             let enough = (2.0 * self.rate).ceil();
             format!("raise --concurrency, or ask for just enough to keep the system busy: --rate {enough}")
-        } else {
+        } else if (self.injected_faults as f64) < FAULTS_SHARE_MIN * self.planned_faults as f64 {
             "see in the report why faults were skipped; if they met each other, raise --nemesis-interval"
                 .into()
+        } else {
+            "see in the report what the probes of the faults found".into()
         }
     }
 }

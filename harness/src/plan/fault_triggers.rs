@@ -2,6 +2,7 @@
 
 use anyhow::{Context, bail};
 use partita_generator::faults::When;
+use partita_generator::milestone::Milestone;
 use partita_generator::settings::Settings;
 use partita_nemesis::event::Event;
 use partita_nemesis::fault::Failpoint;
@@ -14,6 +15,10 @@ pub(super) fn as_planned(condition: Option<&Condition>, settings: &Settings) -> 
     match condition {
         None => (None, settings.clone()),
         Some(Condition::State(when)) => (Some(when.clone()), settings.clone()),
+        Some(Condition::Milestone(name)) => (
+            None,
+            super::failpoints::with_word(settings, Milestone::SETTING, name.clone()),
+        ),
         Some(Condition::Failpoint(text)) => (None, super::failpoints::with(settings, text.clone())),
     }
 }

@@ -450,6 +450,12 @@ impl Plan {
         parameters
     }
 
+    /// Whether a fault is planned that changes the members.
+    pub(crate) fn changes_members(&self) -> bool {
+        self.planned()
+            .any(|(fault, _)| fault.facts().needs == Some(fault::Capability::Members))
+    }
+
     /// Is a fault planned that changes the clocks of nodes?
     pub(crate) fn changes_clocks(&self) -> bool {
         self.planned().any(|(fault, _)| fault.facts().changes_clocks)

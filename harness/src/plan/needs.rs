@@ -4,6 +4,7 @@
 
 use partita_generator::Op;
 use partita_generator::failpoints::THEN;
+use partita_generator::milestone::Milestone;
 use partita_generator::possible_fault::FaultRole;
 use partita_generator::settings::Settings;
 use partita_history::Value;
@@ -278,7 +279,7 @@ impl Plan {
         let takes_failpoint = milder != STOP && is_aimed(&milder);
         Some((
             milder,
-            with(&|name| name == Failpoint::SETTING && takes_failpoint),
+            with(&|name| name == Milestone::SETTING || name == Failpoint::SETTING && takes_failpoint),
         ))
     }
 }

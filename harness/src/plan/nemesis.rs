@@ -312,10 +312,33 @@ impl Constraints<'_> {
             shapes = self.nodes.to_vec();
         } else if let Some((links, sense)) = grudge {
             sense.map_err(|wrong| anyhow!("fault `{}`: {wrong}", fault.name()))?;
+            if fault::names_by_role(links, self.nodes) && !self.target.facts().has_leader {
+                bail!(
+                    "fault `{}:{links}` needs a leader, and target `{}` has none: name the nodes",
+                    fault.name(),
+                    self.target.name()
+                );
+            }
             shapes = vec![links.to_owned()];
         } else if let Some(shape) = shape {
             let is_named = fault::takes_names(fault) && self.nodes.iter().any(|node| node == shape);
-            let on_request = fault.facts().shapes_on_request.iter().map(|known| known.name);
+            // A fault from a user's program chooses its victims itself.
+            let takes_words = fault::is_built_in(fault)
+                || self
+                    .target
+                    .facts()
+                    .faults
+                    .iter()
+                    .any(|it| it.name == fault.name());
+            let words = fault::NODE_WORDS.iter().filter(|it| {
+                takes_words && !is_named && fault.shapes().iter().all(|own| own.name != it.name)
+            });
+            let on_request = fault
+                .facts()
+                .shapes_on_request
+                .iter()
+                .chain(words)
+                .map(|known| known.name);
             shapes.extend(on_request.clone().map(str::to_owned));
             let drawn = fault.shapes().iter().map(|known| known.name);
             let is_known = drawn.chain(on_request).any(|known| known == shape);

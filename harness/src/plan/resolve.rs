@@ -39,6 +39,12 @@ impl Plan {
             Some(attached) => attached,
             None => hosts::placement(&options, target)?,
         };
+        if placement.is_attached() && target.facts().definition.is_none() && !options.variables.is_empty() {
+            bail!(
+                "the variables of `{}` are for nodes that Partita starts: leave out --variable",
+                target.name()
+            );
+        }
         let nodes = nodes::settle(&mut options, target, &placement)?;
 
         let workload = workload(&mut options, target, placement.is_attached())?;

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use partita_generator::faults::When;
+use partita_generator::milestone::Milestone;
 use partita_generator::settings::Settings;
 use partita_nemesis::fault::Failpoint;
 use serde::de::{Deserializer, Error, SeqAccess, Unexpected, Visitor};
@@ -141,6 +142,7 @@ fn is_default(order: &TableOrder) -> bool {
 pub(super) enum Condition {
     State(When),
     Failpoint(String),
+    Milestone(String),
 }
 
 impl TryFrom<String> for Condition {
@@ -153,7 +155,12 @@ impl TryFrom<String> for Condition {
         {
             return text.parse::<Failpoint>().map(|_| Condition::Failpoint(text));
         }
-        let unknown = |error| format!("{error}, and failpoints, as in \"before write of *.wal\"");
+        if Milestone::NAMES.contains(&text.as_str()) {
+            return Ok(Condition::Milestone(text));
+        }
+        let milestones = Milestone::NAMES.join(", ");
+        let unknown =
+            |error| format!("{error}, {milestones}, and failpoints, as in \"before write of *.wal\"");
         text.parse().map(Condition::State).map_err(unknown)
     }
 }

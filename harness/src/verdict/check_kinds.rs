@@ -76,6 +76,8 @@ pub(crate) enum CheckKind {
     Settle,
     /// Nodes at the same log position have the same state.
     Replicas,
+    /// In the end, all nodes list the same members.
+    Members,
     /// No term had two leaders.
     Leaders,
     /// The thresholds of `--availability`, `--max-msgs-per-op`, `--max-median-latency` and `--max-stable-latency`.
@@ -89,14 +91,15 @@ pub(crate) enum CheckKind {
     Disks,
     /// The run did all that was planned.
     Exercised,
-    /// The faults, the rate and the functions that were asked for. These have only gaps, and no verdict.
+    /// The faults, the rate, the functions and the snapshots that were asked for. These have only gaps, and no verdict.
     Faults,
     Rate,
     Functions,
+    Snapshots,
 }
 
 impl CheckKind {
-    const ALL: [Self; 20] = [
+    const ALL: [Self; 22] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,
@@ -106,6 +109,7 @@ impl CheckKind {
         Self::Recovery,
         Self::Settle,
         Self::Replicas,
+        Self::Members,
         Self::Leaders,
         Self::Availability,
         Self::Messages,
@@ -117,6 +121,7 @@ impl CheckKind {
         Self::Faults,
         Self::Rate,
         Self::Functions,
+        Self::Snapshots,
     ];
 
     pub(crate) fn name(self) -> &'static str {
@@ -131,6 +136,7 @@ impl CheckKind {
             Self::Recovery => "recovery",
             Self::Settle => "settle",
             Self::Replicas => "replicas",
+            Self::Members => "members",
             Self::Leaders => "leaders",
             Self::Availability => "availability",
             Self::Messages => "max-msgs-per-op",
@@ -142,6 +148,7 @@ impl CheckKind {
             Self::Faults => "faults",
             Self::Rate => "rate",
             Self::Functions => "functions",
+            Self::Snapshots => "snapshots",
         }
     }
 
@@ -158,6 +165,7 @@ impl CheckKind {
     pub(crate) fn node_violation(self) -> Option<&'static str> {
         match self {
             Self::Replicas => Some("replicas disagree"),
+            Self::Members => Some("member lists disagree"),
             Self::Leaders => Some("two leaders in one term"),
             Self::Values => Some("large value mishandled"),
             Self::Invariants => Some("broken invariant"),

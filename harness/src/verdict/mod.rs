@@ -69,7 +69,10 @@ pub(crate) fn decide(summary: &mut Summary, history: &History, checked: CheckRes
     summary.tested = summary
         .effort()
         .strength(&summary.checks, history)
-        .map(Tested::from);
+        .map(|mut strength| {
+            strength.weaknesses.extend(checked.weaknesses);
+            Tested::from(strength)
+        });
     let exercised = match summary.not_exercised.is_empty() {
         true => Verdict::Valid,
         false => Verdict::NotExercised,

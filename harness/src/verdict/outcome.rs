@@ -19,6 +19,8 @@ pub(crate) enum CheckOutcome {
     Undecided(String),
     /// This kind of run offers the check nothing to look at, for this reason. The run can pass, and names the gap.
     Skipped(String),
+    /// The run can pass, but only weakly, for this reason.
+    Weak(String),
     /// Work that was planned and not done, if any. It is stored in `not_exercised`, not among the `checks`.
     Missing(Vec<String>),
 }
@@ -116,7 +118,7 @@ impl CheckOutcome {
             CheckOutcome::Invalid(reason) => (Verdict::Invalid, reason.clone()),
             CheckOutcome::Unknown(reason) => (Verdict::Unknown, reason.clone()),
             CheckOutcome::Undecided(reason) => (Verdict::NotExercised, reason.clone()),
-            CheckOutcome::Skipped(_) | CheckOutcome::Missing(_) => return None,
+            CheckOutcome::Skipped(_) | CheckOutcome::Missing(_) | CheckOutcome::Weak(_) => return None,
         })
     }
 }
@@ -135,6 +137,7 @@ pub(crate) struct CheckResults {
     pub(crate) checks: Vec<Analysis>,
     pub(crate) not_exercised: Vec<String>,
     pub(crate) gaps: Vec<Gap>,
+    pub(crate) weaknesses: Vec<String>,
     pub(crate) ended: EndReason,
     /// See [`rate`](super::rate).
     pub(crate) rate: partita_reports::run::Rate,
@@ -152,6 +155,7 @@ impl CheckResults {
         let skipped = match outcome {
             CheckOutcome::Held(held) if held.has_observed() => held.skipped,
             CheckOutcome::Skipped(why) => vec![why],
+            CheckOutcome::Weak(why) => return self.weaknesses.push(why),
             CheckOutcome::Missing(work) => return self.not_exercised.extend(work),
             _ => return,
         };

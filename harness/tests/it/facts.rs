@@ -149,6 +149,11 @@ fn a_wrapper_with_the_older_methods_has_the_targets_facts() {
         (expected.takes_padded_values, expected.stages) = (false, None);
         (expected.url, expected.least_nodes) = (None, 1);
         expected.has_client_program = false;
+        (
+            expected.members,
+            expected.snapshot_evidence,
+            expected.has_atomic_checksums,
+        ) = Default::default();
         (expected.variables, expected.maintenance, expected.has_setup_steps) = (&[], &[], false);
         expected.convergence_limit.get_or_insert(expected.recovery_limit);
         expected

@@ -6,6 +6,7 @@ pub mod diagnostics;
 #[doc(hidden)]
 pub mod hits;
 mod lives;
+mod milestones;
 mod node_names;
 mod node_setup;
 mod restarts;
@@ -27,6 +28,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use partita_generator::milestone::Milestone;
 use partita_history::disk_loss::DiskLoss;
 use partita_virtual_time::Supervisor;
 use tokio::time::Instant;
@@ -114,6 +116,8 @@ pub struct Cluster {
     slow_exits: Mutex<slow_exits::SlowExits>,
     /// The nodes that the latest fault hit.
     last_hit: Mutex<Option<Vec<usize>>>,
+    /// The milestones that faults have reached, each with its node.
+    milestones: Mutex<Vec<(Milestone, usize)>>,
     /// When each fault last began to interfere with links, or struck at its failpoint.
     pub(crate) imposed: Mutex<BTreeMap<u64, Instant>>,
     /// What the disks lost under each fault, until that is recorded.
@@ -206,6 +210,7 @@ impl Cluster {
             may_finish: Mutex::default(),
             slow_exits: Mutex::default(),
             last_hit: Mutex::default(),
+            milestones: Mutex::default(),
             imposed: Mutex::default(),
             disk_losses: Mutex::default(),
             stalls: Mutex::default(),
@@ -501,18 +506,6 @@ impl Cluster {
         partita_history::DirectedLink {
             from: name(link.from),
             to: name(link.to),
-        }
-    }
-
-    /// The nodes that the latest fault hit.
-    pub(crate) fn last_hit(&self) -> Option<Vec<usize>> {
-        self.last_hit.lock().clone()
-    }
-
-    /// Records the nodes that a fault hit. A fault that hit only links does not count.
-    pub(crate) fn remember_hit(&self, nodes: &[usize]) {
-        if !nodes.is_empty() {
-            *self.last_hit.lock() = Some(nodes.to_vec());
         }
     }
 

@@ -2,13 +2,53 @@
 
 use std::time::Duration;
 
-use partita_target::{BoxFuture, Changed, CommandFault, FaultCommands, Maintenance, Status};
+use partita_target::{BoxFuture, Changed, CommandFault, FaultCommands, Maintenance, MemberFacts, Status};
 
 /// The operator of a cluster, who can change it, and restart its nodes. Nodes are given by their index in the cluster. Every
 /// call has a timeout.
 pub trait Administrator: Send + Sync {
     /// Adds a node, which runs and waits to become a member.
     fn add(&self, node: usize) -> BoxFuture<'_, Changed>;
+
+    /// How nodes become members.
+    #[doc(hidden)]
+    fn member_facts(&self) -> MemberFacts {
+        MemberFacts::default()
+    }
+
+    /// Adds a node as a member without a vote.
+    #[doc(hidden)]
+    fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {
+        self.add(node)
+    }
+
+    /// Gives such a member its vote.
+    #[doc(hidden)]
+    fn promote(&self, node: usize) -> BoxFuture<'_, Changed> {
+        let _ = node;
+        Box::pin(async { Changed::Done })
+    }
+
+    /// Gives a node that is not a member another address for its peers, from its next start without data.
+    #[doc(hidden)]
+    fn move_node(&self, node: usize) -> Result<(), String> {
+        let _ = node;
+        Err("the target has no call for it".into())
+    }
+
+    /// Like [`start_anew`](Administrator::start_anew), but a process that does nothing stands in for the node. So no other fault can
+    /// start its program.
+    #[doc(hidden)]
+    fn park(&self, node: usize) -> BoxFuture<'_, Result<i32, String>> {
+        self.start_anew(node)
+    }
+
+    /// Does what an operator can to make the leader drop the entries that its log has now. Returns whether it should have none left.
+    #[doc(hidden)]
+    fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {
+        let _ = leader;
+        Box::pin(async { false })
+    }
 
     /// Removes a member.
     fn remove(&self, node: usize) -> BoxFuture<'_, Changed>;

@@ -12,7 +12,9 @@ use super::{Administrator, BoxFuture, Capability, Context, Fault, Healed, Inject
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
 use crate::network::Link;
-use crate::shape::{Course, Draw, ShapeDef, is_grudge, nodes, parse_grudge, split_role};
+use crate::shape::{
+    Course, Draw, ShapeDef, Victims, is_grudge, links, names_by_role, nodes, parse_grudge, split_role,
+};
 
 /// How long to wait for a leader if a shape needs one.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -23,13 +25,29 @@ pub(super) type Injection = Result<Injected, String>;
 /// What a plan may name in place of one of a fault's shapes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ExplicitVictims {
-    Nothing,
+    /// The node that is to take over. The victims are the leader and that node.
+    Successor,
     /// A node, or any shape of processes.
     Node,
-    /// A grudge.
+    /// A grudge, or a node for all its links with the others.
     Links,
     /// A node, or the links from it to the peers of its twin.
     Twin,
+}
+
+impl ExplicitVictims {
+    /// What a fault hits if these nodes are named.
+    fn of_nodes(self, nodes: Vec<usize>, leaders: &[usize], size: usize) -> Result<Victims, String> {
+        match self {
+            ExplicitVictims::Node | ExplicitVictims::Twin => Ok(nodes.into()),
+            ExplicitVictims::Links if nodes.len() == size => Err("there are no other nodes".into()),
+            ExplicitVictims::Links => Ok(links::apart(&nodes, size)),
+            ExplicitVictims::Successor => {
+                let leader = leaders.first().ok_or("no leader is known")?;
+                Ok(Vec::from_iter([*leader].into_iter().chain(nodes).take(2)).into())
+            }
+        }
+    }
 }
 
 pub(super) struct Hit<'a> {
@@ -64,18 +82,19 @@ impl<'a> Hit<'a> {
         if let Some(why) = super::why_unsupported_shape(fault, shape, cluster.len(), true) {
             return Err(why);
         }
-        let named = cluster
-            .find(shape)
-            .filter(|_| matches!(explicit_victims, ExplicitVictims::Node | ExplicitVictims::Twin));
+        // Taken at once, since another fault may strike while this one waits for a leader.
+        let previous = cluster.last_hit();
         let def = def.or(nodes::PROCESS
             .find(shape)
             .filter(|_| explicit_victims == ExplicitVictims::Node));
-        let needs_leader =
-            fault.shape_facts(shape).needs_leader || fault.facts().needs == Some(Capability::Leadership);
+        let needs_leader = fault.shape_facts(shape).needs_leader
+            || names_by_role(shape, cluster.names())
+            || fault.facts().needs == Some(Capability::Leadership);
         let (roles, leaders) = roles_and_leaders(context, needs_leader).await;
-        let victims = match (def, named) {
+        let draw = Draw::new(cluster.len(), &leaders, previous, planned.seed);
+        let of_nodes = |nodes| explicit_victims.of_nodes(nodes, &leaders, cluster.len());
+        let victims = match (def, cluster.find(shape)) {
             (Some(def), _) => {
-                let draw = Draw::new(cluster.len(), &leaders, cluster.last_hit(), planned.seed);
                 match split_role(shape)
                     .1
                     .map(|role| context.observer.nodes_of_role(role))
@@ -92,9 +111,18 @@ impl<'a> Hit<'a> {
                     Some(_) => return Err(format!("there are no nodes for the shape {shape}")),
                 }
             }
-            (None, Some(node)) => vec![node].into(),
-            _ if fault.facts().takes_grudges && is_grudge(shape) => parse_grudge(shape, cluster.names())?,
-            _ => return Err(format!("there is no shape {shape}")),
+            (None, Some(node)) => of_nodes(vec![node])?,
+            _ if fault.facts().takes_grudges && is_grudge(shape) => {
+                parse_grudge(shape, cluster.names(), Some(draw))?
+            }
+            _ => match nodes::BY_WORD.find(shape) {
+                // The leader can't take over from itself, so it chooses.
+                Some(word) if word.facts.hits_leader && explicit_victims == ExplicitVictims::Successor => {
+                    word.pick(draw)?
+                }
+                Some(word) => of_nodes(word.pick(draw)?.nodes)?,
+                None => return Err(format!("there is no shape {shape}")),
+            },
         };
         Ok(Hit {
             context,
@@ -135,7 +163,11 @@ impl<'a> Hit<'a> {
     /// Describes the links that are hit.
     pub(super) fn links_text(&self) -> String {
         let others = (0..self.cluster.len()).filter(|node| !self.victims.contains(node));
-        let template = self.def.map_or(self.shape, |def| def.links_text);
+        let template = match self.def {
+            Some(def) => def.links_text,
+            None if is_grudge(self.shape) => self.shape,
+            None => "to and from HIT",
+        };
         let text = template.replace("HIT", &self.names(&self.victims));
         let text = text.replace("OTHERS", &self.names(&others.collect::<Vec<_>>()));
         text.replace("COUNT", &self.links.len().to_string())

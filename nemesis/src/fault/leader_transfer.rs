@@ -17,7 +17,7 @@ pub(super) const TRANSFER: Builtin = Builtin {
     summary: "Tells the leader to hand leadership over to another node. Nothing to heal.",
     nodes_were: "asked to hand over its leadership",
     shapes: nodes::TRANSFER,
-    explicit_victims: ExplicitVictims::Nothing,
+    explicit_victims: ExplicitVictims::Successor,
     least_nodes: 2,
     needs: Some(Capability::Leadership),
     lasts: false,

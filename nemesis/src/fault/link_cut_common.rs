@@ -8,7 +8,7 @@ use partita_history::counted;
 use super::builtin_definition::Builtin;
 use super::flapping_partition::Flapping;
 use super::injection_context::{ExplicitVictims, Hit, Injection};
-use super::{Category, await_snapshot_lag};
+use super::{Category, until_snapshot};
 use crate::cluster::Cluster;
 use crate::containers::Access;
 use crate::fault_evidence::Evidence;
@@ -60,15 +60,24 @@ pub(super) async fn inject(hit: Hit<'_>, interference: Interference) -> Injectio
         evidence = Evidence::new(is_certain, format!("first {first}; then {evidence}"));
     }
     let flapping = (course == Course::Flapping).then(|| Flapping::begin(&hit, interference));
+    let links = hit.links.clone();
     let heal = move |context: super::Context, nodes: Vec<usize>| async move {
         let mut evidence = Evidence::default();
         if let Some(flapping) = flapping {
             evidence.note(format!("cut {}", counted(flapping.end().await.into(), "time")));
         }
-        if course == Course::UntilSnapshot {
-            evidence.note(await_snapshot_lag::until_snapshot(&context, &nodes).await);
-        }
-        let lifted = context.cluster.lift(id).await.map(drop);
+        let lifted = if course == Course::UntilSnapshot {
+            let ended = until_snapshot::Cut {
+                id,
+                interference,
+                links,
+            }
+            .end(&context, nodes[0])
+            .await;
+            ended.map(|note| evidence.note(note))
+        } else {
+            context.cluster.lift(id).await.map(drop)
+        };
         evidence
             .and(context.cluster.network().probe_healed(&period).await)
             .unless(lifted)

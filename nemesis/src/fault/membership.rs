@@ -6,17 +6,20 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use partita_generator::milestone::Milestone;
 use partita_generator::possible_fault::FaultRole;
 use partita_generator::random;
+use partita_target::MemberFacts;
 use rand::RngExt as _;
 use tokio::time::Instant;
 
-use super::admin_interface::{Administrator, agreeing_majority};
 use super::builtin_definition::Builtin;
-use super::injection_context::{ExplicitVictims, Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use super::{BoxFuture, Capability, Changed, Context};
+use super::member_changes::{Absence, HEALING, KNOWN, MemberChanges, POLL_INTERVAL, Rejoin, TIMEOUT};
+use super::{Allowed, Capability, Context, Fault, Setting};
 use crate::fault_evidence::Evidence;
+use crate::sandbox::NetworkKind;
 use crate::shape::{Course, nodes};
 
 pub(super) const MEMBERSHIP: Builtin = Builtin {
@@ -24,7 +27,8 @@ pub(super) const MEMBERSHIP: Builtin = Builtin {
     summary: "Removes members, deletes their data and restarts them. Healing adds them again.",
     nodes_were: "removed from the cluster",
     shapes: nodes::MEMBERSHIP,
-    explicit_victims: ExplicitVictims::Nothing,
+    shapes_on_request: nodes::MEMBERSHIP_ON_REQUEST,
+    settings: &[JOIN],
     needs: Some(Capability::Members),
     roles: &[FaultRole::Outage, FaultRole::Rejoin],
     // The leader can't be killed during a change that the cluster refuses because it has not settled.
@@ -38,30 +42,62 @@ pub(super) const MEMBERSHIP: Builtin = Builtin {
     ..Builtin::PLAIN
 };
 
-/// How long a change is retried during injection, in addition to the target's settling time. Without a quorum it never
-/// succeeds.
-const TIMEOUT: Duration = Duration::from_secs(4);
-/// How long the nodes may take to say that a change is made.
-const KNOWN: Duration = Duration::from_secs(2);
-/// How long healing retries. Other faults may block it for some seconds.
-const HEALING: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const JOIN: Setting = Setting {
+    name: "join",
+    summary: "how a node is added; by default as a learner that is then promoted, if the target has learners",
+    allowed: Allowed::Word(&["learner", "voter"]),
+};
 
-/// The state of a node that must become a member again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Absence {
-    /// Its removal was requested, and the outcome is unknown.
-    Uncertain,
-    /// It is certain that it was removed; it still has its data.
-    Removed,
-    /// It was restarted without data.
-    Empty,
+/// The shapes on request of this fault that a hunt may draw, since the target is known to survive them.
+#[doc(hidden)]
+pub fn further_shapes(fault: &dyn Fault, facts: MemberFacts) -> impl Iterator<Item = String> {
+    let all = nodes::MEMBERSHIP_ON_REQUEST
+        .defs
+        .iter()
+        .filter(move |_| fault.name() == MEMBERSHIP.name);
+    let survived = all.filter(move |it| {
+        if it.course == Course::Move {
+            facts.can_move
+        } else {
+            facts.can_grow_from_one
+        }
+    });
+    survived.map(|it| it.shape.name.to_owned())
+}
+
+/// How the victims are to come back. The error says why they can't.
+fn rejoin(hit: &Hit<'_>) -> Result<Rejoin, String> {
+    let (facts, moves) = (hit.administrator()?.member_facts(), hit.course() == Course::Move);
+    if moves && !facts.can_move {
+        return Err(
+            "its members can't change their addresses; a definition allows that with [change] new_address"
+                .into(),
+        );
+    }
+    if moves && hit.cluster.kind() == NetworkKind::Proxy {
+        return Err("on the network proxy, a node has only one address".into());
+    }
+    let as_learner = match hit.settings.text(JOIN.name) {
+        Some("voter") => facts.needs_learners,
+        Some(_) if !facts.has_learners => return Err("the target has no call to add a learner".into()),
+        _ => facts.has_learners,
+    };
+    Ok(Rejoin {
+        as_learner,
+        moves,
+        in_turn: 2 * hit.victims.len() > hit.cluster.len(),
+    })
 }
 
 async fn inject(hit: Hit<'_>) -> Injection {
     let (cluster, mut changes) = (hit.cluster, MemberChanges::new(hit.context, hit.administrator()?));
+    changes.rejoin = rejoin(&hit)?;
     let mut victims = hit.victims.clone();
-    if !hit.def.is_some_and(|def| def.facts.needs_leader) {
+    if victims.len() == cluster.len() {
+        return Err("no member would be left".into());
+    }
+
+    if hit.def.is_some_and(|def| !def.facts.needs_leader) {
         victims = cluster.corrupted.removable(victims, cluster.len());
     }
     kill::leave_out_kept_down(cluster, &mut victims, &mut changes.evidence);
@@ -87,28 +123,36 @@ async fn inject(hit: Hit<'_>) -> Injection {
             break;
         }
         changes.expect_members(Instant::now() + KNOWN).await;
-        changes.start_empty(node, Instant::now() + KNOWN).await;
+        changes.wipe(node, Instant::now() + KNOWN).await;
     }
     if changes.absent.is_empty() {
         return Err(changes.evidence.to_string());
     }
     let nodes: Vec<usize> = changes.absent.iter().map(|(node, _)| *node).collect();
     cluster.remember_hit(&nodes);
+    if let Some(&(node, _)) = changes.absent.iter().rfind(|(_, it)| *it != Absence::Uncertain) {
+        cluster.reach(Milestone::MemberRemoved, node).await;
+    }
     if hit.course() == Course::Replace {
         changes
             .add_all(Instant::now() + TIMEOUT + changes.administrator.settling())
             .await;
     }
-    let MemberChanges { absent, evidence, .. } = changes;
-    Ok(hit.result(nodes, evidence, |context, _| heal(context, absent)))
+    let MemberChanges {
+        absent,
+        evidence,
+        rejoin,
+        ..
+    } = changes;
+    Ok(hit.result(nodes, evidence, move |context, _| heal(context, absent, rejoin)))
 }
 
-async fn heal(context: Context, absent: Vec<(usize, Absence)>) -> Evidence {
+async fn heal(context: Context, absent: Vec<(usize, Absence)>, rejoin: Rejoin) -> Evidence {
     let Some(administrator) = context.administrator.as_deref() else {
         return Evidence::default();
     };
     let mut changes = MemberChanges::new(&context, administrator);
-    changes.absent = absent;
+    (changes.absent, changes.rejoin) = (absent, rejoin);
     changes.add_all(Instant::now() + HEALING).await;
     changes.evidence
 }
@@ -135,41 +179,11 @@ pub async fn restore_members(context: &Context) -> Vec<String> {
             if changes.absent.is_empty() {
                 return changes.evidence.notes;
             }
+            changes.rejoin.in_turn = 2 * changes.absent.len() > all.len();
             changes.add_all(deadline).await;
         }
         if Instant::now() >= deadline {
             return changes.evidence.notes;
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-}
-
-/// The outcome of a change, after all retries.
-enum Asked {
-    Done,
-    /// Every response was definite.
-    Never(String),
-    Perhaps(String),
-}
-
-/// Asks until it is done, or the time is over.
-async fn ask<'a>(deadline: Instant, change: impl Fn() -> BoxFuture<'a, Changed>) -> Asked {
-    let mut perhaps = false;
-    loop {
-        let why = match change().await {
-            Changed::Done => return Asked::Done,
-            Changed::Rejected(why) => why,
-            Changed::Unknown(why) => {
-                perhaps = true;
-                why
-            }
-        };
-        if Instant::now() + POLL_INTERVAL >= deadline {
-            return if perhaps {
-                Asked::Perhaps(why)
-            } else {
-                Asked::Never(why)
-            };
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -191,170 +205,4 @@ async fn kill_leaders_soon(hit: &Hit<'_>, is_over: &AtomicBool) -> Evidence {
     let gone = killed.wait(hit.cluster).await;
     evidence.check(gone.is_certain(), format!("{soon} us after the request: {gone}"));
     evidence.and(kill::restart(hit.context.clone(), ours).await)
-}
-
-/// Changes of members, and what is known about them so far.
-struct MemberChanges<'a> {
-    context: &'a Context,
-    administrator: &'a dyn Administrator,
-    /// The nodes that have to become members again.
-    absent: Vec<(usize, Absence)>,
-    evidence: Evidence,
-}
-
-impl<'a> MemberChanges<'a> {
-    fn new(context: &'a Context, administrator: &'a dyn Administrator) -> MemberChanges<'a> {
-        MemberChanges {
-            context,
-            administrator,
-            absent: Vec::new(),
-            evidence: Evidence::default(),
-        }
-    }
-
-    /// Removes a node. `None` if it certainly was not removed.
-    async fn remove(&mut self, node: usize) -> Option<Absence> {
-        let (cluster, evidence) = (&self.context.cluster, &mut self.evidence);
-        let name = cluster.name(node);
-        if !cluster.corrupted.may_leave(node, cluster.len()) {
-            evidence.note(format!(
-                "{name} was not removed: no majority of the other members would have good copies"
-            ));
-            return None;
-        }
-        let began = Instant::now();
-        let deadline = began + TIMEOUT + self.administrator.settling();
-        match ask(deadline, || self.administrator.remove(node)).await {
-            Asked::Done => {
-                let ms = began.elapsed().as_millis();
-                evidence.note(format!("{name} was removed within {ms} ms"));
-                Some(Absence::Removed)
-            }
-            Asked::Never(why) => {
-                cluster.corrupted.note_member(node);
-                // Fewer than planned, but what happened is known.
-                evidence.note(format!("{name} was not removed: {why}"));
-                None
-            }
-            Asked::Perhaps(why) => {
-                evidence.doubt(format!("whether {name} was removed is unknown: {why}"));
-                Some(Absence::Uncertain)
-            }
-        }
-    }
-
-    /// Waits until a majority of the members reports that all nodes but the absent ones are members.
-    async fn expect_members(&mut self, deadline: Instant) {
-        let nodes: Vec<&str> = self.context.cluster.names().iter().map(String::as_str).collect();
-        let present = (0..nodes.len()).filter(|node| self.absent.iter().all(|(absent, _)| absent != node));
-        let mut members: Vec<String> = present.map(|node| nodes[node].to_owned()).collect();
-        members.sort_unstable();
-        let claim = format!("that the members are {}", members.join(", "));
-        loop {
-            let statuses = self.context.observer.look().await;
-            if let Some(agreeing) = agreeing_majority(&nodes, &statuses, &members) {
-                return self.evidence.note(format!("{} say {claim}", agreeing.join(", ")));
-            }
-            if Instant::now() >= deadline {
-                return self.evidence.doubt(format!("no majority says {claim}"));
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    }
-
-    /// Stops a removed node and starts it without data. Retries until the deadline, because its disk may have a fault.
-    async fn start_empty(&mut self, node: usize, deadline: Instant) -> bool {
-        let (name, evidence) = (self.context.cluster.name(node), &mut self.evidence);
-        loop {
-            match self.administrator.start_anew(node).await {
-                Ok(pid) => {
-                    for (_, absence) in self.absent.iter_mut().filter(|(absent, _)| *absent == node) {
-                        *absence = Absence::Empty;
-                    }
-                    evidence.note(format!(
-                        "{name} was stopped and wiped, and waits as pid {pid} to be added"
-                    ));
-                    return true;
-                }
-                Err(why) if Instant::now() + POLL_INTERVAL >= deadline => {
-                    evidence.doubt(format!("{name} could not be started without data: {why}"));
-                    return false;
-                }
-                Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
-            }
-        }
-    }
-
-    /// Adds the absent nodes, one by one, and waits until the members report that.
-    async fn add_all(&mut self, deadline: Instant) {
-        let (cluster, administrator) = (&self.context.cluster, self.administrator);
-        for (node, absence) in self.absent.clone() {
-            let name = cluster.name(node);
-            // A removed node must lose its data, and a member must keep it. So first make sure which it is.
-            if absence == Absence::Uncertain {
-                match ask(deadline, || administrator.remove(node)).await {
-                    Asked::Done => self.evidence.note(format!("{name} is no member now")),
-                    Asked::Never(why) | Asked::Perhaps(why) => {
-                        self.evidence
-                            .doubt(format!("{name} could not be removed for certain: {why}"));
-                        continue;
-                    }
-                }
-            }
-            if absence != Absence::Empty && !self.start_empty(node, deadline).await {
-                continue;
-            }
-            let began = Instant::now();
-            match ask(deadline, || administrator.add(node)).await {
-                Asked::Done => {
-                    self.absent.retain(|(absent, _)| *absent != node);
-                    cluster.corrupted.note_member(node);
-                    let ms = began.elapsed().as_millis();
-                    self.evidence.note(format!("{name} was added within {ms} ms"));
-                }
-                Asked::Never(why) | Asked::Perhaps(why) => {
-                    self.evidence.doubt(format!("{name} was not added: {why}"))
-                }
-            }
-        }
-        self.expect_members(deadline.max(Instant::now() + KNOWN)).await;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Mutex;
-
-    use super::*;
-
-    /// Gives these answers in turn, and the last forever.
-    async fn asked(answers: &[Changed], timeout: Duration) -> Asked {
-        let answers = Mutex::new(answers.to_vec());
-        ask(Instant::now() + timeout, || {
-            let mut answers = answers.lock().unwrap();
-            let answer = if answers.len() > 1 {
-                answers.remove(0)
-            } else {
-                answers[0].clone()
-            };
-            Box::pin(async { answer })
-        })
-        .await
-    }
-
-    #[tokio::test]
-    async fn an_unknown_outcome_stays_unknown_after_a_refusal() {
-        let [unknown, rejected] = [
-            Changed::Unknown("timed out".into()),
-            Changed::Rejected("another change is under way".into()),
-        ];
-        let soon = 3 * POLL_INTERVAL;
-        let later = partita_skip::wait_limit();
-        let perhaps = asked(&[unknown.clone(), rejected.clone()], soon).await;
-        assert!(matches!(perhaps, Asked::Perhaps(why) if why.contains("another change")));
-        let never = asked(std::slice::from_ref(&rejected), soon).await;
-        assert!(matches!(never, Asked::Never(why) if why.contains("another change")));
-        let done = asked(&[unknown, rejected, Changed::Done], later).await;
-        assert!(matches!(done, Asked::Done));
-    }
 }

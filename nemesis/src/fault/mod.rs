@@ -13,7 +13,6 @@
 
 mod admin_interface;
 mod armed_disks;
-mod await_snapshot_lag;
 mod bandwidth_limit;
 mod bit_rot;
 mod builtin_definition;
@@ -44,6 +43,7 @@ mod link_cut_common;
 mod link_traffic_common;
 mod lost_disk;
 mod maintenance;
+mod member_changes;
 mod membership;
 mod memory_limit;
 mod message_trigger;
@@ -70,6 +70,7 @@ mod stall;
 mod stuck_fsync;
 mod torn_writes;
 mod twins;
+mod until_snapshot;
 mod upgrade;
 mod user_commands;
 
@@ -84,13 +85,15 @@ pub use partita_target::{BoxFuture, Capability, Changed, Maintenance, Status};
 pub use self::admin_interface::Administrator;
 pub use self::facts::FaultFacts;
 pub use self::injection_result::{Healed, Injected};
+#[doc(hidden)]
+pub use self::membership::further_shapes;
 pub use self::membership::restore_members;
 pub use self::named_sets::{SETS, Set};
 #[doc(hidden)]
 pub use self::power_cut::loss;
 pub use self::registry::{add, all, find, find_with};
 #[doc(hidden)]
-pub use self::roles::{possible, roles};
+pub use self::roles::{is_built_in, possible, roles};
 pub use self::settings::{Allowed, Setting, check};
 use crate::cluster::Cluster;
 use crate::containers::Access;
@@ -99,6 +102,8 @@ pub use crate::deprecated::{Need, Standing, not_over, obstacle, obstacle_to_all}
 pub use crate::failpoint::Failpoint;
 use crate::sandbox::NetworkKind;
 pub use crate::shape::{CLIENTS, Shape, ShapeFacts, common_shapes, split_role};
+#[doc(hidden)]
+pub use crate::shape::{NODE_WORDS, names_by_role};
 use crate::shape::{is_grudge, parse_grudge, too_few};
 
 /// All built-in faults.
@@ -407,7 +412,8 @@ pub fn why_no_shape(fault: &dyn Fault, nodes: usize, has_leader: bool) -> Option
 /// Whether the fault accepts the name of a node to hit: `kill:n3`.
 pub fn takes_names(fault: &dyn Fault) -> bool {
     let hits_previous = |shape: &Shape| fault.shape_facts(shape.name).hits_previous;
-    fault.shapes().iter().any(hits_previous)
+    is_built_in(fault)
+        || fault.shapes().iter().any(hits_previous)
         || fault.facts().runs_twins
         || !fault.facts().shapes_on_request.is_empty() && !fault.facts().takes_grudges
 }
@@ -425,7 +431,8 @@ pub fn grudge(fault: &dyn Fault, shape: &str, nodes: &[String]) -> Option<Result
         true => twins::check_links(&named, nodes.len()),
         false => Ok(()),
     };
-    (fault.facts().takes_grudges && is_grudge(shape)).then(|| parse_grudge(shape, nodes).and_then(check))
+    (fault.facts().takes_grudges && is_grudge(shape))
+        .then(|| parse_grudge(shape, nodes, None).and_then(check))
 }
 
 /// Says that a fault is not possible on a network, and on which it is.

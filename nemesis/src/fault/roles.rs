@@ -13,7 +13,7 @@ use super::{ALL, Capability, Category, Fault, FaultFacts};
 pub fn roles(fault: &dyn Fault) -> Vec<FaultRole> {
     let facts = fault.facts();
     match facts.roles {
-        Some(stated) if is_built_in(fault, &facts) => stated.to_vec(),
+        Some(stated) if is_built_in(fault) => stated.to_vec(),
         _ => derived_roles(&facts),
     }
 }
@@ -38,7 +38,7 @@ pub fn possible(fault: &dyn Fault, shapes: impl IntoIterator<Item = impl Into<St
         name: fault.name().to_owned(),
         shapes: shapes.into_iter().map(Into::into).map(shape).collect(),
         roles: roles(fault),
-        units: match is_built_in(fault, &facts) {
+        units: match is_built_in(fault) {
             true => facts.units.to_vec(),
             false => derived_units(&facts),
         },
@@ -47,13 +47,15 @@ pub fn possible(fault: &dyn Fault, shapes: impl IntoIterator<Item = impl Into<St
         overlaps_itself: facts.overlaps_itself,
         needs_disks: facts.needs_disks,
         is_of_network: facts.takes_grudges || facts.needs_connections,
+        takes_nodes: is_built_in(fault),
     }
 }
 
 /// Neither test is enough alone. A definition's fault may have the name of a built-in one. A user's fault may start from the facts of
 /// a built-in one, and change them so that the stated roles are wrong.
-fn is_built_in(fault: &dyn Fault, facts: &FaultFacts) -> bool {
-    facts.roles.is_some() && ALL.iter().any(|ours| ours.name() == fault.name())
+#[doc(hidden)]
+pub fn is_built_in(fault: &dyn Fault) -> bool {
+    fault.facts().roles.is_some() && ALL.iter().any(|ours| ours.name() == fault.name())
 }
 
 fn derived_roles(facts: &FaultFacts) -> Vec<FaultRole> {

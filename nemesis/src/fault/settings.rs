@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use partita_generator::milestone::Milestone;
 use partita_generator::settings::{Settings, Value};
 
 use super::{Failpoint, Fault};
@@ -72,6 +73,13 @@ impl fmt::Display for Allowed {
     }
 }
 
+/// Every fault has it, since the schedule does the waiting.
+const MILESTONE: Setting = Setting {
+    name: Milestone::SETTING,
+    summary: "the moment of another fault that it waits for",
+    allowed: Allowed::Word(&Milestone::NAMES),
+};
+
 /// Checks settings for a fault. The error says what is wrong, and what is allowed.
 ///
 /// # Errors
@@ -90,7 +98,11 @@ pub fn check(fault: &dyn Fault, settings: &Settings) -> Result<(), String> {
             Event::check(name, value)?;
             continue;
         }
-        let Some(setting) = known.iter().find(|setting| setting.name == set) else {
+        let Some(setting) = known
+            .iter()
+            .chain([&MILESTONE])
+            .find(|setting| setting.name == set)
+        else {
             let names: Vec<&str> = known.iter().map(|setting| setting.name).collect();
             let there_are = match names.as_slice() {
                 [] => "it has none".to_owned(),

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use partita_generator::faults::PlannedFault;
+use partita_generator::milestone::Milestone;
 use partita_generator::possible_fault::FaultRole;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue};
 use tokio::sync::{Mutex, watch};
@@ -208,9 +209,19 @@ impl ScheduledFault {
                 return self.skip(began, format!("it waited for `{when}`: {why}"));
             }
         }
+        let mut subject = None;
+        if let Some(milestone) = Milestone::awaited(&self.planned.settings) {
+            tokio::select! {
+                biased;
+                node = context.cluster.next_milestone(milestone) => subject = Some(node),
+                () = stopped(&mut stop) => return self.skip(began, format!("it waited for `{milestone}`: the run ended")),
+            }
+        }
+        // While two followers wait for a snapshot, too few nodes may be left to write one.
+        let may_overlap = fault.facts().overlaps_itself && !fault.shape_facts(shape).awaits_snapshot;
         let waited = Instant::now();
         let turn = async {
-            match fault.facts().overlaps_itself || early_turn.is_some() {
+            match may_overlap || early_turn.is_some() {
                 true => early_turn,
                 false => Some(self.turn.lock().await),
             }
@@ -240,6 +251,7 @@ impl ScheduledFault {
             .text(Failpoint::SETTING)
             .or(usual.as_deref())
             .or(event.as_deref());
+        context.cluster.remember_hit(subject.as_slice());
         let mut injecting = fault.inject(context, &self.planned);
         let injected = tokio::select! {
             biased;

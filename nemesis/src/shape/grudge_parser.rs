@@ -1,21 +1,45 @@
 //! Parses grudges: links named by hand. `n1>n2+n3` is what n1 sends to n2 and n3, `n1<>n2` is both ways, `clients` is a valid
-//! end, and `;` separates several.
+//! end, and `;` separates several. `leader`, `follower` and `followers` stand for nodes, unless a node has that name.
 
 use std::collections::BTreeSet;
 
-use super::Victims;
+use super::{Draw, Victims};
 use crate::network::{Endpoint, Link};
 
 /// The name of the clients in a grudge.
 pub const CLIENTS: &str = "clients";
+
+const ROLES: [&str; 3] = ["leader", "follower", "followers"];
+
+/// Whether these links can be found only if there is a leader.
+pub fn names_by_role(text: &str, names: &[String]) -> bool {
+    let mut ends = text.split(['+', '<', '>', ';']).map(str::trim);
+    is_grudge(text) && ends.any(|end| ROLES.contains(&end) && names.iter().all(|it| it != end))
+}
 
 /// Whether this is a list of links, and not the name of a shape.
 pub(crate) fn is_grudge(shape: &str) -> bool {
     shape.contains('>')
 }
 
-/// The links, and the nodes that the fault is about. `Err` says what is wrong.
-pub(crate) fn parse(text: &str, names: &[String]) -> Result<Victims, String> {
+/// The links, and the nodes that the fault is about. `Err` says what is wrong. Without a `draw` the text is only checked, and roles
+/// give no links.
+pub(crate) fn parse(text: &str, names: &[String], draw: Option<Draw<'_>>) -> Result<Victims, String> {
+    let draw = draw.filter(|_| names_by_role(text, names));
+    let roles = draw.map(|mut it| it.leader_and_others()).transpose()?;
+    let of_role = |role: &str| match (&roles, role) {
+        (None, _) => Vec::new(),
+        (Some((leader, _)), "leader") => vec![*leader],
+        (Some((_, others)), "follower") => {
+            // One that the text does not name anyway, if there is one.
+            let is_named = |node: &usize| {
+                text.split(['+', '<', '>', ';'])
+                    .any(|end| end.trim() == names[*node])
+            };
+            Vec::from_iter(others.iter().copied().min_by_key(is_named))
+        }
+        (Some((_, others)), _) => others.clone(),
+    };
     let mut links = BTreeSet::new();
     let mut nodes = BTreeSet::new();
     for part in text.split(';') {
@@ -26,8 +50,20 @@ pub(crate) fn parse(text: &str, names: &[String]) -> Result<Victims, String> {
             .trim_end()
             .strip_suffix('<')
             .map_or((from, false), |from| (from, true));
-        let (from, to) = (ends(from, part, names)?, ends(to, part, names)?);
+        let may_coincide = names_by_role(part, names);
+        if may_coincide && from.trim() == to.trim() && to.trim() != "followers" {
+            return Err(format!(
+                "`{part}`: both ends are the same node; write leader<>follower, or follower<>followers"
+            ));
+        }
+        let (from, to) = (
+            ends(from, part, names, &of_role)?,
+            ends(to, part, names, &of_role)?,
+        );
         for (&a, &b) in from.iter().flat_map(|a| to.iter().map(move |b| (a, b))) {
+            if a == b && may_coincide {
+                continue;
+            }
             if a == b {
                 return Err(format!("`{part}`: there is no link from a node to itself"));
             }
@@ -38,27 +74,40 @@ pub(crate) fn parse(text: &str, names: &[String]) -> Result<Victims, String> {
         let about = of_nodes(&from);
         nodes.extend(if about.is_empty() { of_nodes(&to) } else { about });
     }
+    if let Some((leader, _)) = roles.filter(|_| links.is_empty()) {
+        return Err(format!(
+            "`{text}` names no link while {} is the leader",
+            names[leader]
+        ));
+    }
     Ok(Victims {
         nodes: nodes.into_iter().collect(),
         links,
     })
 }
 
-fn ends(text: &str, part: &str, names: &[String]) -> Result<Vec<Endpoint>, String> {
-    let end = |name: &str| {
-        let name = name.trim();
-        if name == CLIENTS {
-            return Ok(Endpoint::Clients);
+fn ends(
+    text: &str,
+    part: &str,
+    names: &[String],
+    of_role: &dyn Fn(&str) -> Vec<usize>,
+) -> Result<Vec<Endpoint>, String> {
+    let mut ends = Vec::new();
+    for name in text.split('+').map(str::trim) {
+        match names.iter().position(|known| known == name) {
+            _ if name == CLIENTS => ends.push(Endpoint::Clients),
+            Some(node) => ends.push(Endpoint::Node(node)),
+            None if ROLES.contains(&name) => ends.extend(of_role(name).into_iter().map(Endpoint::Node)),
+            None => {
+                return Err(format!(
+                    "`{part}`: there is no node `{name}`; there are: {}, {CLIENTS}, {}; links are written as in n1>n2+n3",
+                    names.join(", "),
+                    ROLES.join(", ")
+                ));
+            }
         }
-        let node = names.iter().position(|known| known == name);
-        node.map(Endpoint::Node).ok_or_else(|| {
-            format!(
-                "`{part}`: there is no node `{name}`; there are: {}, {CLIENTS}; links are written as in n1>n2+n3",
-                names.join(", ")
-            )
-        })
-    };
-    text.split('+').map(end).collect()
+    }
+    Ok(ends)
 }
 
 #[cfg(test)]
@@ -71,14 +120,14 @@ mod tests {
 
     #[test]
     fn grudges_are_parsed_into_links() {
-        let cut = parse("n1>n2+n3", &names()).unwrap();
+        let cut = parse("n1>n2+n3", &names(), None).unwrap();
         assert_eq!(
             cut.links,
             BTreeSet::from([Link::between(0, 1), Link::between(0, 2)])
         );
         assert_eq!(cut.nodes, [0]);
-        assert_eq!(parse(" n1 > n2 + n3 ", &names()).unwrap().links, cut.links);
-        let cut = parse("n1+n2<>n3;clients>n2", &names()).unwrap();
+        assert_eq!(parse(" n1 > n2 + n3 ", &names(), None).unwrap().links, cut.links);
+        let cut = parse("n1+n2<>n3;clients>n2", &names(), None).unwrap();
         let mut expected: BTreeSet<Link> = [(0, 2), (2, 0), (1, 2), (2, 1)]
             .map(|(from, to)| Link::between(from, to))
             .into();
@@ -88,11 +137,27 @@ mod tests {
     }
 
     #[test]
+    fn roles_stand_for_nodes() {
+        for seed in 0..10 {
+            let links = |text| parse(text, &names(), Some(Draw::new(3, &[2], None, seed))).map(|it| it.links);
+            assert_eq!(links("leader<>n2"), links("n3<>n2"));
+            assert_eq!(links("followers>leader"), links("n1+n2>n3"));
+            assert_eq!(links("follower<>followers"), links("n1<>n2"));
+            assert_eq!(links("n1>follower"), links("n1>n2"));
+            assert_eq!(
+                links("leader<>n3").unwrap_err(),
+                "`leader<>n3` names no link while n3 is the leader"
+            );
+        }
+        assert!(!names_by_role("leader>n2", &["leader".into(), "n2".into()]));
+    }
+
+    #[test]
     fn an_invalid_grudge_is_named_in_the_error() {
-        let refused = |text: &str| parse(text, &names()).unwrap_err();
+        let refused = |text: &str| parse(text, &names(), None).unwrap_err();
         assert_eq!(
             refused("n1>n9"),
-            "`n1>n9`: there is no node `n9`; there are: n1, n2, n3, clients; links are written as in n1>n2+n3"
+            "`n1>n9`: there is no node `n9`; there are: n1, n2, n3, clients, leader, follower, followers; links are written as in n1>n2+n3"
         );
         assert!(refused("n1>n1").contains("to itself"));
         assert!(refused("n1>n2;n3").contains("`n3` names no links"));

@@ -36,15 +36,17 @@ pub(crate) const TRAFFIC: Shapes = shapes![
 ];
 
 /// For faults that cut links.
-pub(crate) const CUT: Shapes =
-    shapes![
+pub(crate) const CUT: Shapes = shapes![
     shape("halves", "a minority from a majority", |draw| Ok(apart(
         &draw.order[..draw.minority()],
         draw.nodes
     )))
-    .min_nodes(3).takes_role(3)
+    .min_nodes(3)
+    .takes_role(3)
     .election_rank(1),
-    shape("isolate-one", "one node from all others", isolate_one).min_nodes(2).takes_role(1),
+    shape("isolate-one", "one node from all others", isolate_one)
+        .min_nodes(2)
+        .takes_role(1),
     shape(
         "isolate-leader",
         "the leader from all other nodes",
@@ -91,10 +93,12 @@ pub(crate) const CUT: Shapes =
         .links_text("two halves of HIT that only OTHERS connects"),
     shape("one-way-in", "what other nodes send to one node", inwards)
         .min_nodes(2)
-        .takes_role(1).links_text("what OTHERS send to HIT"),
+        .takes_role(1)
+        .links_text("what OTHERS send to HIT"),
     shape("one-way-out", "what one node sends to the others", outwards)
         .min_nodes(2)
-        .takes_role(1).links_text("what HIT sends to OTHERS"),
+        .takes_role(1)
+        .links_text("what HIT sends to OTHERS"),
     shape(
         "random-links",
         "a random third of all directed links",
@@ -109,10 +113,11 @@ pub(crate) const CUT: Shapes =
     )
     .min_nodes(2)
     .course(Course::Flapping)
-    .takes_role(1).links_text("HIT | OTHERS, again and again"),
+    .takes_role(1)
+    .links_text("HIT | OTHERS, again and again"),
     shape(
         "until-snapshot",
-        "a follower from all others, until it needs the leader's snapshot, for at most four seconds longer",
+        "a follower from all others, until it has to install the leader's snapshot",
         |draw| Ok(apart(&draw.leader_and_others()?.1[..1], draw.nodes)),
     )
     .min_nodes(3)
@@ -127,7 +132,8 @@ pub(crate) const CUT: Shapes =
         };
         Ok(from_clients(&draw.order[..count.max(1)]))
     })
-    .takes_role(1).links_text("clients | HIT"),
+    .takes_role(1)
+    .links_text("clients | HIT"),
 ];
 
 /// More cuts. They are not among [`CUT`], so that a seed draws the schedule that it always drew.
@@ -236,7 +242,7 @@ pub(crate) fn between(left: &[usize], right: &[usize]) -> BTreeSet<Link> {
 }
 
 /// Separates a group from all other nodes.
-fn apart(group: &[usize], nodes: usize) -> Victims {
+pub(crate) fn apart(group: &[usize], nodes: usize) -> Victims {
     let others: Vec<usize> = (0..nodes).filter(|node| !group.contains(node)).collect();
     let (nodes, links) = (sorted(group), between(group, &others));
     Victims { nodes, links }

@@ -11,9 +11,12 @@ use std::collections::BTreeSet;
 use partita_generator::{Random, random};
 use rand::seq::{IndexedRandom, SliceRandom};
 
-pub use self::grudge_parser::CLIENTS;
+pub use self::grudge_parser::{CLIENTS, names_by_role};
 pub(crate) use self::grudge_parser::{is_grudge, parse as parse_grudge};
 use crate::network::Link;
+
+/// The words that every built-in fault takes in place of the name of a node.
+pub const NODE_WORDS: &[Shape] = nodes::BY_WORD.listed;
 
 /// Which nodes or links a fault hits, or how.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +69,13 @@ impl ShapeFacts {
 
     /// The facts of the built-in shape with this name. Any other shape hits the leader if `leader` is in its name.
     pub(crate) fn by_name(name: &str) -> ShapeFacts {
-        let tables = [nodes::PROCESS, nodes::MEMBERSHIP, links::CUT, links::TRAFFIC];
+        let tables = [
+            nodes::PROCESS,
+            nodes::BY_WORD,
+            nodes::MEMBERSHIP,
+            links::CUT,
+            links::TRAFFIC,
+        ];
         let unknown = ShapeFacts {
             hits_leader: name.contains("leader"),
             ..ShapeFacts::PLAIN
@@ -104,6 +113,8 @@ pub(crate) enum Course {
     Replace,
     /// The leader is killed during the change.
     KillLeader,
+    /// The victim comes back at another address.
+    Move,
 }
 
 pub(crate) const fn shape(name: &'static str, summary: &'static str, pick: Pick) -> ShapeDef {

@@ -23,6 +23,11 @@ pub(crate) const LEADER: ShapeDef = shape("leader", "the leader", |draw| {
     Ok(vec![draw.leader_from("victims")?].into())
 })
 .hits_leader();
+const FOLLOWER: ShapeDef = shape("follower", "one node that is not the leader", |draw| {
+    Ok(Vec::from_iter(followers(draw)?.first().copied()).into())
+})
+.min_nodes(2)
+.needs_leader();
 pub(crate) const FOLLOWERS: ShapeDef = shape("followers", "all nodes but the leader", |draw| {
     Ok(sorted(&followers(draw)?).into())
 })
@@ -43,6 +48,9 @@ pub(crate) const AGAIN: ShapeDef = {
     again.facts.hits_previous = true;
     again
 };
+
+/// What every fault takes in place of the name of a node.
+pub(crate) const BY_WORD: Shapes = shapes![LEADER, FOLLOWER, AGAIN];
 
 /// For faults of processes.
 pub(crate) const PROCESS: Shapes = shapes![ONE, MINORITY, MAJORITY, ALL, LEADER, FOLLOWERS, AGAIN];
@@ -67,7 +75,7 @@ pub(crate) const MEMBERSHIP: Shapes = shapes![
     shape(
         "leader-killed",
         "removes one node, and kills and restarts the leader meanwhile; healing adds the node again",
-        |draw| Ok(Vec::from_iter(followers(draw)?.first().copied()).into()),
+        FOLLOWER.pick
     )
     .min_nodes(3)
     .hits_leader()
@@ -79,6 +87,23 @@ pub(crate) const MEMBERSHIP: Shapes = shapes![
         |draw| Ok(draw.order[..draw.minority()].to_vec().into())
     )
     .min_nodes(5),
+];
+
+/// Not every system that can change its members survives these.
+pub(crate) const MEMBERSHIP_ON_REQUEST: Shapes = shapes![
+    shape(
+        "grow",
+        "removes all nodes but one; healing adds them one by one",
+        |draw| Ok(draw.order[1..].to_vec().into())
+    )
+    .min_nodes(2),
+    shape(
+        "move",
+        "removes one node; healing adds it at another address",
+        ONE.pick
+    )
+    .min_nodes(3)
+    .course(Course::Move),
 ];
 
 /// For transfers of leadership. The victims are the leader, and its successor if the shape chooses one.

@@ -59,6 +59,28 @@ pub trait Administrator: Send + Sync {
     /// Makes a change, at the right node. Returns when it is done, or at the timeout.
     fn change(&self, change: Change) -> BoxFuture<'_, Changed>;
 
+    /// Adds a node as a member without a vote, if the target [has learners](crate::MemberFacts::has_learners).
+    #[doc(hidden)]
+    fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {
+        self.change(Change::Add(node))
+    }
+
+    /// Gives such a member its vote.
+    #[doc(hidden)]
+    fn promote(&self, node: usize) -> BoxFuture<'_, Changed> {
+        let _ = node;
+        Box::pin(async { Changed::Done })
+    }
+
+    /// Does what an operator can to make the leader drop the entries that its log has now. Returns whether it should have none left.
+    #[doc(hidden)]
+    fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            self.change(Change::Snapshot(leader)).await;
+            false
+        })
+    }
+
     /// A transfer for which `leader` is asked first. Also returns the node that gave the answer, if that is known.
     #[doc(hidden)]
     fn transfer_from(&self, leader: usize, to: Option<usize>) -> BoxFuture<'_, (Changed, Option<usize>)> {

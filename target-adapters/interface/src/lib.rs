@@ -168,7 +168,7 @@ pub use target::{
 };
 pub use target_facts::TargetFacts;
 #[doc(hidden)]
-pub use target_facts::{NodeCommand, Stages, Url, Variable};
+pub use target_facts::{MemberFacts, NodeCommand, SnapshotEvidence, Stages, Url, Variable};
 pub use upgrade_support::{Compatibility, Downgrade};
 
 /// A future that can be sent to another thread. It makes traits with async methods usable as objects.
@@ -192,4 +192,19 @@ pub struct Node {
     pub client: SocketAddr,
     /// Where the controller connects to it. No fault affects this address.
     pub control: SocketAddr,
+}
+
+impl Node {
+    /// The same node with its other port for peers, which is free only where each node has an IP address of its own. A second move
+    /// leads back.
+    #[doc(hidden)]
+    pub fn moved(&self) -> Node {
+        // Not the next port, which a server may derive from this one.
+        let other = |address: SocketAddr| SocketAddr::new(address.ip(), address.port() ^ 128);
+        Node {
+            peer_listen: other(self.peer_listen),
+            peer: other(self.peer),
+            ..self.clone()
+        }
+    }
 }

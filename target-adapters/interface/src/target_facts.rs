@@ -79,6 +79,15 @@ pub struct TargetFacts<'a> {
     pub is_maintained: bool,
     /// Whether a node's program ends by itself when the node is removed from the cluster.
     pub ends_when_removed: bool,
+    /// How nodes become members.
+    #[doc(hidden)]
+    pub members: MemberFacts,
+    /// How a node tells that it has installed a snapshot, if it is known to.
+    #[doc(hidden)]
+    pub snapshot_evidence: Option<SnapshotEvidence<'a>>,
+    /// Whether a checksum and its position are read in one step, so that nodes can be compared under load.
+    #[doc(hidden)]
+    pub has_atomic_checksums: bool,
     /// Whether it is known to hold texts of up to 4 KiB in place of integers (`--value-size`), in every workload. Others may, too: a
     /// run tries that before its load.
     #[doc(hidden)]
@@ -129,6 +138,32 @@ pub struct TargetFacts<'a> {
     /// What its definition adds to a run. Take it from the [cluster's target](crate::ClusterTarget) once there is one.
     #[doc(hidden)]
     pub stages: Option<&'a dyn Stages>,
+}
+
+/// What a target can do with its members, besides adding and removing one.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct MemberFacts {
+    /// A node can join without a vote, and be promoted.
+    pub has_learners: bool,
+    /// It can join in no other way.
+    pub needs_learners: bool,
+    /// Its program can't wait to be added, so it must start afterwards.
+    pub starts_after_add: bool,
+    /// It can come back at [another address](Node::moved).
+    pub can_move: bool,
+    /// A single member can serve, and add others.
+    pub can_grow_from_one: bool,
+}
+
+/// Where a node tells that it has installed a snapshot from another.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub enum SnapshotEvidence<'a> {
+    /// Its status counts them.
+    Status,
+    /// It logs a line with this text for each.
+    Log(&'a str),
 }
 
 /// The parts of `scheme://user@address/database`, but for the address.
@@ -230,6 +265,9 @@ impl Default for TargetFacts<'_> {
             administers: &[],
             is_maintained: false,
             ends_when_removed: false,
+            members: MemberFacts::default(),
+            snapshot_evidence: None,
+            has_atomic_checksums: false,
             takes_padded_values: false,
             diagnostics: None,
             variables: &[],

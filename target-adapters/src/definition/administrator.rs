@@ -8,8 +8,9 @@ use tokio::time::{Instant, sleep};
 use super::admin_request::Answer;
 use super::http_client::ResponseMatcher;
 use super::http_transport::Transport;
+use super::placeholders::ID;
 use super::{DefinedTarget, error_heuristics, extract_from_response, validated};
-use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node};
+use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node, lock};
 
 /// How long to wait before another node is asked.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -40,14 +41,12 @@ impl DefinedAdministrator {
 
     /// Asks the nodes in turn, beginning with the leader if that is known. Returns the node that was asked last, unless the change is
     /// made by a command.
-    async fn make(&self, change: Change, leader: Option<usize>) -> (Changed, Option<usize>) {
-        let changes = &self.target.definition.changes;
-        let how = match change {
-            Change::Add(_) => &changes.add,
-            Change::Remove(_) => &changes.remove,
-            Change::Transfer(_) => &changes.transfer,
-            Change::Snapshot(_) => &changes.snapshot,
-        };
+    async fn make(
+        &self,
+        change: Change,
+        how: &Option<validated::ChangeSpec>,
+        leader: Option<usize>,
+    ) -> (Changed, Option<usize>) {
         let Some(how) = how else {
             return (
                 Changed::Rejected("the definition has no call for it".into()),
@@ -91,6 +90,17 @@ impl DefinedAdministrator {
         )
     }
 
+    /// Adds a node by this call.
+    async fn join(&self, node: usize, how: &Option<validated::ChangeSpec>) -> Changed {
+        let (changed, _) = self.make(Change::Add(node), how, None).await;
+        if changed == Changed::Done {
+            lock(&self.target.state.removed).remove(&node);
+            // With its old id, a removal would seem done, and the data of a member would be deleted.
+            lock(&self.target.state.ids).remove(&node);
+        }
+        changed
+    }
+
     /// Asks the node `at` for a change that concerns the node `about`.
     async fn ask(
         &self,
@@ -99,6 +109,18 @@ impl DefinedAdministrator {
         how: &validated::ChangeSpec,
         doubt: &mut Option<String>,
     ) -> Changed {
+        let has_ids = self
+            .target
+            .definition
+            .status
+            .as_ref()
+            .is_some_and(|it| it.id.is_some());
+        if has_ids && how.query.has(ID) && !lock(&self.target.state.ids).contains_key(&about) {
+            return Changed::Rejected(format!(
+                "{} has not given its [status] id",
+                self.cluster[about].name
+            ));
+        }
         let asked = self.target.ask(
             &self.transport,
             &how.query,
@@ -138,11 +160,37 @@ fn outcome(how: &validated::ChangeSpec, answer: &Answer) -> Changed {
 
 impl Administrator for DefinedAdministrator {
     fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
-        Box::pin(async move { self.make(change, None).await.0 })
+        let changes = &self.target.definition.changes;
+        let how = match change {
+            Change::Add(node) => return Box::pin(self.join(node, &changes.add)),
+            Change::Remove(_) => &changes.remove,
+            Change::Transfer(_) => &changes.transfer,
+            Change::Snapshot(_) => &changes.snapshot,
+        };
+        Box::pin(async move {
+            let (changed, _) = self.make(change, how, None).await;
+            if let (Change::Remove(node), Changed::Done) = (change, &changed) {
+                lock(&self.target.state.removed).insert(node);
+            }
+            changed
+        })
+    }
+
+    fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {
+        Box::pin(self.join(node, &self.target.definition.changes.add_learner))
+    }
+
+    fn promote(&self, node: usize) -> BoxFuture<'_, Changed> {
+        let how = &self.target.definition.changes.promote;
+        Box::pin(async move { self.make(Change::Add(node), how, None).await.0 })
     }
 
     fn transfer_from(&self, leader: usize, to: Option<usize>) -> BoxFuture<'_, (Changed, Option<usize>)> {
-        Box::pin(self.make(Change::Transfer(to), Some(leader)))
+        Box::pin(self.make(
+            Change::Transfer(to),
+            &self.target.definition.changes.transfer,
+            Some(leader),
+        ))
     }
 }
 

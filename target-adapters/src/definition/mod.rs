@@ -97,6 +97,10 @@ struct ClusterState {
     life_cycle: LifeCycle,
     /// The nodes that have passed the check of their first start.
     checked: Mutex<BTreeSet<usize>>,
+    /// The nodes that were removed, and not added since.
+    removed: Mutex<BTreeSet<usize>>,
+    /// What each node has last given as its `[status] id`, unless it was added anew since.
+    ids: Mutex<BTreeMap<usize, String>>,
     pointers: PointerFit,
     tls: OnceLock<Arc<rustls::ClientConfig>>,
     program: SharedProgram,
@@ -220,7 +224,17 @@ impl DefinedTarget {
 
     /// Fills in placeholders for a node.
     fn with_context<T>(&self, cluster: &[Node], node: &Node, fill: impl FnOnce(NodeContext<'_>) -> T) -> T {
-        let (data, shared, saved) = (&self.data(node), &self.state.shared, &self.saved());
+        let (data, shared, saved) = (&self.data(node), &self.state.shared, &mut self.saved());
+        if let Some(id) = lock(&self.state.ids).get(&index(cluster, node)) {
+            saved.insert(placeholders::ID.into(), id.clone());
+        }
+        if self.definition.changes.members.starts_after_add {
+            let members = self
+                .definition
+                .placeholders
+                .list(cluster, |at| !lock(&self.state.removed).contains(&at));
+            saved.insert(placeholders::MEMBERS.into(), members);
+        }
         fill(NodeContext {
             cluster,
             node,
@@ -305,6 +319,9 @@ impl Target for DefinedTarget {
         stages: Some(self),
         administers: self.definition.changes.capabilities,
         ends_when_removed: self.definition.changes.ends_when_removed,
+        members: self.definition.changes.members,
+        snapshot_evidence: self.definition.status.as_ref().and_then(validated::StatusSpec::snapshot_evidence),
+        has_atomic_checksums: self.definition.sum.as_ref().is_some_and(|it| it.is_atomic),
         roles: self.definition.placeholders.roles,
         variants: &self.definition.variants,
         run_defaults: self.definition.run_defaults,

@@ -222,7 +222,7 @@ impl Source<'_> {
             maintenance: self.maintenance(tables)?,
             status: (tables.status.as_ref().map(|it| self.status(it, &later))).transpose()?,
             sum: (tables.checksum.as_ref().map(|sum| self.sum(sum, &later))).transpose()?,
-            changes: self.changes(&tables.change, tables.joining.is_some(), &later)?,
+            changes: self.changes(tables, least_nodes, &later)?,
         })
     }
 

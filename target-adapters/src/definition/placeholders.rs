@@ -35,6 +35,10 @@ pub(super) const OF_NODE: &[&str] = &[
 pub(super) const OF_FIRST: &[&str] = &["first_name", "first_host", "first_address", "first_peer_address"];
 /// The placeholders that are known before there is a cluster.
 pub(super) const OF_DEFINITION: &[&str] = &["folder", "installation"];
+/// In `[joining]`, for a node that starts after it was added: those that are members by then.
+pub(super) const MEMBERS: &str = "members";
+/// In `[change]`, with `[status] id`: what the node has last called itself.
+pub(super) const ID: &str = "id";
 /// Ports beyond the two that every node has are numbered from here.
 const FIRST_PORT: u16 = 9_000;
 
@@ -92,7 +96,7 @@ impl Placeholders {
             .roles
             .iter()
             .map(|role| format!("{}_cluster", prefix(role.name)));
-        of_roles.chain(["peers", "cluster"].map(str::to_owned))
+        of_roles.chain(["peers", "cluster", MEMBERS].map(str::to_owned))
     }
 
     /// A value that is not saved yet is empty.
@@ -153,7 +157,7 @@ impl Placeholders {
     }
 
     /// The nodes with these indexes, with their advertised addresses.
-    fn list(&self, cluster: &[Node], is_listed: impl Fn(usize) -> bool) -> String {
+    pub(super) fn list(&self, cluster: &[Node], is_listed: impl Fn(usize) -> bool) -> String {
         let listed = (0..cluster.len())
             .filter(|&at| is_listed(at))
             .map(|at| &cluster[at]);
@@ -218,7 +222,15 @@ pub(super) fn named(cluster: &[Node], text: &str) -> Option<usize> {
     };
     let mut at_host = (0..cluster.len()).filter(|&node| cluster[node].client.ip().to_string() == text);
     let alone = at_host.next().filter(|_| at_host.next().is_none());
-    cluster.iter().position(is_meant).or(alone)
+    // Where nodes share a host, none moves, and that port may be anybody's.
+    let has_moved = |node: &Node| {
+        is_at(&node.moved().peer) && cluster.iter().filter(|it| it.peer.ip() == node.peer.ip()).count() == 1
+    };
+    cluster
+        .iter()
+        .position(is_meant)
+        .or(alone)
+        .or_else(|| cluster.iter().position(has_moved))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use super::extract_from_response::{self, Pointer, fill_known};
 use super::http_transport::Transport;
 use super::pointer_fit::Key;
-use super::validated::{ChecksumSpec, Query, Ready, StartCheck, StatusSpec};
+use super::validated::{ChecksumSpec, Installations, Query, Ready, StartCheck, StatusSpec};
 use super::{DefinedTarget, http_client, member_list};
 use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Remark, Status, Target, lock, tcp};
 
@@ -39,7 +39,7 @@ impl DefinedTarget {
             .is_some_and(|it| it.one_leader_a_term);
         let is_for_a_check = |key| match key {
             Key::Leads | Key::Term => checks_leaders,
-            Key::Leader | Key::Snapshot => false,
+            Key::Leader | Key::Snapshot | Key::SnapshotsInstalled | Key::Id => false,
             Key::Position => has_replicas,
             Key::ChecksumPosition | Key::Sum | Key::CasObserved | Key::CreateObserved => true,
         };
@@ -172,7 +172,22 @@ impl DefinedObserver {
                 .zip(sum)
                 .map(|(position, sum)| Checksum { position, sum });
         }
-        Ok(self.to_status(node, spec, &answer))
+        if let Some(pointer) = &spec.id {
+            let id = self
+                .filled(pointer, node)
+                .find_one(&answer)
+                .map(|it| extract_from_response::text(&it));
+            self.note(Key::Id, Some(pointer), id.is_some(), &answer);
+            lock(&self.target.state.ids).extend(id.map(|id| (node, id)));
+        }
+        let mut status = self.to_status(node, spec, &answer);
+        let lists = match &spec.members_from {
+            // A learner may refuse it, and has a status all the same.
+            Some(query) => self.ask(node, query).await,
+            None => Ok(answer),
+        };
+        status.members = self.voters(node, spec, lists, status.leader.is_some());
+        Ok(status)
     }
 
     /// Converts a node's response to a [`Status`].
@@ -213,22 +228,19 @@ impl DefinedObserver {
             (false, None) => known(),
         };
         let position = number(Key::Position, &spec.position);
-        let members = spec.members.as_ref().map(|pointer| {
-            let listed = self.filled(pointer, node).find(answer);
-            // Until a cluster has formed, it may have no list yet.
-            let is_due = match spec.reports_leader() {
-                true => leader.is_some(),
-                false => listed.as_deref().and_then(|listed| listed.get(0)).is_some(),
-            };
-            self.members(node, listed.as_deref(), is_due)
-        });
+        let snapshots_installed = match &spec.snapshots_installed {
+            Some(Installations::Counter(pointer)) => {
+                Some(number(Key::SnapshotsInstalled, &Some(pointer.clone())))
+            }
+            Some(Installations::LogLine(_)) | None => None,
+        };
         Status {
             role: if leads { "leader" } else { "follower" }.into(),
             term,
             leader: leader.map(|leader| self.cluster[leader].name.clone()),
             commit: position,
             applied: position,
-            members,
+            snapshots_installed,
             snapshot_index: spec
                 .snapshot
                 .as_ref()
@@ -263,6 +275,35 @@ impl DefinedObserver {
             let response = || extract_from_response::shown(answer.to_string().as_bytes());
             self.target.state.pointers.note(key, pointer, fits, response);
         }
+    }
+
+    /// The members with a vote, by the answer of `node` that has the lists.
+    fn voters(
+        &self,
+        node: usize,
+        spec: &StatusSpec,
+        lists: Result<Json, String>,
+        has_leader: bool,
+    ) -> Option<Vec<String>> {
+        let pointer = self.filled(spec.members.as_ref()?, node);
+        let lists = match lists {
+            Ok(lists) => lists,
+            Err(why) => return Some(self.members(node, Some(&why.into()), has_leader)),
+        };
+        let listed = pointer.find(&lists);
+        // Until a cluster has formed, it may have no list yet.
+        let is_due = match spec.reports_leader() {
+            true => has_leader,
+            false => listed.as_deref().and_then(|listed| listed.get(0)).is_some(),
+        };
+        let learners = spec
+            .learners
+            .as_ref()
+            .and_then(|it| self.filled(it, node).find(&lists));
+        let learners = member_list::read(&self.cluster, learners.as_deref()).unwrap_or_default();
+        let mut voters = self.members(node, listed.as_deref(), is_due);
+        voters.retain(|name| learners.iter().all(|&it| self.cluster[it].name != *name));
+        Some(voters)
     }
 
     /// The names of the nodes in the list that `node` gave.

@@ -273,7 +273,21 @@ pub(super) struct Status {
     #[serde(default)]
     pub(super) one_leader_a_term: bool,
     pub(super) members: Option<Spanned<String>>,
+    pub(super) learners: Option<Spanned<String>>,
+    pub(super) members_from: Option<Spanned<MembersFrom>>,
+    pub(super) id: Option<Spanned<String>>,
     pub(super) snapshot: Option<Spanned<String>>,
+    pub(super) snapshots_installed: Option<Spanned<String>>,
+}
+
+/// A second request of `[status]`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct MembersFrom {
+    pub(super) get: Option<Text>,
+    pub(super) post: Option<Text>,
+    pub(super) body: Option<Text>,
+    pub(super) command: Option<Command>,
 }
 
 #[derive(Deserialize)]
@@ -285,6 +299,8 @@ pub(super) struct Checksum {
     pub(super) command: Option<Command>,
     pub(super) position: Spanned<String>,
     pub(super) sum: Option<Spanned<String>>,
+    #[serde(default)]
+    pub(super) atomic: bool,
 }
 
 /// The administrative calls.
@@ -292,10 +308,14 @@ pub(super) struct Checksum {
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Changes {
     pub(super) add: Option<Spanned<Change>>,
+    pub(super) add_learner: Option<Spanned<Change>>,
+    pub(super) promote: Option<Spanned<Change>>,
     pub(super) remove: Option<Spanned<Change>>,
     pub(super) transfer: Option<Spanned<Change>>,
     pub(super) snapshot: Option<Spanned<Change>>,
     pub(super) ends_when_removed: bool,
+    pub(super) starts_after_add: bool,
+    pub(super) new_address: bool,
 }
 
 #[derive(Deserialize)]

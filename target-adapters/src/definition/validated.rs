@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use partita_target::keys::Keys;
-use partita_target::{Url, Variable};
+use partita_target::{MemberFacts, SnapshotEvidence, Url, Variable};
 use reqwest::header::HeaderName;
 
 use super::extract_from_response::{Condition, Pointer};
@@ -195,6 +195,17 @@ pub(super) enum Query {
     },
 }
 
+impl Query {
+    /// Whether it uses this placeholder.
+    pub(super) fn has(&self, name: &str) -> bool {
+        match self {
+            Query::Http(request) => request.body.iter().chain([&request.path]).any(|it| it.has(name)),
+            Query::Command(words) => words.iter().any(|it| it.has(name)),
+            Query::Program { value, .. } => value.iter().any(|it| it.has(name)),
+        }
+    }
+}
+
 /// How to get a node's status.
 pub(super) struct StatusSpec {
     pub(super) query: Query,
@@ -205,17 +216,33 @@ pub(super) struct StatusSpec {
     /// Whether two leaders in one term are a violation.
     pub(super) one_leader_a_term: bool,
     pub(super) members: Option<Pointer>,
+    /// Those without a vote, whether or not they are among the `members`.
+    pub(super) learners: Option<Pointer>,
+    /// What those two point into, if not the status itself.
+    pub(super) members_from: Option<Query>,
+    /// The value of `{id}` in changes.
+    pub(super) id: Option<Pointer>,
+    pub(super) snapshots_installed: Option<Installations>,
     /// The last position in its newest snapshot.
     pub(super) snapshot: Option<Pointer>,
+}
+
+/// How a node tells of the snapshots that it has installed.
+pub(super) enum Installations {
+    Counter(Pointer),
+    LogLine(String),
 }
 
 /// The administrative calls.
 pub(super) struct Changes {
     pub(super) add: Option<ChangeSpec>,
+    pub(super) add_learner: Option<ChangeSpec>,
+    pub(super) promote: Option<ChangeSpec>,
     pub(super) remove: Option<ChangeSpec>,
     pub(super) transfer: Option<ChangeSpec>,
     pub(super) snapshot: Option<ChangeSpec>,
     pub(super) ends_when_removed: bool,
+    pub(super) members: MemberFacts,
     /// The capabilities that these calls give.
     pub(super) capabilities: &'static [Capability],
 }
@@ -230,6 +257,13 @@ pub(super) struct ChangeSpec {
 }
 
 impl StatusSpec {
+    pub(super) fn snapshot_evidence(&self) -> Option<SnapshotEvidence<'_>> {
+        Some(match self.snapshots_installed.as_ref()? {
+            Installations::Counter(_) => SnapshotEvidence::Status,
+            Installations::LogLine(text) => SnapshotEvidence::Log(text),
+        })
+    }
+
     /// Does it say who leads?
     pub(super) fn reports_leader(&self) -> bool {
         self.leads.is_some() || self.leader.is_some()
@@ -242,4 +276,6 @@ pub(super) struct ChecksumSpec {
     pub(super) position: Pointer,
     /// By default, the whole response.
     pub(super) sum: Option<Pointer>,
+    /// Whether the node reads both in one step.
+    pub(super) is_atomic: bool,
 }

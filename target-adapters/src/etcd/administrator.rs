@@ -1,4 +1,4 @@
-//! etcd's administrative calls: `member add`, `member remove`, `move-leader`, `compaction` and `defrag`.
+//! etcd's administrative calls: `member add`, `member promote`, `member remove`, `move-leader`, `compaction` and `defrag`.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,7 +10,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::members::{Member, member_at, peer_url};
 use super::status_observer::{self, StatusBody, number};
-use super::{COMPACTED, GatewayResponse, errors, upgrades};
+use super::variables::Setup;
+use super::{COMPACTED, GatewayResponse, errors, side_load, stress_flags, upgrades};
 use crate::client_skeleton::until;
 use crate::error_table::{KnownError, definite};
 use crate::http;
@@ -37,6 +38,11 @@ const REFUSALS: &[KnownError<&str>] = &[
         "raft proposal dropped",
         "Raft dropped the proposal",
         "3.4.23 raft/raft.go, stepLeader",
+    ),
+    definite(
+        "etcdserver: can only promote a learner member which is in sync with leader",
+        "the learner has not caught up yet",
+        "3.6.0 etcdserver/server.go, isLearnerReady",
     ),
     definite(
         "etcdserver: not leader",
@@ -74,9 +80,15 @@ const STATUS_TIMEOUT: Duration = Duration::from_millis(250);
 /// For how long etcd wants members to be connected before it changes them (its HealthInterval), and a little more.
 const SETTLING: Duration = Duration::from_millis(5_500);
 
+/// A leader sends so many messages without an answer (`maxInflightMsgs`), and TCP delivers them after a cut.
+const IN_FLIGHT: u32 = 512;
+/// How long the log may be lengthened at a time.
+const TRUNCATION_TIMEOUT: Duration = Duration::from_secs(10);
+
 pub(super) struct EtcdAdministrator {
     http: reqwest::Client,
     cluster: Vec<Node>,
+    setup: Setup,
     timeout: Duration,
 }
 
@@ -84,23 +96,45 @@ pub(super) struct EtcdAdministrator {
 type ChangeError = Changed;
 
 impl EtcdAdministrator {
-    pub(super) fn new(cluster: &[Node], timeout: Duration) -> Result<EtcdAdministrator, ClientError> {
+    pub(super) fn new(
+        cluster: &[Node],
+        setup: Setup,
+        timeout: Duration,
+    ) -> Result<EtcdAdministrator, ClientError> {
         Ok(EtcdAdministrator {
             http: http::client(timeout, None)?,
             cluster: cluster.to_vec(),
+            setup,
             timeout,
         })
     }
 
-    async fn add(&self, node: usize, deadline: Instant) -> Result<(), ChangeError> {
+    async fn add(&self, node: usize, is_learner: bool, deadline: Instant) -> Result<(), ChangeError> {
         let url = peer_url(&self.cluster[node]);
         let (leader, members) = self.members(deadline).await?;
         if member_at(&members, &url).is_some() {
             return Ok(());
         }
-        let body = json!({ "peerURLs": [url] });
+        let body = json!({ "peerURLs": [url], "isLearner": is_learner });
         let answer = self.request(leader, "/v3/cluster/member/add", &body, deadline);
         unless_already(MEMBER_ALREADY, answer.await)
+    }
+
+    async fn make_voter(&self, node: usize, deadline: Instant) -> Result<(), ChangeError> {
+        let (leader, members) = self.members(deadline).await?;
+        match member_at(&members, &peer_url(&self.cluster[node])) {
+            None => Err(Changed::Rejected("it is no member".into())),
+            Some(member) if !member.is_learner => Ok(()),
+            Some(member) => {
+                self.request(
+                    leader,
+                    "/v3/cluster/member/promote",
+                    &json!({ "ID": member.id }),
+                    deadline,
+                )
+                .await
+            }
+        }
     }
 
     async fn remove(&self, node: usize, deadline: Instant) -> Result<(), ChangeError> {
@@ -286,12 +320,37 @@ impl Administrator for EtcdAdministrator {
         Box::pin(async move {
             let deadline = Instant::now() + self.timeout;
             let made = match change {
-                Change::Add(node) => self.add(node, deadline).await,
+                Change::Add(node) => self.add(node, false, deadline).await,
                 Change::Remove(node) => self.remove(node, deadline).await,
                 Change::Transfer(to) => self.transfer(to, deadline).await,
                 Change::Snapshot(node) => self.snapshot(node, deadline).await,
             };
             made.err().unwrap_or(Changed::Done)
+        })
+    }
+
+    fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {
+        let added = self.add(node, true, Instant::now() + self.timeout);
+        Box::pin(async { added.await.err().unwrap_or(Changed::Done) })
+    }
+
+    fn promote(&self, node: usize) -> BoxFuture<'_, Changed> {
+        let promoted = self.make_voter(node, Instant::now() + self.timeout);
+        Box::pin(async { promoted.await.err().unwrap_or(Changed::Done) })
+    }
+
+    /// etcd has no call for that, so this adds more entries than it keeps.
+    fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {
+        let at = self.cluster[leader].control;
+        let lengthened = async move {
+            let version = format!("etcd {}", status_observer::status(&self.http, at).await?.version);
+            let kept = stress_flags::entries_kept(&version, self.setup).ok_or("an unknown release")?;
+            side_load::lengthen_log(&self.http, at, kept.saturating_add(IN_FLIGHT)).await
+        };
+        Box::pin(async {
+            until(Instant::now() + TRUNCATION_TIMEOUT, lengthened)
+                .await
+                .is_ok()
         })
     }
 
@@ -307,7 +366,11 @@ impl Administrator for EtcdAdministrator {
     }
 
     fn settling(&self) -> Duration {
-        SETTLING
+        if self.setup.strict_reconfig_check {
+            SETTLING
+        } else {
+            Duration::ZERO
+        }
     }
 
     fn allow_downgrade<'a>(&'a self, to: &'a Program) -> BoxFuture<'a, Result<String, String>> {
@@ -389,7 +452,7 @@ mod tests {
         for node in &mut cluster {
             node.control = crate::tcp::tests::free_address();
         }
-        let administrator = EtcdAdministrator::new(&cluster, Duration::from_secs(2)).unwrap();
+        let administrator = EtcdAdministrator::new(&cluster, Setup::USUAL, Duration::from_secs(2)).unwrap();
         for change in [
             Change::Add(2),
             Change::Remove(2),

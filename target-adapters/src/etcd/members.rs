@@ -15,10 +15,12 @@ pub(super) struct Member {
     pub(super) name: String,
     #[serde(default, rename = "peerURLs")]
     pub(super) peer_urls: Vec<String>,
+    #[serde(default, rename = "isLearner")]
+    pub(super) is_learner: bool,
 }
 
 /// The answer to `/v3/cluster/member/list`.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 pub(super) struct Members {
     #[serde(default)]
     pub(super) members: Vec<Member>,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::members::{Members, member_at, peer_url};
+use super::members::{Member, Members, peer_url};
 use crate::client_skeleton::within;
 use crate::http;
 use crate::{BoxFuture, Checksum, Node, Observer, Status, lock};
@@ -36,6 +36,10 @@ pub(super) struct StatusBody {
     raft_applied_index: String,
     #[serde(default, rename = "dbSize")]
     db_size: String,
+    #[serde(default, rename = "isLearner")]
+    is_learner: bool,
+    #[serde(default)]
+    pub(super) version: String,
 }
 
 impl StatusBody {
@@ -106,7 +110,11 @@ impl EtcdObserver {
         let at = self.cluster[node].control;
         // One after the other: they share one connection.
         let status = status(&self.http, at).await?;
-        let members = members(&self.http, at).await?;
+        let members = match status.is_learner {
+            // It refuses the request.
+            true => Members::default(),
+            false => members(&self.http, at).await?,
+        };
         let mut ids = lock(&self.ids);
         ids[node].clone_from(&status.header.member_id);
         Ok(to_status(&self.cluster, &ids, &status, &members))
@@ -132,29 +140,41 @@ impl EtcdObserver {
 
 /// Converts a node's responses to a [`Status`].
 fn to_status(cluster: &[Node], ids: &[String], status: &StatusBody, members: &Members) -> Status {
-    let listed = |node: &&Node| {
-        let at = cluster.iter().position(|other| other == *node)?;
-        let by_id = || members.members.iter().find(|member| member.id == ids[at]);
-        member_at(&members.members, &peer_url(node)).or_else(by_id)
+    let name = |member: &Member| {
+        let is_at = |node: &Node| member.peer_urls.contains(&peer_url(node));
+        let by_id = || ids.iter().position(|id| *id == member.id);
+        let moved = || {
+            cluster
+                .iter()
+                .position(|it| it.name == member.name && is_at(&it.moved()))
+        };
+        Some(
+            cluster[cluster.iter().position(is_at).or_else(by_id).or_else(moved)?]
+                .name
+                .clone(),
+        )
     };
     let role = match status.leader.as_str() {
+        _ if status.is_learner => "learner",
         "" | "0" => "candidate",
         _ if status.leads() => "leader",
         _ => "follower",
     };
-    let is_leader = |node: &&Node| listed(node).is_some_and(|member| member.id == status.leader);
+    let leader = members.members.iter().find(|it| it.id == status.leader);
     // A member that was added but has not started does not count yet.
-    let has_started = |node: &&Node| listed(node).is_some_and(|member| !member.name.is_empty());
-    let names = |node: &Node| node.name.clone();
+    let voters = members
+        .members
+        .iter()
+        .filter(|it| !it.name.is_empty() && !it.is_learner);
     Status {
         role: role.into(),
         // The term of the last applied entry. So a new leader's is too low at first, and two leaders may report the same.
         term: number(&status.raft_term),
-        leader: cluster.iter().find(is_leader).map(names),
+        leader: leader.and_then(name),
         commit: number(&status.raft_index),
         applied: number(&status.raft_applied_index),
         log_bytes: number(&status.db_size),
-        members: Some(cluster.iter().filter(has_started).map(names).collect()),
+        members: Some(voters.filter_map(name).collect()),
         ..Status::default()
     }
 }

@@ -19,6 +19,18 @@ pub const THEN: &str = "then";
 const DURING_IN_FIVE: u32 = 3;
 /// A rewrite begins at once, so a crash waits only this long for one of its calls.
 const REWRITE_SECONDS: u32 = 3;
+/// The steps in which most systems put a snapshot in place of their state and their log. A node that lags so far writes hardly
+/// anything else until then, so its calls can be counted.
+pub(crate) const INSTALLING: [&str; 8] = [
+    "after create",
+    "before rename",
+    "after rename",
+    "before rename 2",
+    "after rename 2",
+    "after fsync",
+    "after fsync 2",
+    "after fsync 3",
+];
 
 /// Where a fault strikes. Mostly that is the crash point which the run most wants to visit, and this says what the node is doing.
 #[derive(Clone, Copy)]
@@ -33,6 +45,8 @@ pub(crate) enum Aim<'a> {
     InSituation,
     /// It is about to make the fsync of this number on the first file that it writes, which is as a rule its log.
     BeforeFsync(u32),
+    /// It stores a snapshot that it gets from the leader, and makes this one of [`INSTALLING`].
+    Installing(&'a str),
 }
 
 /// Draws one of these rewrites, or plain load.
@@ -53,6 +67,7 @@ impl Aim<'_> {
             Aim::Rejoining => "at any new crash point".to_owned(),
             // For the same reason, and as the situation is soon over.
             Aim::InSituation => "at any new crash point within 1s".to_owned(),
+            Aim::Installing(call) => format!("{call} within {REWRITE_SECONDS}s"),
             Aim::BeforeFsync(number) => format!("before fsync {number} of file 1 within 1s"),
         };
         Settings::from_iter([(SETTING, Value::Text(text))])

@@ -8,7 +8,7 @@
 //!
 //! All other schedules of real runs are drawn here too, for the harness alone: `flip_flop` as Jepsen does, `guided_faults` while a
 //! run in virtual time goes on, and `hunt` for each episode. `failpoints` aims faults at crash points. `possible_fault` is what
-//! `hunt` and `failpoints` know about a fault.
+//! `hunt` and `failpoints` know about a fault. A `milestone` is a moment of one fault that another waits for.
 
 mod deprecated;
 #[doc(hidden)]
@@ -20,6 +20,8 @@ pub mod flip_flop;
 pub mod guided_faults;
 #[doc(hidden)]
 pub mod hunt;
+#[doc(hidden)]
+pub mod milestone;
 pub mod operations;
 pub mod pace;
 #[doc(hidden)]

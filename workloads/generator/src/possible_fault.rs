@@ -66,6 +66,8 @@ pub struct PossibleFault {
     pub needs_disks: bool,
     /// Whether it acts on links or connections. On a single node, those are the clients'.
     pub is_of_network: bool,
+    /// Whether it can be aimed at the leader or at the node of a milestone, whatever shapes it lists.
+    pub takes_nodes: bool,
 }
 
 /// A shape of a fault: which nodes or links it hits.
@@ -165,6 +167,7 @@ pub(crate) mod tests {
             overlaps_itself: roles.contains(&Cut),
             needs_disks: name == "power-cut",
             is_of_network: roles.contains(&Cut) || name == "reset",
+            takes_nodes: true,
         }
     }
 }

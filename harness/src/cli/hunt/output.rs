@@ -186,6 +186,7 @@ pub(super) fn details(summary: &HuntSummary<'_>) -> String {
         text += &format!("  report: {}\n", quoted(&report.display().to_string()));
         return text + &format!("  look for other bugs: {}\n", summary.resume());
     }
+    text += &summary.session.reached.text(summary.plan);
     if summary.session.before > 0 {
         let before = counted(summary.session.before, "earlier episode");
         text += &format!("  resumed: the totals below include {before}, and the verdict does not\n");
@@ -374,6 +375,7 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "directory": summary.directory,
         "command": summary.command(),
         "episodes": corpus.episodes,
+        "reached": summary.session.reached,
         "starved": corpus.starved,
         "unchecked": corpus.unchecked,
         "broken": corpus.broken,

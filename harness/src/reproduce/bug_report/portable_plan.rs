@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_generator::faults::{PlannedFault, When};
+use partita_generator::milestone::Milestone;
 use partita_history::counted;
 use partita_nemesis::fault::{self, Failpoint};
 use partita_reports::bug_report::Schedule;
@@ -160,24 +161,32 @@ fn fault_in_words(planned: &PlannedFault) -> String {
         When::NoLeader => "once there is no leader".to_owned(),
         When::Log(text) => format!("once a node logs \"{text}\""),
     });
+    let milestone =
+        Milestone::awaited(&planned.settings).map(|it| format!("once another fault reaches \"{it}\""));
     let crashes = Failpoint::of(&planned.settings)
         .map(|it| it.crashes())
         .unwrap_or_default();
     let mut crashes = crashes.iter().map(Failpoint::to_string);
     let failpoint = crashes.next();
     let again = String::from_iter(crashes.map(|call| format!(" Again in the next restart, {call}.")));
-    let conditions = Vec::from_iter(condition.into_iter().chain(failpoint));
+    let conditions = Vec::from_iter(condition.into_iter().chain(milestone).chain(failpoint));
     let moment = match conditions.is_empty() {
         true => format!("At {}", seconds(planned.at_ms)),
         false => format!("From {}, {}", seconds(planned.at_ms), conditions.join(", ")),
     };
     let known = fault::find(&planned.fault);
-    let shape = known.and_then(|fault| fault.shapes().iter().find(|shape| shape.name == planned.shape));
+    let shape = known.and_then(|fault| {
+        fault
+            .shapes()
+            .iter()
+            .chain(fault.facts().shapes_on_request)
+            .find(|shape| shape.name == planned.shape)
+    });
     let shape = shape.map_or(planned.shape.as_str(), |shape| shape.summary);
     let settings = planned
         .settings
         .iter()
-        .filter(|(name, _)| *name != Failpoint::SETTING);
+        .filter(|(name, _)| ![Failpoint::SETTING, Milestone::SETTING].contains(name));
     let details = settings.map(|(name, value)| format!("{name} = {value}"));
     let details = Vec::from_iter(std::iter::once(shape.to_owned()).chain(details)).join(", ");
     let meaning = known.map(|fault| format!(" ({}: {})", planned.fault, fault.summary()));

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use partita_generator::faults::PlannedFault;
+use partita_generator::milestone::Milestone;
 use partita_generator::possible_fault::FaultRole;
 use partita_nemesis::event::Event;
 use partita_nemesis::fault::{self, Category, Failpoint, Fault};
@@ -91,6 +92,7 @@ impl<'a> Evidence<'a> {
         let kept = self.causes().filter(|(_, planned, _)| ids.contains(&planned.id));
         let mut kept = Vec::from_iter(kept.map(|(_, planned, span)| {
             let waits = planned.when.is_some()
+                || Milestone::awaited(&planned.settings).is_some()
                 || Event::of(&planned.settings).is_some()
                 || Failpoint::of(&planned.settings).is_some();
             let at_ms = match (self.plan.virtual_time, waits) {

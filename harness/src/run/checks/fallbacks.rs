@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use partita_history::ordered_map::{REOPEN, RESTART};
-use partita_history::{Outcome, object};
+use partita_history::{FaultPhase, Outcome, object};
 use partita_reports::run::Outcomes;
 use partita_workloads::ordered_map::is_on_map;
 
@@ -12,6 +12,36 @@ use crate::verdict::CheckOutcome::{self, Skipped};
 
 pub(super) fn faults(run: &Evidence<'_>) -> Option<CheckOutcome> {
     run.plan.faults_left_out(|_| false).map(Skipped)
+}
+
+/// A fault has aimed at a snapshot, and none was seen.
+pub(super) fn snapshots(
+    &Evidence {
+        plan,
+        history,
+        observed,
+        ..
+    }: &Evidence<'_>,
+) -> Option<CheckOutcome> {
+    let has_come = |id| {
+        history
+            .faults
+            .iter()
+            .any(|it| it.value.id == id && it.value.phase == FaultPhase::Healed)
+    };
+    let (_, aimed) = plan
+        .planned()
+        .find(|(fault, it)| fault.shape_facts(&it.shape).awaits_snapshot && has_come(it.id))?;
+    // Sets draw that shape for every system with a leader, also for one without snapshots.
+    let is_meant = plan.asked().contains(&(&aimed.fault, Some(&aimed.shape)));
+    let aimed = format!("`{}:{}`", aimed.fault, aimed.shape);
+    Some(Skipped(match observed.snapshots_installed {
+        Some(0) => format!("no node was seen to install a snapshot, although {aimed} aimed at that"),
+        None if is_meant => {
+            format!("{aimed} may have led to no snapshot, since the nodes don't tell when they install one")
+        }
+        _ => return None,
+    }))
 }
 
 pub(super) fn rate(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutcome> {

@@ -7,6 +7,7 @@ mod crash_states;
 pub(super) mod election_safety;
 mod failed_assertions;
 mod fallbacks;
+pub(super) mod member_agreement;
 pub(super) mod online_checker;
 mod out_of_room;
 pub(super) mod protocol_invariants;
@@ -15,6 +16,7 @@ mod recovery;
 pub(super) mod replica_agreement;
 mod replica_story;
 mod thresholds;
+mod unconfirmed_healing;
 mod unexpected_exits;
 mod unfit_pointers;
 mod unparsed_read_responses;
@@ -37,7 +39,7 @@ use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, EndReason};
 type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
-const CHECKS: [(CheckKind, Check); 20] = [
+const CHECKS: [(CheckKind, Check); 23] = [
     (CheckKind::Answers, unparsed_read_responses::check),
     (CheckKind::Values, large_values),
     (CheckKind::Invariants, |run| run.observed.invariants.clone()),
@@ -50,6 +52,7 @@ const CHECKS: [(CheckKind, Check); 20] = [
     (CheckKind::Answers, unfit_pointers::check),
     (CheckKind::Settle, work_settled::check),
     (CheckKind::Replicas, replicas),
+    (CheckKind::Members, member_agreement::check),
     (CheckKind::Leaders, leaders),
     (CheckKind::Availability, thresholds::availability),
     (CheckKind::Messages, thresholds::messages),
@@ -59,6 +62,8 @@ const CHECKS: [(CheckKind, Check); 20] = [
     (CheckKind::Disks, unused_disks::check),
     (CheckKind::Exercised, ran_as_planned::check),
     (CheckKind::Faults, fallbacks::faults),
+    (CheckKind::Faults, unconfirmed_healing::check),
+    (CheckKind::Snapshots, fallbacks::snapshots),
     (CheckKind::Rate, fallbacks::rate),
     (CheckKind::Functions, fallbacks::functions),
 ];

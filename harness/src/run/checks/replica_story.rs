@@ -15,7 +15,7 @@ pub(super) fn since(divergence: &Divergence, history: &History) -> u64 {
             first_two(variants, history).map_or(*seen, |[_, second]| second.0)
         }
         Divergence::Sums { different, .. } => different.known(),
-        Divergence::Applied { seen, .. } => *seen,
+        Divergence::Applied { seen, .. } | Divergence::Once { seen } => *seen,
     }
 }
 
@@ -52,6 +52,7 @@ pub(super) fn told(divergence: &Divergence, history: &History) -> String {
                 at(different)
             )
         }
+        Divergence::Once { .. } => format!("That was seen at {}", clock(since, 3)),
         Divergence::Applied { after, .. } => format!("{known}, in an entry after position {after}"),
     };
     printable(&text).into_owned()

@@ -8,13 +8,15 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use partita_nemesis::fault::Administrator;
 use partita_nemesis::{Cluster, CommandSpec};
+use partita_target::MemberFacts;
 use partita_targets::{
-    self as targets, BoxFuture, Change, Changed, ClusterTarget, CommandFault, Compatibility, Downgrade,
-    FaultCommands, Maintenance, Node, Program, Start,
+    self as targets, BoxFuture, Capability, Change, Changed, ClusterTarget, CommandFault, Compatibility,
+    Downgrade, FaultCommands, Maintenance, Node, Program, Start,
 };
 
 use super::program_fingerprints::Programs;
 use super::supervision::Restarter;
+use crate::plan::Plan;
 use crate::run::observe::assertions;
 use crate::run::{directory, lock};
 
@@ -34,6 +36,8 @@ pub(crate) struct Launcher {
     pub(crate) later_targets: Vec<ClusterTarget>,
     pub(crate) programs: Programs,
     pub(crate) nodes: Arc<Vec<Node>>,
+    /// The same with the addresses that they have now. Only those for peers can change.
+    pub(crate) current_nodes: Mutex<Vec<Node>>,
     /// The run directory.
     pub(crate) directory: PathBuf,
     pub(crate) collects_assertions: bool,
@@ -86,7 +90,7 @@ impl Launcher {
         node: usize,
         start: Start,
     ) -> anyhow::Result<CommandSpec> {
-        let (options, nodes) = (&self.programs.options, &self.nodes);
+        let (options, nodes) = (&self.programs.options, &lock(&self.current_nodes).clone());
         let data = self.data(node);
         let command = target.command(program, options, nodes, &nodes[node], &data, start);
         let [program, arguments @ ..] = command.as_slice() else {
@@ -112,11 +116,19 @@ impl Launcher {
     /// # Errors
     /// When they can't be written.
     pub(crate) fn prepare(&self, cluster: &Cluster, node: usize) -> anyhow::Result<()> {
-        let data = self.data(node);
+        let (data, nodes) = (self.data(node), lock(&self.current_nodes).clone());
         self.target
-            .prepare(&self.nodes, &self.nodes[node], &data)
+            .prepare(&nodes, &nodes[node], &data)
             .and_then(|()| cluster.send_files(node))
             .with_context(|| format!("failed to write into {}", data.display()))
+    }
+
+    /// `None` if the target has no calls for changes.
+    fn administrator(&self) -> anyhow::Result<Option<Arc<dyn targets::Administrator>>> {
+        let made = self
+            .target
+            .administrator(&lock(&self.current_nodes), CHANGE_TIMEOUT);
+        Ok(made.map_err(anyhow::Error::from_boxed)?.map(Arc::from))
     }
 
     /// Which changes to the other program the nodes support.
@@ -148,8 +160,9 @@ pub(super) fn start_in_turn(
 
 /// The operator of a cluster.
 pub(crate) struct Operator {
-    /// None if the target has no calls for changes.
-    administrator: Option<Box<dyn targets::Administrator>>,
+    /// It is replaced when a node moves.
+    administrator: Mutex<Option<Arc<dyn targets::Administrator>>>,
+    may_truncate_logs: bool,
     cluster: Arc<Cluster>,
     launcher: Arc<Launcher>,
     /// The nodes that may have been removed since their last start with an empty disk.
@@ -159,26 +172,43 @@ pub(crate) struct Operator {
 impl Operator {
     /// # Errors
     /// When the target's administration client can't be created.
-    pub(crate) fn new(cluster: &Arc<Cluster>, launcher: Arc<Launcher>) -> anyhow::Result<Operator> {
-        let administrator = launcher
-            .target
-            .administrator(&launcher.nodes, CHANGE_TIMEOUT)
-            .map_err(anyhow::Error::from_boxed)?;
+    pub(crate) fn new(
+        plan: &Plan,
+        cluster: &Arc<Cluster>,
+        launcher: Arc<Launcher>,
+    ) -> anyhow::Result<Operator> {
         Ok(Operator {
-            administrator,
+            administrator: Mutex::new(launcher.administrator()?),
+            // Somebody's cluster gets only what was asked for. In virtual time it may take thousands of requests, each of them costly.
+            may_truncate_logs: plan.target.facts().administers.contains(&Capability::Snapshots)
+                && !plan.is_unpromised("snapshot")
+                && !plan.placement.is_attached()
+                && !plan.virtual_time,
             cluster: Arc::clone(cluster),
             launcher,
             perhaps_removed: Mutex::default(),
         })
     }
 
-    fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
+    fn administrator(&self) -> Option<Arc<dyn targets::Administrator>> {
+        lock(&self.administrator).clone()
+    }
+
+    /// Makes a change through the target's administrator.
+    fn ask(
+        &self,
+        call: impl for<'a> FnOnce(&'a dyn targets::Administrator) -> BoxFuture<'a, Changed> + Send + 'static,
+    ) -> BoxFuture<'_, Changed> {
         Box::pin(async move {
-            let Some(administrator) = &self.administrator else {
-                return Changed::Rejected("the target has no such call".into());
-            };
-            administrator.change(change).await
+            match self.administrator() {
+                Some(administrator) => call(&*administrator).await,
+                None => Changed::Rejected("the target has no such call".into()),
+            }
         })
+    }
+
+    fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
+        self.ask(move |it| it.change(change))
     }
 
     /// Removes a node. Its program may then end by itself, if the target's programs do.
@@ -212,8 +242,7 @@ impl Operator {
         Ok(wiped?)
     }
 
-    async fn restart_empty(&self, node: usize) -> anyhow::Result<i32> {
-        let command = self.launcher.command(node, Start::Joining)?;
+    async fn restart_empty(&self, node: usize, command: CommandSpec) -> anyhow::Result<i32> {
         // This comes first, because another fault may start the node at any moment, and must not start it as a member.
         self.cluster.set_command(node, command.clone());
         for _ in 0..ATTEMPTS {
@@ -228,7 +257,9 @@ impl Operator {
             // If another fault has started the node meanwhile, it may have read the old data.
             if let Some(pid) = self.cluster.start(node, command.clone())? {
                 lock(&self.perhaps_removed).remove(&node);
-                self.cluster.excuse(node, None);
+                let may_exit = self.member_facts().starts_after_add;
+                self.cluster
+                    .excuse(node, may_exit.then_some("it had not joined yet"));
                 return Ok(pid);
             }
         }
@@ -241,12 +272,57 @@ impl Administrator for Operator {
         self.change(Change::Add(node))
     }
 
+    fn member_facts(&self) -> MemberFacts {
+        self.launcher.target.facts().members
+    }
+
+    fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {
+        self.ask(move |it| it.add_learner(node))
+    }
+
+    fn promote(&self, node: usize) -> BoxFuture<'_, Changed> {
+        self.ask(move |it| it.promote(node))
+    }
+
+    fn move_node(&self, node: usize) -> Result<(), String> {
+        let moved = lock(&self.launcher.current_nodes)[node].moved();
+        lock(&self.launcher.current_nodes)[node] = moved;
+        *lock(&self.administrator) = self
+            .launcher
+            .administrator()
+            .map_err(|error| format!("{error:#}"))?;
+        Ok(())
+    }
+
+    fn park(&self, node: usize) -> BoxFuture<'_, Result<i32, String>> {
+        let mut idle = CommandSpec {
+            program: "sleep".into(),
+            args: vec![i32::MAX.to_string()],
+            ..CommandSpec::default()
+        };
+        idle.other = Some(Box::new(idle.clone()));
+        Box::pin(async move {
+            self.restart_empty(node, idle)
+                .await
+                .map_err(|error| format!("{error:#}"))
+        })
+    }
+
+    fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            match self.administrator().filter(|_| self.may_truncate_logs) {
+                Some(administrator) => administrator.truncate_log(leader).await,
+                None => false,
+            }
+        })
+    }
+
     fn remove(&self, node: usize) -> BoxFuture<'_, Changed> {
         Box::pin(self.remove_member(node))
     }
 
     fn settling(&self) -> Duration {
-        let administrator = self.administrator.as_ref();
+        let administrator = self.administrator();
         administrator.map_or(Duration::ZERO, |administrator| administrator.settling())
     }
 
@@ -255,8 +331,8 @@ impl Administrator for Operator {
     }
 
     fn transfer_from(&self, leader: usize, to: Option<usize>) -> BoxFuture<'_, (Changed, Option<usize>)> {
-        match &self.administrator {
-            Some(administrator) => administrator.transfer_from(leader, to),
+        match self.administrator() {
+            Some(administrator) => Box::pin(async move { administrator.transfer_from(leader, to).await }),
             None => Box::pin(async move { (self.transfer(to).await, None) }),
         }
     }
@@ -270,8 +346,8 @@ impl Administrator for Operator {
     }
 
     fn maintain(&self, node: usize, task: Maintenance) -> BoxFuture<'_, Result<String, Changed>> {
-        match &self.administrator {
-            Some(administrator) => administrator.maintain(node, task),
+        match self.administrator() {
+            Some(administrator) => Box::pin(async move { administrator.maintain(node, task).await }),
             None => Box::pin(async { Err(Changed::Rejected("the target has no such call".into())) }),
         }
     }
@@ -281,8 +357,8 @@ impl Administrator for Operator {
     }
 
     fn commands(&self, fault: &str, node: usize) -> Option<FaultCommands> {
-        let Launcher { target, nodes, .. } = &*self.launcher;
-        target.fault_commands(fault, nodes, &nodes[node])
+        let nodes = lock(&self.launcher.current_nodes);
+        self.launcher.target.fault_commands(fault, &nodes, &nodes[node])
     }
 
     fn can_upgrade(&self) -> Result<(), String> {
@@ -296,7 +372,7 @@ impl Administrator for Operator {
     fn allow_downgrade(&self) -> BoxFuture<'_, Result<Option<String>, String>> {
         Box::pin(async move {
             let program = &self.launcher.programs.first;
-            match (self.launcher.compatibility().downgrade, &self.administrator) {
+            match (self.launcher.compatibility().downgrade, self.administrator()) {
                 (Downgrade::Free, _) => Ok(None),
                 (Downgrade::OnRequest, Some(administrator)) => {
                     administrator.allow_downgrade(program).await.map(Some)
@@ -316,9 +392,11 @@ impl Administrator for Operator {
 
     fn start_anew(&self, node: usize) -> BoxFuture<'_, Result<i32, String>> {
         Box::pin(async move {
-            self.restart_empty(node)
-                .await
-                .map_err(|error| format!("{error:#}"))
+            let started = async {
+                self.restart_empty(node, self.launcher.command(node, Start::Joining)?)
+                    .await
+            };
+            started.await.map_err(|error| format!("{error:#}"))
         })
     }
 }

@@ -6,13 +6,15 @@
 //! - [`cluster_operator`] starts and reconfigures nodes when a fault needs it.
 //! - [`supervision`] restarts the nodes of an application that exit.
 //! - [`fresh_start`] gives a single node its [`first_data`] again, between two short lives.
-//! - [`node_status`] polls the nodes, and [`replica_progress`] finds those that stay behind.
+//! - [`node_status`] polls the nodes, and [`replica_progress`] finds those that stay behind. A [`line_counter`] finds the snapshots that
+//!   they only log.
 
 pub(crate) mod cluster_operator;
 pub(crate) mod deployment;
 mod first_data;
 pub(crate) mod fresh_start;
 mod host_versions;
+mod line_counter;
 pub(crate) mod node_status;
 pub(crate) mod padding_trial;
 pub(crate) mod program_fingerprints;

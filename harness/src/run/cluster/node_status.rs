@@ -16,10 +16,12 @@ use partita_targets::{BoxFuture, Checksum, Node, Observer, Role, Status, Target}
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
+use super::line_counter::LineCounter;
 use super::replica_progress::ReplicaProgress;
 use crate::run::checks::election_safety::Leaders;
 use crate::run::checks::replica_agreement::{AppliedBlocks, ChecksumChanges};
 use crate::run::lock;
+use crate::run::observe::controller_observations::MemberLists;
 use crate::run::observe::recorder::Recorder;
 use crate::run::observe::recovery_failure::RecoveryFailure;
 use crate::run::observe::replica_trail::{Divergence, ReplicaTrail};
@@ -38,6 +40,9 @@ pub(crate) struct StatusPoller {
     /// Whether a term has at most one leader: by the nodes' status, and by their logs.
     unique_leader_by_status: bool,
     unique_leader_by_logs: bool,
+    has_atomic_checksums: bool,
+    /// By node, if they tell of installed snapshots only in their logs.
+    pub(super) logged_snapshots: BTreeMap<usize, LineCounter>,
     seen: Mutex<Seen>,
 }
 
@@ -90,6 +95,8 @@ impl StatusPoller {
             has_leader: target.facts().has_leader,
             unique_leader_by_status: target.facts().has_one_leader_a_term,
             unique_leader_by_logs: target.facts().logs_one_leader_a_term(),
+            has_atomic_checksums: target.facts().has_atomic_checksums,
+            logged_snapshots: BTreeMap::new(),
             seen: Mutex::new(seen),
         }
     }
@@ -97,6 +104,23 @@ impl StatusPoller {
     /// How many snapshots nodes have installed from others, if they report it. The last ones of a killed node may be missing.
     pub(crate) fn snapshots_installed(&self) -> Option<u64> {
         lock(&self.seen).installed_in_all
+    }
+
+    /// Asks a node for its status, and adds what its log tells.
+    async fn status(&self, node: usize) -> Result<Status, String> {
+        let mut status = self.observer.status(node).await?;
+        if let Some(counter) = self.logged_snapshots.get(&node) {
+            status.snapshots_installed = counter.count().ok();
+        }
+        Ok(status)
+    }
+
+    /// The members that each node has last listed; none unless all have a list.
+    pub(crate) fn member_lists(&self) -> Option<MemberLists> {
+        let nodes = self.cluster.iter().zip(self.latest());
+        nodes
+            .map(|(node, status)| Some((node.name.clone(), sorted(status?).members?)))
+            .collect()
     }
 
     /// Records a status that was polled.
@@ -133,9 +157,15 @@ impl StatusPoller {
         Ok(applies.then(|| leaders.check()))
     }
 
-    /// Describes two nodes that applied different operations at the same position, if any did.
+    /// Describes two nodes that applied different operations or had different states at the same position, if any did.
     pub(crate) fn divergence(&self) -> Option<(String, Divergence)> {
-        lock(&self.seen).applied.divergence.clone()
+        let seen = lock(&self.seen);
+        let by_sums = || {
+            seen.trail
+                .first_difference()
+                .filter(|_| self.has_atomic_checksums)
+        };
+        seen.applied.divergence.clone().or_else(by_sums)
     }
 
     /// The positions and checksums so far.
@@ -167,7 +197,7 @@ impl StatusPoller {
 
     /// Asks all nodes at once.
     pub(crate) async fn poll_all(&self) -> Vec<Result<Status, String>> {
-        let answers = join_all((0..self.cluster.len()).map(|node| self.observer.status(node))).await;
+        let answers = join_all((0..self.cluster.len()).map(|node| self.status(node))).await;
         lock(&self.seen).last = answers.iter().map(|answer| answer.clone().ok()).collect();
         answers
     }
@@ -212,7 +242,7 @@ impl StatusPoller {
                 _ = stop.wait_for(|&stop| stop) => return Ok(()),
                 _ = ticks.tick() => {}
             }
-            let answer = self.observer.status(node).await;
+            let answer = self.status(node).await;
             self.follow(node, &answer, recorder.now());
             let status = answer.ok();
             if let Some(status) = &status {

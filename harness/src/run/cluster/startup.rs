@@ -11,10 +11,12 @@ use anyhow::{Context, anyhow};
 use futures_util::future::try_join_all;
 use humantime::format_rfc3339_micros;
 use partita_nemesis::{Cluster, PortRole, disk, fault};
+use partita_target::SnapshotEvidence;
 use partita_targets::{ClientOptions, ClusterTarget, Node, Remark, Role};
 use tokio::time::Instant;
 
 use super::cluster_operator::{Launcher, Operator};
+use super::line_counter::LineCounter;
 use super::node_status::StatusPoller;
 use super::setup::RunContext;
 use super::supervision::Restarter;
@@ -153,6 +155,7 @@ pub(crate) async fn start_nodes(
         restarter: Restarter::default(),
         programs: run.programs.clone(),
         nodes: Arc::new(nodes(run, cluster)),
+        current_nodes: nodes(run, cluster).into(),
         directory: run.directory.clone(),
         collects_assertions: assertions::are_collected(run.plan),
     };
@@ -165,7 +168,11 @@ pub(crate) async fn start_nodes(
     cluster.start_relay(|network| target.relay(nodes, network))?;
     let observer = target.observer(nodes, source, STATUS_TIMEOUT);
     let observer = supervision::with_processes(observer.map_err(anyhow::Error::from_boxed)?, cluster, target);
-    let status = StatusPoller::new(observer, Arc::clone(nodes), target);
+    let mut status = StatusPoller::new(observer, Arc::clone(nodes), target);
+    if let Some(SnapshotEvidence::Log(text)) = target.facts().snapshot_evidence {
+        let counter = |node| Some((node, LineCounter::new(run.deployment.log(cluster, node)?, text)));
+        status.logged_snapshots = (0..cluster.len()).filter_map(counter).collect();
+    }
     let has_warned = AtomicBool::new(false);
     let hopeless = || {
         for remark in target.remarks() {
@@ -368,12 +375,13 @@ impl LiveCluster {
                 observed.fact(VALUES, text);
             }
         }
+        observed.first_members = status.member_lists();
         cluster.settle_disks();
         let (status, launcher) = (Arc::new(status), Arc::new(launcher));
         let faults = fault::Context {
             cluster: Arc::clone(cluster),
             observer: Arc::<StatusPoller>::clone(&status),
-            administrator: Some(Arc::new(Operator::new(cluster, Arc::clone(&launcher))?)),
+            administrator: Some(Arc::new(Operator::new(plan, cluster, Arc::clone(&launcher))?)),
         };
         if needs.first_data && !launcher.keeps_first_data {
             fresh_start::keep_after_setup(run, &launcher, &faults).await?;

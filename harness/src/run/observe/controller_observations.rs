@@ -15,6 +15,9 @@ use crate::plan::Step;
 use crate::run::progress::Counts;
 use crate::verdict::{CheckOutcome, EndReason};
 
+/// By node: the members that it lists, in the order of their names.
+pub(crate) type MemberLists = BTreeMap<String, Vec<String>>;
+
 /// The phases fill this in, and the [checks](crate::run::checks) read it. With servers in virtual time, it travels between two processes.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Observations {
@@ -40,6 +43,9 @@ pub(crate) struct Observations {
     pub(crate) stalls: Vec<partita_reports::hit::Hit>,
     /// How many snapshots the nodes installed, if they report it.
     pub(crate) snapshots_installed: Option<u64>,
+    /// The members that the nodes listed before the load, and after they had recovered and caught up.
+    pub(crate) first_members: Option<MemberLists>,
+    pub(crate) last_members: Option<MemberLists>,
     /// What the target noticed about its nodes, and what their disks refused.
     pub(crate) remarks: Vec<Remark>,
     /// The nodes whose status never had a position, although those of others had.

@@ -1,5 +1,5 @@
-//! What the samples of a run show of when its replicas parted. No verdict rests on it: under load, a node may read its position
-//! and its checksum at different moments. Times are on the run's clock.
+//! What the samples of a run show of when its replicas parted. A verdict rests on it only if checksums are atomic: under load, other
+//! nodes may read their position and their checksum at different moments. Times are on the run's clock.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher as _};
@@ -26,6 +26,8 @@ pub(crate) enum Divergence {
         same: Option<Compared>,
         different: Compared,
     },
+    /// Atomic checksums that differed at this time, and may agree again.
+    Once { seen: u64 },
     /// The operations that were applied, somewhere after the position `after`.
     Applied { after: u64, seen: u64 },
 }
@@ -66,6 +68,10 @@ pub(crate) struct ReplicaTrail {
     /// By node and position: a hash of its last checksum, and when it gave that.
     sums: BTreeMap<String, BTreeMap<u64, (u64, u64)>>,
     pairs: BTreeMap<[String; 2], Pair>,
+    /// The first checksums that differed, even if a snapshot or later writes have mended that.
+    first: Option<([String; 2], Compared)>,
+    /// How often the checksums of two nodes were of the same position.
+    pub(crate) comparisons: u64,
 }
 
 impl ReplicaTrail {
@@ -96,8 +102,11 @@ impl ReplicaTrail {
                 times: both.map(|it| it.1),
             };
             let pair = self.pairs.entry(both.map(|it| it.0.to_owned())).or_default();
+            self.comparisons += 1;
             if its != sum {
                 pair.different.get_or_insert(compared);
+                self.first
+                    .get_or_insert_with(|| (both.map(|it| it.0.to_owned()), compared));
                 continue;
             }
             // A node that replays its log agrees again at old positions, which mends nothing.
@@ -111,6 +120,21 @@ impl ReplicaTrail {
         if sums.len() > REMEMBERED {
             sums.pop_first();
         }
+    }
+
+    /// The first two nodes that ever differed, in words and as data.
+    pub(crate) fn first_difference(&self) -> Option<(String, Divergence)> {
+        let ([one, other], different) = self.first.as_ref()?;
+        let what = format!(
+            "nodes at the same position {} had different states: {one} and {other}",
+            different.position
+        );
+        Some((
+            what,
+            Divergence::Once {
+                seen: different.known(),
+            },
+        ))
     }
 
     /// Of the nodes whose checksums still differ, the two that were first known to.

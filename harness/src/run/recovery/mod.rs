@@ -15,8 +15,7 @@ use anyhow::bail;
 use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_history::object;
-use partita_nemesis::fault::{self, Capability};
-use partita_nemesis::schedule;
+use partita_nemesis::{fault, schedule};
 use partita_targets::Remark;
 use partita_workloads::cold_keys::ColdKeys;
 use tokio::sync::watch;
@@ -135,7 +134,7 @@ async fn recover(
     let cluster = &live.faults.cluster;
     cluster.final_heal()?;
     live.launcher.restarter.hurry();
-    if run.plan.asked().iter().any(|(name, _)| changes_members(name)) {
+    if run.plan.changes_members() {
         let done = fault::restore_members(&live.faults).await;
         observed.list("members restored", &done);
         if !done.is_empty() {
@@ -235,10 +234,6 @@ async fn resume_load(
         observed.recovery_unproven = failures;
     }
     Ok(next)
-}
-
-fn changes_members(fault: &str) -> bool {
-    fault::find(fault).is_some_and(|fault| fault.facts().needs == Some(Capability::Members))
 }
 
 /// Lets the clients work until they are done, or for so long. Returns the number of the next process.

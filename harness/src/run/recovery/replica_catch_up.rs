@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use partita_history::counted;
 use tokio::time::{Instant, sleep};
 
+use crate::run::checks::member_agreement;
 use crate::run::checks::replica_agreement::{self, SAME_POSITION_LIMIT};
 use crate::run::cluster::node_status::StatusPoller;
 use crate::run::cluster::replica_progress::ReplicaProgress;
@@ -26,7 +28,7 @@ const GRACE: Duration = Duration::from_secs(3);
 const SECOND_LOOK: Duration = Duration::from_secs(1);
 
 /// Asks for checksums during the load. `followed` is set once all nodes give one: only then can one be demanded at the end. The
-/// asking goes on only if nothing else shows since when a replica is behind, or since when those of a definition differ.
+/// asking goes on if they are atomic, or if nothing else shows since when a replica is behind, or since when those of a definition differ.
 pub(crate) async fn follow_checksums(
     run: &RunContext<'_>,
     live: &LiveCluster,
@@ -50,7 +52,9 @@ pub(crate) async fn follow_checksums(
     }
     let comes_with_status =
         (0..run.plan.nodes.len()).any(|node| live.status.observer.checksum_in_status(node).is_some());
-    if followed.is_some() && run.target.facts().definition.is_some() && !comes_with_status {
+    let facts = run.target.facts();
+    if followed.is_some() && (facts.has_atomic_checksums || facts.definition.is_some()) && !comes_with_status
+    {
         loop {
             sleep(PAUSE_MAX).await;
             live.status.checksums(|| live.recorder.now()).await;
@@ -93,7 +97,18 @@ pub(crate) async fn inspect(
             Duration::ZERO
         };
         let (names, deadline) = (&run.plan.nodes, Instant::now() + limit);
+        let earlier = live.status.trail().comparisons;
         let by_sums = match compare(live, names, deadline).await {
+            Some(CheckOutcome::Held(held)) if run.target.facts().has_atomic_checksums => Some(
+                held.with_note(Some(format!(
+                    "Before that, {} of checksums agreed",
+                    counted(earlier, "pair")
+                )))
+                .into(),
+            ),
+            other => other,
+        };
+        let by_sums = match by_sums {
             // What the checksums of a built-in target stand for is known.
             Some(CheckOutcome::Held(held)) if run.target.facts().definition.is_some() => {
                 Some(held.skipping(live.status.gap_of_checksums()).into())
@@ -106,6 +121,25 @@ pub(crate) async fn inspect(
         if matches!(observed.replicas, Some(CheckOutcome::Invalid(_))) && observed.divergence.is_none() {
             let by_operations = live.status.divergence().map(|(_, it)| it);
             observed.divergence = by_operations.or_else(|| live.status.trail().divergence());
+        }
+    }
+    if let Some(first) = observed
+        .first_members
+        .as_ref()
+        .filter(|_| behind.is_empty() && !is_invalid)
+    {
+        // A list may follow the log with a delay, or spread by gossip.
+        let began = Instant::now();
+        let has_settled = |last: &Option<_>| {
+            last.as_ref()
+                .is_some_and(|last| member_agreement::agree(first, last))
+        };
+        loop {
+            observed.last_members = live.status.member_lists().or(observed.last_members.take());
+            if has_settled(&observed.last_members) || began.elapsed() >= limit {
+                break;
+            }
+            sleep(PERIOD).await;
         }
     }
     if observed.replicas.is_none() {

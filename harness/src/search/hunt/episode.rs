@@ -12,6 +12,7 @@ use partita_targets::RecordedMessage;
 
 use super::capacity::Capacity;
 use super::coverage::observe;
+use super::reached::Reached;
 use super::saved_state::{EpisodeResult, WEAK};
 use super::{busy_machine, offered};
 use crate::os::files;
@@ -218,6 +219,7 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
         roles,
         spent: super::spent::of(plan, &run.history.faults, &run.summary.phases),
         capacity: Capacity::of(plan, &run.history),
+        reached: Reached::of(plan, run),
         lives: Default::default(),
         took_in_lives: in_lives.map(|event| event.f.clone()).collect(),
         called: BTreeMap::new(),

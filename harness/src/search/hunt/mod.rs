@@ -6,7 +6,8 @@
 //!   [`capacity`]: how much load the system bears. [`spent`]: what an episode has tried, and what it cost.
 //! - [`episode`]: runs one, and repeats it if a [`busy_machine`] may explain its violation. [`run_episodes`]: plans and records them.
 //! - [`reproduce`]: repeats and shrinks the violation that has ended a hunt. [`steering`]: gets past those that have not.
-//! - [`coverage`]: what the system did. This is only reported: steering by it found bugs no sooner.
+//! - [`coverage`]: what the system did. This is only reported: steering by it found bugs no sooner. [`reached`]: its elections,
+//!   snapshots, changes of members and restarts.
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 //! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
 
@@ -19,6 +20,7 @@ pub(crate) mod directory;
 mod episode;
 pub(crate) mod offered;
 pub(crate) mod options;
+pub(crate) mod reached;
 pub(crate) mod reproduce;
 pub(crate) mod run_episodes;
 pub(crate) mod saved_state;
@@ -117,6 +119,7 @@ pub(crate) struct Session {
     pub(crate) failed_before: u64,
     pub(crate) work_before: Work,
     pub(crate) tally: Tally,
+    pub(crate) reached: reached::Reached,
     /// Episodes that broke after they may have had a violation.
     pub(crate) broke_late: u64,
     /// How long violations were sorted.

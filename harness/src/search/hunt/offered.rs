@@ -64,7 +64,10 @@ impl Hunt {
         let functions = BTreeMap::from_iter(functions).into_iter();
         let offered = functions.flat_map(|(object, functions)| functions.iter().map(|f| named(object, f)));
         let variables = self.space.variables.iter();
-        let values = variables.flat_map(|it| it.values.iter().map(|value| format!("{}={value}", it.name)));
+        let mut values = Vec::from_iter(
+            variables.flat_map(|it| it.values.iter().map(|value| format!("{}={value}", it.name))),
+        );
+        values.dedup();
         Unused {
             never_called: offered.filter(|it| !corpus.called.contains_key(it)).collect(),
             never_ok: corpus
@@ -73,7 +76,10 @@ impl Hunt {
                 .filter(|(_, ok)| **ok == 0)
                 .map(|(f, _)| f.clone())
                 .collect(),
-            never_drawn: values.filter(|it| !corpus.drawn.contains(it)).collect(),
+            never_drawn: values
+                .into_iter()
+                .filter(|it| !corpus.drawn.contains(it))
+                .collect(),
         }
     }
 }

@@ -187,6 +187,7 @@ impl Search for Hunting<'_> {
     fn take(&mut self, (planned, ran): (Planned, Ran)) -> anyhow::Result<Ending> {
         let ending = match ran.ended {
             Ok((outcome, run, result)) => {
+                self.hunt.session.reached.add(result.reached);
                 let dir = &mut self.hunt.dir;
                 dir.ended.insert(run.clone());
                 dir.corpus.target_version = target_version(&outcome.run_dir);

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::capacity::Capacity;
 use super::coverage::{Observation, ObservationKind};
 use super::crash_point_coverage::{CrashPointCoverage, ErrorPointCoverage};
+use super::reached::Reached;
 use crate::run::observe::lives::Tried;
 use crate::text::units::counted;
 use crate::verdict::groups::Case;
@@ -191,6 +192,7 @@ pub(crate) struct EpisodeResult {
     pub(crate) called: BTreeMap<String, u64>,
     pub(crate) capacity: Capacity,
     pub(crate) spent: Spent,
+    pub(crate) reached: Reached,
     /// The share of the time in which clients got answers, from 0 to 1.
     pub(crate) answered: f64,
     /// The roles that nodes had, and how many nodes were hit while they had them.

@@ -11,6 +11,7 @@ use super::run_episodes::Finding;
 use super::saved_state::{Corpus, GapCount};
 use super::{Hunt, Session};
 use crate::os::own_executable::command;
+use crate::plan::Plan;
 use crate::search::tally::{Summary, Tally};
 use crate::text::units::counted;
 use crate::verdict::groups;
@@ -52,6 +53,8 @@ impl Work {
 /// A hunt that is over.
 pub(crate) struct HuntSummary<'a> {
     pub(crate) corpus: &'a Corpus,
+    /// What all episodes have in common.
+    pub(crate) plan: &'a Plan,
     pub(crate) directory: &'a Path,
     /// Faults that were possible, and never took effect.
     pub(crate) never_took: Vec<&'a str>,
@@ -93,6 +96,7 @@ impl<'a> HuntSummary<'a> {
         HuntSummary {
             gaps,
             corpus: &hunt.dir.corpus,
+            plan: &hunt.plan,
             directory: &hunt.dir.path,
             never_took: hunt.never_took(),
             unused: hunt.unused(),

@@ -10,6 +10,7 @@ use toml::Spanned;
 use super::Source;
 use super::roles::in_order;
 use crate::Target;
+use crate::definition::placeholders::MEMBERS;
 use crate::definition::shipped_role;
 use crate::definition::template::Template;
 use crate::definition::toml_schema::{self, Steps, Text};
@@ -81,6 +82,11 @@ impl Source<'_> {
             .iter_mut()
             .for_each(|step| step.is_retried |= target.is_some());
         let joining = tables.joining.as_ref();
+        let at_joining = [
+            at_start,
+            tables.change.starts_after_add.then_some(MEMBERS).as_slice(),
+        ]
+        .concat();
         Ok(RoleSpec {
             target,
             after_start,
@@ -91,7 +97,7 @@ impl Source<'_> {
             stop_signal: self.optional(&role.stop.clone().or(node.stop.clone()), signal)?,
             user: self.optional(&role.user.clone().or(node.user.clone()), uid)?,
             first: self.overridden(&plain, &tables.first, at_start)?,
-            joining: (joining.map(|joining| self.overridden(&plain, joining, at_start))).transpose()?,
+            joining: (joining.map(|joining| self.overridden(&plain, joining, &at_joining))).transpose()?,
             plain,
         })
     }

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use partita_target::MemberFacts;
 use reqwest::Method;
 use toml::Spanned;
 
@@ -10,8 +11,11 @@ use super::setup_steps::methods;
 use crate::Capability;
 use crate::definition::extract_from_response::{Condition, Pointer};
 use crate::definition::http_client::HttpRequest;
+use crate::definition::placeholders::ID;
 use crate::definition::toml_schema::{self, Command, Text};
-use crate::definition::validated::{ChangeSpec, Changes, ChecksumSpec, Query, Ready, StatusSpec};
+use crate::definition::validated::{
+    ChangeSpec, Changes, ChecksumSpec, Installations, Query, Ready, StatusSpec,
+};
 
 impl Source<'_> {
     pub(super) fn ready(&self, table: &Spanned<toml_schema::Ready>, words: &[&str]) -> Result<Ready, String> {
@@ -82,6 +86,31 @@ impl Source<'_> {
                 "one_leader_a_term needs to know the term, as in term = \"/term\"",
             ));
         }
+        if status.members.is_none() && (status.learners.is_some() || status.members_from.is_some()) {
+            return Err(self.wrong(
+                table.span(),
+                "`learners` and `members_from` need `members`, as in members = \"/servers/*/id\"",
+            ));
+        }
+        let members_from = status.members_from.as_ref().map(|table| {
+            let toml_schema::MembersFrom {
+                get,
+                post,
+                body,
+                command,
+            } = table.get_ref();
+            self.query(
+                table.span(),
+                (methods([get, &None, post, &None, &None]), body.as_ref()),
+                command.as_ref(),
+                words,
+            )
+        });
+        let installations = |text: &str| match text.strip_prefix("log:").map(str::trim) {
+            Some("") => Err("say what a node logs, as in \"log:installed snapshot\"".into()),
+            Some(line) => Ok(Installations::LogLine(line.into())),
+            None => Pointer::parse(text).map(Installations::Counter),
+        };
         Ok(StatusSpec {
             query: match &status.program {
                 Some(f) if asked.0.is_empty() && asked.1.is_none() && status.command.is_none() => {
@@ -101,20 +130,39 @@ impl Source<'_> {
             position: self.optional_pattern(&status.position, words, Pointer::parse)?,
             one_leader_a_term: status.one_leader_a_term,
             members: self.optional_pattern(&status.members, words, Pointer::parse)?,
+            learners: self.optional_pattern(&status.learners, words, Pointer::parse)?,
+            members_from: members_from.transpose()?,
+            id: self.optional_pattern(&status.id, words, Pointer::parse)?,
+            snapshots_installed: self.optional_pattern(&status.snapshots_installed, words, installations)?,
             snapshot: self.optional_pattern(&status.snapshot, words, Pointer::parse)?,
         })
     }
 
     pub(super) fn changes(
         &self,
-        table: &toml_schema::Changes,
-        can_join: bool,
+        tables: &toml_schema::Definition,
+        least_nodes: Option<usize>,
         words: &[&str],
     ) -> Result<Changes, String> {
+        let table = &tables.change;
+        if let (Some(alone), None) | (None, Some(alone)) = (&table.add_learner, &table.promote) {
+            return Err(self.wrong(
+                alone.span(),
+                "`add_learner` and `promote` work only together: add the other",
+            ));
+        }
+        let has_learners = table.promote.is_some();
+        let id = tables
+            .status
+            .as_ref()
+            .and_then(|it| it.get_ref().id.as_ref())
+            .map(|_| ID);
+        // A node that has yet to join may have no id.
+        let of_member = &[words, id.as_slice()].concat();
         let has = [
             (
                 Capability::Members,
-                can_join && table.add.is_some() && table.remove.is_some(),
+                tables.joining.is_some() && (table.add.is_some() || has_learners) && table.remove.is_some(),
             ),
             (Capability::Leadership, table.transfer.is_some()),
             (Capability::Snapshots, table.snapshot.is_some()),
@@ -125,10 +173,19 @@ impl Source<'_> {
         Ok(Changes {
             capabilities: capabilities.collect::<Vec<_>>().leak(),
             add: self.change(table.add.as_ref(), words)?,
-            remove: self.change(table.remove.as_ref(), words)?,
-            transfer: self.change(table.transfer.as_ref(), words)?,
-            snapshot: self.change(table.snapshot.as_ref(), words)?,
+            add_learner: self.change(table.add_learner.as_ref(), words)?,
+            promote: self.change(table.promote.as_ref(), of_member)?,
+            remove: self.change(table.remove.as_ref(), of_member)?,
+            transfer: self.change(table.transfer.as_ref(), of_member)?,
+            snapshot: self.change(table.snapshot.as_ref(), of_member)?,
             ends_when_removed: table.ends_when_removed,
+            members: MemberFacts {
+                has_learners,
+                needs_learners: has_learners && table.add.is_none(),
+                starts_after_add: table.starts_after_add,
+                can_move: table.new_address,
+                can_grow_from_one: least_nodes == Some(1),
+            },
         })
     }
 
@@ -168,6 +225,7 @@ impl Source<'_> {
             query: self.query(table.span(), asked, sum.command.as_ref(), words)?,
             position: self.parse(&sum.position, |text| Pointer::parse(&self.pattern(text, words)?))?,
             sum: self.optional_pattern(&sum.sum, words, Pointer::parse)?,
+            is_atomic: sum.atomic,
         })
     }
 }

@@ -1,6 +1,4 @@
-//! The themes whose faults last longer than an ordinary episode.
-
-use std::ops::Range;
+//! The theme whose faults last longer than an ordinary episode.
 
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
@@ -11,35 +9,11 @@ use crate::Random;
 use crate::faults::{numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault};
 
-/// When the follower of a long lag is away, in percent of the usual load. Thousands of entries must be written meanwhile.
-const LAG_PERCENT: Range<u64> = 10..160;
-
 /// How many kinds of long faults an episode in virtual time has at most.
 const KINDS: usize = 8;
 /// Their lengths, and the rest before each, in percent of an ordinary episode. By default that gives 7 to 40 s.
 const LENGTHS_PERCENT: [u64; 4] = [70, 70, 150, 400];
 const REST_PERCENT: u64 = 30;
-
-/// The fault, with its shape, that keeps a follower away until it needs a snapshot.
-pub(super) fn until_snapshot(space: &SearchSpace) -> Option<(&String, &str)> {
-    let mut kinds = space.faults().iter();
-    kinds.find_map(|kind| Some((&kind.name, kind.shape(|shape| shape.awaits_snapshot)?)))
-}
-
-/// A system may keep thousands of entries for a node that lags, so this takes the heaviest load. The follower then has the length of
-/// an ordinary episode to catch up.
-pub(super) fn lag(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
-    let ((fault, shape), (concurrency, rate)) = (until_snapshot(space)?, space.heaviest_load()?);
-    let ms = space.load_ms * LAG_PERCENT.start / 100..space.load_ms * LAG_PERCENT.end / 100;
-    Some(Schedule {
-        nodes: space.clusters.first()?.0,
-        concurrency,
-        rate,
-        time_limit_ms: Some(ms.end + space.load_ms),
-        faults: vec![planned(rng, fault, shape, ms)],
-        ..turn.random.clone()
-    })
-}
 
 /// Whether it does nothing in a long time that it doesn't do in a short one.
 fn is_brief(kind: &PossibleFault) -> bool {

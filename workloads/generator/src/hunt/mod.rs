@@ -30,6 +30,7 @@
 
 mod application_schedules;
 mod churn_schedules;
+mod consensus_schedules;
 pub mod crash_schedule;
 mod disk_schedules;
 mod fault_timing;

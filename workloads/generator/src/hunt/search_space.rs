@@ -39,6 +39,10 @@ pub struct SearchSpace {
     pub single_node: Option<(usize, Vec<PossibleFault>)>,
     /// What the hunt is mostly about.
     pub focus: Focus,
+    /// Whether nodes tell when they have installed a snapshot.
+    pub sees_snapshots: bool,
+    /// Whether members can join as learners.
+    pub has_learners: bool,
     /// Whether nodes may have our disks although the system promises nothing under the crashes that need them.
     pub has_disks_anyway: bool,
     /// A crash on strict disks, for crash points only. It takes the shapes of another crash.

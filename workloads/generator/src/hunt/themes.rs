@@ -10,7 +10,9 @@ use super::search_space::{Focus, Schedule, SearchSpace};
 use super::turns::Turn;
 use super::waste::{LONG_FAULTS, RARER};
 use super::{application_schedules as application, churn_schedules as churn, disk_schedules as disk};
-use super::{crash_schedule, fixed_first_schedule, lives, long_faults, turns};
+use super::{
+    consensus_schedules as consensus, crash_schedule, fixed_first_schedule, lives, long_faults, turns,
+};
 use crate::possible_fault::FaultRole;
 use crate::{Random, random};
 
@@ -88,6 +90,22 @@ const THEMES: &[Theme] = {
             opens: true,
             schedule: long_faults::draw,
         },
+        // `mislabelled-state` is in the code that sends the whole state.
+        Theme {
+            name: "snapshots",
+            needs: consensus::has_snapshots,
+            weight: Turns(&[(Cluster, 3), (RandomFaults, 1)]),
+            opens: false,
+            schedule: consensus::snapshots,
+        },
+        // etcd 3.6.0 panics if it replays the promotion of a member that was removed since.
+        Theme {
+            name: "members",
+            needs: |it| it.has(FaultRole::Rejoin),
+            weight: Turns(&[(Cluster, 4), (RandomFaults, 1)]),
+            opens: false,
+            schedule: consensus::members,
+        },
         // A random kill hardly ever falls between two particular calls to the disk, as `unlinks-log` needs.
         Theme {
             name: "crash-points",
@@ -123,7 +141,7 @@ const THEMES: &[Theme] = {
         Theme {
             name: "random",
             needs: |_| true,
-            weight: Turns(&[(RandomFaults, 1), (Cluster, 3), (Disk, 2), (Application, 2)]),
+            weight: Turns(&[(RandomFaults, 10), (Cluster, 3), (Disk, 2), (Application, 2)]),
             opens: false,
             schedule: |_, _, turn| Some(turn.random.clone()),
         },
@@ -134,15 +152,6 @@ const THEMES: &[Theme] = {
             weight: Turns(&[(Cluster, 2)]),
             opens: false,
             schedule: churn::races,
-        },
-        // `mislabelled-state` is in the code that sends the whole state. Only a system that can be made to rewrite its files is
-        // known to drop old entries.
-        Theme {
-            name: "long-lag",
-            needs: |it| it.has(FaultRole::Rewrite) && long_faults::until_snapshot(it).is_some(),
-            weight: Turns(&[(Cluster, 2)]),
-            opens: false,
-            schedule: long_faults::lag,
         },
         // `stale-offset` needs two snapshots within a second, while a node is away.
         Theme {

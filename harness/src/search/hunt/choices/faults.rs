@@ -82,8 +82,12 @@ pub(super) fn of_cluster(plan: &Plan, nodes: usize) -> anyhow::Result<(usize, Ve
             .ok()
     });
     let more = named.flat_map(|plan| plan.kinds().unwrap_or_default());
-    let faults = resized.kinds()?.into_iter().chain(more).map(|kind| {
+    let faults = resized.kinds()?.into_iter().chain(more).map(|mut kind| {
         let fault = fault::find_with(plan.target.facts().faults, &kind.name).context("an unknown fault")?;
+        if !aimed(plan).contains(&kind.name) {
+            kind.shapes
+                .extend(fault::further_shapes(fault, plan.target.facts().members));
+        }
         Ok(fault::possible(fault, kind.shapes))
     });
     Ok((nodes, faults.collect::<anyhow::Result<_>>()?))

@@ -71,6 +71,8 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         clusters: clusters.collect::<anyhow::Result<_>>()?,
         single_node: single_node.flatten(),
         focus,
+        sees_snapshots: facts.snapshot_evidence.is_some() && !plan.placement.is_attached(),
+        has_learners: facts.members.has_learners,
         has_disks_anyway: faults::has_disks_anyway(plan),
         strict_crash: faults::strict_crash(plan, focus),
         failed_call: faults::failed_call(plan, focus),
@@ -106,6 +108,10 @@ fn may_resize(plan: &Plan) -> bool {
 
 /// The variables with several values, of which the user has chosen none.
 fn open_variables(plan: &Plan) -> Vec<Variable> {
+    // Those of a built-in target set up its nodes, some with more requests than virtual time can afford.
+    if plan.target.facts().definition.is_none() && (plan.placement.is_attached() || plan.virtual_time) {
+        return Vec::new();
+    }
     let fixed = variables::by_name(&plan.variables);
     let all = plan.target.facts().variables.iter();
     let open = all.filter(|it| it.values.len() > 1 && !fixed.contains_key(it.name.as_str()));

@@ -1,0 +1,39 @@
+//! A pass is weak if a fault may still be in force.
+//!
+//! A probe often can't confirm a healing because another fault has struck meanwhile. That is harmless for links, processes, clocks and
+//! disks, which the recovery probes once more. For members and for the user's faults, only their own last probe can tell.
+
+use std::collections::BTreeMap;
+
+use partita_history::{FaultOutcome, FaultPhase, clock, printable};
+use partita_nemesis::fault::{self, Capability};
+
+use super::Evidence;
+use crate::verdict::CheckOutcome;
+
+pub(super) fn check(&Evidence { plan, history, .. }: &Evidence<'_>) -> Option<CheckOutcome> {
+    let mut last = BTreeMap::new();
+    for event in history
+        .faults
+        .iter()
+        .filter(|it| it.value.phase == FaultPhase::Healed)
+    {
+        let nodes = match fault::find_with(plan.target.facts().faults, &event.f) {
+            Some(fault) if !fault::is_built_in(fault) && !event.value.nodes.is_empty() => &event.value.nodes,
+            // Its probe is about the whole cluster.
+            Some(fault) if !fault::is_built_in(fault) || fault.facts().needs == Some(Capability::Members) => {
+                &plan.nodes
+            }
+            _ => continue,
+        };
+        last.extend(nodes.iter().map(|node| ((&event.f, node), event)));
+    }
+    let event = last
+        .into_values()
+        .find(|it| it.value.outcome != Some(FaultOutcome::Took))?;
+    let (at, seen) = (clock(event.value.started, 1), printable(&event.value.evidence));
+    Some(CheckOutcome::Weak(format!(
+        "the healing of `{}` at {at} was not confirmed ({seen})",
+        event.f
+    )))
+}

@@ -1,0 +1,367 @@
+//! The steps by which a node leaves the cluster and joins it again. Each is retried until its outcome is certain.
+
+use std::time::Duration;
+
+use partita_generator::milestone::Milestone;
+use tokio::time::Instant;
+
+use super::admin_interface::{Administrator, agreeing_majority};
+use super::{BoxFuture, Changed, Context};
+use crate::fault_evidence::Evidence;
+use crate::node::ProcessState;
+
+/// How long a change is retried during injection, in addition to the target's settling time. Without a quorum it never
+/// succeeds.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(4);
+/// How long the nodes may take to say that a change is made.
+pub(super) const KNOWN: Duration = Duration::from_secs(2);
+/// How long healing retries. Other faults may block it for some seconds.
+pub(super) const HEALING: Duration = Duration::from_secs(30);
+/// How long a learner that answers stays one, so that other faults can meet it.
+const LEARNING: Duration = Duration::from_millis(500);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The state of a node that must become a member again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Absence {
+    /// Its removal was requested, and the outcome is unknown.
+    Uncertain,
+    /// It is certain that it was removed; it still has its data.
+    Removed,
+    /// It has no data, and its program does not run.
+    Parked,
+    /// It was restarted without data.
+    Empty,
+    /// It was added, and has yet to start or to be promoted.
+    Added,
+}
+
+/// How absent nodes come back.
+#[derive(Clone, Copy)]
+pub(super) struct Rejoin {
+    pub(super) as_learner: bool,
+    /// At another address.
+    pub(super) moves: bool,
+    /// Each starts only when it is its turn. Together they might form a majority of their own.
+    pub(super) in_turn: bool,
+}
+
+/// The outcome of a change, after all retries.
+enum Asked {
+    Done,
+    /// Every response was definite.
+    Never(String),
+    Perhaps(String),
+}
+
+/// Asks until it is done, or the time is over.
+async fn ask<'a>(deadline: Instant, change: impl Fn() -> BoxFuture<'a, Changed>) -> Asked {
+    let mut perhaps = false;
+    loop {
+        let why = match change().await {
+            Changed::Done => return Asked::Done,
+            Changed::Rejected(why) => why,
+            Changed::Unknown(why) => {
+                perhaps = true;
+                why
+            }
+        };
+        if Instant::now() + POLL_INTERVAL >= deadline {
+            return if perhaps {
+                Asked::Perhaps(why)
+            } else {
+                Asked::Never(why)
+            };
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Changes of members, and what is known about them so far.
+pub(super) struct MemberChanges<'a> {
+    context: &'a Context,
+    pub(super) administrator: &'a dyn Administrator,
+    pub(super) rejoin: Rejoin,
+    /// The nodes that have to become members again.
+    pub(super) absent: Vec<(usize, Absence)>,
+    pub(super) evidence: Evidence,
+}
+
+impl<'a> MemberChanges<'a> {
+    pub(super) fn new(context: &'a Context, administrator: &'a dyn Administrator) -> MemberChanges<'a> {
+        MemberChanges {
+            context,
+            administrator,
+            rejoin: Rejoin {
+                as_learner: administrator.member_facts().has_learners,
+                moves: false,
+                in_turn: false,
+            },
+            absent: Vec::new(),
+            evidence: Evidence::default(),
+        }
+    }
+
+    /// Removes a node. `None` if it certainly was not removed.
+    pub(super) async fn remove(&mut self, node: usize) -> Option<Absence> {
+        let (cluster, evidence) = (&self.context.cluster, &mut self.evidence);
+        let name = cluster.name(node);
+        if !cluster.corrupted.may_leave(node, cluster.len()) {
+            evidence.note(format!(
+                "{name} was not removed: no majority of the other members would have good copies"
+            ));
+            return None;
+        }
+        let began = Instant::now();
+        let deadline = began + TIMEOUT + self.administrator.settling();
+        match ask(deadline, || self.administrator.remove(node)).await {
+            Asked::Done => {
+                let ms = began.elapsed().as_millis();
+                evidence.note(format!("{name} was removed within {ms} ms"));
+                Some(Absence::Removed)
+            }
+            Asked::Never(why) => {
+                cluster.corrupted.note_member(node);
+                // Fewer than planned, but what happened is known.
+                evidence.note(format!("{name} was not removed: {why}"));
+                None
+            }
+            Asked::Perhaps(why) => {
+                evidence.doubt(format!("whether {name} was removed is unknown: {why}"));
+                Some(Absence::Uncertain)
+            }
+        }
+    }
+
+    /// Waits until a majority of the members reports that all nodes but the absent ones are members.
+    pub(super) async fn expect_members(&mut self, deadline: Instant) {
+        let nodes: Vec<&str> = self.context.cluster.names().iter().map(String::as_str).collect();
+        let present = (0..nodes.len()).filter(|node| self.absent.iter().all(|(absent, _)| absent != node));
+        let mut members: Vec<String> = present.map(|node| nodes[node].to_owned()).collect();
+        members.sort_unstable();
+        let claim = format!("that the members are {}", members.join(", "));
+        loop {
+            let statuses = self.context.observer.look().await;
+            if let Some(agreeing) = agreeing_majority(&nodes, &statuses, &members) {
+                return self.evidence.note(format!("{} say {claim}", agreeing.join(", ")));
+            }
+            if Instant::now() >= deadline {
+                return self.evidence.doubt(format!("no majority says {claim}"));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    fn absence(&self, node: usize) -> Option<Absence> {
+        self.absent.iter().find(|it| it.0 == node).map(|it| it.1)
+    }
+
+    fn set(&mut self, node: usize, absence: Absence) {
+        self.absent
+            .iter_mut()
+            .filter(|it| it.0 == node)
+            .for_each(|it| it.1 = absence);
+    }
+
+    /// Stops a removed node and deletes its data. Its program starts again at once, if it may wait to be added.
+    pub(super) async fn wipe(&mut self, node: usize, deadline: Instant) -> Option<()> {
+        if std::mem::take(&mut self.rejoin.moves) {
+            let name = self.context.cluster.name(node);
+            match self.administrator.move_node(node) {
+                Ok(()) => self.evidence.note(format!("{name} has a new address")),
+                Err(why) => self.evidence.doubt(format!("{name} keeps its address: {why}")),
+            }
+        }
+        let must_wait = self.rejoin.in_turn || self.administrator.member_facts().starts_after_add;
+        self.restart_as(
+            if must_wait {
+                Absence::Parked
+            } else {
+                Absence::Empty
+            },
+            node,
+            deadline,
+        )
+        .await
+    }
+
+    /// Starts a node without data, or parks it. Retries until the deadline, because its disk may have a fault.
+    async fn restart_as(&mut self, then: Absence, node: usize, deadline: Instant) -> Option<()> {
+        let name = self.context.cluster.name(node);
+        loop {
+            let started = match then {
+                Absence::Parked => self.administrator.park(node),
+                _ => self.administrator.start_anew(node),
+            };
+            match started.await {
+                Ok(pid) => {
+                    self.set(node, then);
+                    self.evidence.note(match then {
+                        Absence::Parked => format!("{name} was stopped and wiped"),
+                        Absence::Added => format!("{name} was started as pid {pid}"),
+                        _ => format!("{name} was stopped and wiped, and waits as pid {pid} to be added"),
+                    });
+                    return Some(());
+                }
+                Err(why) if Instant::now() + POLL_INTERVAL >= deadline => {
+                    self.evidence
+                        .doubt(format!("{name} could not be started without data: {why}"));
+                    return None;
+                }
+                Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
+            }
+        }
+    }
+
+    /// Adds the absent nodes, one by one, and waits until the members report that.
+    pub(super) async fn add_all(&mut self, deadline: Instant) {
+        for (node, _) in self.absent.clone() {
+            if self.add(node, deadline).await.is_none() && self.rejoin.in_turn {
+                break;
+            }
+        }
+        self.expect_members(deadline.max(Instant::now() + KNOWN)).await;
+    }
+
+    /// Takes the steps that a node still needs to become a voter. `None` if one of them fails.
+    async fn add(&mut self, node: usize, deadline: Instant) -> Option<()> {
+        let (cluster, administrator) = (&self.context.cluster, self.administrator);
+        let (as_learner, starts_late) = (
+            self.rejoin.as_learner,
+            administrator.member_facts().starts_after_add,
+        );
+        // A removed node must lose its data, and a member must keep it. So first make sure which it is.
+        if self.absence(node)? == Absence::Uncertain {
+            self.make(node, "removed", deadline, || administrator.remove(node))
+                .await?;
+            self.set(node, Absence::Removed);
+        }
+        if self.absence(node)? == Absence::Removed {
+            self.wipe(node, deadline).await?;
+        }
+        if self.absence(node)? == Absence::Parked && !starts_late {
+            self.restart_as(Absence::Empty, node, deadline).await?;
+        }
+        if self.absence(node)? != Absence::Added {
+            cluster.reach(Milestone::MemberJoining, node).await;
+            match as_learner {
+                true => {
+                    self.make(node, "added as a learner", deadline, || {
+                        administrator.add_learner(node)
+                    })
+                    .await?
+                }
+                false => {
+                    self.make(node, "added", deadline, || administrator.add(node))
+                        .await?
+                }
+            }
+            match starts_late {
+                true => self.restart_as(Absence::Added, node, deadline).await?,
+                false => self.set(node, Absence::Added),
+            }
+        }
+        if as_learner || starts_late || self.rejoin.in_turn {
+            self.expect_answer(node, starts_late, deadline).await?;
+        }
+        if as_learner {
+            cluster.reach(Milestone::LearnerAdded, node).await;
+            tokio::time::sleep(LEARNING).await;
+            self.make(node, "promoted", deadline, || administrator.promote(node))
+                .await?;
+        }
+        self.absent.retain(|(absent, _)| *absent != node);
+        cluster.corrupted.note_member(node);
+        cluster.reach(Milestone::MemberAdded, node).await;
+        Some(())
+    }
+
+    /// Asks for a change until it is made. `done` follows "n1 was".
+    async fn make(
+        &mut self,
+        node: usize,
+        done: &str,
+        deadline: Instant,
+        change: impl Fn() -> BoxFuture<'a, Changed>,
+    ) -> Option<()> {
+        let (name, began) = (self.context.cluster.name(node), Instant::now());
+        match ask(deadline, change).await {
+            Asked::Done => {
+                self.evidence.note(format!(
+                    "{name} was {done} within {} ms",
+                    began.elapsed().as_millis()
+                ));
+                return Some(());
+            }
+            Asked::Never(why) => self.evidence.doubt(format!("{name} was not {done}: {why}")),
+            Asked::Perhaps(why) => self
+                .evidence
+                .doubt(format!("whether {name} was {done} is unknown: {why}")),
+        }
+        None
+    }
+
+    /// Waits until a new member answers. One that can't wait to be added `may_exit` until then, as it may ask a node that lags.
+    async fn expect_answer(&mut self, node: usize, may_exit: bool, deadline: Instant) -> Option<()> {
+        let (cluster, name) = (&self.context.cluster, self.context.cluster.name(node));
+        while !self.context.observer.answers(name).await {
+            if Instant::now() >= deadline {
+                self.evidence.doubt(format!(
+                    "{name} does not answer: its process is {}",
+                    cluster.status(node)
+                ));
+                return None;
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+            if may_exit
+                && matches!(cluster.status(node), ProcessState::Exited(_))
+                && let Err(error) = cluster.restart(node)
+            {
+                self.evidence.doubt(error.to_string());
+                return None;
+            }
+        }
+        if may_exit {
+            cluster.excuse(node, None);
+        }
+        Some(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+
+    use super::*;
+
+    /// Gives these answers in turn, and the last forever.
+    async fn asked(answers: &[Changed], timeout: Duration) -> Asked {
+        let answers = Mutex::new(answers.to_vec());
+        ask(Instant::now() + timeout, || {
+            let mut answers = answers.lock().unwrap();
+            let answer = if answers.len() > 1 {
+                answers.remove(0)
+            } else {
+                answers[0].clone()
+            };
+            Box::pin(async { answer })
+        })
+        .await
+    }
+
+    #[tokio::test]
+    async fn an_unknown_outcome_stays_unknown_after_a_refusal() {
+        let [unknown, rejected] = [
+            Changed::Unknown("timed out".into()),
+            Changed::Rejected("another change is under way".into()),
+        ];
+        let soon = 3 * POLL_INTERVAL;
+        let later = partita_skip::wait_limit();
+        let perhaps = asked(&[unknown.clone(), rejected.clone()], soon).await;
+        assert!(matches!(perhaps, Asked::Perhaps(why) if why.contains("another change")));
+        let never = asked(std::slice::from_ref(&rejected), soon).await;
+        assert!(matches!(never, Asked::Never(why) if why.contains("another change")));
+        let done = asked(&[unknown, rejected, Changed::Done], later).await;
+        assert!(matches!(done, Asked::Done));
+    }
+}

@@ -1,0 +1,227 @@
+//! The themes of [`snapshots`] and of [`members`]. Each has rounds, in which one fault brings the state about, and others strike at its
+//! [milestones](Milestone).
+//!
+//! For example, a follower is cut off until it needs a snapshot. It loses power while it installs that, and is made the leader as
+//! soon as it has caught up, so that clients see what it holds.
+
+use std::ops::Range;
+
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+
+use super::disk_schedules::has_crash_points;
+use super::fault_timing::first_ms;
+use super::search_space::{Schedule, SearchSpace};
+use super::turns::Turn;
+use crate::Random;
+use crate::failpoints::{Aim, INSTALLING};
+use crate::faults::{PlannedFault, numbered, planned};
+use crate::milestone::Milestone;
+use crate::possible_fault::{FaultRole, PossibleFault, with_role};
+use crate::settings::{Settings, Value};
+
+/// An episode is so many times as long as usual, and has so many rounds. After them, clients get the time of one more.
+const EPISODE_TIMES: u64 = 2;
+const ROUNDS: u64 = 4;
+/// How long a node is down after a crash, and how long it is away otherwise: long enough for a quick election.
+const CRASH_MS: u64 = 100;
+const AWAY_MS: u64 = 1_000;
+
+/// What can be done at a milestone.
+#[derive(Clone, Copy)]
+enum Strike {
+    /// Its node must find all that it needs on its disk.
+    Restart,
+    /// No node keeps anything in memory for the others.
+    RestartAll,
+    /// Its node becomes the leader. Many systems show clients no other node's state.
+    Elect,
+    DeposeLeader,
+    /// All nodes rewrite their files, so that the next restart or transfer begins from those.
+    Rewrite,
+}
+
+impl Strike {
+    /// The faults that can do it, each with its shape.
+    fn ways(self, space: &SearchSpace) -> Vec<(&PossibleFault, &str)> {
+        let free = space
+            .faults()
+            .iter()
+            .filter(|it| it.takes_nodes && !space.aimed.contains(&it.name));
+        let shaped = free.filter_map(|it| {
+            let restarts = it.crash_rank > 0 || it.is(FaultRole::CleanRestart);
+            let shape = match self {
+                Strike::Restart if restarts => "again",
+                Strike::RestartAll if restarts => it.widest_shape()?,
+                Strike::Elect if it.is(FaultRole::Handover) => "again",
+                Strike::DeposeLeader if it.is(FaultRole::PlainAbsence) => {
+                    it.shape(|shape| shape.hits_leader)?
+                }
+                Strike::Rewrite if it.is(FaultRole::Rewrite) => it.widest_shape()?,
+                _ => return None,
+            };
+            Some((it, shape))
+        });
+        match (self, Vec::from_iter(shaped)) {
+            (Strike::Elect, ways) if ways.is_empty() => Strike::DeposeLeader.ways(space),
+            (_, ways) => ways,
+        }
+    }
+}
+
+/// The faults of an episode, while they are drawn.
+struct Episode<'a> {
+    rng: &'a mut Random,
+    space: &'a SearchSpace,
+    faults: Vec<PlannedFault>,
+}
+
+impl Episode<'_> {
+    fn load_ms(&self) -> u64 {
+        EPISODE_TIMES * self.space.load_ms
+    }
+
+    /// When a round begins.
+    fn round_ms(&self, round: u64) -> u64 {
+        let first = first_ms(self.space.load_ms);
+        first + round * (self.load_ms() - first) / (ROUNDS + 1)
+    }
+
+    fn add(&mut self, fault: &str, shape: &str, ms: Range<u64>) -> &mut PlannedFault {
+        let ms = ms.start..ms.end.min(self.load_ms());
+        self.faults.push_mut(planned(self.rng, fault, shape, ms))
+    }
+
+    /// Adds one of these strikes, if the system has a fault for the one that is drawn.
+    fn strike(&mut self, at_ms: u64, strikes: &[Strike], settings: Settings) {
+        let Some(&strike) = strikes.choose(self.rng) else {
+            return;
+        };
+        if let Some(&(fault, shape)) = strike.ways(self.space).choose(self.rng) {
+            let length = if matches!(strike, Strike::DeposeLeader) {
+                AWAY_MS
+            } else {
+                CRASH_MS
+            };
+            self.add(&fault.name, shape, at_ms..at_ms + length).settings = settings;
+        }
+    }
+
+    fn into_schedule(self, turn: &Turn, nodes: usize, (concurrency, rate): (u32, f64)) -> Schedule {
+        Schedule {
+            nodes,
+            concurrency,
+            rate,
+            time_limit_ms: Some(self.load_ms()),
+            faults: numbered(self.faults),
+            ..turn.random.clone()
+        }
+    }
+}
+
+/// The settings of a fault that waits for the milestone, and then for a call to the disk.
+fn at(milestone: Milestone, aim: Option<Aim<'_>>) -> Settings {
+    let aimed = aim.map(Aim::settings).unwrap_or_default();
+    let aimed = aimed.iter().map(|(name, value)| (name, value.clone()));
+    aimed
+        .chain([(Milestone::SETTING, Value::Text(milestone.name().into()))])
+        .collect()
+}
+
+/// The fault, with its shape, that keeps a follower away until it needs a snapshot.
+fn until_snapshot(space: &SearchSpace) -> Option<(&String, &str)> {
+    let mut kinds = space.faults().iter();
+    kinds.find_map(|kind| Some((&kind.name, kind.shape(|shape| shape.awaits_snapshot)?)))
+}
+
+/// Only a system that tells of snapshots, or can be made to rewrite its files, is known to drop old entries.
+pub(super) fn has_snapshots(space: &SearchSpace) -> bool {
+    (space.sees_snapshots || space.has(FaultRole::Rewrite)) && until_snapshot(space).is_some()
+}
+
+/// One follower after another installs a snapshot, and is struck during that or just after it.
+pub(super) fn snapshots(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    use Strike::{DeposeLeader, Elect, Restart, RestartAll, Rewrite};
+    let (fault, shape) = until_snapshot(space)?;
+    let mut episode = Episode {
+        rng,
+        space,
+        faults: Vec::new(),
+    };
+    // A system may keep thousands of entries. If nothing tells when a lag is long enough, every other episode has a single long one.
+    let is_long = !space.sees_snapshots && turn.number.is_multiple_of(2);
+    for round in 0..if is_long { 1 } else { ROUNDS } {
+        let at_ms = episode.round_ms(round);
+        let end_ms = if is_long {
+            episode.round_ms(ROUNDS - 1)
+        } else {
+            at_ms + CRASH_MS
+        };
+        episode.add(fault, shape, at_ms..end_ms);
+        if episode.rng.random() {
+            let call = INSTALLING.choose(episode.rng).filter(|_| has_crash_points(space));
+            let during = at(Milestone::CatchingUp, call.map(|call| Aim::Installing(call)));
+            episode.strike(at_ms, &[Restart, Restart, Rewrite], during);
+        }
+        episode.strike(
+            at_ms,
+            &[Elect, Elect, Restart, RestartAll, DeposeLeader],
+            at(Milestone::CaughtUp, None),
+        );
+    }
+    let load = if is_long {
+        space.heaviest_load()
+    } else {
+        space.usual_load()
+    };
+    Some(episode.into_schedule(turn, space.clusters.first()?.0, load?))
+}
+
+/// One member after another leaves and joins, amid restarts, elections and snapshots.
+pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    use Milestone::{LearnerAdded, MemberAdded, MemberJoining, MemberRemoved};
+    use Strike::{DeposeLeader, Elect, Restart, RestartAll, Rewrite};
+    // A node learns of members from its log or from a snapshot. Under little load, the log keeps all changes of an episode. Otherwise
+    // there are more nodes, so that one can miss a change while the others make it.
+    let keeps_log = turn.number.is_multiple_of(2);
+    let (nodes, kinds) = if keeps_log {
+        space.clusters.first()?
+    } else {
+        space.clusters.last()?
+    };
+    let fault = *with_role(kinds, FaultRole::Rejoin).choose(rng)?;
+    let lag = until_snapshot(space).filter(|_| !keeps_log && *nodes > 3 && has_snapshots(space));
+    let mut episode = Episode {
+        rng,
+        space,
+        faults: Vec::new(),
+    };
+    for round in 0..ROUNDS {
+        let at_ms = episode.round_ms(round);
+        let shape = &fault.shapes.choose(episode.rng)?.name;
+        let skips_learning = space.has_learners && fault.takes_nodes && episode.rng.random_ratio(1, 4);
+        let join = skips_learning.then(|| ("join", Value::Text("voter".into())));
+        episode.add(&fault.name, shape, at_ms..at_ms + AWAY_MS).settings = join.into_iter().collect();
+        if let Some((cut, shape)) = lag.filter(|_| episode.rng.random()) {
+            episode.add(cut, shape, at_ms..at_ms + CRASH_MS);
+        } else if !keeps_log {
+            episode.strike(at_ms, &[Rewrite], at(MemberRemoved, None));
+        }
+        let moments: [(_, &[_]); 4] = [
+            (MemberRemoved, &[RestartAll, DeposeLeader]),
+            (MemberJoining, &[DeposeLeader]),
+            (MemberAdded, &[Elect, Restart, RestartAll]),
+            (LearnerAdded, &[DeposeLeader, Restart, RestartAll]),
+        ];
+        let possible = moments.len() - usize::from(!space.has_learners || skips_learning);
+        let &(milestone, strikes) = moments[..possible].choose(episode.rng)?;
+        episode.strike(at_ms, strikes, at(milestone, None));
+    }
+    // All changes are replayed. That also mends a list that is wrong only in memory, so the other episodes end without it.
+    if keeps_log {
+        episode.strike(episode.round_ms(ROUNDS), &[RestartAll], Settings::default());
+    }
+    let (concurrency, usual) = space.usual_load()?;
+    let rate = space.idle_rate().filter(|_| keeps_log).unwrap_or(usual);
+    Some(episode.into_schedule(turn, *nodes, (concurrency, rate)))
+}

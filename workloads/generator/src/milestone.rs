@@ -1,0 +1,47 @@
+//! The moments within one fault for which another can wait. A snapshot or a change of members takes as long as it takes, so no
+//! planned time would meet them.
+
+use crate::settings::Settings;
+
+/// Each is about one node, which the shape `again` then hits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Milestone {
+    /// The cut of a node that should need a snapshot is about to end.
+    CatchingUp,
+    /// That node has installed a snapshot. If it can't tell, it has caught up.
+    CaughtUp,
+    /// A node was removed, and has lost its data.
+    MemberRemoved,
+    /// The cluster is about to be asked to add it.
+    MemberJoining,
+    /// It was added without a vote.
+    LearnerAdded,
+    /// It was added with a vote, or promoted.
+    MemberAdded,
+}
+
+impl Milestone {
+    /// Its name among the settings of a fault.
+    pub const SETTING: &str = "milestone";
+    /// The names of all, in their order.
+    pub const NAMES: [&str; 6] = [
+        "catching-up",
+        "caught-up",
+        "member-removed",
+        "member-joining",
+        "learner-added",
+        "member-added",
+    ];
+
+    /// Its name in a schedule.
+    pub fn name(self) -> &'static str {
+        Milestone::NAMES[self as usize]
+    }
+
+    /// The name of the one that a fault with these settings waits for.
+    pub fn awaited(settings: &Settings) -> Option<&str> {
+        settings
+            .text(Milestone::SETTING)
+            .filter(|name| Milestone::NAMES.contains(name))
+    }
+}
