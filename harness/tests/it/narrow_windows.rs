@@ -53,6 +53,10 @@ fn a_hunt_finds_the_crash_point_and_its_plan_names_it() {
     assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let found = &json(&output)["found"];
     assert_eq!(found["runs"], 0, "there is no time for a repeat");
+    assert!(
+        found["findings"].to_string().contains("duplicate item"),
+        "{found}"
+    );
     let plan = home
         .path()
         .join(found["run_dir"].as_str().unwrap())
@@ -65,6 +69,8 @@ fn a_hunt_finds_the_crash_point_and_its_plan_names_it() {
         // A power cut undoes a truncation that was not synced, so the window ends only with the fsync.
         "after truncate",
         "before fsync of log following truncate",
+        // Late cuts count the fsyncs of the log, whatever they follow, and so may hit that one too.
+        "before fsync of log within",
     ];
     let without_numbers = plan.replace(char::is_numeric, "").replace("  ", " ");
     assert!(window.iter().any(|it| without_numbers.contains(it)), "{plan}");
