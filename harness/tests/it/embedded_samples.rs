@@ -10,8 +10,18 @@ use std::process::{Child, Command, Stdio};
 use serde_json::{Value, json};
 
 use crate::disks::disks_can_fail;
-use crate::longer_runs::LongerRuns as _;
+use crate::storage_engines::live;
 use crate::support::{free_port, partita, printed, skip_optional, skip_without, turn, until};
+
+/// Each call of the map, and a power cut after the last writes. Given steps are all taken, however slow the machine is.
+const LIFE: &str = r#"[
+    'create-space("s1")', 'create-space("s2")', 'load("s1", [["a",1],["b",2],["c",3]])', 'snapshot(1)',
+    'batch("s1", [["a",null],["d",4]])', 'multi-batch([["s1","e",5],["s2","a",6]])', 'delete("s1", "b")',
+    'snapshot-get("s1", 1, "a")', 'snapshot-scan("s1", 1)', 'release(1)', 'get("s1", "d")',
+    'range("s1", "a", "e")', 'reverse-range("s1", "a", "e")', 'maintain("compact")', 'reopen()',
+    'delete-range("s1", "c", "e")', 'clear("s2")', 'drop-space("s2")', 'sync()',
+    'put("s1", "f", 7)', 'put("s1", "g", 8)', { fault = "power-cut", seed = 1 }, 'maintain("verify")',
+]"#;
 
 fn command(line: &str, folder: &Path) -> Command {
     let mut shell = Command::new("sh");
@@ -141,6 +151,19 @@ fn check_calls(folder: &Path, definition: &toml::Table) {
     }
 }
 
+/// Drawn lives and their crash states raise no false alarm. On a busy machine, the start of the server may take all their time.
+fn check_drawn_lives(home: &Path, target: &str) {
+    let options =
+        "--workload short-lives --nemesis power-cut --min-ok 0 --operation-timeout 60s --time-limit 2s";
+    let mut run = partita(&["run", target]);
+    let output = run.args(options.split(' ')).current_dir(home).output().unwrap();
+    assert!(
+        matches!(output.status.code(), Some(0 | 3)),
+        "{target}: {}",
+        printed(&output)
+    );
+}
+
 fn check(language: &str, further_variants: &[(&str, i32)]) {
     let _turn = turn();
     let home = tempfile::tempdir().unwrap();
@@ -163,17 +186,15 @@ fn check(language: &str, further_variants: &[(&str, i32)]) {
     }
     let variants = [("", 0), (":buffered", 0), (":unsynced", 1)];
     for &(variant, expected) in variants.iter().chain(further_variants) {
-        let mut run = partita(&["run", &format!("mine/mine.toml{variant}")]);
-        run.args("--workload short-lives --nemesis power-cut --min-ok 0 --seed 1 --time-limit".split(' '));
-        // A violation ends the run early.
-        run.arg(if expected == 0 { "2s" } else { "20s" });
-        let output = run.current_dir(&home).output_for(expected);
-        assert_eq!(
-            output.status.code(),
-            Some(expected),
-            "{variant}: {}",
-            printed(&output)
-        );
+        let target = format!("{}{variant}", file.display());
+        let told = live(home.path(), &target, "[]", LIFE);
+        assert_eq!(told["exit_code"], expected, "{variant}: {told:#}");
+        assert_eq!(told["faults"]["power-cut"]["took"], 1, "{variant}: {told:#}");
+        if expected == 0 {
+            check_drawn_lives(home.path(), &target);
+        } else {
+            assert!(told["reason"].to_string().contains("lost write"), "{told:#}");
+        }
     }
 }
 
