@@ -2,6 +2,7 @@ use std::cell::Cell;
 
 use proptest::collection::btree_set;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::{Shrinker, shrink};
 
@@ -44,6 +45,8 @@ fn the_first_groups_have_the_size_that_was_asked_for() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn exactly_the_needed_items_stay(needed in btree_set(0..40_u64, 0..6)) {
         let fails = |items: &[u64]| needed.iter().all(|item| items.contains(item));

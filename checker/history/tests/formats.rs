@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use partita_history::format::{self, ALL, Format, LINE_BYTES_MAX, Options, detect, edn, find};
 use partita_history::{Event, EventType, History, Moment, OpEvent, Operation, Outcome, Value, jsonl};
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use support::gzip;
 
 /// The files with this extension in some folders of the public corpora, each with its text.
@@ -458,7 +459,7 @@ fn pieces() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2000))]
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(2000) })]
 
     #[test]
     fn no_input_makes_any_reader_panic(

@@ -8,6 +8,7 @@ use std::io::BufReader;
 use partita_history::format::{self, Options, Together};
 use partita_history::{History, Outcome};
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use support::{read, read_with, told};
 
 fn refusal(text: &str) -> String {
@@ -452,6 +453,8 @@ fn events_with_other_names_are_read() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     /// Operations come out as they went in, whatever their order in the file: only their times count.
     #[test]
     fn the_order_of_rows_does_not_matter(

@@ -61,11 +61,11 @@ def test_a_mistake_in_the_model_is_no_verdict() -> None:
 
 
 def test_tokens_survive_a_crash(tmp_path: Path) -> None:
-    partita.run(TOY, nemesis="kill", time_limit="10s", min_ok=1, runs_dir=tmp_path)
+    partita.run(TOY, nemesis="kill", time_limit="10s", min_ok=1, seed=1, runs_dir=tmp_path)
 
 
 def test_forgotten_tokens_are_found(tmp_path: Path) -> None:
     with pytest.raises(partita.NotValid, match="invalid"):
         # A run may miss a bug.
-        for _ in range(10):
-            partita.run(f"{TOY}:forgets-tokens", nemesis="kill", time_limit="15s", min_ok=1, runs_dir=tmp_path)
+        for seed in range(10):
+            partita.run(f"{TOY}:forgets-tokens", nemesis="kill", time_limit="15s", min_ok=1, seed=seed, runs_dir=tmp_path)

@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
+use crate::seeds::{SEEDED, pass_seed};
 use crate::support::{printed, root, skip_optional, until};
 
 /// The scripts, each with the programs that it needs.
@@ -71,8 +72,9 @@ impl Bed {
 
     /// `partita` with these words, which are separated by spaces.
     pub(crate) fn partita(&self, line: &str) -> Command {
-        let mut command = self.command(env!("CARGO_BIN_EXE_partita"));
-        command.args(line.split(' '));
+        let mut command = self.command(SEEDED);
+        command.arg(env!("CARGO_BIN_EXE_partita")).args(line.split(' '));
+        pass_seed(&mut command);
         command
     }
 

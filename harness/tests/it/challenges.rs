@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use crate::longer_runs::{exited_with, until_enough};
+use crate::seeds::{SEEDED, pass_seed};
 use crate::support::{partita, printed, root, skip_without, small_turn};
 
 /// Each workload, with its row of `ci/challenges`.
@@ -91,11 +92,12 @@ fn follow(workload: &str, language: &str, home: &Path, codes: &[i32]) {
     let commands: Vec<_> = text.lines().filter(|line| line.starts_with("  ")).collect();
     assert!(commands.len() >= codes.len(), "{text}");
     for (command, &code) in commands.iter().zip(codes) {
-        let command = command.replacen("partita ", "\"$0\" ", 1);
+        let command = command.replacen("partita ", "\"$0\" \"$1\" ", 1);
         until_enough(|factor| {
             let command = command.replace("--time-limit 5", &format!("--time-limit {}", 2 * factor));
             let mut shell = Command::new("sh");
-            shell.args(["-c", &command, env!("CARGO_BIN_EXE_partita")]);
+            shell.args(["-c", &command, SEEDED, env!("CARGO_BIN_EXE_partita")]);
+            pass_seed(&mut shell);
             shell.current_dir(home).env("XDG_STATE_HOME", home);
             exited_with(code, shell.output().unwrap())
         });

@@ -101,7 +101,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
     let _turn = turn();
     let number = |name: &str| std::env::var(name).ok()?.parse::<u64>().ok();
     let kills = number("PARTITA_KILLS").unwrap_or(KILLS);
-    let seed = number("PARTITA_SEED").unwrap_or_else(|| u64::from(std::process::id()));
+    let seed = number("PARTITA_SEED").unwrap_or(1);
     let mut state = seed;
     let runs = tempfile::tempdir().unwrap();
     let tracks = runs.path().join("schedule.toml");

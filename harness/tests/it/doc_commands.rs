@@ -5,7 +5,8 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use crate::support::{has_netns, printed, root, skip_optional, skip_without, turn};
+use crate::seeds::SEEDED;
+use crate::support::{has_netns, partita, printed, root, skip_optional, skip_without, turn};
 
 /// Commands that aren't run here, each identified by a part of its text, with the reason.
 const NOT_RUN: &[(&str, &str)] = &[
@@ -91,8 +92,8 @@ const READERS_OWN: &[(&str, &str)] = &[
         ),
     ),
     ("./mykv.toml", "partita new mykv && cp mykv/* ."),
-    ("./partita-old", "ln -s $(command -v partita) partita-old"),
-    ("./partita-new", "ln -s $(command -v partita) partita-new"),
+    ("./partita-old", "ln -s $(type -P partita) partita-old"),
+    ("./partita-new", "ln -s $(type -P partita) partita-new"),
     ("runs/latest", A_RUN),
     ("runs/A", A_RUN),
     ("runs/B", A_RUN),
@@ -207,10 +208,11 @@ fn shell(command: &str, folder: &Path, programs: &Path) -> Output {
     // Samples in Rust are built with the toolchain that is there.
     let tool =
         |name: &str, folder: &str| std::env::var_os(name).map_or_else(|| home.join(folder), PathBuf::from);
+    let command = format!(r#"partita() {{ "$0" partita "$@"; }}; {command}"#);
     Command::new("timeout")
         // Nothing is timed here: this only ends what hangs.
         .arg(partita_skip::wait_limit().as_secs().to_string())
-        .args(["bash", "-c", command])
+        .args(["bash", "-c", command.as_str(), SEEDED])
         .current_dir(folder)
         .env("HOME", folder)
         .env("CARGO_HOME", tool("CARGO_HOME", ".cargo"))
@@ -291,8 +293,7 @@ fn commands_in_the_docs_work_as_they_stand() {
 #[test]
 fn the_plan_that_is_built_in_leaves_out_what_is_not_installed() {
     let home = tempfile::tempdir().unwrap();
-    let listed = Command::new(env!("CARGO_BIN_EXE_partita"))
-        .args(["matrix", "--dry-run"])
+    let listed = partita(&["matrix", "--dry-run"])
         .current_dir(&home)
         .env("PATH", "")
         .output()

@@ -15,6 +15,7 @@ use partita::target::*;
 use partita::workload::{Generator, Workload};
 
 use crate::longer_runs::until_enough;
+use crate::seeds::seeded_test;
 use crate::support::{json, printed, turn};
 
 /// Our own Raft, as if somebody had added it.
@@ -188,7 +189,7 @@ fn a_test_runs_a_cluster_and_gives_a_command_that_repeats_it() {
     let _turn = turn();
     let (run, seconds) = until_enough(|factor| {
         let seconds = u64::from(5 * factor);
-        let run = partita::test(&Added)
+        let run = seeded_test(&Added)
             .nodes(3)
             .workload(&AddedWorkload { extra_checks: &[] })
             .model(REGISTER)
@@ -275,7 +276,7 @@ impl HistoryChecker for WriteQuota {
 fn a_check_of_ones_own_decides_a_run_and_is_known_to_every_command() {
     let _turn = turn();
     let run = until_enough(|factor| {
-        let run = partita::test(&Added)
+        let run = seeded_test(&Added)
             .nodes(3)
             .workload(&AddedWorkload {
                 extra_checks: &["large-quota", "small-quota"],
@@ -396,7 +397,7 @@ impl Workload for OwnSql {
 fn a_workload_and_a_model_of_ones_own_may_be_named_sql() {
     let _turn = turn();
     let run = until_enough(|factor| {
-        let test = partita::test(&Added).nodes(3).workload(&OwnSql).nemesis("none");
+        let test = seeded_test(&Added).nodes(3).workload(&OwnSql).nemesis("none");
         let test = test.model(Model {
             name: "sql",
             ..REGISTER
@@ -418,7 +419,7 @@ fn a_workload_and_a_model_of_ones_own_may_be_named_sql() {
 fn a_check_of_ones_own_may_be_named_sql() {
     let _turn = turn();
     let run = until_enough(|factor| {
-        let test = partita::test(&Added).nodes(3).workload(&OwnSql).nemesis("none");
+        let test = seeded_test(&Added).nodes(3).workload(&OwnSql).nemesis("none");
         let test = test.checker(&WriteQuota("sql", 1));
         let run = test.time_limit(factor * Duration::from_secs(1)).run();
         match run.is_invalid() {
@@ -432,5 +433,5 @@ fn a_check_of_ones_own_may_be_named_sql() {
 #[test]
 #[should_panic(expected = "has no verdict")]
 fn a_run_that_can_not_be_made_is_no_violation() {
-    partita::test(&Added).nemesis("no-such-fault").run();
+    seeded_test(&Added).nemesis("no-such-fault").run();
 }

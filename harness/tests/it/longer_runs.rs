@@ -9,6 +9,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use crate::seeds::{pass_seed, with_seed};
 use crate::support::{json, partita, printed};
 
 /// Calls `attempt` with a growing factor for its times, until it succeeds. Its error says what was too little.
@@ -16,7 +17,7 @@ use crate::support::{json, partita, printed};
 pub(crate) fn until_enough<T>(mut attempt: impl FnMut(u32) -> Result<T, String>) -> T {
     let mut last = String::new();
     for factor in partita_skip::doubling_factors() {
-        match attempt(factor) {
+        match with_seed(factor, || attempt(factor)) {
             Ok(result) => return result,
             Err(too_little) => last = too_little,
         }
@@ -39,7 +40,7 @@ pub(crate) fn exited_with(expected: i32, output: Output) -> Result<Output, Strin
     Ok(output)
 }
 
-/// The same command, with its `--time-limit` multiplied.
+/// The same command, with its `--time-limit` multiplied, and the seed of this try.
 fn lengthened(command: &Command, factor: u32) -> Command {
     let mut words = Vec::from_iter(command.get_args().map(OsString::from));
     if let Some(at) = words.iter().rposition(|word| word == "--time-limit") {
@@ -58,6 +59,7 @@ fn lengthened(command: &Command, factor: u32) -> Command {
     if let Some(folder) = command.get_current_dir() {
         longer.current_dir(folder);
     }
+    pass_seed(&mut longer);
     longer
 }
 

@@ -69,6 +69,7 @@ mod run_failures;
 mod runs;
 mod same_in_all_formats;
 mod scripts;
+mod seeds;
 mod serving;
 mod shards;
 mod shipped_definitions;

@@ -139,7 +139,7 @@ fn a_full_disk_is_never_a_pass() {
     }
     let runs = tempfile::tempdir().unwrap();
     // The history lies on the small file system; what the nodes store lies there too, and both run out.
-    let script = r#"mount -t tmpfs -o size=600k none "$0" && exec "$1" run --json --runs-dir "$0" --nodes 1 --nemesis none --time-limit 20s"#;
+    let script = r#"mount -t tmpfs -o size=600k none "$0" && exec "$1" run --json --runs-dir "$0" --nodes 1 --nemesis none --time-limit 20s --seed 1"#;
     let output = unshare()
         .args(["sh", "-c", script])
         .arg(runs.path())

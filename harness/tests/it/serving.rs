@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use crate::support::partita;
 
@@ -217,10 +217,7 @@ fn invalid_arguments_of_serve_are_a_usage_error() {
         &["serve", "/no/such/directory"][..],
         &["serve", ".", "--listen", &taken],
     ] {
-        let output = Command::new(env!("CARGO_BIN_EXE_partita"))
-            .args(arguments)
-            .output()
-            .unwrap();
+        let output = partita(arguments).output().unwrap();
         assert_eq!(
             output.status.code(),
             Some(254),

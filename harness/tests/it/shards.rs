@@ -127,10 +127,8 @@ fn a_shard_refuses_a_controller_with_another_protocol() {
 fn begin(bed: &Bed, name: &str, machines: &str) -> (Child, String) {
     fs::write(bed.path().join("nightly.toml"), [SIMULATED, REAL].concat()).unwrap();
     let log = bed.path().join(format!("{name}.log"));
-    let mut night = bed.command(env!("CARGO_BIN_EXE_partita"));
-    night
-        .args(["matrix", "--seed=7", "--dir", name])
-        .args(machines.split(' '));
+    let mut night = bed.partita("matrix");
+    night.args(["--seed=7", "--dir", name]).args(machines.split(' '));
     night.stdout(Stdio::null()).stderr(File::create(&log).unwrap());
     let (mut night, mut shard) = (night.spawn().unwrap(), None);
     until("a cell has ended", || {
@@ -254,9 +252,9 @@ fn a_night_as_a_job_survives_the_loss_of_a_pod() {
         "spec: {template: {spec: {securityContext: {runAsUser: 0}}}}",
     )
     .unwrap();
-    let mut refused = bed.command(env!("CARGO_BIN_EXE_partita"));
+    let mut refused = bed.partita("matrix");
     let refused = refused
-        .args(["matrix", "--job-patch=root.yaml"])
+        .arg("--job-patch=root.yaml")
         .args(machines.split(' '))
         .output()
         .unwrap();

@@ -163,6 +163,7 @@ struct WithLosses<'a> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     use super::*;
     use crate::{EventType, FaultEvent, FaultOutcome, FaultPhase, OpEvent, Value};
@@ -186,6 +187,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn json_lines_round_trip(value in value(), key in value(), observed in prop::option::of(value())) {
             let event = OpEvent {

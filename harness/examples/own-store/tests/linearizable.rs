@@ -15,6 +15,7 @@ fn stays_linearizable_under_partitions() {
         .nodes(3)
         .nemesis("partition,kill")
         .time_limit(Duration::from_secs(20))
+        .seed(1)
         .run();
     assert!(run.is_valid(), "{run}");
 }
@@ -26,6 +27,7 @@ fn reads_from_a_cache_may_be_old() {
         .nemesis("none")
         .time_limit(Duration::from_secs(10))
         .option("reads", "local")
+        .seed(1)
         .run();
     assert!(run.is_invalid(), "{run}");
 }
@@ -33,7 +35,7 @@ fn reads_from_a_cache_may_be_old() {
 #[test]
 fn the_program_is_a_whole_partita() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_own-store"));
-    command.args("run raft --nodes 3 --nemesis none --time-limit 10s".split(' '));
+    command.args("run raft --nodes 3 --nemesis none --time-limit 10s --seed 1".split(' '));
     let folder = env!("CARGO_TARGET_TMPDIR");
     let output = command
         .current_dir(folder)

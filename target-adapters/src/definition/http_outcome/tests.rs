@@ -2,6 +2,7 @@ use std::path::Path;
 
 use partita_history::{Outcome, Value};
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::super::parse;
 use super::super::validated::Clients;
@@ -395,7 +396,12 @@ fn insertion() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 2000,
+        failure_persistence: None,
+        rng_seed: RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    })]
 
     /// If a read drops out of the history, the stale value that it held goes with it.
     #[test]

@@ -1,4 +1,5 @@
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::EventType;
@@ -28,6 +29,8 @@ fn written(events: &[Event]) -> Vec<u8> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn edn_round_trips(
         (input, output, key, observed) in (value(), value(), value(), prop::option::of(value())),

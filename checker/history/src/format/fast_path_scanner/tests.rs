@@ -1,6 +1,7 @@
 //! The scanner must be invisible: with and without it, a text gives the same history or the same error.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::format::{self, Options};
@@ -127,7 +128,7 @@ fn maps(is_edn: bool) -> impl Strategy<Value = [String; 2]> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2000))]
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(2000) })]
 
     #[test]
     fn the_scanner_agrees_with_the_json_parser(events in maps(false), end in prop::sample::select(vec!["", " ", ",", "\r", "x", " ,"])) {

@@ -1,0 +1,90 @@
+//! No test leaves its seed to chance. Commands start through `tests/seeded`, which adds a seed if they name none: 1, and in a retry
+//! the factor of that try.
+
+use std::cell::Cell;
+use std::fs;
+use std::process::Command;
+
+use crate::architecture::sources;
+use crate::support::{partita, printed, root};
+
+/// The script. Its arguments are a command line of Partita, with the program.
+pub(crate) const SEEDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/seeded");
+
+thread_local! {
+    static SEED: Cell<u32> = const { Cell::new(1) };
+}
+
+/// Gives this seed to what `attempt` starts on this thread.
+pub(crate) fn with_seed<T>(seed: u32, attempt: impl FnOnce() -> T) -> T {
+    let outer = SEED.replace(seed);
+    let result = attempt();
+    SEED.set(outer);
+    result
+}
+
+/// Tells the script the seed of this try.
+pub(crate) fn pass_seed(command: &mut Command) {
+    command.env("TEST_SEED", SEED.get().to_string());
+}
+
+/// A run through the library, with the seed of this try.
+pub(crate) fn seeded_test(target: &'static dyn partita::target::Target) -> partita::Test {
+    partita::test(target).seed(u64::from(SEED.get()))
+}
+
+#[test]
+fn only_a_command_that_would_draw_a_seed_gets_one() {
+    // `+` is where the seed goes.
+    for line in [
+        "run+",
+        "run+ maelstrom --seeds 3",
+        "--color never --no-config matrix+ --dry-run",
+        "hunt+ --plan plan.toml",
+        "maelstrom test+ --bin node -- --seed 5",
+        "run raft --seed 5",
+        "matrix --seed=5",
+        "run --json --plan plan.toml",
+        "hunt --resume hunt",
+        "maelstrom serve",
+        "check run",
+    ] {
+        let mut command = Command::new(SEEDED);
+        command.arg("echo").args(line.replace('+', "").split(' '));
+        let output = command.env_remove("TEST_SEED").output().unwrap();
+        let started = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(started.trim_end(), line.replace('+', " --seed 1"));
+    }
+}
+
+#[test]
+fn a_retry_has_a_seed_of_its_own() {
+    let words = ["maelstrom", "test", "--bin", "/bin/cat", "--print-command"];
+    let said = || printed(&partita(&words).output().unwrap());
+    let (retry, later) = (with_seed(4, said), said());
+    assert!(retry.contains(" --seed 4\n"), "{retry}");
+    assert!(later.contains(" --seed 1\n"), "{later}");
+}
+
+#[test]
+fn no_test_goes_around_the_seeds() {
+    for path in sources(&root()) {
+        if path.ends_with("it/seeds.rs") {
+            continue;
+        }
+        let (code, file) = (fs::read_to_string(&path).unwrap(), path.display());
+        assert!(
+            code.matches("proptest! {").count() <= code.matches("RngSeed::Fixed(").count(),
+            "{file}: give each `proptest!` an `rng_seed`"
+        );
+        if path.starts_with(root().join("harness/tests")) {
+            for (unseeded, instead) in [
+                (r#"new(env!("CARGO_BIN_EXE_partita"))"#, "support::partita"),
+                (r#"command(env!("CARGO_BIN_EXE_partita"))"#, "Bed::partita"),
+                ("partita::test(", "seeds::seeded_test"),
+            ] {
+                assert!(!code.contains(unseeded), "{file}: use `{instead}`");
+            }
+        }
+    }
+}
