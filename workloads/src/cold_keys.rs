@@ -121,6 +121,12 @@ impl ColdKeys {
         begun.is_some()
     }
 
+    /// Forgets all keys but this one; `None` if it is not cold.
+    pub fn only(mut self, key: &Value) -> Option<ColdKeys> {
+        self.acknowledged = [self.acknowledged.take(&number(key)?)?].into();
+        Some(self)
+    }
+
     /// The last reads of the cold keys, each at every node. What `finally` returns then reads those that no node has shown, and goes on
     /// with `then`.
     pub fn final_reads(self, then: Box<dyn Generator>) -> Box<dyn Generator> {
@@ -155,13 +161,11 @@ impl Generator for AtEachNode {
         true
     }
 
-    fn poll(&mut self, client: Client, turn: Turn, rng: &mut Random) -> Poll {
+    fn poll(&mut self, client: Client, turn: Turn, _: &mut Random) -> Poll {
         let (unread, failures) = &mut self.nodes[turn.node];
-        // In random order, so that the nodes together cover the most if time runs out.
-        let Some(&key) = unread.iter().choose(rng).filter(|_| *failures < FAILURES_MAX) else {
+        let Some(key) = unread.pop_first().filter(|_| *failures < FAILURES_MAX) else {
             return Poll::Done;
         };
-        unread.remove(&key);
         self.begun.insert(client.process, (key, turn.node));
         Poll::Op(read(key))
     }
@@ -184,7 +188,7 @@ impl Generator for AtEachNode {
     fn finally(self: Box<Self>) -> Box<dyn Generator> {
         Box::new(Both(
             self.then,
-            UntilOk::new(self.unseen.into_iter().map(read), 1),
+            UntilOk::new(self.unseen.into_iter().map(read), 2),
         ))
     }
 }

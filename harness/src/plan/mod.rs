@@ -62,6 +62,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use partita_checker::Model;
 use partita_generator::faults::{FaultKind, PlannedFault};
+use partita_generator::milestone::Milestone;
 use partita_history::History;
 use partita_nemesis::crash_points::CrashPoints;
 use partita_nemesis::fault::{self, Failpoint, Fault};
@@ -100,6 +101,8 @@ pub(crate) const INTERVALS_MS: std::ops::RangeInclusive<u64> = 100..=3_600_000;
 /// A longer run is surely a mistake: 24 hours.
 const TIME_LIMIT_MS_MAX: u64 = 24 * 3600 * 1000;
 
+/// A load with milestones lasts at most so many times its time limit.
+const MILESTONE_TIMES: u64 = 4;
 const ON_THIS_MACHINE: Obstacle = |fault| fault.impossible();
 
 /// Reads the options of `partita run` that a user has written in a file, or for another command. Only `cli` has one.
@@ -330,9 +333,17 @@ impl Plan {
     /// How long the load may last if the system sets the pace, in milliseconds.
     pub(crate) fn longest_ms(&self) -> u64 {
         match self.unset.time_limit {
+            _ if self.has_milestones() => MILESTONE_TIMES * self.time_limit_ms,
             true => LONGEST_MS.max(self.time_limit_ms),
             false => self.time_limit_ms,
         }
+    }
+
+    /// Whether a fault waits for another. The load then goes on until the schedule is done.
+    pub(crate) fn has_milestones(&self) -> bool {
+        self.faults
+            .iter()
+            .any(|it| Milestone::awaited(&it.settings).is_some())
     }
 
     /// A message for each function with too few ok operations.

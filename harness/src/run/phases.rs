@@ -192,7 +192,7 @@ async fn recover(
         }
     }
     cluster.final_heal()?;
-    Ok(())
+    recovery::reread_violated_key(run, live, online, process).await
 }
 
 /// Notes what the target, the restarter and the relay have seen.

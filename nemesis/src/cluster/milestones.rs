@@ -8,6 +8,14 @@ use super::Cluster;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
+/// How far a fault has come.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Progress {
+    /// Each with its node.
+    reached: Vec<(Milestone, usize)>,
+    is_over: bool,
+}
+
 impl Cluster {
     /// The nodes that the latest fault hit.
     pub(crate) fn last_hit(&self) -> Option<Vec<usize>> {
@@ -21,22 +29,40 @@ impl Cluster {
         }
     }
 
-    /// Tells the faults that wait for this milestone, and gives them the time to notice.
-    pub(crate) async fn reach(&self, milestone: Milestone, node: usize) {
-        self.milestones.lock().push((milestone, node));
-        tokio::time::sleep(POLL_INTERVAL).await;
+    /// Tells those who wait for this milestone of a fault, and gives them the time to notice.
+    pub(crate) async fn reach(&self, fault: u64, milestone: Milestone, node: usize) {
+        let is_awaited = self
+            .milestones
+            .lock()
+            .get_mut(&fault)
+            .map(|it| it.reached.push((milestone, node)))
+            .is_some();
+        if is_awaited {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 
-    /// Waits until the milestone of this name is next reached, and returns its node.
-    pub(crate) async fn next_milestone(&self, name: &str) -> usize {
-        let before = self.milestones.lock().len();
+    /// Begins to record the milestones of a fault.
+    pub(crate) fn follow_milestones(&self, fault: u64) {
+        self.milestones.lock().insert(fault, Progress::default());
+    }
+
+    /// The fault was healed or skipped.
+    pub(crate) fn end_milestones(&self, fault: u64) {
+        self.milestones
+            .lock()
+            .entry(fault)
+            .and_modify(|it| it.is_over = true);
+    }
+
+    /// Waits until a fault that is followed has reached the milestone, and returns its node; `None` if the fault ends without that.
+    pub(crate) async fn milestone(&self, fault: u64, milestone: Milestone) -> Option<usize> {
         loop {
-            tokio::time::sleep(POLL_INTERVAL).await;
-            if let Some(&(_, node)) = self.milestones.lock()[before..]
-                .iter()
-                .find(|(it, _)| it.name() == name)
-            {
-                return node;
+            let Progress { reached, is_over } = self.milestones.lock().get(&fault)?.clone();
+            match reached.into_iter().find(|it| it.0 == milestone) {
+                Some((_, node)) => return Some(node),
+                None if is_over => return None,
+                None => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     }

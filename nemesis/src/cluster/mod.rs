@@ -28,7 +28,6 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use partita_generator::milestone::Milestone;
 use partita_history::disk_loss::DiskLoss;
 use partita_virtual_time::Supervisor;
 use tokio::time::Instant;
@@ -116,8 +115,8 @@ pub struct Cluster {
     slow_exits: Mutex<slow_exits::SlowExits>,
     /// The nodes that the latest fault hit.
     last_hit: Mutex<Option<Vec<usize>>>,
-    /// The milestones that faults have reached, each with its node.
-    milestones: Mutex<Vec<(Milestone, usize)>>,
+    /// By the number of the fault.
+    milestones: Mutex<BTreeMap<u64, milestones::Progress>>,
     /// When each fault last began to interfere with links, or struck at its failpoint.
     pub(crate) imposed: Mutex<BTreeMap<u64, Instant>>,
     /// What the disks lost under each fault, until that is recorded.

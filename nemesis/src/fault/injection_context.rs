@@ -162,6 +162,10 @@ impl<'a> Hit<'a> {
 
     /// Describes the links that are hit.
     pub(super) fn links_text(&self) -> String {
+        if names_by_role(self.shape, self.cluster.names()) {
+            let links = Vec::from_iter(self.links.iter().map(|&link| self.cluster.link_name(link)));
+            return format!("{} ({})", self.shape, links.join(", "));
+        }
         let others = (0..self.cluster.len()).filter(|node| !self.victims.contains(node));
         let template = match self.def {
             Some(def) => def.links_text,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use partita_generator::milestone::Milestone;
 use partita_history::counted;
 
 use super::builtin_definition::Builtin;
@@ -66,6 +67,7 @@ pub(super) async fn inject(hit: Hit<'_>, interference: Interference) -> Injectio
         if let Some(flapping) = flapping {
             evidence.note(format!("cut {}", counted(flapping.end().await.into(), "time")));
         }
+        let mut has_caught_up = false;
         let lifted = if course == Course::UntilSnapshot {
             let ended = until_snapshot::Cut {
                 id,
@@ -74,13 +76,19 @@ pub(super) async fn inject(hit: Hit<'_>, interference: Interference) -> Injectio
             }
             .end(&context, nodes[0])
             .await;
-            ended.map(|note| evidence.note(note))
+            ended.map(|(note, is_done)| {
+                evidence.note(note);
+                has_caught_up = is_done;
+            })
         } else {
             context.cluster.lift(id).await.map(drop)
         };
-        evidence
-            .and(context.cluster.network().probe_healed(&period).await)
-            .unless(lifted)
+        evidence.add(context.cluster.network().probe_healed(&period).await);
+        // Only now, since the next cut would confuse the probe.
+        if has_caught_up {
+            context.cluster.reach(id, Milestone::CaughtUp, nodes[0]).await;
+        }
+        evidence.unless(lifted)
     };
     let mut injected = hit.result(hit.victims.clone(), evidence.unless(imposed), heal);
     injected.what = hit.links_text();

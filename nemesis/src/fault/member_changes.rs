@@ -39,6 +39,8 @@ pub(super) enum Absence {
 /// How absent nodes come back.
 #[derive(Clone, Copy)]
 pub(super) struct Rejoin {
+    /// The number of the fault that has removed them, if that is known.
+    pub(super) fault: Option<u64>,
     pub(super) as_learner: bool,
     /// At another address.
     pub(super) moves: bool,
@@ -93,6 +95,7 @@ impl<'a> MemberChanges<'a> {
             context,
             administrator,
             rejoin: Rejoin {
+                fault: None,
                 as_learner: administrator.member_facts().has_learners,
                 moves: false,
                 in_turn: false,
@@ -149,6 +152,12 @@ impl<'a> MemberChanges<'a> {
                 return self.evidence.doubt(format!("no majority says {claim}"));
             }
             tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    pub(super) async fn reach(&self, milestone: Milestone, node: usize) {
+        if let Some(fault) = self.rejoin.fault {
+            self.context.cluster.reach(fault, milestone, node).await;
         }
     }
 
@@ -215,12 +224,27 @@ impl<'a> MemberChanges<'a> {
 
     /// Adds the absent nodes, one by one, and waits until the members report that.
     pub(super) async fn add_all(&mut self, deadline: Instant) {
-        for (node, _) in self.absent.clone() {
-            if self.add(node, deadline).await.is_none() && self.rejoin.in_turn {
-                break;
+        let cluster = &self.context.cluster;
+        let adding = async {
+            for (node, _) in self.absent.clone() {
+                if self.add(node, deadline).await.is_none() && self.rejoin.in_turn {
+                    break;
+                }
             }
+            self.expect_members(deadline.max(Instant::now() + KNOWN)).await;
+        };
+        // The run is invalid then, and the quorum may never come back.
+        let crashed = async {
+            while cluster.unexpected_exits().is_empty() {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+            tokio::time::sleep(KNOWN).await;
+        };
+        tokio::select! {
+            biased;
+            () = adding => {}
+            () = crashed => self.evidence.doubt("it was given up, since a node has ended by itself"),
         }
-        self.expect_members(deadline.max(Instant::now() + KNOWN)).await;
     }
 
     /// Takes the steps that a node still needs to become a voter. `None` if one of them fails.
@@ -243,7 +267,7 @@ impl<'a> MemberChanges<'a> {
             self.restart_as(Absence::Empty, node, deadline).await?;
         }
         if self.absence(node)? != Absence::Added {
-            cluster.reach(Milestone::MemberJoining, node).await;
+            self.reach(Milestone::MemberJoining, node).await;
             match as_learner {
                 true => {
                     self.make(node, "added as a learner", deadline, || {
@@ -265,14 +289,14 @@ impl<'a> MemberChanges<'a> {
             self.expect_answer(node, starts_late, deadline).await?;
         }
         if as_learner {
-            cluster.reach(Milestone::LearnerAdded, node).await;
+            self.reach(Milestone::LearnerAdded, node).await;
             tokio::time::sleep(LEARNING).await;
             self.make(node, "promoted", deadline, || administrator.promote(node))
                 .await?;
         }
         self.absent.retain(|(absent, _)| *absent != node);
         cluster.corrupted.note_member(node);
-        cluster.reach(Milestone::MemberAdded, node).await;
+        self.reach(Milestone::MemberAdded, node).await;
         Some(())
     }
 

@@ -83,6 +83,7 @@ fn rejoin(hit: &Hit<'_>) -> Result<Rejoin, String> {
         _ => facts.has_learners,
     };
     Ok(Rejoin {
+        fault: Some(hit.id),
         as_learner,
         moves,
         in_turn: 2 * hit.victims.len() > hit.cluster.len(),
@@ -131,7 +132,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     let nodes: Vec<usize> = changes.absent.iter().map(|(node, _)| *node).collect();
     cluster.remember_hit(&nodes);
     if let Some(&(node, _)) = changes.absent.iter().rfind(|(_, it)| *it != Absence::Uncertain) {
-        cluster.reach(Milestone::MemberRemoved, node).await;
+        changes.reach(Milestone::MemberRemoved, node).await;
     }
     if hit.course() == Course::Replace {
         changes
@@ -182,7 +183,7 @@ pub async fn restore_members(context: &Context) -> Vec<String> {
             changes.rejoin.in_turn = 2 * changes.absent.len() > all.len();
             changes.add_all(deadline).await;
         }
-        if Instant::now() >= deadline {
+        if Instant::now() >= deadline || !context.cluster.unexpected_exits().is_empty() {
             return changes.evidence.notes;
         }
         tokio::time::sleep(POLL_INTERVAL).await;

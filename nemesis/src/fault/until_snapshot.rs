@@ -22,7 +22,7 @@ const TRIES: [(usize, Duration); 3] = [
 /// If nothing has been applied for this long, no snapshot is coming.
 const STALL_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long a node may take to catch up. That may include a new connection, an election and a restart.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(6);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(12);
 const TRUNCATE_EVERY: Duration = Duration::from_millis(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -42,8 +42,8 @@ enum CatchUp {
 }
 
 impl Cut {
-    /// Lifts the cut of this node, and describes what came of it.
-    pub(super) async fn end(self, context: &Context, node: usize) -> Result<String, ClusterError> {
+    /// Lifts the cut of this node. Describes what came of it, and says whether the node has [caught up](Milestone::CaughtUp).
+    pub(super) async fn end(self, context: &Context, node: usize) -> Result<(String, bool), ClusterError> {
         let (cluster, name) = (&context.cluster, context.cluster.name(node));
         let first = context.observer.look().await;
         let tells = first.iter().flatten().any(|it| it.snapshots_installed.is_some());
@@ -54,34 +54,25 @@ impl Cut {
             // Without evidence there is no second try, so the first takes all its time.
             let is_writing = outrun(context, if tells { snapshots } else { usize::MAX }, limit).await;
             let before = context.observer.look().await;
-            cluster.reach(Milestone::CatchingUp, node).await;
+            cluster.reach(self.id, Milestone::CatchingUp, node).await;
             cluster.lift(self.id).await?;
-            let outcome = match catch_up(context, node, &before).await {
-                CatchUp::BySnapshot => "installed a snapshot",
-                CatchUp::Otherwise if !tells => "does not tell whether it installed a snapshot",
+            let (outcome, has_caught_up) = match catch_up(context, node, &before).await {
+                CatchUp::BySnapshot => ("installed a snapshot", true),
+                CatchUp::Otherwise if !tells => ("does not tell whether it installed a snapshot", true),
                 CatchUp::Otherwise if is_writing && tries < TRIES.len() => {
                     cluster
                         .impose(self.id, self.interference, self.links.clone())
                         .await?;
                     continue;
                 }
-                CatchUp::Otherwise => {
-                    return Ok(format!(
-                        "{name} caught up, and was not seen to install a snapshot"
-                    ));
-                }
-                CatchUp::NotYet => {
-                    return Ok(format!(
-                        "{name} was not seen to catch up within {} s",
-                        CATCH_UP_TIMEOUT.as_secs()
-                    ));
-                }
+                CatchUp::Otherwise => ("caught up, and was not seen to install a snapshot", false),
+                CatchUp::NotYet => ("was not seen to catch up in time", false),
             };
-            cluster.reach(Milestone::CaughtUp, node).await;
-            return Ok(match tries {
-                1 => format!("{name} {outcome}"),
-                _ => format!("{name} {outcome}, after it was cut off {tries} times"),
-            });
+            let again = (tries > 1).then(|| format!(", after it was cut off {tries} times"));
+            return Ok((
+                format!("{name} {outcome}{}", again.unwrap_or_default()),
+                has_caught_up,
+            ));
         }
     }
 }
@@ -121,11 +112,15 @@ async fn catch_up(context: &Context, node: usize, before: &[Option<Status>]) -> 
     let goal = before.iter().flatten().map(|it| it.applied).max().unwrap_or(0);
     let mut installed = of_node(before).and_then(|it| it.snapshots_installed);
     let (began, mut had_caught_up) = (Instant::now(), false);
-    // Some systems give a position only at the leader.
-    if before.iter().flatten().filter(|it| it.applied > 0).count() < 2 {
+    // A system that tells nothing of snapshots may not have any, nor a position on followers.
+    if before
+        .iter()
+        .flatten()
+        .all(|it| it.snapshot_index.or(it.snapshots_installed).is_none())
+    {
         return CatchUp::Otherwise;
     }
-    while began.elapsed() < CATCH_UP_TIMEOUT {
+    while began.elapsed() < CATCH_UP_TIMEOUT && context.cluster.unexpected_exits().is_empty() {
         sleep(POLL_INTERVAL).await;
         let Some(status) = of_node(&context.observer.look().await) else {
             continue;

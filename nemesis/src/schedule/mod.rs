@@ -70,18 +70,34 @@ pub async fn run(
     let mut tasks = JoinSet::new();
     // A channel wakes several receivers in a random order, so each fault has one of its own.
     let mut stops = Vec::new();
-    for planned in schedule {
+    let sources = Vec::from_iter(
+        schedule
+            .iter()
+            .map(|it| trigger::source(it, schedule, &nemesis.context)),
+    );
+    for &source in sources.iter().flatten() {
+        nemesis.context.cluster.follow_milestones(source);
+    }
+    for (planned, source) in schedule.iter().zip(sources) {
         let (own_stop, is_stopped) = watch::channel(*stop.borrow());
         stops.push(own_stop);
         let turn = Arc::clone(turns.entry(&planned.fault).or_default());
         let scheduled = ScheduledFault {
             nemesis: nemesis.clone(),
             planned: planned.clone(),
+            source,
             start,
             turn,
             safety_net: Arc::clone(&safety_net),
         };
-        tasks.spawn(scheduled.run(is_stopped));
+        tasks.spawn(async move {
+            scheduled.run(is_stopped).await;
+            scheduled
+                .nemesis
+                .context
+                .cluster
+                .end_milestones(scheduled.planned.id);
+        });
     }
     let mut passing_on = JoinSet::new();
     passing_on.spawn(async move {
@@ -154,6 +170,8 @@ const RECOVERY_PAUSE: Duration = Duration::from_millis(700);
 struct ScheduledFault {
     nemesis: Nemesis,
     planned: PlannedFault,
+    /// The fault whose milestone it waits for.
+    source: Option<u64>,
     start: Instant,
     /// Held by the one fault of this name that is in force, where there can be only one. True if the last one has left
     /// the cluster alone for a while: it waited in vain for a failpoint, or watched the restart.
@@ -163,7 +181,7 @@ struct ScheduledFault {
 }
 
 impl ScheduledFault {
-    async fn run(self, mut stop: watch::Receiver<bool>) {
+    async fn run(&self, mut stop: watch::Receiver<bool>) {
         let Some(fault) = self.nemesis.context.find(&self.planned.fault) else {
             return;
         };
@@ -211,10 +229,14 @@ impl ScheduledFault {
         }
         let mut subject = None;
         if let Some(milestone) = Milestone::awaited(&self.planned.settings) {
-            tokio::select! {
+            let reached = tokio::select! {
                 biased;
-                node = context.cluster.next_milestone(milestone) => subject = Some(node),
-                () = stopped(&mut stop) => return self.skip(began, format!("it waited for `{milestone}`: the run ended")),
+                node = trigger::milestone(milestone, self.source, context) => node,
+                () = stopped(&mut stop) => Err("the run ended"),
+            };
+            match reached {
+                Ok(node) => subject = Some(node),
+                Err(why) => return self.skip(began, format!("it waited for `{}`: {why}", milestone.name())),
             }
         }
         // While two followers wait for a snapshot, too few nodes may be left to write one.
@@ -292,6 +314,7 @@ impl ScheduledFault {
         }
         let began = self.now();
         context.cluster.healings.fetch_add(1, Relaxed);
+        let subject = subject.or_else(|| context.cluster.find(value.nodes.first()?));
         if let Some(healed) = injected.heal(context).await {
             let outcome = Some(healed.outcome);
             let phase = FaultPhase::Healed;
@@ -303,6 +326,12 @@ impl ScheduledFault {
                 started: began,
                 ..value
             });
+            if let Some(node) = subject {
+                context
+                    .cluster
+                    .reach(self.planned.id, Milestone::Restarted, node)
+                    .await;
+            }
         }
     }
 

@@ -1,11 +1,13 @@
-//! Waits for a fault's `when` condition: a leader, no leader, or a line in a log.
+//! Waits for a fault's `when` condition: a leader, no leader, a line in a log, or a milestone of another fault.
 
 use std::time::Duration;
 
-use partita_generator::faults::When;
+use partita_generator::faults::{PlannedFault, When};
+use partita_generator::milestone::Milestone;
+use partita_generator::possible_fault::FaultRole;
 
 use crate::cluster::Cluster;
-use crate::fault::{Context, LEADER};
+use crate::fault::{Capability, Context, LEADER, roles};
 
 /// How long it is waited for.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -15,6 +17,39 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub(crate) async fn wait(when: &When, context: &Context) -> Result<(), String> {
     let waited = tokio::time::timeout(TIMEOUT, hold(when, context)).await;
     waited.map_err(|_| format!("it did not hold within {} s", TIMEOUT.as_secs()))
+}
+
+/// The number of the fault whose milestone this one waits for: the first that has it, and is not planned earlier. So the two stay
+/// together, however long the faults before them take.
+pub(super) fn source(waiting: &PlannedFault, schedule: &[PlannedFault], context: &Context) -> Option<u64> {
+    let milestone = Milestone::awaited(&waiting.settings)?;
+    let has_it = |planned: &&PlannedFault| {
+        context.find(&planned.fault).is_some_and(|fault| match milestone {
+            Milestone::CatchingUp | Milestone::CaughtUp => fault.shape_facts(&planned.shape).awaits_snapshot,
+            Milestone::Restarted => {
+                fault.facts().crash_rank > 0 || roles(fault).contains(&FaultRole::CleanRestart)
+            }
+            _ => fault.facts().needs == Some(Capability::Members),
+        })
+    };
+    let later = schedule
+        .iter()
+        .filter(|it| it.at_ms >= waiting.at_ms && it.id != waiting.id);
+    Some(later.filter(has_it).min_by_key(|it| it.at_ms)?.id)
+}
+
+/// Waits for a milestone of its [`source`], and returns the node that it is about.
+pub(super) async fn milestone(
+    milestone: Milestone,
+    source: Option<u64>,
+    context: &Context,
+) -> Result<usize, &'static str> {
+    let source = source.ok_or("no fault that has it is planned at the same time or later")?;
+    context
+        .cluster
+        .milestone(source, milestone)
+        .await
+        .ok_or("the other fault ended without it")
 }
 
 async fn hold(when: &When, context: &Context) {

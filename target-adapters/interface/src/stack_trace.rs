@@ -24,7 +24,7 @@ pub fn ending(log: &str) -> Option<String> {
     let first = (0..lines.len()).rev().filter(is_ordinary).nth(LINES_AFTER_MAX);
     let traces = (first.unwrap_or(0)..lines.len())
         .rev()
-        .filter_map(|at| Some((at, gist_at(&lines[at..])?)));
+        .filter_map(|at| Some((at, recovered_at(&lines[at..]).or_else(|| gist_at(&lines[at..]))?)));
     let traces = Vec::from_iter(traces.take(QUOTED_MAX));
     let (start, last) = traces.first()?;
     let after = (start + 1..lines.len())
@@ -36,6 +36,29 @@ pub fn ending(log: &str) -> Option<String> {
     quoted.dedup();
     quoted.reverse();
     Some(quoted.join("\n"))
+}
+
+/// What [`ending`] says in place of the gist, if the log begins with a panic that Go has recovered from and raised again.
+pub fn recovered(log: &str) -> Option<String> {
+    recovered_at(&Vec::from_iter(log.lines()))
+}
+
+/// The top of such a trace is the handler. The first panic came from below the last frame `panic`.
+fn recovered_at(lines: &[&str]) -> Option<String> {
+    let (message, _) = lines
+        .first()
+        .filter(|it| it.starts_with("panic: "))?
+        .split_once(" [recovered")?;
+    let goroutine = lines.split(|it| it.is_empty()).nth(1)?;
+    let raised = goroutine.iter().rposition(|it| it.starts_with("panic("))?;
+    let [call, file] = goroutine[raised..]
+        .as_chunks()
+        .0
+        .iter()
+        .find(|[_, file]| !file.contains("runtime/"))?;
+    let function = call.rsplit_once('(')?.0.rsplit('.').next()?;
+    let place = file.rsplit('/').next()?.split_whitespace().next()?;
+    Some(format!("{message} (in {function}, {place})"))
 }
 
 /// The gist of the trace that begins with the first of these lines.
@@ -137,6 +160,12 @@ mod tests {
                          created by main.main in goroutine 1\n\t/a/n.go:20 +0x15b\n";
         let go = format!("Received 1\npanic: no luck\n{}", goroutine.repeat(50));
         assert_eq!(ending(&go).unwrap(), "panic: no luck (n.go:23)");
+        let handler = "\n\ngoroutine 7 [running]:\nlog.Panic()\n\t/a/entry.go:196 +0x5";
+        let again = format!(
+            "panic: no luck [recovered]\n\tpanic: failed{handler}{}",
+            goroutine.split_once(':').unwrap().1
+        );
+        assert_eq!(ending(&again).unwrap(), "panic: no luck (in f, n.go:23)");
         let python = "Traceback (most recent call last):\n  File \"n.py\", line 1\n    x[1]\nKeyError: 1\n";
         assert_eq!(ending(&python.repeat(3)).unwrap(), "KeyError: 1 (n.py, line 1)");
         assert_eq!(

@@ -345,7 +345,7 @@ impl Administrator for EtcdAdministrator {
         let lengthened = async move {
             let version = format!("etcd {}", status_observer::status(&self.http, at).await?.version);
             let kept = stress_flags::entries_kept(&version, self.setup).ok_or("an unknown release")?;
-            side_load::lengthen_log(&self.http, at, kept.saturating_add(IN_FLIGHT)).await
+            side_load::lengthen_log(at, kept.saturating_add(IN_FLIGHT)).await
         };
         Box::pin(async {
             until(Instant::now() + TRUNCATION_TIMEOUT, lengthened)

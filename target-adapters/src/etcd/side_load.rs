@@ -12,33 +12,38 @@ use serde::de::IgnoredAny;
 use serde_json::json;
 
 use super::encode;
+use super::grpc::{Connection, LARGE_WINDOW};
+use super::grpc_messages::{DeleteRequest, DeleteResponse};
 use super::variables::Setup;
+use crate::client_skeleton::within;
 use crate::{Node, http};
 
 /// A file of the write-ahead log ends after 64,000,000 bytes (`SegmentSizeBytes` in `wal/wal.go`). So many entries of this size leave
-/// room for a few hundred ordinary ones.
+/// room for about two hundred ordinary ones.
 const WAL_ENTRIES: u32 = 64;
-const WAL_ENTRY_BYTES: usize = 999_300;
+const WAL_ENTRY_BYTES: usize = 999_600;
 /// etcd syncs concurrent entries together.
-const WRITERS: u32 = 32;
+const WRITERS: u32 = 64;
 const GRANT_EVERY: Duration = Duration::from_millis(400);
 
 /// Adds entries to the log, one after another. Each deletes a key of so many zeros, which does not exist, so no revision comes of it.
-async fn append(http: &reqwest::Client, at: SocketAddr, entries: u32, bytes: usize) -> Result<(), String> {
-    let body = format!(r#"{{"key":"{}"}}"#, "AAAA".repeat(bytes.div_ceil(3)));
+async fn append(at: SocketAddr, entries: u32, bytes: usize) -> Result<(), String> {
+    let request = DeleteRequest {
+        key: vec![0; bytes],
+        range_end: Vec::new(),
+    };
+    let mut connection = Connection::open(at, LARGE_WINDOW).await?;
     for _ in 0..entries {
-        let IgnoredAny = http::ask(
-            http.post(format!("http://{at}/v3/kv/deleterange"))
-                .body(body.clone()),
-        )
-        .await?;
+        connection
+            .unary::<DeleteResponse>("KV/DeleteRange", &request)
+            .await?;
     }
     Ok(())
 }
 
 /// Makes the log longer by at least so many entries.
-pub(super) async fn lengthen_log(http: &reqwest::Client, at: SocketAddr, entries: u32) -> Result<(), String> {
-    let writers = (0..WRITERS).map(|_| append(http, at, entries.div_ceil(WRITERS), 1));
+pub(super) async fn lengthen_log(at: SocketAddr, entries: u32) -> Result<(), String> {
+    let writers = (0..WRITERS).map(|_| append(at, entries.div_ceil(WRITERS), 1));
     try_join_all(writers).await.map(drop)
 }
 
@@ -70,7 +75,7 @@ impl SideLoad {
     ) -> Result<(), String> {
         let http = http::client(timeout, source).map_err(|error| error.to_string())?;
         while self.wal_entries.load(Relaxed) > 0 {
-            append(&http, cluster[0].control, 1, WAL_ENTRY_BYTES).await?;
+            within(timeout, append(cluster[0].control, 1, WAL_ENTRY_BYTES)).await?;
             self.wal_entries.fetch_sub(1, Relaxed);
         }
         if self.are_leases_due.swap(false, Relaxed) {

@@ -18,19 +18,22 @@ pub enum Milestone {
     LearnerAdded,
     /// It was added with a vote, or promoted.
     MemberAdded,
+    /// A node that was crashed or stopped runs again.
+    Restarted,
 }
 
 impl Milestone {
     /// Its name among the settings of a fault.
     pub const SETTING: &str = "milestone";
     /// The names of all, in their order.
-    pub const NAMES: [&str; 6] = [
+    pub const NAMES: [&str; 7] = [
         "catching-up",
         "caught-up",
         "member-removed",
         "member-joining",
         "learner-added",
         "member-added",
+        "restarted",
     ];
 
     /// Its name in a schedule.
@@ -38,10 +41,19 @@ impl Milestone {
         Milestone::NAMES[self as usize]
     }
 
-    /// The name of the one that a fault with these settings waits for.
-    pub fn awaited(settings: &Settings) -> Option<&str> {
-        settings
-            .text(Milestone::SETTING)
-            .filter(|name| Milestone::NAMES.contains(name))
+    /// The one that a fault with these settings waits for.
+    pub fn awaited(settings: &Settings) -> Option<Milestone> {
+        use Milestone::*;
+        let all = [
+            CatchingUp,
+            CaughtUp,
+            MemberRemoved,
+            MemberJoining,
+            LearnerAdded,
+            MemberAdded,
+            Restarted,
+        ];
+        all.into_iter()
+            .find(|it| settings.text(Milestone::SETTING) == Some(it.name()))
     }
 }

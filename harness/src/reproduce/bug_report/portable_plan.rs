@@ -161,8 +161,8 @@ fn fault_in_words(planned: &PlannedFault) -> String {
         When::NoLeader => "once there is no leader".to_owned(),
         When::Log(text) => format!("once a node logs \"{text}\""),
     });
-    let milestone =
-        Milestone::awaited(&planned.settings).map(|it| format!("once another fault reaches \"{it}\""));
+    let milestone = Milestone::awaited(&planned.settings)
+        .map(|it| format!("once another fault reaches \"{}\"", it.name()));
     let crashes = Failpoint::of(&planned.settings)
         .map(|it| it.crashes())
         .unwrap_or_default();

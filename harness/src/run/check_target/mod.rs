@@ -79,6 +79,8 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         binary: system.binary.clone(),
         network: system.network.clone(),
         nemesis: Vec::new(),
+        // It checks a definition, and should say the same each time.
+        seed: Some(1),
         ..RunRequest::default()
     });
     let plan = plan.map_err(Failure::Usage)?;

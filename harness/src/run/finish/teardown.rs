@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use partita_nemesis::{Cluster, UnexpectedExit};
-use partita_target::stack_trace::gist;
+use partita_target::stack_trace::{gist, recovered};
 
 use crate::run::checks::unused_disks;
 use crate::run::cluster::setup::RunContext;
@@ -83,9 +83,11 @@ fn last_words(cluster: &Cluster, exit: &UnexpectedExit) -> String {
         .rmatch_indices('\n')
         .map(|(at, _)| at + 1)
         .chain([0])
-        .filter_map(|at| gist(&log[at..]));
+        .filter_map(|at| Some((gist(&log[at..])?, recovered(&log[at..]))));
+    // Marks have the gist, whatever the exit shows.
     let trace = traces
-        .find(|it| exit.last_words.contains(it))
+        .find(|(gist, shown)| exit.last_words.contains(shown.as_ref().unwrap_or(gist)))
+        .map(|(gist, _)| gist)
         .or_else(|| gist(&exit.last_words));
     let last = exit.last_words.lines().next_back().map(str::to_owned);
     trace.or(last).unwrap_or_else(|| exit.exit.to_string())

@@ -236,6 +236,29 @@ async fn resume_load(
     Ok(next)
 }
 
+/// If the load was stopped for a violation on a cold key, reads that key at each node. Only that tells a lost write from a stale read.
+pub(super) async fn reread_violated_key(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    online: &OnlineChecker,
+    next: u64,
+) -> anyhow::Result<()> {
+    let operations = &live.clients.operations;
+    // In virtual time, a run that stops must be the beginning of one that goes on.
+    if !run.plan.virtual_time
+        && online.is_alarmed()
+        && let Some(key) = online.alarm().await.violation.key
+        && let Some(cold_keys) = operations.take_cold_keys().and_then(|it| it.only(&key))
+    {
+        operations.finally(
+            cold_keys.final_reads(operations.take_final()),
+            Pace::new(run.plan.seed, FINAL_RATE),
+        );
+        work_for(live, next, GRACE).await?;
+    }
+    Ok(())
+}
+
 /// Lets the clients work until they are done, or for so long. Returns the number of the next process.
 async fn work_for(live: &LiveCluster, next: u64, limit: Duration) -> anyhow::Result<u64> {
     let (stop, stopped) = watch::channel(false);
@@ -282,7 +305,7 @@ async fn final_reads(
         );
         let is_certain = !observed.not_recovered.is_empty() || is_invalid(live, online);
         let limit = if is_certain {
-            Duration::ZERO
+            GRACE
         } else {
             run.target.facts().recovery_limit
         };

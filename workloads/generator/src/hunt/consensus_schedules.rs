@@ -4,8 +4,6 @@
 //! For example, a follower is cut off until it needs a snapshot. It loses power while it installs that, and is made the leader as
 //! soon as it has caught up, so that clients see what it holds.
 
-use std::ops::Range;
-
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
@@ -20,9 +18,10 @@ use crate::milestone::Milestone;
 use crate::possible_fault::{FaultRole, PossibleFault, with_role};
 use crate::settings::{Settings, Value};
 
-/// An episode is so many times as long as usual, and has so many rounds. After them, clients get the time of one more.
-const EPISODE_TIMES: u64 = 2;
+/// The load goes on until all rounds are done, so a slow system gets as many as a quick one.
 const ROUNDS: u64 = 4;
+/// The length of a long lag, in percent of the usual load. Thousands of entries must be written meanwhile.
+const LONG_LAG_PERCENT: u64 = 150;
 /// How long a node is down after a crash, and how long it is away otherwise: long enough for a quick election.
 const CRASH_MS: u64 = 100;
 const AWAY_MS: u64 = 1_000;
@@ -77,33 +76,35 @@ struct Episode<'a> {
 }
 
 impl Episode<'_> {
-    fn load_ms(&self) -> u64 {
-        EPISODE_TIMES * self.space.load_ms
-    }
-
-    /// When a round begins.
+    /// When a round is due. It waits for the round before.
     fn round_ms(&self, round: u64) -> u64 {
-        let first = first_ms(self.space.load_ms);
-        first + round * (self.load_ms() - first) / (ROUNDS + 1)
+        1 + first_ms(self.space.load_ms) + round * (self.space.load_ms / (ROUNDS + 1)).max(2)
     }
 
-    fn add(&mut self, fault: &str, shape: &str, ms: Range<u64>) -> &mut PlannedFault {
-        let ms = ms.start..ms.end.min(self.load_ms());
-        self.faults.push_mut(planned(self.rng, fault, shape, ms))
+    fn add(&mut self, fault: &str, shape: &str, at_ms: u64, for_ms: u64) -> &mut PlannedFault {
+        self.faults
+            .push_mut(planned(self.rng, fault, shape, at_ms..at_ms + for_ms))
     }
 
-    /// Adds one of these strikes, if the system has a fault for the one that is drawn.
-    fn strike(&mut self, at_ms: u64, strikes: &[Strike], settings: Settings) {
-        let Some(&strike) = strikes.choose(self.rng) else {
-            return;
-        };
-        if let Some(&(fault, shape)) = strike.ways(self.space).choose(self.rng) {
-            let length = if matches!(strike, Strike::DeposeLeader) {
-                AWAY_MS
-            } else {
-                CRASH_MS
-            };
-            self.add(&fault.name, shape, at_ms..at_ms + length).settings = settings;
+    /// Adds one of these strikes and returns it, if the system has a fault for the one that is drawn.
+    fn strike(&mut self, at_ms: u64, strikes: &[Strike], settings: Settings) -> Option<Strike> {
+        let strike = *strikes.choose(self.rng)?;
+        let &(fault, shape) = strike.ways(self.space).choose(self.rng)?;
+        let is_restart = matches!(strike, Strike::Restart | Strike::RestartAll);
+        self.add(
+            &fault.name,
+            shape,
+            at_ms,
+            if is_restart { CRASH_MS } else { AWAY_MS },
+        )
+        .settings = settings;
+        Some(strike)
+    }
+
+    /// Strikes a node that has just got its state, which then mostly has to show it.
+    fn strike_after(&mut self, at_ms: u64, strikes: &[Strike], milestone: Milestone) {
+        if let Some(Strike::Restart | Strike::RestartAll) = self.strike(at_ms, strikes, at(milestone, None)) {
+            self.strike(at_ms, &[Strike::Elect], at(Milestone::Restarted, None));
         }
     }
 
@@ -112,7 +113,12 @@ impl Episode<'_> {
             nodes,
             concurrency,
             rate,
-            time_limit_ms: Some(self.load_ms()),
+            time_limit_ms: self
+                .faults
+                .iter()
+                .map(|it| it.at_ms + it.for_ms)
+                .chain([self.space.load_ms])
+                .max(),
             faults: numbered(self.faults),
             ..turn.random.clone()
         }
@@ -141,7 +147,7 @@ pub(super) fn has_snapshots(space: &SearchSpace) -> bool {
 
 /// One follower after another installs a snapshot, and is struck during that or just after it.
 pub(super) fn snapshots(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
-    use Strike::{DeposeLeader, Elect, Restart, RestartAll, Rewrite};
+    use Strike::{Elect, Restart, RestartAll, Rewrite};
     let (fault, shape) = until_snapshot(space)?;
     let mut episode = Episode {
         rng,
@@ -149,25 +155,22 @@ pub(super) fn snapshots(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> O
         faults: Vec::new(),
     };
     // A system may keep thousands of entries. If nothing tells when a lag is long enough, every other episode has a single long one.
-    let is_long = !space.sees_snapshots && turn.number.is_multiple_of(2);
+    let is_long = !space.sees_snapshots && !turn.number.is_multiple_of(2);
     for round in 0..if is_long { 1 } else { ROUNDS } {
         let at_ms = episode.round_ms(round);
-        let end_ms = if is_long {
-            episode.round_ms(ROUNDS - 1)
+        let for_ms = if is_long {
+            space.load_ms * LONG_LAG_PERCENT / 100
         } else {
-            at_ms + CRASH_MS
+            0
         };
-        episode.add(fault, shape, at_ms..end_ms);
+        episode.add(fault, shape, at_ms, for_ms.max(CRASH_MS));
         if episode.rng.random() {
             let call = INSTALLING.choose(episode.rng).filter(|_| has_crash_points(space));
             let during = at(Milestone::CatchingUp, call.map(|call| Aim::Installing(call)));
-            episode.strike(at_ms, &[Restart, Restart, Rewrite], during);
+            // A moment earlier, so that nothing waits for this restart.
+            episode.strike(at_ms - 1, &[Restart, Restart, Rewrite], during);
         }
-        episode.strike(
-            at_ms,
-            &[Elect, Elect, Restart, RestartAll, DeposeLeader],
-            at(Milestone::CaughtUp, None),
-        );
+        episode.strike_after(at_ms, &[Elect, Restart, RestartAll], Milestone::CaughtUp);
     }
     let load = if is_long {
         space.heaviest_load()
@@ -196,30 +199,37 @@ pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
         space,
         faults: Vec::new(),
     };
-    for round in 0..ROUNDS {
+    let mut rounds = 0..ROUNDS;
+    if keeps_log {
+        // One node joins and leaves again, and then all replay that. The same seed picks the same node.
+        let (shape, [first_ms, second_ms]) = (fault.plainest_shape()?, [0, 1].map(|it| episode.round_ms(it)));
+        let seed = episode.add(&fault.name, shape, first_ms, CRASH_MS).seed;
+        episode.add(&fault.name, shape, second_ms, AWAY_MS).seed = seed;
+        episode.strike(second_ms, &[RestartAll], at(MemberRemoved, None));
+        rounds.start = 2;
+    }
+    for round in rounds {
         let at_ms = episode.round_ms(round);
         let shape = &fault.shapes.choose(episode.rng)?.name;
         let skips_learning = space.has_learners && fault.takes_nodes && episode.rng.random_ratio(1, 4);
         let join = skips_learning.then(|| ("join", Value::Text("voter".into())));
-        episode.add(&fault.name, shape, at_ms..at_ms + AWAY_MS).settings = join.into_iter().collect();
+        episode.add(&fault.name, shape, at_ms, AWAY_MS).settings = join.into_iter().collect();
         if let Some((cut, shape)) = lag.filter(|_| episode.rng.random()) {
-            episode.add(cut, shape, at_ms..at_ms + CRASH_MS);
+            episode.add(cut, shape, at_ms, CRASH_MS);
         } else if !keeps_log {
             episode.strike(at_ms, &[Rewrite], at(MemberRemoved, None));
         }
-        let moments: [(_, &[_]); 4] = [
+        let moments: [(_, &[_]); 3] = [
             (MemberRemoved, &[RestartAll, DeposeLeader]),
             (MemberJoining, &[DeposeLeader]),
-            (MemberAdded, &[Elect, Restart, RestartAll]),
             (LearnerAdded, &[DeposeLeader, Restart, RestartAll]),
         ];
         let possible = moments.len() - usize::from(!space.has_learners || skips_learning);
         let &(milestone, strikes) = moments[..possible].choose(episode.rng)?;
-        episode.strike(at_ms, strikes, at(milestone, None));
-    }
-    // All changes are replayed. That also mends a list that is wrong only in memory, so the other episodes end without it.
-    if keeps_log {
-        episode.strike(episode.round_ms(ROUNDS), &[RestartAll], Settings::default());
+        if episode.rng.random() {
+            episode.strike(at_ms - 1, strikes, at(milestone, None));
+        }
+        episode.strike_after(at_ms, &[Elect, Restart, RestartAll], MemberAdded);
     }
     let (concurrency, usual) = space.usual_load()?;
     let rate = space.idle_rate().filter(|_| keeps_log).unwrap_or(usual);

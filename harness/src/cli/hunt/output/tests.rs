@@ -32,6 +32,7 @@ fn three_episodes() -> Corpus {
 fn ended(corpus: &Corpus) -> HuntSummary<'_> {
     HuntSummary {
         corpus,
+        plan: Box::leak(Box::new(plan("kill"))),
         directory: Path::new("runs/a hunt"),
         never_took: vec!["pause"],
         unused: Default::default(),

@@ -30,6 +30,8 @@ use crate::run::observe::controller_observations::Observations;
 
 /// How often the pacer looks at the run.
 const TICK: Duration = Duration::from_millis(10);
+/// How long clients get to see what the last fault of a schedule with milestones has left.
+const AFTER_MILESTONES: Duration = Duration::from_secs(1);
 const LEADER: &str = "leader";
 
 /// The faults of a load.
@@ -101,7 +103,18 @@ impl<'a> FaultDriver<'a> {
     pub(crate) async fn until_the_end(&mut self, online: &OnlineChecker) {
         match self.mode {
             Mode::AsPlanned | Mode::InTurn => {
-                tokio::time::sleep_until(self.live.recorder.moment(0) + self.run.plan.time_limit()).await;
+                let (start, plan) = (self.live.recorder.moment(0), self.run.plan);
+                if plan.has_milestones() {
+                    let done = async {
+                        while let Some(ended) = self.tasks.join_next().await {
+                            self.join(ended);
+                        }
+                        tokio::time::sleep(AFTER_MILESTONES).await;
+                    };
+                    let _ =
+                        tokio::time::timeout_at(start + Duration::from_millis(plan.longest_ms()), done).await;
+                }
+                tokio::time::sleep_until(start + plan.time_limit()).await;
             }
             Mode::Paced(_) => {
                 while self.result.is_ok() && self.step(online).await {
