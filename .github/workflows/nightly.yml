@@ -344,7 +344,7 @@ jobs:
           persist-credentials: false
       - name: What the stores, networks and disks need
         run: |
-          ci/debian-packages iproute2 iptables python3
+          ci/debian-packages iproute2 iptables python3 python3-pip golang-go
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
@@ -358,5 +358,7 @@ jobs:
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: planted-${{ github.run_number }}
-          path: runs/planted
+          path: |
+            runs/planted
+            !runs/planted/packages
           retention-days: 30

@@ -36,3 +36,26 @@ impl Plan {
         Some(self.cold_keys.min(room)).filter(|&most| most > 0 && self.takes_cold_keys())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::RunRequest;
+
+    #[test]
+    fn a_stored_plan_keeps_its_load() {
+        let new = toml::to_string(
+            &Plan::new(RunRequest {
+                seed: Some(1),
+                ..RunRequest::default()
+            })
+            .unwrap(),
+        )
+        .unwrap();
+        let read = |text: &str| Plan::of(RunRequest::parse_file(text).unwrap()).unwrap();
+        assert_eq!(read(&new).most_cold_keys(), Some(1_000));
+        let old = read(&new.replace("cold_keys = 1000\n", ""));
+        assert_eq!(old.varied(|_| ()).unwrap().most_cold_keys(), None);
+        assert!(old.command("plan.toml".as_ref()).contains("--cold-keys 0"));
+    }
+}

@@ -13,6 +13,7 @@ mod change_stream;
 mod checking;
 mod ci_templates;
 mod config_file;
+mod consensus;
 mod consistency_levels;
 mod containers;
 mod control_characters;

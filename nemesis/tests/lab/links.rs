@@ -463,7 +463,7 @@ pub(crate) async fn dynamic_partitions(fixture: &Fixture) {
     assert_eq!(lagging.outcome, FaultOutcome::Took);
     let behind = fixture.cluster().find(&lagging.nodes[0]).unwrap();
     let mut healing = std::pin::pin!(lagging.heal(&fixture.context));
-    // Its log is enough while the leader has taken no snapshot since, or only one.
+    // The cut lasts while the leader writes.
     for snapshot in [5, 90] {
         let early = tokio::time::timeout(Duration::from_millis(300), &mut healing).await;
         assert!(early.is_err(), "after {snapshot}");
@@ -471,13 +471,15 @@ pub(crate) async fn dynamic_partitions(fixture: &Fixture) {
         *statuses = vec![status_at(snapshot + 100, snapshot + 85); NODES];
         statuses[behind] = status_at(10, 5);
     }
+    // A node that has caught up need not have got a snapshot.
+    fixture.stub_observer.statuses.lock().unwrap()[behind] = status_at(190, 175);
     let healed = healing.await.unwrap();
     println!("      healed: {}", healed.evidence);
     assert_eq!(healed.outcome, FaultOutcome::Took);
     assert!(
         healed
             .evidence
-            .contains("has applied 10, and the leader's second snapshot since holds 175")
+            .contains("does not tell whether it installed a snapshot")
     );
     *fixture.stub_observer.statuses.lock().unwrap() = vec![None; NODES];
 }

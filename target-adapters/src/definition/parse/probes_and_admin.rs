@@ -184,7 +184,8 @@ impl Source<'_> {
                 needs_learners: has_learners && table.add.is_none(),
                 starts_after_add: table.starts_after_add,
                 can_move: table.new_address,
-                can_grow_from_one: least_nodes == Some(1),
+                // Nodes that wait for their turn run `sleep`, which an image may lack.
+                can_grow_from_one: least_nodes == Some(1) && tables.node.image.is_none(),
             },
         })
     }

@@ -183,7 +183,12 @@ mod tests {
 
     #[test]
     fn another_costly_theme_does_not_hide_the_cost_of_long_faults() {
-        let costs = [("random", 14), ("races", 20), ("long-lag", 98), (LONG_FAULTS, 52)];
+        let costs = [
+            ("random", 14),
+            ("races", 20),
+            ("snapshots", 98),
+            (LONG_FAULTS, 52),
+        ];
         let themes = costs
             .map(|(name, ms)| (name.into(), Cost { episodes: 1, ms }))
             .into();

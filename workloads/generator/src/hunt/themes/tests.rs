@@ -74,11 +74,11 @@ fn each_kind_of_hunt_soon_has_all_its_themes() {
         (space(Focus::RandomFaults), "common-bugs random random random"),
         (
             space(Focus::Cluster),
-            "common-bugs crash-points random races long-lag storm crash-points situations error-points",
+            "common-bugs members snapshots crash-points random races storm members snapshots crash-points situations error-points",
         ),
         (
             with_damage(),
-            "common-bugs crash-points random damage races long-lag storm",
+            "common-bugs members snapshots crash-points random damage races storm",
         ),
         (
             space(Focus::Disk),
@@ -95,7 +95,7 @@ fn each_kind_of_hunt_soon_has_all_its_themes() {
         (with_lives(), "lives common-bugs lives crash-points lives lives"),
         (
             in_virtual_time(),
-            "common-bugs long-faults crash-points random long-faults",
+            "common-bugs long-faults members long-faults snapshots crash-points random",
         ),
     ] {
         let expected = Vec::from_iter(expected.split(' '));
@@ -157,7 +157,14 @@ fn each_theme_brings_about_what_its_bug_needs() {
     let of = |theme, fault| first(with_damage(), theme, fault);
     let stall = &of("races", "stall")[0];
     assert_eq!((stall.for_ms, &*stall.shape), (10_000, "all"));
-    assert_eq!(of("long-lag", "partition")[0].shape, "until-snapshot");
+    assert_eq!(of("snapshots", "partition")[0].shape, "until-snapshot");
+    assert!(
+        with_theme(&with_damage(), "snapshots")
+            .flat_map(|it| it.faults)
+            .any(|it| it.for_ms == 15_000)
+    );
+    let changes = of("members", "membership");
+    assert_eq!(changes[0].seed, changes[1].seed, "one node leaves twice");
 
     let (outages, snapshots) = (
         [of("storm", "partition"), of("storm", "pause")].concat(),
