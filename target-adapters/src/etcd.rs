@@ -1,4 +1,4 @@
-//! etcd, over the JSON gateway of its v3 API (`/v3/kv/...`), which 3.4 and later serve. The object `mvcc` goes over gRPC.
+//! etcd 3.4 and later. Clients speak gRPC, and all else goes over the JSON gateway of its v3 API (`/v3/...`).
 //!
 //! `etcd-leased` attaches every key that is written to a lease, which is kept alive.
 
@@ -11,6 +11,7 @@ mod lease_keepalive;
 mod members;
 mod mvcc_client;
 mod mvcc_translation;
+mod register_client;
 mod status_observer;
 mod stress_flags;
 mod transactions;
@@ -20,29 +21,26 @@ use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD as BASE64;
-use partita_history::Value;
 use partita_history::object::{ACCOUNTS, MULTI_LIST, MULTI_REGISTER, MVCC, REGISTER};
 use partita_target::Url;
 use serde::Deserialize;
-use serde_json::json;
 
 use self::administrator::EtcdAdministrator;
-use self::lease_keepalive::{Keepalives, Lease};
+use self::lease_keepalive::Lease;
 use self::members::peer_url;
 use self::mvcc_client::MvccClient;
+use self::register_client::RegisterClient;
 use self::status_observer::EtcdObserver;
 use crate::bank_over_registers;
-use crate::client_skeleton::{Driver, OpError, from_json, to_json};
+use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;
 use crate::executable;
 use crate::http;
 use crate::{
-    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, Compatibility, Completion,
-    Node, Observer, Options, Program, Reads, Request, Start, Target,
+    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, Compatibility, Node, Observer,
+    Options, Program, Start, Target,
 };
 
 /// etcd.
@@ -197,13 +195,7 @@ impl Target for Etcd {
         if options.object == MVCC.name {
             return Ok(MvccClient::new(cluster, node, options.reads).into_client(options.timeout));
         }
-        let client = EtcdClient {
-            http: http::client(options.timeout, None)?,
-            cluster: cluster.to_vec(),
-            node,
-            options,
-            lease: self.lease(),
-        };
+        let client = RegisterClient::new(cluster, node, options, self.lease());
         Ok(bank_over_registers::wrap(client, options))
     }
 
@@ -226,37 +218,10 @@ impl Target for Etcd {
     }
 }
 
-struct EtcdClient {
-    http: reqwest::Client,
-    cluster: Vec<Node>,
-    node: usize,
-    options: ClientOptions,
-    /// The lease to which it attaches what it writes.
-    lease: Option<Arc<Lease>>,
-}
-
-/// The gateway takes bytes in base64.
-fn encode(value: &Value) -> String {
-    BASE64.encode(to_json(value))
-}
-
-fn decode(text: &str) -> Result<Value, Undecodable> {
-    let bytes = BASE64.decode(text).map_err(|_| text.as_bytes().to_vec())?;
-    from_json(&bytes)
-}
-
-/// Bytes that no client could have written.
-type Undecodable = Vec<u8>;
-
-/// The answers to range, put and txn, as far as they matter. Absent fields have protobuf's defaults.
+/// The gateway's response to a request that failed.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct GatewayResponse {
-    /// Present in every successful response.
-    header: Option<serde::de::IgnoredAny>,
-    kvs: Vec<KeyValue>,
-    succeeded: bool,
-    responses: Vec<TxnOpResponse>,
     error: String,
     message: String,
 }
@@ -280,231 +245,3 @@ impl GatewayResponse {
 /// What etcd says of a revision that is too old to be read, or does not exist yet.
 const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
 const FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
-
-#[derive(Deserialize)]
-struct KeyValue {
-    #[serde(default)]
-    value: String,
-    #[serde(default)]
-    mod_revision: String,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct TxnOpResponse {
-    response_range: Range,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Range {
-    kvs: Vec<KeyValue>,
-}
-
-/// What a key holds: null if it is not there.
-fn held(kvs: &[KeyValue]) -> Result<Value, Undecodable> {
-    match kvs {
-        [] => Ok(Value::Null),
-        [kv, ..] => decode(&kv.value),
-    }
-}
-
-/// The call for an operation, and its body; none if etcd has no such function. Written keys are
-/// attached to `lease`; 0 is no lease.
-fn call(request: Request<'_>, reads: Reads, lease: u32) -> Option<(&'static str, serde_json::Value)> {
-    let key = encode(request.key.unwrap_or(&Value::Null));
-    let lease = lease.to_string();
-    Some(match (request.f, request.value.as_pair()) {
-        // A serializable read is answered by the node that is asked, from what it has applied.
-        ("read", _) => (
-            "/v3/kv/range",
-            json!({ "key": key, "serializable": reads == Reads::Local }),
-        ),
-        ("write", _) => (
-            "/v3/kv/put",
-            json!({ "key": key, "value": encode(request.value), "lease": lease }),
-        ),
-        ("cas", Some((from, to))) => {
-            let compare = if from.is_null() {
-                json!({ "key": key, "target": "VERSION", "result": "EQUAL", "version": "0" })
-            } else {
-                json!({ "key": key, "target": "VALUE", "result": "EQUAL", "value": encode(from) })
-            };
-            let body = json!({
-                "compare": [compare],
-                "success": [{ "requestPut": { "key": key, "value": encode(to), "lease": lease } }],
-                "failure": [{ "requestRange": { "key": key } }],
-            });
-            ("/v3/kv/txn", body)
-        }
-        _ => return None,
-    })
-}
-
-impl Driver for EtcdClient {
-    async fn execute(
-        &mut self,
-        request: Request<'_>,
-        deadline: tokio::time::Instant,
-    ) -> Result<Completion, OpError> {
-        if request.f == "txn" {
-            return transactions::perform(self, request, deadline).await;
-        }
-        let keepalives = match &self.lease {
-            None => None,
-            Some(lease) => Some(lease.keepalives(&self.cluster, None, self.options.timeout).await),
-        };
-        let keepalives = keepalives.transpose().map_err(OpError::Definite)?;
-        let lease = if keepalives.is_some() {
-            lease_keepalive::LEASE
-        } else {
-            0
-        };
-        let Some((path, body)) = call(request, self.options.reads, lease) else {
-            return Err(OpError::Definite(format!("etcd has no `{}`", request.f)));
-        };
-        let answer = self.post(path, &body).await?;
-        Ok(require_live_lease(
-            keepalives,
-            request,
-            complete(request, &answer),
-        ))
-    }
-}
-
-impl EtcdClient {
-    async fn post(&self, path: &str, body: &serde_json::Value) -> Result<GatewayResponse, OpError> {
-        let (status, bytes) = http::post(&self.http, self.cluster[self.node].client, path, body).await?;
-        match serde_json::from_slice::<GatewayResponse>(&bytes) {
-            Ok(answer) if status == 200 && answer.header.is_some() => Ok(answer),
-            Ok(_) if status == 200 => Err(OpError::unclear("HTTP 200 without a header")),
-            Ok(answer) => Err(errors::classify(errors::ERRORS, status, &answer)),
-            Err(_) => Err(OpError::Indefinite(partita_history::Cause::unclear_body(status))),
-        }
-    }
-}
-
-/// A value that was read counts only if the lease was certainly alive all the time.
-fn require_live_lease(
-    lease: Option<&Keepalives>,
-    request: Request<'_>,
-    completion: Completion,
-) -> Completion {
-    let reports_what_was_seen =
-        (request.f == "read" || completion.observed.is_some()) && completion.value.as_unreadable().is_none();
-    match lease {
-        Some(keepalives) if reports_what_was_seen && !keepalives.is_proven_alive(Instant::now()) => {
-            Completion::refused(
-                request,
-                "the lease may have expired, because no keepalive was answered",
-            )
-        }
-        _ => completion,
-    }
-}
-
-fn complete(request: Request<'_>, answer: &GatewayResponse) -> Completion {
-    match request.f {
-        "read" => held(&answer.kvs).map_or_else(Completion::unreadable, Completion::ok),
-        "cas" if !answer.succeeded => match answer.responses.first() {
-            Some(response) => held(&response.response_range.kvs)
-                .map_or_else(Completion::unreadable, |observed| {
-                    Completion::not_applied(request, observed)
-                }),
-            None => Completion::unclear(request, "a refused transaction without its range"),
-        },
-        _ => Completion::ok(request.value.clone()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use partita_history::Outcome;
-
-    use super::*;
-
-    fn request<'a>(f: &'a str, key: &'a Value, value: &'a Value) -> Request<'a> {
-        Request {
-            f,
-            key: Some(key),
-            value,
-        }
-    }
-
-    #[test]
-    fn only_refusals_from_before_any_effect_are_certain() {
-        let (key, value) = (Value::from("x"), Value::from(1));
-        let judge = |error: &str| {
-            let answer = GatewayResponse {
-                error: error.into(),
-                ..GatewayResponse::default()
-            };
-            errors::classify(errors::ERRORS, 503, &answer)
-                .complete(request("write", &key, &value))
-                .outcome
-        };
-        assert_eq!(judge("raft proposal dropped"), Outcome::Fail);
-        assert_eq!(judge("etcdserver: too many requests"), Outcome::Fail);
-        assert_eq!(judge("etcdserver: request timed out"), Outcome::Info);
-        assert_eq!(judge("something new"), Outcome::Info);
-    }
-
-    #[test]
-    fn only_local_reads_are_answered_without_a_quorum() {
-        let (key, value) = (Value::from("x"), Value::pair(1.into(), 2.into()));
-        let body = |f: &str, reads| call(request(f, &key, &value), reads, 0).unwrap().1;
-        assert_eq!(body("read", Reads::Local)["serializable"], true);
-        assert_eq!(body("read", Reads::Linearizable)["serializable"], false);
-        for f in ["write", "cas"] {
-            assert_eq!(body(f, Reads::Local), body(f, Reads::Linearizable), "{f}");
-        }
-        assert!(call(request("enqueue", &key, &value), Reads::Local, 0).is_none());
-    }
-
-    #[test]
-    fn a_refused_compare_and_set_reports_the_observed_value() {
-        let (key, value) = (Value::from("x"), Value::pair(1.into(), 2.into()));
-        let answer: GatewayResponse = serde_json::from_value(json!({
-            "header": { "revision": "7" },
-            "responses": [{ "response_range": { "kvs": [{ "key": "eA==", "value": encode(&9.into()) }], "count": "1" } }],
-        }))
-        .unwrap();
-        let completion = complete(request("cas", &key, &value), &answer);
-        assert_eq!(
-            (completion.outcome, completion.observed),
-            (Outcome::Fail, Some(Value::Int(9)))
-        );
-        let absent: GatewayResponse =
-            serde_json::from_value(json!({ "responses": [{ "response_range": {} }] })).unwrap();
-        let completion = complete(request("cas", &key, &value), &absent);
-        assert_eq!(
-            (completion.outcome, completion.observed),
-            (Outcome::Fail, Some(Value::Null))
-        );
-    }
-
-    #[test]
-    fn values_round_trip() {
-        for value in [
-            Value::Null,
-            5.into(),
-            "a\"b".into(),
-            Value::pair(1.into(), "x".into()),
-        ] {
-            assert_eq!(decode(&encode(&value)), Ok(value));
-        }
-    }
-
-    #[test]
-    fn a_damaged_value_is_shown() {
-        let (key, value) = (Value::from("x"), Value::pair(1.into(), 2.into()));
-        let range = json!({ "kvs": [{ "value": BASE64.encode(b"7\xff") }] });
-        for (f, answer) in [
-            ("read", range.clone()),
-            ("cas", json!({ "responses": [{ "response_range": range }] })),
-        ] {
-            let completion = complete(request(f, &key, &value), &serde_json::from_value(answer).unwrap());
-            assert_eq!(completion, Completion::unreadable(b"7\xff"));
-        }
-    }
-}

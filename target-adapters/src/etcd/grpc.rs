@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use h2::client::{Builder, ResponseFuture, SendRequest};
-use h2::{Ping, RecvStream, SendStream};
+use h2::{Ping, PingPong, RecvStream, SendStream};
 use http::HeaderMap;
 use nix::sys::socket::{setsockopt, sockopt};
 use prost::Message;
@@ -25,12 +25,26 @@ const PREFIX_BYTES: usize = 5;
 pub(super) struct Connection {
     at: SocketAddr,
     requests: SendRequest<Bytes>,
+    pings: Option<PingPong>,
     _io: JoinSet<Result<(), h2::Error>>,
 }
 
 impl Connection {
-    /// Connects. On each call, the node may send `window` bytes more than were read.
+    /// Connects, and waits until the node answers. On each call, it may send `window` bytes more than were read.
     pub(super) async fn open(at: SocketAddr, window: u32) -> Result<Connection, String> {
+        let mut connection = Connection::open_unanswered(at, window).await?;
+        // A paused or starting node accepts connections, too. A request to it would have an unknown outcome.
+        if let Some(pings) = &mut connection.pings {
+            pings
+                .ping(Ping::opaque())
+                .await
+                .map_err(|error| error.to_string())?;
+        }
+        Ok(connection)
+    }
+
+    /// The same, without waiting for the node.
+    pub(super) async fn open_unanswered(at: SocketAddr, window: u32) -> Result<Connection, String> {
         let opened = async {
             let socket = tcp::connect(at, None).await?;
             // A watch only listens, so it would never notice a node that died behind a partition.
@@ -46,13 +60,10 @@ impl Connection {
             let pings = connection.ping_pong();
             let mut io = JoinSet::new();
             io.spawn(connection);
-            // A paused or starting node accepts connections, too. A request to it would have an unknown outcome.
-            if let Some(mut pings) = pings {
-                pings.ping(Ping::opaque()).await?;
-            }
             Ok::<_, crate::ClientError>(Connection {
                 at,
                 requests,
+                pings,
                 _io: io,
             })
         };

@@ -83,7 +83,7 @@ pub(super) struct DeleteResponse {
     pub(super) deleted: i64,
 }
 
-/// A test for equality. `target` says which of the two numbers is given: 0 the version, 2 the revision.
+/// A test for equality. `target` says which of the optional fields is given.
 #[derive(Message)]
 pub(super) struct Compare {
     #[prost(int32, tag = "2")]
@@ -94,6 +94,14 @@ pub(super) struct Compare {
     pub(super) version: Option<i64>,
     #[prost(int64, optional, tag = "6")]
     pub(super) mod_revision: Option<i64>,
+    #[prost(bytes, optional, tag = "7")]
+    pub(super) value: Option<Vec<u8>>,
+}
+
+impl Compare {
+    pub(super) const VERSION: i32 = 0;
+    pub(super) const MOD_REVISION: i32 = 2;
+    pub(super) const VALUE: i32 = 3;
 }
 
 #[derive(Message)]

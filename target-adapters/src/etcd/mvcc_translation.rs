@@ -157,10 +157,15 @@ impl Namespace {
 
     pub(super) fn txn(&self, input: &Input, reads: Reads) -> TxnRequest {
         let compare = |test: &Input| Compare {
-            target: if test.r#mod.is_some() { 2 } else { 0 },
+            target: if test.r#mod.is_some() {
+                Compare::MOD_REVISION
+            } else {
+                Compare::VERSION
+            },
             key: self.key(&test.key),
             version: test.r#mod.is_none().then_some(test.version),
             mod_revision: test.r#mod,
+            value: None,
         };
         let step = |step: &Step| {
             let mut op = RequestOp::default();

@@ -9,11 +9,12 @@
 use std::collections::BTreeMap;
 
 use partita_history::Value;
-use serde_json::{Value as Json, json};
 use tokio::time::{Instant, timeout_at};
 
-use super::{EtcdClient, GatewayResponse, KeyValue, Undecodable, decode, encode};
+use super::grpc_messages::{Compare, ResponseOp, TxnRequest, TxnResponse};
+use super::register_client::{RegisterClient, Undecodable, encode, put_step, range_step};
 use crate::client_skeleton::OpError::{self, Definite, Indefinite};
+use crate::client_skeleton::from_json;
 use crate::{Completion, Reads, Request, micro_ops};
 
 /// How often a transaction is tried on conflicts.
@@ -24,7 +25,7 @@ const TRIES: u32 = 5;
 struct KeyState {
     value: Value,
     /// The revision of its last change; 0 if it is not there.
-    revision: String,
+    revision: i64,
 }
 
 /// The result of evaluating a transaction.
@@ -108,36 +109,39 @@ fn to_read(transaction: &Value) -> Vec<Value> {
 }
 
 /// A request for these keys, all at one revision.
-fn reading(keys: &[Value], reads: Reads) -> Json {
-    let range =
-        |key| json!({ "requestRange": { "key": encode(key), "serializable": reads == Reads::Local } });
-    json!({ "success": keys.iter().map(range).collect::<Vec<_>>() })
+fn reading(keys: &[Value], reads: Reads) -> TxnRequest {
+    TxnRequest {
+        success: keys.iter().map(|key| range_step(key, reads)).collect(),
+        ..TxnRequest::default()
+    }
 }
 
 /// A request to write, if the keys that were seen are still as they were.
-fn writing(writes: &BTreeMap<Value, Value>, seen: &[Value], held: &BTreeMap<Value, KeyState>) -> Json {
-    let compare = seen.iter().map(|key| {
-        let revision = held.get(key).map_or("0", |held| &held.revision);
-        json!({ "key": encode(key), "target": "MOD", "result": "EQUAL", "mod_revision": revision })
+fn writing(writes: &BTreeMap<Value, Value>, seen: &[Value], held: &BTreeMap<Value, KeyState>) -> TxnRequest {
+    let compare = seen.iter().map(|key| Compare {
+        target: Compare::MOD_REVISION,
+        key: encode(key),
+        mod_revision: Some(held.get(key).map_or(0, |held| held.revision)),
+        ..Compare::default()
     });
-    let put = |(key, value): (&Value, &Value)| json!({ "requestPut": { "key": encode(key), "value": encode(value) } });
-    json!({
-        "compare": compare.collect::<Vec<_>>(),
-        "success": writes.iter().map(put).collect::<Vec<_>>(),
-    })
+    TxnRequest {
+        compare: compare.collect(),
+        success: writes
+            .iter()
+            .map(|(key, value)| put_step(key, value, 0))
+            .collect(),
+        failure: Vec::new(),
+    }
 }
 
 /// The state of the keys, from a response with one range per key.
-fn held(keys: &[Value], answer: &GatewayResponse) -> Result<BTreeMap<Value, KeyState>, Undecodable> {
-    let held = |(key, response): (&Value, &super::TxnOpResponse)| {
-        let held = match response.response_range.kvs.first() {
-            None => KeyState {
-                revision: "0".into(),
-                ..KeyState::default()
-            },
-            Some(KeyValue { value, mod_revision }) => KeyState {
-                value: decode(value)?,
-                revision: mod_revision.clone(),
+fn held(keys: &[Value], answer: &TxnResponse) -> Result<BTreeMap<Value, KeyState>, Undecodable> {
+    let held = |(key, response): (&Value, &ResponseOp)| {
+        let held = match response.range.as_ref().and_then(|range| range.kvs.first()) {
+            None => KeyState::default(),
+            Some(kv) => KeyState {
+                value: from_json(&kv.value)?,
+                revision: kv.mod_revision,
             },
         };
         Ok((key.clone(), held))
@@ -147,7 +151,7 @@ fn held(keys: &[Value], answer: &GatewayResponse) -> Result<BTreeMap<Value, KeyS
 
 /// Performs a `txn`.
 pub(super) async fn perform(
-    client: &EtcdClient,
+    client: &mut RegisterClient,
     request: Request<'_>,
     deadline: Instant,
 ) -> Result<Completion, OpError> {
@@ -158,7 +162,7 @@ pub(super) async fn perform(
         if !keys.is_empty() {
             let reading = reading(&keys, client.options.reads);
             // However this ends, nothing was written.
-            let answer = timeout_at(deadline, client.post("/v3/kv/txn", &reading))
+            let answer = timeout_at(deadline, client.txn(&reading))
                 .await
                 .map_err(|_| Definite("timed out before anything was written".into()))?
                 .map_err(|error| Definite(error.into()))?;
@@ -177,7 +181,7 @@ pub(super) async fn perform(
         };
         if !writes.is_empty() {
             let writing = writing(&writes, &seen, &before);
-            let answer = timeout_at(deadline, client.post("/v3/kv/txn", &writing)).await;
+            let answer = timeout_at(deadline, client.txn(&writing)).await;
             if !answer.map_err(|_| Indefinite("timed out".into()))??.succeeded {
                 // Another transaction came between, and nothing was written.
                 continue;
@@ -193,6 +197,7 @@ pub(super) async fn perform(
 
 #[cfg(test)]
 mod tests {
+    use super::super::register_client::tests::ranges;
     use super::*;
 
     fn value(json: &str) -> Value {
@@ -204,7 +209,7 @@ mod tests {
         let held = [("x", "[1]"), ("y", "5")].map(|(key, held)| {
             let held = KeyState {
                 value: value(held),
-                revision: "7".into(),
+                revision: 7,
             };
             (key.into(), held)
         });
@@ -256,21 +261,14 @@ mod tests {
         assert_eq!(keys, ["x", "l", "a"].map(Value::from));
         assert_eq!(to_read(&value(r#"[["w","a",1]]"#)), []);
         let local = reading(&keys[..1], Reads::Local);
-        assert_eq!(local["success"][0]["requestRange"]["serializable"], true);
+        assert!(local.success[0].range.as_ref().unwrap().serializable);
 
-        let answer = json!({ "succeeded": true, "responses": [
-            { "response_range": { "kvs": [{ "value": encode(&3.into()), "mod_revision": "17" }] } },
-            { "response_range": {} },
-        ]});
-        let answer: GatewayResponse = serde_json::from_value(answer).unwrap();
+        let answer = ranges(&[Some(b"3"), None], 17);
         let before = held(&keys[..2], &answer).unwrap();
         let writes = BTreeMap::from([("l".into(), value("[2]"))]);
         let request = writing(&writes, &keys[..2], &before);
-        assert_eq!(request["compare"][0]["mod_revision"], "17");
-        assert_eq!(request["compare"][1]["mod_revision"], "0");
-        assert_eq!(
-            request["success"][0]["requestPut"]["value"],
-            encode(&value("[2]"))
-        );
+        assert_eq!(request.compare[0].mod_revision, Some(17));
+        assert_eq!(request.compare[1].mod_revision, Some(0));
+        assert_eq!(request.success[0].put.as_ref().unwrap().value, b"[2]");
     }
 }

@@ -5,13 +5,15 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use nix::sys::signal::Signal;
 use partita_skip::wait_limit;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
-use super::super::{GatewayResponse, encode};
+use super::super::GatewayResponse;
 use super::{ERRORS, refusal};
 use crate::http;
 use crate::tcp::tests::{Process, free_address, program};
@@ -131,7 +133,7 @@ impl Seen {
 }
 
 fn put() -> Value {
-    json!({ "key": encode(&"x".into()), "value": encode(&1.into()) })
+    json!({ "key": BASE64.encode(r#""x""#), "value": BASE64.encode("1") })
 }
 
 /// A request for `x`, with more to it.
@@ -247,7 +249,7 @@ async fn refused_alone(server: &Server, seen: &mut Seen) {
         (
             "request is too large",
             "put",
-            put_with(&json!({ "value": encode(&"x".repeat(4096).as_str().into()) })),
+            put_with(&json!({ "value": BASE64.encode("x".repeat(4096)) })),
         ),
         (
             "future revision",
