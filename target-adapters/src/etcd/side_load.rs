@@ -5,13 +5,13 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use futures_util::future::try_join_all;
-use partita_history::Value;
 use partita_history::object::MVCC;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
-use super::encode;
 use super::grpc::{Connection, LARGE_WINDOW};
 use super::grpc_messages::{DeleteRequest, DeleteResponse};
 use super::variables::Setup;
@@ -98,7 +98,7 @@ async fn let_leases_expire(http: reqwest::Client, cluster: Vec<Node>, side_load:
             .is_ok()
             && has_key
         {
-            let put = json!({ "key": encode(&Value::Str(format!("lease-{id}"))), "lease": id.to_string() });
+            let put = json!({ "key": BASE64.encode(format!("lease-{id}")), "lease": id.to_string() });
             // Under faults many fail, and nothing rests on any one of them.
             let _ = http::post(&http, node.control, "/v3/kv/put", &put).await;
         }
