@@ -55,6 +55,16 @@ impl Cluster {
             .and_modify(|it| it.is_over = true);
     }
 
+    /// Waits until these faults, which are followed, are over.
+    pub(crate) async fn until_over(&self, faults: &[u64]) {
+        while faults
+            .iter()
+            .any(|fault| self.milestones.lock().get(fault).is_some_and(|it| !it.is_over))
+        {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
     /// Waits until a fault that is followed has reached the milestone, and returns its node; `None` if the fault ends without that.
     pub(crate) async fn milestone(&self, fault: u64, milestone: Milestone) -> Option<usize> {
         loop {

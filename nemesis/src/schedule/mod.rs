@@ -70,22 +70,20 @@ pub async fn run(
     let mut tasks = JoinSet::new();
     // A channel wakes several receivers in a random order, so each fault has one of its own.
     let mut stops = Vec::new();
-    let sources = Vec::from_iter(
-        schedule
-            .iter()
-            .map(|it| trigger::source(it, schedule, &nemesis.context)),
-    );
-    for &source in sources.iter().flatten() {
-        nemesis.context.cluster.follow_milestones(source);
+    let with_source = |it| Some((it, trigger::source(it, schedule, &nemesis.context)?));
+    let sources = Vec::from_iter(schedule.iter().filter_map(with_source));
+    for id in sources.iter().flat_map(|&(it, source)| [it.id, source]) {
+        nemesis.context.cluster.follow_milestones(id);
     }
-    for (planned, source) in schedule.iter().zip(sources) {
+    for planned in schedule {
         let (own_stop, is_stopped) = watch::channel(*stop.borrow());
         stops.push(own_stop);
         let turn = Arc::clone(turns.entry(&planned.fault).or_default());
         let scheduled = ScheduledFault {
             nemesis: nemesis.clone(),
             planned: planned.clone(),
-            source,
+            source: sources.iter().find(|it| it.0.id == planned.id).map(|it| it.1),
+            strikes: trigger::strikes(planned, &sources),
             start,
             turn,
             safety_net: Arc::clone(&safety_net),
@@ -172,6 +170,8 @@ struct ScheduledFault {
     planned: PlannedFault,
     /// The fault whose milestone it waits for.
     source: Option<u64>,
+    /// The faults that wait for its own.
+    strikes: Vec<u64>,
     start: Instant,
     /// Held by the one fault of this name that is in force, where there can be only one. True if the last one has left
     /// the cluster alone for a while: it waited in vain for a failpoint, or watched the restart.
@@ -333,6 +333,8 @@ impl ScheduledFault {
                     .await;
             }
         }
+        context.cluster.end_milestones(self.planned.id);
+        context.cluster.until_over(&self.strikes).await;
     }
 
     fn skip(&self, began: u64, evidence: String) {

@@ -38,6 +38,25 @@ pub(super) fn source(waiting: &PlannedFault, schedule: &[PlannedFault], context:
     Some(later.filter(has_it).min_by_key(|it| it.at_ms)?.id)
 }
 
+/// The faults that wait for `first`, directly or through others, given the [`source`] of each. The next fault of its name waits for them,
+/// or it would strike in their midst. Those of the same name need its turn themselves, and are left out.
+pub(super) fn strikes(first: &PlannedFault, sources: &[(&PlannedFault, u64)]) -> Vec<u64> {
+    let (mut strikes, mut left) = (Vec::new(), vec![first.id]);
+    while let Some(id) = left
+        .pop()
+        .filter(|_| Milestone::awaited(&first.settings).is_none())
+    {
+        for (waiting, _) in sources
+            .iter()
+            .filter(|(it, source)| *source == id && it.fault != first.fault)
+        {
+            strikes.push(waiting.id);
+            left.push(waiting.id);
+        }
+    }
+    strikes
+}
+
 /// Waits for a milestone of its [`source`], and returns the node that it is about.
 pub(super) async fn milestone(
     milestone: Milestone,
