@@ -30,6 +30,8 @@ use partita_history::object::{ACCOUNTS, MULTI_LIST, MULTI_REGISTER, MVCC, REGIST
 use partita_target::{ClusterOptions, MemberFacts, SnapshotEvidence, Url};
 use serde::Deserialize;
 
+use tokio::time::Instant;
+
 use self::administrator::EtcdAdministrator;
 use self::lease_keepalive::Lease;
 use self::members::peer_url;
@@ -39,13 +41,13 @@ use self::side_load::SideLoad;
 use self::status_observer::EtcdObserver;
 use self::variables::{Setup, VARIABLES};
 use crate::bank_over_registers;
-use crate::client_skeleton::Driver;
+use crate::client_skeleton::{Driver, OpError};
 use crate::constant_methods_macro::facts;
 use crate::executable;
 use crate::http;
 use crate::{
-    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, Compatibility, Node, Observer,
-    Options, Program, Start, Target,
+    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, Compatibility, Completion,
+    Node, Observer, Options, Program, Request, Start, Target,
 };
 
 /// etcd.
@@ -100,6 +102,15 @@ const PACKAGE: &str = "etcd-server";
 /// Short times, which are reasonable on a network without latency: a test of half a minute must see many elections.
 const HEARTBEAT_MS: u32 = 50;
 const ELECTION_MS: u32 = 500;
+
+impl Driver for RegisterClient {
+    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
+        match request.f {
+            "txn" => transactions::perform(self, request, deadline).await,
+            _ => self.perform(request).await,
+        }
+    }
+}
 
 impl Target for Etcd {
     facts! { self;

@@ -114,7 +114,7 @@ const OPTIONS: [(&str, &str); 14] = [
     ),
     (
         "The mix of operations",
-        "read-percent txn-length max-txn-length key-count key-skew max-writes-per-key value-size forms",
+        "read-percent txn-length max-txn-length key-count key-skew max-writes-per-key cold-keys value-size forms",
     ),
     (
         "What is checked",

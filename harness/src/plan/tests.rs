@@ -87,6 +87,8 @@ fn stored_plans_mean_what_they_did() {
         let stored = RunRequest::parse_file(text).unwrap();
         let asked = RunRequest {
             schedule: stored.schedule.clone(),
+
+            cold_keys: 0,
             ..request(line).unwrap()
         };
         let plan = Plan::settled(asked).unwrap().draw(|_| None).unwrap();
@@ -101,7 +103,7 @@ fn stored_plans_mean_what_they_did() {
 fn a_plan_written_by_hand_may_leave_out_what_has_a_default() {
     let text = "format = 1\ntarget = \"zab\"\nseed = 7\nrate = 20.0\n";
     let plan = RunRequest::parse_file(text).unwrap();
-    assert_eq!(plan, request("zab --seed 7 --rate 20").unwrap());
+    assert_eq!(plan, request("zab --seed 7 --rate 20 --cold-keys 0").unwrap());
     let error = RunRequest::parse_file("format = 1\ntarget = \"zab\"\n").unwrap_err();
     assert!(error.to_string().contains("missing field `seed`"), "{error}");
 }

@@ -195,8 +195,8 @@ mod tests {
     fn the_stored_names_stay_and_are_read_back() {
         let ends = ["time limit", "interrupted", "violation", "all was done"];
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
-        let checks = "linearizability answers values invariants assertions processes recovery settle replicas leaders availability \
-                      max-msgs-per-op max-median-latency max-stable-latency crash-states disks exercised faults rate functions";
+        let checks = "linearizability answers values invariants assertions processes recovery settle replicas members leaders availability \
+                      max-msgs-per-op max-median-latency max-stable-latency crash-states disks exercised faults rate functions snapshots";
         let checks: Vec<CheckKind> = checks.split(' ').map(|name| name.to_owned().into()).collect();
         assert_eq!(checks, CheckKind::ALL);
         let (ended, check): (EndReason, CheckKind) = serde_json::from_str(r#"["cut short","bank"]"#).unwrap();

@@ -1,5 +1,5 @@
-//! The client of registers, and of [transactions] on them. It speaks gRPC, because the JSON gateway costs a node about as
-//! much as the request itself.
+//! The client of registers, and of [transactions](super::transactions) on them. It speaks gRPC, because the JSON gateway costs
+//! a node about as much as the request itself.
 
 use std::sync::Arc;
 
@@ -13,8 +13,7 @@ use super::grpc_messages::{
     TxnResponse,
 };
 use super::lease_keepalive::{Keepalives, LEASE, Lease};
-use super::transactions;
-use crate::client_skeleton::{Driver, OpError, from_json, reconnect, to_json};
+use crate::client_skeleton::{OpError, from_json, reconnect, to_json};
 use crate::{ClientOptions, Completion, Node, Reads, Request};
 
 /// Bytes that no client could have written.
@@ -29,11 +28,9 @@ pub(super) struct RegisterClient {
     connection: Option<Connection>,
 }
 
-impl Driver for RegisterClient {
-    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
-        if request.f == "txn" {
-            return transactions::perform(self, request, deadline).await;
-        }
+impl RegisterClient {
+    /// Performs an operation on one register.
+    pub(super) async fn perform(&mut self, request: Request<'_>) -> Result<Completion, OpError> {
         let lease = self.lease.clone();
         let keepalives = match &lease {
             None => None,
@@ -58,9 +55,7 @@ impl Driver for RegisterClient {
         };
         Ok(require_live_lease(keepalives, request, completion))
     }
-}
 
-impl RegisterClient {
     pub(super) fn new(
         cluster: &[Node],
         node: usize,

@@ -149,7 +149,7 @@ fn a_node_can_be_named_if_it_is_there() {
             && error.ends_with("n4, n5"),
         "{error}"
     );
-    let error = refused(&["partition:n1"], |_| None);
+    let error = refused(&["partition:n6"], |_| None);
     assert!(
         error.starts_with("unknown shape of `partition`") && error.ends_with("or links, as in n1>n2+n3"),
         "{error}"
@@ -172,7 +172,7 @@ fn shapes_that_give_a_bound_up_are_had_by_name_and_never_drawn() {
     })
     .unwrap();
     assert_eq!(shapes(&plan), ["all", "majority", "n2"].map(String::from).into());
-    for other in ["lost-disk:all", "lost-disk:n2", "bit-rot:n6"] {
+    for other in ["lost-disk:all", "lost-disk:n6", "bit-rot:n6"] {
         assert!(ask("viewstamped", &[other], |_| None).is_err(), "{other}");
     }
 }
@@ -272,8 +272,8 @@ fn links_named_by_hand_are_planned_as_they_are_and_unknown_nodes_are_refused() {
     );
     assert_eq!(
         refused(&["partition:n1>n9"], |_| None),
-        "fault `partition`: `n1>n9`: there is no node `n9`; there are: n1, n2, n3, n4, n5, clients; links are written \
-             as in n1>n2+n3"
+        "fault `partition`: `n1>n9`: there is no node `n9`; there are: n1, n2, n3, n4, n5, clients, leader, follower, \
+             followers; links are written as in n1>n2+n3"
     );
     let error = refused(&["kill:n1>n2"], |_| None);
     assert!(error.starts_with("unknown shape of `kill`"), "{error}");

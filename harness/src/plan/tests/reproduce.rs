@@ -32,6 +32,7 @@ const OPTIONS: &[(&str, &[&str])] = &[
     ("key-skew", &["1.5"]),
     ("key-count", &["1000"]),
     ("max-writes-per-key", &["64"]),
+    ("cold-keys", &["0", "50"]),
     ("value-size", &["4096", "100B..2KiB"]),
     ("forms", &["/dev/null --workload=sql"]),
     ("topology", &["grid", "line"]),
@@ -131,7 +132,10 @@ fn any_combination_of_options_is_repeated_by_its_command() {
             write("plan.toml", &toml::to_string(&plan).unwrap());
             let command = plan.command(&folder.path().join("plan.toml"));
             let again = run_options::parse_command(&shlex::split(&command).unwrap()[1..]);
-            let again = again.and_then(Plan::new).expect(&command);
+            let mut again = again.and_then(Plan::new).expect(&command);
+            if !plan.takes_cold_keys() {
+                again.cold_keys = plan.cold_keys;
+            }
             let adapted = |plan: &Plan| (plan.is_paced, plan.unset.time_limit, plan.unset.rate);
             assert_eq!(
                 (&again, adapted(&again)),

@@ -194,7 +194,10 @@ mod tests {
     fn the_workloads_with_etcds_bugs_come_early_and_often_and_none_is_left_out() {
         let space = space("etcd --nemesis hard");
         for seed in 0..10 {
-            let drawn = Vec::from_iter(episodes(&space, seed).map(|it| it.workload));
+            // After the first episode, workloads are shuffled in rounds.
+            let until_round = |round| 1 + round * space.workloads.len();
+            let episode = |number| next(&EarlierEpisodes::default(), &space, seed, number as u64);
+            let drawn = Vec::from_iter((0..until_round(4)).map(|number| episode(number).workload));
             assert!(space.workloads.iter().all(|(name, _)| drawn.contains(name)));
             for name in ["watch", "revisions"] {
                 let count = |first| {
@@ -205,7 +208,10 @@ mod tests {
                         .filter(|it| *it == name)
                         .count()
                 };
-                assert!(count(13) >= 2 && count(50) >= 6, "{name} in {drawn:?}");
+                assert!(
+                    count(until_round(1)) >= 2 && count(until_round(4)) >= 6,
+                    "{name} in {drawn:?}"
+                );
             }
         }
     }
