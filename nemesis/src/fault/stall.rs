@@ -80,7 +80,10 @@ fn gap(functions: &str, records: &[StallRecord]) -> Option<String> {
         Some(Unfit::Program(why)) => Some(format!(
             "threads were stalled only at system calls and not in functions, since {why}"
         )),
-        _ => None,
+        Some(Unfit::Name(why)) => Some(format!(
+            "on some nodes no thread was held in a function, since {why}"
+        )),
+        None => None,
     });
     let is_unused = functions != ALL_FUNCTIONS && records.iter().all(|it| it.count == 0);
     unfit.or_else(|| is_unused.then(|| format!("no thread was held in `{:.100}`", printable(functions))))

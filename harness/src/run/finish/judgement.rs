@@ -56,13 +56,15 @@ pub(crate) async fn judge(
     }
     observed.liveness =
         checks::liveness::measure(run.plan, &run.directory, &offline.history, observed, summary)?;
-    // Under breakpoints, Go is told to let its garbage pile up.
-    let samples = partita_reports::read_records(&run.directory.join(resources::FILE), &mut Vec::new())?;
-    summary.facts.extend(
-        resources::leaks(&samples, &offline.history.faults)
-            .filter(|_| !run.plan.holds_in_functions())
-            .map(|it| (LEAK.into(), it)),
-    );
+    let mut samples: Vec<resources::Sample> =
+        partita_reports::read_records(&run.directory.join(resources::FILE), &mut Vec::new())?;
+    if run.plan.holds_in_functions() {
+        // Under breakpoints, Go is told to let its garbage pile up.
+        samples.iter_mut().for_each(|it| it.memory_bytes = 0);
+    }
+    summary
+        .facts
+        .extend(resources::leaks(&samples, &offline.history.faults).map(|it| (LEAK.into(), it)));
     let known = &mut observed.circumstances;
     known.replicas_differ_since = observed
         .divergence

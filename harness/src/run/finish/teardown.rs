@@ -121,13 +121,15 @@ pub(crate) fn record_logged_errors(
         let Some(log) = run.deployment.log(cluster, node).filter(|it| it.is_file()) else {
             continue;
         };
+        let end = LazyCell::new(|| end_of_log(cluster, node));
         let node = cluster.name(node);
         let crashes = exits
             .chunk_by(|one, other| one.node == other.node)
             .zip(&mut observed.circumstances.crashes);
-        let aborts = Vec::from_iter(
-            crashes.filter(|(own, crash)| own[0].node == node && sanitizers::is_last_line(&crash.last_words)),
-        );
+        let aborts =
+            Vec::from_iter(crashes.filter(|(own, crash)| {
+                own[0].node == node && sanitizers::is_last_line(&end, &crash.last_words)
+            }));
         let found = logged_errors::search(
             &log,
             &run.target.facts(),
@@ -161,11 +163,13 @@ pub(crate) fn record_logged_errors(
     Ok(())
 }
 
+fn end_of_log(cluster: &Cluster, node: usize) -> String {
+    files::read_end(&cluster.folder(node).join("node.log"), TRACE_BYTES)
+        .unwrap_or_else(|_| cluster.log_tail(node, PANIC_LINES))
+}
+
 fn crash_of(run: &RunContext<'_>, cluster: &Cluster, exit: &UnexpectedExit, began: Option<Instant>) -> Crash {
-    let log = cluster.find(&exit.node).map(|node| {
-        files::read_end(&cluster.folder(node).join("node.log"), TRACE_BYTES)
-            .unwrap_or_else(|_| cluster.log_tail(node, PANIC_LINES))
-    });
+    let log = cluster.find(&exit.node).map(|node| end_of_log(cluster, node));
     // The message goes into the summary of a hunt, in a form in which no secret could be found any more.
     let secrets = Secrets::of(&verdict_only(&run.directory, &Default::default()));
     let trace = crash::trace(&log.unwrap_or_default(), &exit.last_words).map(|it| secrets.hide(&it));

@@ -1,5 +1,6 @@
 //! Searches the log of a node for the reports of [`sanitizers`], and for forbidden lines.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::fs::FileExt;
@@ -17,10 +18,9 @@ use crate::check::circumstances::LoggedError;
 /// A log is searched in pieces of about this size, and a report is read up to the next.
 const PIECE: u64 = 1 << 20;
 const REPORT_BYTES: usize = 32 << 10;
-/// After so many reports, a log has nothing new.
-const REPORTS_MAX: usize = 500;
 
-/// Each report, and the first line for each pattern. Unless the node `has_crashed`, a fault explains any signal that killed it.
+/// The first report of each name, and the first line for each pattern. Unless the node `has_crashed`, a fault
+/// explains any signal that killed it.
 pub(crate) fn search(
     log: &Path,
     facts: &TargetFacts<'_>,
@@ -36,6 +36,7 @@ pub(crate) fn search(
     // The node still runs, and may log faster than this reads.
     let mut reader = BufReader::new((&file).take(file.metadata()?.len()));
     let (mut piece, mut offset, mut found) = (Vec::new(), 0, Vec::new());
+    let (mut names, mut text) = (BTreeSet::new(), vec![0; REPORT_BYTES]);
     while reader.by_ref().take(PIECE).read_to_end(&mut piece)? > 0 {
         reader.by_ref().take(PIECE).read_until(b'\n', &mut piece)?;
         let line_at = |at| {
@@ -48,13 +49,12 @@ pub(crate) fn search(
                     offset + line.start as u64,
                     sanitizers::report(&String::from_utf8_lossy(&piece[line])),
                 );
-                if found.len() < REPORTS_MAX
-                    && title.is_some_and(|it| has_crashed || !SIGNALS.contains(&&*it.message))
-                {
-                    let mut text = vec![0; REPORT_BYTES];
+                if title.is_some_and(|it| has_crashed || !SIGNALS.contains(&&*it.message)) {
                     let length = file.read_at(&mut text, at)?;
                     found.extend(
-                        sanitizers::report(&String::from_utf8_lossy(&text[..length])).map(|it| (at, it)),
+                        sanitizers::report(&String::from_utf8_lossy(&text[..length]))
+                            .filter(|it| names.insert(it.name()))
+                            .map(|it| (at, it)),
                     );
                 }
             }
@@ -108,6 +108,19 @@ pub(crate) fn search(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_frequent_report_does_not_hide_a_later_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let log = folder.path().join("node.log");
+        let frequent = "a.c:1:2: runtime error: signed integer overflow\n".repeat(2_000);
+        std::fs::write(&log, frequent + "a.c:3:4: runtime error: division by zero\n").unwrap();
+        let found = search(&log, &TargetFacts::default(), false, None).unwrap();
+        assert_eq!(
+            Vec::from_iter(found.iter().map(|it| &it.message)),
+            ["signed integer overflow", "division by zero"]
+        );
+    }
 
     #[test]
     fn a_pattern_matches_single_lines_anywhere_in_a_long_log() {

@@ -33,13 +33,25 @@ const SOURCES: [&str; 14] = [
 /// So many stacks are quoted, each up to so many of its own functions. A race has two accesses.
 const STACKS: usize = 2;
 
-/// Whether a sanitizer ends a program after such a line.
-pub(crate) fn is_last_line(line: &str) -> bool {
+/// Whether a sanitizer has ended the program whose last line in this log was `line`.
+pub(crate) fn is_last_line(log: &str, line: &str) -> bool {
+    // UBSan ends with a frame, but so do the handlers of crashes that programs have themselves.
+    let is_in_report = || {
+        let mut above = log.lines().rev().skip_while(|it| !it.contains(line));
+        above
+            .find(|it| !continues_undefined(it))
+            .is_some_and(|it| title(it).is_some())
+    };
     line == END
         || line.ends_with("==ABORTING")
         || line.starts_with("SUMMARY: ")
         || title(line).is_some()
-        || native_frame(line).is_some()
+        || native_frame(line).is_some() && is_in_report()
+}
+
+/// UBSan does not mark the end of a report.
+fn continues_undefined(line: &str) -> bool {
+    line.starts_with(' ') || line.contains(": note: ")
 }
 
 /// If this line begins a report: whose that is, and its kind.
@@ -122,11 +134,8 @@ pub(super) fn report(text: &str) -> Option<LoggedError> {
     let first = lines.next()?;
     let (sanitizer, message) = title(first)?;
     let is_undefined = first.contains(UNDEFINED);
-    // UBSan does not mark its end.
     let lines = Vec::from_iter(lines.take_while(|it| {
-        *it != END
-            && !it.starts_with("SUMMARY: ")
-            && (!is_undefined || it.starts_with(' ') || it.contains(": note: "))
+        *it != END && !it.starts_with("SUMMARY: ") && (!is_undefined || continues_undefined(it))
     }));
     let (mut quote, mut stacks) = (vec![first.to_owned()], Vec::new());
     for paragraph in lines.split(|it| it.is_empty()).take(STACKS) {
@@ -171,6 +180,19 @@ pub(super) fn report(text: &str) -> Option<LoggedError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stack_that_the_program_prints_is_no_end_of_a_report() {
+        let (report, frame) = (
+            "a.c:1:2: runtime error: division by zero",
+            "    #0 0x55d0 in main a.c:7",
+        );
+        assert!(is_last_line(&format!("{report}\n{frame}\nstarted\n"), frame));
+        assert!(!is_last_line(
+            &format!("{report}\n{frame}\nassertion failed\n{frame}\n"),
+            frame
+        ));
+    }
 
     #[test]
     fn a_report_is_named_by_its_kind_and_its_own_top_functions() {
