@@ -84,7 +84,7 @@ impl Summary {
             // Such a try may have an anomaly that virtual time has caused.
             0 if tally.unjudged > 0 => format!("no violation was established in {tries}{aside}"),
             0 => format!("nothing was violated in {tries}{aside}"),
-            known => format!("only known violations came, in {known} of {tries}{aside}"),
+            known => format!("only suppressed violations came, in {known} of {tries}{aside}"),
         };
         if tally.unjudged > 0 {
             let reason = format!("{nothing}, but {} of them can't be judged{first}", tally.unjudged);
@@ -119,7 +119,7 @@ mod tests {
             endings.iter().for_each(|it| summary.tally.add(it));
             summary.judged()
         };
-        let known = "only known violations came, in 1 of 2 seeds";
+        let known = "only suppressed violations came, in 1 of 2 seeds";
         assert_eq!(judged(&[Known, Passed]), (Verdict::Valid, known.into()));
         assert_eq!(judged(&[Known, Unjudged]).0, Verdict::Unknown);
         assert_eq!(judged(&[Known, Unjudged, Violated]).0, Verdict::Invalid);

@@ -320,12 +320,17 @@ impl Output<'_> {
             json["exit_code"] = verdict.exit_code().into();
             print(&format!("{json}\n"));
         } else {
-            let size = files::size(&self.run.directory).map_or_else(|_| "?".into(), units::size);
-            self.run.progress.make_room();
-            print(&format!("  {:<14}{size}\n", "size"));
-            self.print_part(&report, Part::Time);
+            if terminal::is_verbose() {
+                let size = files::size(&self.run.directory).map_or_else(|_| "?".into(), units::size);
+                self.run.progress.make_room();
+                print(&format!("  {:<14}{size}\n", "size"));
+                self.print_part(&report, Part::Time);
+            }
             self.print_part(&report, Part::Files);
-            self.print_part(&report, Part::End);
+            // Only then has the verdict scrolled away.
+            if terminal::is_verbose() || self.store.is_some() {
+                self.print_part(&report, Part::End);
+            }
         }
         if !self.quiet {
             // With --quiet this is one of many runs, which get one summary for all.
@@ -342,7 +347,7 @@ impl Output<'_> {
             let (width, color) = (terminal::width(), terminal::color());
             print_painted(&match terminal::is_verbose() {
                 true => report.verbose_text_part(part, width, color),
-                false => report.text_part(part, width, color),
+                false => report.brief_text_part(part, width, color),
             });
         }
     }

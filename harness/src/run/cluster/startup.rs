@@ -12,7 +12,7 @@ use futures_util::future::try_join_all;
 use humantime::format_rfc3339_micros;
 use partita_nemesis::{Cluster, PortRole, disk, fault};
 use partita_target::SnapshotEvidence;
-use partita_targets::{ClientOptions, ClusterTarget, Node, Remark, Role};
+use partita_targets::{ClientOptions, ClusterTarget, Node, Remark, Role, Target};
 use tokio::time::Instant;
 
 use super::cluster_operator::{Launcher, Operator};
@@ -187,7 +187,12 @@ pub(crate) async fn start_nodes(
     };
     let (roles, limit) = (target.facts().roles, target.facts().start_limit);
     let not_ready = |why: String| {
-        let lines = [vec![why], launcher.restarter.describe(cluster)].concat();
+        let lines = [
+            vec![why],
+            launcher.restarter.describe(cluster),
+            Vec::from_iter(cure_for_exit(cluster, target)),
+        ]
+        .concat();
         anyhow!(run.deployment.not_ready(cluster, target, &lines.join("\n")))
     };
     // Asks again and again until all these nodes are ready. Without any, it waits until the cluster is initialized.
@@ -246,6 +251,26 @@ pub(crate) async fn start_nodes(
         () = run.progress.interrupted() => return Ok(None),
     }
     Ok(Some((launcher, status)))
+}
+
+/// What to change in a definition whose node has exited with 0 during the start.
+fn cure_for_exit(cluster: &Cluster, target: &dyn Target) -> Option<String> {
+    let facts = target.facts();
+    let exit = cluster
+        .unexpected_exits()
+        .into_iter()
+        .find(|it| facts.definition.is_some() && it.exit.code() == Some(0))?;
+    let job = match facts.roles {
+        [] => String::new(),
+        _ => format!(
+            " If it is a job that is meant to end, such as a migration, add `once = true` to the role `{}`.",
+            facts.role(cluster.find(&exit.node)?).name
+        ),
+    };
+    Some(format!(
+        "{} exited with 0. A server must stay in the foreground, so switch off any daemon mode.{job}",
+        exit.node
+    ))
 }
 
 /// Nodes that start together, once others are ready.

@@ -8,6 +8,7 @@ use anyhow::{Context, bail};
 use nix::sys::signal::Signal;
 use partita_history::printable;
 use partita_nemesis::{Cluster, UnexpectedExit};
+use partita_reports::run::CRASH;
 use partita_target::stack_trace::gist;
 
 use super::after_verdict::verdict_only;
@@ -66,6 +67,15 @@ pub(crate) fn record_exits(
         observed.fact(
             "last words",
             Vec::from_iter(crashes.iter().map(|it| &*it.last_words)).join("\n"),
+        );
+    }
+    let nodes = exits.chunk_by(|one, other| one.node == other.node);
+    if let Some((own, crash)) = nodes.zip(&crashes).min_by_key(|(own, _)| own[0].at)
+        && let Some(function) = crash.functions.first()
+    {
+        observed.fact(
+            CRASH,
+            format!("{} crashed in `{function}`: {}", own[0].node, crash.last_words),
         );
     }
     observed.circumstances.crashes = crashes;

@@ -61,23 +61,32 @@ impl Reached {
 
     /// For a chart.
     pub(crate) fn counts(self, plan: &Plan) -> Vec<(String, u64)> {
-        let rows = [
-            ("elections", self.elections),
-            ("installed snapshots", self.snapshots_installed),
-            ("changes of members", self.member_changes),
-            ("restarts of all nodes", self.full_restarts),
-        ];
-        rows.into_iter()
-            .filter(|_| has_cluster(plan))
-            .map(|(name, count)| (name.into(), count))
+        self.rows(plan)
+            .map(|(count, [_, name], _)| (name.into(), count))
             .collect()
     }
 
-    /// One line with the counts, and one for each zero with what would change it. Nothing for a system without replicas.
+    /// One line with the counts. Nothing for a system without replicas.
     pub(crate) fn text(self, plan: &Plan) -> String {
-        if !has_cluster(plan) {
-            return String::new();
-        }
+        let counts = self
+            .rows(plan)
+            .map(|(count, nouns, _)| format!("{count} {}", nouns[usize::from(count != 1)]));
+        counts
+            .reduce(|all, next| format!("{all}, {next}"))
+            .map(|it| format!("  reached: {it}\n"))
+            .unwrap_or_default()
+    }
+
+    /// A line for each count of zero, with what would change it.
+    pub(crate) fn missed(self, plan: &Plan) -> String {
+        let zeros = self.rows(plan).filter(|it| it.0 == 0);
+        zeros
+            .map(|(_, [noun, _], cure)| format!("  NO {noun} was seen: {cure}\n"))
+            .collect()
+    }
+
+    /// Each count, its noun in the singular and the plural, and what would raise it.
+    fn rows(self, plan: &Plan) -> impl Iterator<Item = (u64, [&'static str; 2], String)> {
         let facts = plan.target.facts();
         let cure = |is_possible: bool, keys: &str, fault: &str| match is_possible {
             false if facts.definition.is_some() => format!("the definition needs {keys}"),
@@ -121,18 +130,7 @@ impl Reached {
                 cure(true, "", "kill"),
             ),
         ];
-        let counts = rows
-            .iter()
-            .map(|(count, nouns, _)| format!("{count} {}", nouns[usize::from(*count != 1)]));
-        let zeros = rows
-            .iter()
-            .filter(|it| it.0 == 0)
-            .map(|(_, [noun, _], cure)| format!("  NO {noun} was seen: {cure}\n"));
-        format!(
-            "  reached: {}\n{}",
-            Vec::from_iter(counts).join(", "),
-            String::from_iter(zeros)
-        )
+        rows.into_iter().filter(|_| has_cluster(plan))
     }
 }
 

@@ -19,6 +19,9 @@ use crate::verdict::groups::Case;
 use crate::verdict::groups::known::{self, Mark};
 use crate::verdict::groups::show::Listing;
 
+/// So many findings are named in the reason.
+const NAMES_MAX: usize = 3;
+
 /// The counts of a [`Corpus`] that say whether enough was tested.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Work {
@@ -140,7 +143,7 @@ impl<'a> HuntSummary<'a> {
                 broken: work.broken,
                 ..session.tally
             },
-            noun: "episode",
+            noun: "run",
             aside: Some(minutes(work.seconds)),
             first: None,
             too_little: Some(too_little),
@@ -193,9 +196,14 @@ impl<'a> HuntSummary<'a> {
             return format!(
                 "{} in {} ({}){left}: {}",
                 counted(names.len() as u64, "finding"),
-                counted(self.work().episodes, "episode"),
+                counted(self.work().episodes, "run"),
                 minutes(self.work().seconds),
-                names.join("; ")
+                names[..names.len().min(NAMES_MAX)].join("; ")
+                    + if names.len() > NAMES_MAX {
+                        "; and others"
+                    } else {
+                        ""
+                    }
             );
         }
         let Some((finding, _)) = &self.found else {
@@ -204,21 +212,24 @@ impl<'a> HuntSummary<'a> {
                 0 => reason,
                 // Of each case, only one episode is stored.
                 _ if !self.corpus.cases.is_empty() => {
-                    format!("some episodes failed before the hunt was resumed; otherwise {reason}")
+                    format!("some runs failed before the hunt was resumed; otherwise {reason}")
                 }
                 failed => format!(
                     "{} failed before the hunt was resumed; otherwise {reason}",
-                    counted(failed, "episode")
+                    counted(failed, "run")
                 ),
             };
         };
-        let mut names = finding.outcome.findings();
+        let mut names = finding
+            .signature
+            .crash()
+            .map_or_else(|| finding.outcome.findings(), |it| vec![it]);
         // A finding without a name is described by the reason, which is printed only once.
         if names == [finding.outcome.reason.as_str()] {
             names = vec!["a violation".into()];
         }
         format!(
-            "{}, in episode {}, after {}: {}",
+            "{}, in run {}, after {}: {}",
             names.join(", "),
             finding.episode,
             minutes(finding.seconds),

@@ -6,15 +6,18 @@ use partita_history::{counted, printable};
 use serde_json::json;
 
 use super::known::Mark;
-use super::need::{Needs, has_fault};
+use super::need::{Need, Needs, has_fault};
 use super::{Case, Shrank};
 use crate::os::own_executable::{command, quoted};
 use crate::text::html_builder::Column::{Long, Name, Short};
 use crate::text::html_builder::{Html, cells, html, table};
-use crate::verdict::CheckKind;
 
 /// A longer life is better read in its plan.
 const STEPS_MAX: usize = 12;
+/// So many findings are named on one screen.
+const FINDINGS_MAX: usize = 6;
+/// So many characters of an explanation fit there.
+const STORY_MAX: usize = 400;
 const HIDES: &str = "A suppression also hides every other bug that fits the fields that it gives.";
 
 /// The cases of one target in a hunt or a night.
@@ -35,24 +38,22 @@ fn from_here(path: &Path) -> &Path {
 
 /// `clear(), load(), restart`.
 pub(crate) fn listed(needs: &Needs) -> String {
+    let name = |need: &Need| match need {
+        Need::Failpoint(place) if place == "*" => "at a call to the disk".into(),
+        need => need.to_string(),
+    };
     match needs.is_empty() {
         true => "no fault".into(),
-        false => Vec::from_iter(needs.iter().map(ToString::to_string)).join(", "),
+        false => Vec::from_iter(needs.iter().map(name)).join(", "),
     }
 }
 
 impl Case {
     /// What it is, in a few words.
     pub(crate) fn name(&self) -> String {
-        match self
-            .signature
-            .functions
-            .first()
-            .filter(|_| self.signature.kind() == CheckKind::Processes)
-        {
-            Some(function) => format!("a node ended in {function}: {}", self.signature.message),
-            None => self.anomalies.join(" or "),
-        }
+        self.signature
+            .crash()
+            .unwrap_or_else(|| self.anomalies.join(" or "))
     }
 
     /// What it is and what it needs, in one line.
@@ -62,11 +63,21 @@ impl Case {
             false => listed(&Needs::new()),
         };
         let needs = match self.shrank {
-            Shrank::Fully => format!("needs {}", listed(&self.needs)),
+            Shrank::Fully if self.needs.is_empty() => "comes without any fault".into(),
+            Shrank::Fully => format!("triggered by {}", listed(&self.needs)),
             Shrank::Partly => format!("seen with {had}"),
             Shrank::NotRepeated => format!("seen with {had}, and did not repeat"),
         };
-        printable(&format!("{}, in {}: {needs}", self.name(), self.workload)).into_owned()
+        printable(&format!(
+            "{}, in workload {}: {needs}",
+            self.name(),
+            self.workload
+        ))
+        .into_owned()
+    }
+
+    fn title(&self, number: u32) -> String {
+        format!("finding {number} ({}): {}\n", self.status(), self.headline())
     }
 
     fn history(&self) -> &'static str {
@@ -151,31 +162,63 @@ impl Listing<'_> {
 
     /// The groups, and then their suppressions. A known group takes only three lines.
     pub(crate) fn text(&self) -> String {
-        let mut text = String::new();
-        for (number, case) in self.groups() {
-            text += &format!(
-                "\ngroup {number} ({}): {}\n  {}\n",
-                case.status(),
-                case.headline(),
-                case.seen()
-            );
-            let story = case
-                .few_steps()
-                .map(|step| format!("  {step}"))
-                .chain([case.story.clone()]);
-            let report = self.report(case).map(|it| format!("report: {}", quoted(&it)));
-            let lines = story
-                .chain(report)
-                .filter(|_| case.known.is_none())
-                .chain(self.command(case).map(|it| format!("reproduce: {it}")));
-            text.extend(lines.map(|line| format!("  {}\n", printable(&line))));
+        let group = |(number, case): (u32, &Case)| {
+            format!(
+                "\n{}  {}\n{}",
+                case.title(number),
+                case.seen(),
+                self.example(case, &case.story)
+            )
+        };
+        String::from_iter(self.groups().map(group)) + &self.suppressions()
+    }
+
+    /// A line for each group that has come this time. The first that fails also has its example and its suppression.
+    pub(crate) fn brief_text(&self) -> String {
+        let first = self.groups().next().filter(|it| it.1.fails());
+        let (mut recent, mut text) = (self.groups().filter(|it| it.1.recent > 0), String::new());
+        for (number, case) in recent.by_ref().take(FINDINGS_MAX) {
+            text += &case.title(number);
+            if first.is_some_and(|it| it.0 == number) {
+                let rest = if case.story.chars().count() > STORY_MAX {
+                    " ..."
+                } else {
+                    ""
+                };
+                text += &self.example(case, &format!("{:.STORY_MAX$}{rest}", case.story));
+            }
         }
-        text + &self.suppressions()
+        if let more @ 1.. = recent.count() {
+            text += &format!("and {}\n", counted(more as u64, "more finding"));
+        }
+        if self.cases.iter().filter(|it| it.fails()).count() > 1 {
+            text += "The page has the explanation and the suppression of each.\n";
+        }
+        if !text.is_empty() {
+            text.insert(0, '\n');
+        }
+        text + &self.suppressions_of(first.into_iter())
+    }
+
+    fn example(&self, case: &Case, story: &str) -> String {
+        let story = case
+            .few_steps()
+            .map(|step| format!("  {step}"))
+            .chain(story.lines().map(str::to_owned));
+        let report = self.report(case).map(|it| format!("report: {}", quoted(&it)));
+        let lines = story
+            .chain(report)
+            .filter(|_| case.known.is_none())
+            .chain(self.command(case).map(|it| format!("reproduce: {it}")));
+        lines.map(|line| format!("  {}\n", printable(&line))).collect()
     }
 
     /// The lines that would let this night pass.
     pub(crate) fn suppressions(&self) -> String {
-        let failing = self.groups().filter(|it| it.1.fails());
+        self.suppressions_of(self.groups().filter(|it| it.1.fails()))
+    }
+
+    fn suppressions_of<'a>(&self, failing: impl Iterator<Item = (u32, &'a Case)>) -> String {
         match String::from_iter(
             failing.map(|(_, it)| format!("\n# {}\n{}", printable(&it.name()), Mark::of(it).table())),
         ) {

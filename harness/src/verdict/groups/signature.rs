@@ -84,6 +84,15 @@ impl Signature {
         self.check.clone().into()
     }
 
+    /// `crash in commit: panic: term #`, if it is that of a crash with a stack trace.
+    pub(crate) fn crash(&self) -> Option<String> {
+        let function = self
+            .functions
+            .first()
+            .filter(|_| self.kind() == CheckKind::Processes)?;
+        Some(format!("crash in {function}: {}", self.message))
+    }
+
     /// Whether few bugs have it. Many lose a write, but few send a progress notification early.
     pub(crate) fn is_telling(&self) -> bool {
         let is_of_watches = |it| matches!(it, AnomalyFamily::SkippedEvent | AnomalyFamily::MisplacedProgress);

@@ -13,11 +13,16 @@ use crate::run::subprocess::{Anomaly, Outcome};
 use crate::search::hunt::Session;
 use crate::search::hunt::reproduce::Reproduction;
 use crate::search::hunt::run_episodes::Finding;
+use crate::search::hunt::saved_state::WEAK;
 use crate::search::hunt::saved_state::tests::{corpus, result, schedule};
 use crate::search::hunt::summary::Work;
 use crate::text::documented_formats::assert_documented;
 use crate::verdict::groups::tests::{case, marks_of};
 use crate::verdict::groups::{Case, show};
+
+fn text(summary: &HuntSummary<'_>) -> String {
+    super::text(summary, false)
+}
 
 fn three_episodes() -> Corpus {
     let mut corpus = corpus();
@@ -58,7 +63,7 @@ fn a_hunt_in_which_clients_had_hardly_any_answers_is_no_pass() {
     let mut corpus = three_episodes();
     corpus.starved = 1;
     assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
-    assert!(text(&ended(&corpus)).contains("succeeded: 300 operations; too few in 1 episode"));
+    assert!(text(&ended(&corpus)).contains("succeeded: 300 operations; too few in 1 run"));
     corpus.starved = 2;
     assert_eq!(ended(&corpus).verdict(), Verdict::NotExercised);
     assert!(ended(&corpus).reason().ends_with("succeeded in 2 of them"));
@@ -76,7 +81,7 @@ fn a_pass_says_how_many_episodes_were_not_checked() {
     let mut corpus = three_episodes();
     corpus.unchecked = 1;
     assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
-    assert!(text(&ended(&corpus)).contains("unchecked: a check could not be made in 1 episode"));
+    assert!(text(&ended(&corpus)).contains("unchecked: a check could not be made in 1 run"));
     assert_eq!(json(&ended(&corpus))["unchecked"], 1);
 }
 
@@ -91,10 +96,10 @@ fn no_episode_and_no_gap_is_left_out_of_a_pass() {
     corpus.keep_unexplained(Some("b".into()), "n1 did not start\nits log");
     let printed = strip_str(&text(&ended(&corpus))).to_string();
     for line in [
-        "valid: nothing was violated in 4 episodes (40 s; 1 more broke)\n",
-        "  not checked in 1 episode: n2 gave no checksum\n",
-        "  weakly tested in 1 episode: few writes\n",
-        "  cut short: 2 more episodes\n",
+        "valid: nothing was violated in 4 runs (40 s; 1 more broke)\n",
+        "  not checked in 1 run: n2 gave no checksum\n",
+        "  weakly tested in 1 run: few writes\n",
+        "  cut short: 2 more runs\n",
         "  unexplained: n1 did not start\n    kept: 'runs/a hunt/runs/b'\n",
     ] {
         assert!(printed.contains(line), "{printed}");
@@ -134,7 +139,7 @@ fn a_resumed_hunt_does_not_deny_its_earlier_violations() {
     };
     assert_eq!(
         resumed.reason(),
-        "1 episode failed before the hunt was resumed; otherwise nothing was violated in 3 episodes (40 s)"
+        "1 run failed before the hunt was resumed; otherwise nothing was violated in 3 runs (40 s)"
     );
 }
 
@@ -220,7 +225,7 @@ fn a_suppression_says_how_often_it_matched_and_allows_no_pass_of_nothing() {
     let marks = marks_of(&[case("lost write", "kill")]);
     for (recent, told, verdict) in [
         (3, "matched 3 times", Verdict::NotExercised),
-        (0, "has not matched for 2 episodes", Verdict::Valid),
+        (0, "has not matched for 2 runs", Verdict::Valid),
     ] {
         let cases = vec![Case {
             recent,
@@ -237,7 +242,7 @@ fn a_suppression_says_how_often_it_matched_and_allows_no_pass_of_nothing() {
         };
         summary.session.tally.known = recent;
         assert_documented("partita hunt --json", &json(&summary));
-        assert!(text(&summary).contains(told), "{}", text(&summary));
+        assert!(details(&summary).contains(told), "{}", details(&summary));
         assert_eq!(summary.verdict(), verdict);
     }
 }
@@ -264,14 +269,36 @@ fn the_verdict_is_no_better_than_what_was_done() {
 fn faults_that_missed_are_apart_from_those_never_planned_and_one_node_has_no_roles() {
     let mut corpus = three_episodes();
     corpus.observations[0].kind = ObservationKind::Role;
-    let printed = text(&HuntSummary {
+    let printed = details(&HuntSummary {
         never_took: vec!["pause", "stop"],
         has_peers: false,
         ..ended(&corpus)
     });
     assert!(
-        printed.contains("never took effect: pause\n  never planned: stop\n"),
+        printed.contains("never took effect: pause\n") && printed.contains("never planned: stop\n"),
         "{printed}"
     );
     assert!(!printed.contains("role"), "{printed}");
+}
+
+#[test]
+fn many_findings_and_gaps_fit_one_screen_and_none_is_dropped_without_a_word() {
+    for (known, rest) in [
+        (None, "and 24 more findings"),
+        (Some(String::new()), "more such lines on the page"),
+    ] {
+        let (mut corpus, mut blind) = (three_episodes(), result(&[], 0..2));
+        for number in 0..30 {
+            blind.gaps.insert(number.to_string(), format!("gap {number}"));
+            corpus.cases.push(Case {
+                recent: 1,
+                known: known.clone(),
+                ..case(&format!("anomaly {number}"), "kill")
+            });
+        }
+        corpus.record(schedule(&[("kill", "one")]), "run", blind);
+        let [brief, all] = [false, true].map(|is_verbose| super::text(&ended(&corpus), is_verbose));
+        assert!(brief.lines().count() <= 30 && brief.contains(rest), "{brief}");
+        assert!(all.contains("gap 29") && all.contains("anomaly 29"), "{all}");
+    }
 }

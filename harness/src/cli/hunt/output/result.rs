@@ -1,0 +1,302 @@
+//! The result of a hunt as text: one screen, or everything.
+
+use std::collections::BTreeSet;
+
+use partita_checker::Verdict;
+use partita_history::printable;
+
+use crate::cli::shrink;
+use crate::cli::terminal::{excerpt, painted};
+use crate::os::own_executable::quoted;
+use crate::search::hunt::coverage::ObservationKind;
+use crate::search::hunt::directory::PAGE;
+use crate::search::hunt::saved_state::{Unexplained, WEAK};
+use crate::search::hunt::summary::{HuntSummary, minutes};
+use crate::text::console::plain;
+use crate::text::units::counted;
+
+/// So many functions or values are named in a line.
+const NAMES_MAX: usize = 20;
+/// So many lines on what was not tested fit on the screen.
+const GAPS_MAX: usize = 8;
+
+pub(in crate::cli::hunt) fn text(summary: &HuntSummary<'_>, is_verbose: bool) -> String {
+    let verdict = format!("{}: {}\n", painted(summary.verdict()), plain(&summary.reason()));
+    let findings = &summary.groups;
+    if let Some(violation) = violation(summary) {
+        return verdict + &violation + &findings.suppressions();
+    }
+    let page = format!(
+        "  page: {}\n",
+        quoted(&summary.directory.join(PAGE).display().to_string())
+    );
+    match is_verbose {
+        true => verdict + &details(summary) + &page + &findings.text(),
+        false => verdict + &brief(summary) + &page + &findings.brief_text(),
+    }
+}
+
+fn brief(summary: &HuntSummary<'_>) -> String {
+    let (session, corpus) = (&summary.session, summary.corpus);
+    let first_line = |text: String| String::from_iter(text.split_inclusive('\n').next());
+    let mut text = session.reached.text(summary.plan) + &work(summary);
+    let mut untested = suppressions(summary, false) + &troubles(summary);
+    // Next to a new violation, it matters little what else might have been found.
+    if summary.verdict() != Verdict::Invalid {
+        text += &first_line(corpus.crash_point_coverage().text());
+        text += &session.outages.text();
+        untested += &(session.reached.missed(summary.plan) + &gaps(summary));
+    }
+    let mut lines = untested.split_inclusive('\n');
+    text.extend(lines.by_ref().take(GAPS_MAX));
+    if let more @ 1.. = lines.count() {
+        text += &format!(
+            "  and {} on the page, under \"All figures\"\n",
+            counted(more as u64, "more such line")
+        );
+    }
+    text + &format!("  continue: {}\n", summary.resume())
+}
+
+/// The violation that has ended the hunt, or else all that the hunt did and left undone.
+pub(in crate::cli::hunt) fn details(summary: &HuntSummary<'_>) -> String {
+    let (session, corpus) = (&summary.session, summary.corpus);
+    violation(summary).unwrap_or_else(|| {
+        [
+            session.reached.text(summary.plan),
+            session.reached.missed(summary.plan),
+            session.outages.text(),
+            work(summary),
+            past_violations(summary),
+            suppressions(summary, true),
+            troubles(summary),
+            gaps(summary),
+            search(summary),
+            roles(summary),
+            corpus.crash_point_coverage().text(),
+            corpus.error_point_coverage().text(),
+            format!("  continue: {}\n", summary.resume()),
+        ]
+        .concat()
+    })
+}
+
+/// The violation that has ended the hunt, if one has.
+fn violation(summary: &HuntSummary<'_>) -> Option<String> {
+    let (finding, reproduction) = summary.found.as_ref().filter(|(it, _)| !it.is_sorted)?;
+    let mut text = String::new();
+    // Shrunk steps come with a story of their own.
+    let has_steps = reproduction
+        .small
+        .as_ref()
+        .is_some_and(|(it, _)| it.plan.steps.is_some() || it.plan.sql_life.is_some());
+    let first = finding
+        .outcome
+        .anomalies
+        .first()
+        .filter(|it| !has_steps && !it.story.is_empty());
+    text.extend(first.map(|it| format!("  {}\n", excerpt(&it.story))));
+    text += &match reproduction.runs {
+        0 => "  again: there was no time to count how often the same plan fails (--shrink-time)\n".to_owned(),
+        runs => format!(
+            "  again: the same plan failed the same way in {} of {}\n",
+            reproduction.hits,
+            counted(runs, "run")
+        ),
+    };
+    if let Some((shrunk, file)) = &reproduction.small {
+        text += &format!("  {}", shrink::text_of_run(shrunk, &finding.plan, file));
+    } else {
+        text += &format!("  reproduce: {}\n", summary.command());
+    }
+    let report = reproduction.report(finding);
+    text += &format!("  report: {}\n", quoted(&report.display().to_string()));
+    Some(text + &format!("  look for other bugs: {}\n", summary.resume()))
+}
+
+/// The operations and the faults.
+fn work(summary: &HuntSummary<'_>) -> String {
+    let (corpus, mut text) = (summary.corpus, String::new());
+    if summary.session.before > 0 {
+        let before = counted(summary.session.before, "earlier run");
+        text += &format!("  resumed: the totals below include {before}, and the verdict does not\n");
+    }
+    text += &format!("  succeeded: {}", counted(corpus.operations, "operation"));
+    text.extend((corpus.lives > 0).then(|| format!(", in {} test cases", corpus.lives)));
+    text += &match corpus.starved {
+        0 => "\n".to_owned(),
+        starved => format!("; too few in {}\n", counted(starved, "run")),
+    };
+    text += &corpus.states_text();
+    let took = corpus.faults.iter().filter(|(_, tally)| tally.took > 0);
+    let kinds = BTreeSet::from_iter(took.map(|(name, _)| name.split(':').next())).len();
+    text + &format!(
+        "  took effect: {kinds} of {} of faults\n",
+        counted((kinds + summary.never_took.len()) as u64, "kind")
+    )
+}
+
+/// The faults that never took effect, and that were planned or were not.
+fn never_took(summary: &HuntSummary<'_>, was_planned: bool) -> Vec<String> {
+    let is_meant = |name: &str| {
+        summary
+            .corpus
+            .faults
+            .keys()
+            .any(|it| it.split(':').next() == Some(name))
+            == was_planned
+    };
+    summary
+        .never_took
+        .iter()
+        .filter(|it| is_meant(it))
+        .map(|&it| it.to_owned())
+        .collect()
+}
+
+/// What the search has seen, and what it has left aside.
+fn search(summary: &HuntSummary<'_>) -> String {
+    let corpus = summary.corpus;
+    let is_shown =
+        |kind| summary.has_peers || ![ObservationKind::Role, ObservationKind::Cluster].contains(&kind);
+    let kinds = ObservationKind::ALL
+        .into_iter()
+        .filter(|&(kind, _)| summary.has_replicas && is_shown(kind));
+    let kinds = Vec::from_iter(kinds.filter_map(|(kind, [one, many])| match corpus.count(kind) {
+        0 => None,
+        1 => Some(format!("1 kind of {one}")),
+        count => Some(format!("{count} different {many}")),
+    }));
+    let waste = corpus.effort.waste();
+    let wasted = (waste.faults.iter().map(|it| format!("{it} (never took effect)")))
+        .chain(waste.links.iter().map(|it| format!("{it} (no connection)")))
+        .chain(waste.long_faults.then(|| "long faults (costly here)".into()));
+    listed("seen", &kinds)
+        + &listed("never planned", &never_took(summary, false))
+        + &listed("drawn less often", &Vec::from_iter(wasted))
+}
+
+/// What it has cost to go on past violations.
+fn past_violations(summary: &HuntSummary<'_>) -> String {
+    let (session, mut text) = (&summary.session, String::new());
+    if let failed @ 1.. = session.tally.violated + session.tally.known {
+        text += &format!(
+            "  failed: {}, in which one bug may have hidden another; shrinking took {}\n",
+            counted(failed, "run"),
+            minutes(session.sorting.as_secs_f64())
+        );
+    }
+    let avoided = session
+        .avoided
+        .iter()
+        .map(|(need, &count)| format!("{need} in {}", counted(count, "run")));
+    let skipped = (summary.corpus.skipped > 0).then(|| counted(summary.corpus.skipped, "whole run"));
+    text + &listed(
+        "left out to get past violations",
+        &Vec::from_iter(avoided.chain(skipped)),
+    )
+}
+
+/// How often each suppression has matched. Unless `all` are wanted, only those that never can.
+fn suppressions(summary: &HuntSummary<'_>, all: bool) -> String {
+    let mut text = String::new();
+    let is_fault = |name: &str| {
+        partita_nemesis::fault::find(name).is_some()
+            || summary
+                .plan
+                .target
+                .facts()
+                .faults
+                .iter()
+                .any(|it| it.name == name)
+    };
+    for (mark, count, since) in summary.matches() {
+        let how_often = match mark.flaw(is_fault) {
+            Some(flaw) if count == 0 => format!("has not matched, since {flaw}"),
+            _ if !all => continue,
+            _ if count > 0 => format!("matched {}", counted(count, "time")),
+            _ => format!("has not matched for {}", counted(since, "run")),
+        };
+        text += &format!(
+            "  suppression {}\n",
+            printable(&format!("{how_often}: {}", mark.fields().join(", ")))
+        );
+    }
+    text
+}
+
+/// What the episodes did not check or try.
+fn gaps(summary: &HuntSummary<'_>) -> String {
+    let (corpus, mut text) = (summary.corpus, String::new());
+    for (subject, gap) in &summary.gaps {
+        let label = if subject == WEAK {
+            "weakly tested"
+        } else {
+            "not checked"
+        };
+        let share = match gap.episodes < corpus.episodes || subject == WEAK {
+            true => format!(" in {}", counted(gap.episodes, "run")),
+            false => String::new(),
+        };
+        text += &format!("  {label}{share}: {}\n", printable(&gap.what));
+    }
+    text += &listed("planned, but never took effect", &never_took(summary, true));
+    text += &listed("never called", &summary.unused.never_called);
+    text += &listed("never succeeded", &summary.unused.never_ok);
+    text + &listed("never drawn", &summary.unused.never_drawn)
+}
+
+/// The episodes that came to no result.
+fn troubles(summary: &HuntSummary<'_>) -> String {
+    let corpus = summary.corpus;
+    let mut text = String::from_iter(
+        summary
+            .session
+            .error
+            .iter()
+            .map(|it| format!("  ended early: {}\n", printable(it))),
+    );
+    if corpus.unchecked > 0 {
+        text += &format!(
+            "  unchecked: a check could not be made in {}\n",
+            counted(corpus.unchecked, "run")
+        );
+    }
+    if corpus.cut_short > 0 {
+        text += &format!("  cut short: {}\n", counted(corpus.cut_short, "more run"));
+    }
+    for Unexplained { run, reason } in &corpus.unexplained {
+        text += &format!("  unexplained: {}\n", printable(reason));
+        let run = run.iter().map(|run| summary.directory.join("runs").join(run));
+        text.extend(run.map(|run| format!("    kept: {}\n", quoted(&run.display().to_string()))));
+    }
+    text
+}
+
+/// A line with the first of these names, if there are any.
+fn listed(what: &str, names: &[String]) -> String {
+    let first = Vec::from_iter(names.iter().take(NAMES_MAX).map(|name| printable(name))).join(", ");
+    match names.len().checked_sub(NAMES_MAX) {
+        _ if names.is_empty() => String::new(),
+        Some(more @ 1..) => format!("  {what}: {first}, and {more} more, which --json lists\n"),
+        _ => format!("  {what}: {first}\n"),
+    }
+}
+
+/// Which roles nodes had, and which of these no fault hit.
+fn roles(summary: &HuntSummary<'_>) -> String {
+    let roles = &summary.corpus.roles;
+    if roles.is_empty() || !summary.has_peers {
+        return String::new();
+    }
+    let all: Vec<&str> = roles.keys().map(String::as_str).collect();
+    let missed: Vec<&str> = all.iter().copied().filter(|&role| roles[role] == 0).collect();
+    let mut text = format!("  roles: {}", all.join(", "));
+    if !missed.is_empty() {
+        text += &format!("; no fault hit: {}", missed.join(", "));
+    }
+    if summary.has_leader && !roles.contains_key("leader") {
+        text += "; never seen: leader";
+    }
+    text + "\n"
+}
