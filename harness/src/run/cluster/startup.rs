@@ -10,7 +10,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use anyhow::{Context, anyhow};
 use futures_util::future::try_join_all;
 use humantime::format_rfc3339_micros;
-use partita_nemesis::{Cluster, PortRole, disk, fault};
+use partita_nemesis::{Cluster, PortRole, ProcessState, disk, fault};
 use partita_target::SnapshotEvidence;
 use partita_targets::{ClientOptions, ClusterTarget, Node, Remark, Role, Target};
 use tokio::time::Instant;
@@ -256,20 +256,19 @@ pub(crate) async fn start_nodes(
 /// What to change in a definition whose node has exited with 0 during the start.
 fn cure_for_exit(cluster: &Cluster, target: &dyn Target) -> Option<String> {
     let facts = target.facts();
-    let exit = cluster
-        .unexpected_exits()
-        .into_iter()
-        .find(|it| facts.definition.is_some() && it.exit.code() == Some(0))?;
+    let has_ended =
+        |&node: &usize| matches!(cluster.status(node), ProcessState::Exited(exit) if exit.code() == Some(0));
+    let node = facts.definition.and((0..cluster.len()).find(has_ended))?;
     let job = match facts.roles {
         [] => String::new(),
         _ => format!(
             " If it is a job that is meant to end, such as a migration, add `once = true` to the role `{}`.",
-            facts.role(cluster.find(&exit.node)?).name
+            facts.role(node).name
         ),
     };
     Some(format!(
         "{} exited with 0. A server must stay in the foreground, so switch off any daemon mode.{job}",
-        exit.node
+        cluster.name(node)
     ))
 }
 
