@@ -8,7 +8,7 @@ use partita_targets::Target;
 
 use super::terminal::excerpt;
 use super::{Failure, print};
-use crate::plan::Plan;
+use crate::plan::{LeftOut, Plan};
 use crate::registry::name_lookup;
 use crate::run::check_target::caller::Attempt;
 use crate::run::check_target::try_each_function::SmokeTest;
@@ -65,7 +65,12 @@ pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
             .filter(|f| !offered.contains(f))
             .peekable();
         if missing.peek().is_none() {
-            let _ = writeln!(text, "  yes  {name}");
+            let note = match workload.name() {
+                "short-lives" if possible.nodes.len() > 1 => " (only on a single node: --nodes 1)",
+                "list-append" if name == "list" => " (results call it list-append)",
+                _ => "",
+            };
+            let _ = writeln!(text, "  yes  {name}{note}");
         } else if offered.is_empty() {
             without_object.extend(own.is_none().then(|| format!("{name} (`{}`)", workload.object())));
         } else {
@@ -94,6 +99,13 @@ pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
     };
     let _ = writeln!(text, "  {names}");
     for (fault, why) in possible.missed_faults() {
+        let why = match why {
+            LeftOut::MayMiss => {
+                "left out of sets, since it may find no open connection; to try it, name it in --nemesis"
+                    .to_owned()
+            }
+            _ => why.to_string(),
+        };
         let _ = writeln!(text, "  no   {fault}: {why}");
     }
     text

@@ -125,6 +125,11 @@ impl Constraints<'_> {
             .facts()
             .needs
             .filter(|need| !self.target.facts().administers.contains(need));
+        if lacking == Some(Capability::EmptyDisks) && self.target.facts().definition.is_some() {
+            return Some(
+                "a definition can't enable it: the node would lose its data but stay a member".into(),
+            );
+        }
         let call = lacking.map(|need| match need {
             Capability::Members => "change its members",
             Capability::Leadership => "transfer its leadership",

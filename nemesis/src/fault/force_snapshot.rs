@@ -76,7 +76,17 @@ async fn inject(hit: Hit<'_>) -> Injection {
         if Instant::now() >= deadline {
             for (node, note) in waiting.drain(..) {
                 let (name, seconds) = (cluster.name(node), TIMEOUT.as_secs());
-                evidence.doubt(format!("{name}{note} reports no new snapshot after {seconds} s"));
+                let status = now.get(node).and_then(Option::as_ref);
+                let seen = match status.map(|status| (status.snapshot_index, status.applied)) {
+                    Some((Some(index), applied)) => {
+                        format!("its status has snapshot index {index}, applied {applied}")
+                    }
+                    Some((None, _)) => "its status has no snapshot index".to_owned(),
+                    None => "it gives no status".to_owned(),
+                };
+                evidence.doubt(format!(
+                    "{name}{note} reports no new snapshot after {seconds} s: {seen}"
+                ));
             }
         }
         tokio::time::sleep(POLL_INTERVAL).await;

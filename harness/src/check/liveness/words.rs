@@ -45,6 +45,10 @@ impl Conditions {
         let Some(fault) = &it.fault else {
             return format!("{nodes} {were} down");
         };
+        // A change of members, or a fault on the clients' links, counts against all nodes, whichever it was aimed at.
+        if it.links.is_empty() && it.nodes_were.is_empty() && it.nodes.len() == self.nodes.len() {
+            return format!("`{fault}` may have affected any node");
+        }
         let mut common =
             (0..self.nodes.len()).filter(|&node| it.links.iter().all(|&(a, b)| a == node || b == node));
         match (common.next(), common.next()) {

@@ -144,7 +144,15 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
     );
     let answers = status.poll_all().await;
     let states = nodes.iter().zip(answers).map(|(node, answer)| match answer {
-        Ok(status) if target.facts().has_leader => format!("{}: {}", node.name, node_status::state(&status)),
+        Ok(status) if target.facts().has_leader => {
+            let state = node_status::state(&status, target.facts().definition.is_some());
+            let no_term = if status.term == 0 {
+                " (its term is 0, or is not reported)"
+            } else {
+                ""
+            };
+            format!("{}: {state}{no_term}", node.name)
+        }
         Ok(_) => format!("{}: answers", node.name),
         Err(why) => format!("{}: {why}", node.name),
     });

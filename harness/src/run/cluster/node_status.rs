@@ -41,6 +41,7 @@ pub(crate) struct StatusPoller {
     unique_leader_by_status: bool,
     unique_leader_by_logs: bool,
     has_atomic_checksums: bool,
+    has_definition: bool,
     /// By node, if they tell of installed snapshots only in their logs.
     pub(super) logged_snapshots: BTreeMap<usize, LineCounter>,
     seen: Mutex<Seen>,
@@ -96,6 +97,7 @@ impl StatusPoller {
             unique_leader_by_status: target.facts().has_one_leader_a_term,
             unique_leader_by_logs: target.facts().logs_one_leader_a_term(),
             has_atomic_checksums: target.facts().has_atomic_checksums,
+            has_definition: target.facts().definition.is_some(),
             logged_snapshots: BTreeMap::new(),
             seen: Mutex::new(seen),
         }
@@ -287,7 +289,7 @@ impl StatusPoller {
             match unhealthy(&self.cluster, &answers, self.has_leader) {
                 None => return Ok(()),
                 Some(unhealthy) if tokio::time::Instant::now() >= deadline => {
-                    let states = states(&self.cluster, &answers);
+                    let states = states(&self.cluster, &answers, self.has_definition);
                     return Err(format!("after {} s: {unhealthy} ({states})", limit.as_secs()));
                 }
                 Some(_) => {}
@@ -338,6 +340,10 @@ impl StatusPoller {
             return RecoveryFailure::new(why);
         };
         let name = &self.cluster[node].name;
+        let why = match self.has_leader {
+            true => format!("{why}; a ready node gives a status and knows a leader"),
+            false => why,
+        };
         RecoveryFailure {
             nodes: vec![name.clone()],
             what: format!("{name} has not been ready"),
@@ -463,15 +469,19 @@ fn unhealthy(cluster: &[Node], answers: &[Result<Status, String>], has_leader: b
 }
 
 /// `leader, term 2, commit 7, applied 7`. A number that the system does not have is 0, and is left out.
-pub(crate) fn state(status: &Status) -> String {
+///
+/// A definition tells only whether a node leads, so its "follower" may be a candidate. Its commit index is a copy of `applied`.
+pub(crate) fn state(status: &Status, has_definition: bool) -> String {
     let role = if status.role.is_empty() {
         "answers"
+    } else if has_definition && status.role == "follower" {
+        "not leader"
     } else {
         &status.role
     };
     let numbers = [
         ("term", status.term),
-        ("commit", status.commit),
+        ("commit", if has_definition { 0 } else { status.commit }),
         ("applied", status.applied),
     ];
     let given = numbers.iter().filter(|(_, number)| *number > 0);
@@ -481,10 +491,10 @@ pub(crate) fn state(status: &Status) -> String {
 }
 
 /// The state of every node.
-fn states(cluster: &[Node], answers: &[Result<Status, String>]) -> String {
+fn states(cluster: &[Node], answers: &[Result<Status, String>], has_definition: bool) -> String {
     let of_node = |(node, answer): (&Node, &Result<Status, String>)| match answer {
         Err(_) => format!("{}: silent", node.name),
-        Ok(status) => format!("{}: {}", node.name, state(status)),
+        Ok(status) => format!("{}: {}", node.name, state(status, has_definition)),
     };
     cluster
         .iter()

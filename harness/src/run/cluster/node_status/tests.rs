@@ -71,9 +71,10 @@ fn a_cluster_is_whole_when_all_know_one_leader_and_all_members() {
         leaderless("follower"),
     ];
     assert_eq!(
-        states(&cluster(), &answers),
+        states(&cluster(), &answers, false),
         "n1: candidate; n2: silent; n3: follower"
     );
+    assert!(states(&cluster(), &answers, true).ends_with("n3: not leader"));
 }
 
 struct Nobody;
