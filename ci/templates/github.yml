@@ -27,7 +27,7 @@ jobs:
         with:
           persist-credentials: false
 
-      # A plain actions/cache would save nothing after a failed night.
+      # A plain actions/cache would save nothing after a failed job.
       - id: program
         uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:

@@ -15,7 +15,7 @@ partita:
   cache:
     - key: partita-bin-$PARTITA_REV
       paths: [.partita/bin/]
-      when: always              # also after a failed night
+      when: always              # also after a failed job
     - key: $CI_JOB_NAME_SLUG-hunt-$CI_COMMIT_REF_SLUG
       paths: [.partita/hunt/corpus.json]
       when: always

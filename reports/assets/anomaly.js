@@ -172,6 +172,6 @@ function caption(anomaly, strips) {
   if (anomaly.timed && strips && strips.length > 0) parts.push("Diamond: the node answered.");
   if (anomaly.faults.some((fault) => fault.certain > fault.from)) parts.push("A fault began somewhere in its dotted part.");
   parts.push("Select a bar for details and logs.");
-  if (anomaly.confirmed !== null) parts.push(anomaly.confirmed ? "Confirmed by the exhaustive checker." : "Not confirmed by the exhaustive checker.");
+  if (anomaly.confirmed !== null) parts.push(anomaly.confirmed ? "Confirmed by a second checker, which tries every order." : "Not confirmed by the second checker, which tries every order.");
   return parts.join(" ");
 }

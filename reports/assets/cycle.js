@@ -1,7 +1,7 @@
 // Draws a cycle of operations, each of which had to precede the next.
 
 const CYCLE_RADIUS = 74;
-const KINDS = { "real-time": "real time", "reads-from": "read from", "version-order": "versions" };
+const KINDS = { "real-time": "real time", "reads-from": "read from", "version-order": "version order" };
 
 function cycleView(cycle, label, brief) {
   return make("div", { class: "cycle" },

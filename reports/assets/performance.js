@@ -72,6 +72,6 @@ function leadersView(leaders, silence) {
 
 function measuresView(measures) {
   return make("section", { "aria-labelledby": "measures" },
-    make("h2", { id: "measures" }, "Measures"),
+    make("h2", { id: "measures" }, "Measurements"),
     make("div", { class: "thirds" }, measures.latencies.length > 0 && latencyTable(measures.latencies), Boolean(measures.leaders) && leadersView(measures.leaders, measures.silence), unavailableView(measures.unavailable)));
 }

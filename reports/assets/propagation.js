@@ -44,7 +44,7 @@ function propagationView(data, faults, id) {
     make("td", {}, momentButton(row.from), row.to > row.from && ` to ${clock(row.to)} s`), make("td", {}, row.nodes), make("td", {}, row.examples)));
   const view = make("section", { class: "propagation", "aria-labelledby": id },
     make("h2", { id }, data.title),
-    make("p", { class: "lead" }, `${data.lead} Heights grow with the square root.`),
+    make("p", { class: "lead" }, `${data.lead} Bar heights use a square-root scale.`),
     holder,
     make("ul", { class: "legend" }, key(box("median"), "median"), key(box("greatest"), "greatest"), key(box("shade"), "fault"),
       data.loss && key(draw("path", { class: "lost", d: "M1 2h10l-5 9z" }), rows.length + data.losses_left_out > 0 ? data.loss : `${data.loss} (none)`)),

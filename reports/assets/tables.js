@@ -45,7 +45,7 @@ function faultsTable(work) {
   return make("div", {},
     make("h3", {}, "Faults"),
     rows.length > 0
-      ? table("counts", "Faults by name", [["fault"], ["planned", true], ["injected", true], ["skipped", true], ["uncertain", true], ["healed", true], ["nodes hit, by role"]], rows)
+      ? table("counts", "Faults by name", [["fault"], ["planned", true], ["injected", true], ["skipped", true], ["unconfirmed", true], ["healed", true], ["nodes hit, by role"]], rows)
       : make("p", { class: "soft" }, "None."));
 }
 
@@ -53,10 +53,10 @@ function checkView(check) {
   const parts = [];
   if (check.keys > 0) parts.push(`${counted(check.keys, "key")}, ${counted(check.operations, "operation")} checked${check.configurations > 0 ? `, ${counted(check.configurations, "state")} searched` : ""}`);
   if (check.anomalies > 0) parts.push(`${check.anomalies} ${check.anomalies === 1 ? "violation" : "violations"}`);
-  const open = check.open_keys.map(([key, verdict, events]) => make("li", {}, `key ${key}: ${verdict}${verdict === "invalid" ? `, violated after ${counted(events, "event")}` : `; no violation in the first ${counted(events, "event")}`}`));
+  const open = check.open_keys.map(([key, verdict, events]) => make("li", {}, `key ${key}: ${verdict}${verdict === "invalid" ? (events > 0 ? `, first violated after ${counted(events, "event")} of its history` : "") : `; no violation in the first ${counted(events, "event")}`}`));
   if (check.open_keys_left_out > 0) open.push(make("li", {}, `and ${counted(check.open_keys_left_out, "more key")}`));
   return make("div", { class: "check" },
-    make("h4", {}, chip(check.verdict, check.word), check.model ? `${check.checker} (${check.model})` : check.checker),
+    make("h4", {}, chip(check.verdict, check.word), check.model && check.model !== check.checker ? `${check.checker} (${check.model})` : check.checker),
     make("p", {}, check.reason),
     parts.length > 0 && make("p", { class: "small soft" }, `${parts.join("; ")}.`),
     open.length > 0 && make("ul", {}, open),
@@ -65,7 +65,7 @@ function checkView(check) {
 
 function workView(work, passed) {
   return make("section", { "aria-labelledby": "work" },
-    make("h2", { id: "work" }, "Coverage"),
+    make("h2", { id: "work" }, "What was tested"),
     make("p", { class: "lead" }, "How hard was it tested?"),
     make("div", { class: "tables" }, operationsTable(work), faultsTable(work)),
     Boolean(work.snapshots) && make("p", {}, `Snapshots: ${work.snapshots}.`),
@@ -79,7 +79,7 @@ function workView(work, passed) {
 function faultEvents(faults) {
   const rows = faults.rows.map((row) => make("tr", {},
     make("td", { class: "number" }, clock(row.time)), make("td", { class: "number" }, row.id), make("th", { scope: "row" }, row.name),
-    make("td", {}, row.phase), make("td", {}, row.outcome ? make("span", { class: `chip ${{ confirmed: "valid", skipped: "not-exercised", uncertain: "unknown" }[row.outcome]}` }, row.outcome) : ""),
+    make("td", {}, row.phase), make("td", {}, row.outcome ? make("span", { class: `chip ${{ confirmed: "valid", skipped: "not-exercised", unconfirmed: "unknown" }[row.outcome]}` }, row.outcome) : ""),
     make("td", {}, row.what), make("td", {}, row.nodes.join(", ")), make("td", { class: "mono" }, row.links), make("td", { class: "evidence" }, row.evidence)));
   return make("section", { "aria-labelledby": "evidence" },
     make("h2", { id: "evidence" }, "Fault events"),

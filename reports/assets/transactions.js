@@ -1,7 +1,7 @@
 // Transactions: the isolation levels and what broke each, and what each transaction saw.
 
 const REASONS = {
-  "write-write": "overwrote it", "write-read": "read from it", "read-write": "overwrote what it read",
+  "write-write": "ww: overwrote it", "write-read": "wr: read from it", "read-write": "rw: overwrote what it read",
   process: "same client, later", "real-time": "began after its end",
 };
 
@@ -15,7 +15,7 @@ function ladderView(ladder) {
   const row = (rung) => make("li", { class: `rung ${rung.answer} ${rung.name === ladder.asked ? "asked" : ""}` },
     make("span", { class: `level ${rung.answer}` }, `${ANSWERS[rung.answer][0]} ${rung.name}`),
     make("span", {}, rung.name === ladder.asked && make("b", {}, "Asked for. "), rung.gloss,
-      rung.broken_by && make("span", { class: "broken" }, make("b", {}, ` Broken by ${rung.broken_by[0]}. `), rung.broken_by[1]),
+      rung.broken_by && make("span", { class: "broken" }, make("b", {}, ` Ruled out by the anomaly “${rung.broken_by[0]}”. `), rung.broken_by[1]),
       rung.answer === "unknown" && make("span", { class: "soft" }, " Could not be determined.")));
   return make("section", { "aria-labelledby": "levels" },
     make("h2", { id: "levels" }, "Isolation levels"),

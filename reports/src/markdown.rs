@@ -144,7 +144,7 @@ fn counts(out: &mut String, summary: &Summary) {
         let counts = [it.planned, it.took, it.skipped, it.uncertain, it.healed].map(|n| n.to_string());
         [std::slice::from_ref(name), &counts, &[display::roles(it)]].concat()
     });
-    let head = "| faults | planned | injected | skipped | uncertain | healed | nodes hit |\n|---|--:|--:|--:|--:|--:|---|";
+    let head = "| faults | planned | injected | skipped | unconfirmed | healed | nodes hit |\n|---|--:|--:|--:|--:|--:|---|";
     table(out, head, faults);
 }
 

@@ -258,13 +258,13 @@ fn faults(page: &mut Sheet, run: &Report<'_>) {
     } else {
         let _ = writeln!(
             page.out,
-            "  {:<14}{:>9}{:>10}{:>9}{:>11}{:>8}  hit",
-            "faults", "planned", "injected", "skipped", "uncertain", "healed"
+            "  {:<14}{:>9}{:>10}{:>9}{:>13}{:>8}  hit",
+            "faults", "planned", "injected", "skipped", "unconfirmed", "healed"
         );
     }
     for (name, count) in &summary.faults {
         let counts = format!(
-            "  {:<14}{:>9}{:>10}{:>9}{:>11}{:>8}",
+            "  {:<14}{:>9}{:>10}{:>9}{:>13}{:>8}",
             display::clip(&display::printable(name), 13),
             count.planned,
             count.took,

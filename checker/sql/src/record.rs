@@ -157,7 +157,7 @@ impl Life {
     /// Says why the life can't be played or judged, if so.
     pub fn validate(&self) -> Result<(), String> {
         if !(1..=2).contains(&self.rows.len()) {
-            return Err("a life must have the rows of one or two tables".into());
+            return Err("a test case must have the rows of one or two tables".into());
         }
         let mut last = [None::<Kind>; SESSIONS];
         for (number, step) in (1..).zip(&self.steps) {

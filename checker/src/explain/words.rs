@@ -100,7 +100,7 @@ impl Words<'_> {
                 }
             }
             Claim::MoreChanges { count, .. } => {
-                format!("so had {} since", counted(*count as u64, "more change"))
+                format!("{} had been acknowledged since", counted(*count as u64, "more change"))
             }
             Claim::Initial(datum) => format!("{} was there from the beginning", self.datum(datum)),
             Claim::NoSource { datum, by, instead } => self.no_source(datum, *by, *instead),

@@ -201,7 +201,7 @@ impl HistoryChecker for OrderedMapChecker {
                     .to_owned()
             }
             (.., 0 | 1) => format!("An ordered map explains the results of {calls}."),
-            (.., lives) => format!("An ordered map explains the results of {calls} in {lives} lives."),
+            (.., lives) => format!("An ordered map explains the results of {calls} in {lives} test cases."),
         };
         Ok(CheckResult {
             anomalies,

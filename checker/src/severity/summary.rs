@@ -67,7 +67,7 @@ impl Severity {
             Extent::Exactly(0..1_000) | Extent::AtLeast(0..1_000) => None,
             // Larger ones need not explain it either: no error reorders the operations of one client.
             Extent::Exactly(length) | Extent::AtLeast(length) => Some(format!(
-                "Client clocks less than {} apart could not explain all answers on this object.",
+                "Clock skew of less than {} between clients can't explain all answers on this object.",
                 self.length(*length)
             )),
             Extent::Boundless(_) => {

@@ -24,7 +24,7 @@ use crate::verdict::{Analysis, Anomaly, Verdict};
 
 pub const MODEL: Model = unspecified(
     "sql",
-    "interleaved SQL transactions: each life equals replays of its transactions in some order",
+    "interleaved SQL transactions: each test case equals replays of its transactions in some order",
 );
 
 pub const LIFE: &str = "life";
@@ -169,10 +169,10 @@ impl Failed {
         } = &self.violation;
         let more = match self.shrinking {
             Shrinking::Done if !forms.is_empty() => {
-                format!(" Forms of the shrunk life: {}.", forms.join(", "))
+                format!(" Templates of the shrunk test case: {}.", forms.join(", "))
             }
             Shrinking::Done | Shrinking::Untried => String::new(),
-            Shrinking::NotRepeated => " This did not happen again when the life was repeated.".into(),
+            Shrinking::NotRepeated => " This did not happen again when the test case was repeated.".into(),
         };
         Anomaly {
             minimal: self.shrinking == Shrinking::Done,
@@ -211,7 +211,7 @@ impl HistoryChecker for SqlChecker {
         let (verdict, claim) = match (tally.invalid, tally.overlapping) {
             (0, 0) => (
                 Verdict::NotExercised,
-                "No life was judged in which transactions overlapped and one committed".into(),
+                "No test case was judged in which transactions overlapped and one committed".into(),
             ),
             (0, _) if tally.is_mostly_unjudged() => (
                 Verdict::NotExercised,

@@ -38,9 +38,9 @@ fn grow(count: &mut u64, more: u64) {
     *count = count.saturating_add(more);
 }
 
-/// `1 life`, `2 lives`.
+/// `1 test case`, `2 test cases`.
 pub(super) fn lives(count: u64) -> String {
-    counted(count, "life").replace("lifes", "lives")
+    counted(count, "test case")
 }
 
 impl Tally {
@@ -116,7 +116,7 @@ impl Tally {
             let names = Vec::from_iter(self.refused.keys().map(|name| printable(name)));
             gaps.push(format!(
                 "the database refused {} ({})",
-                counted(names.len() as u64, "form"),
+                counted(names.len() as u64, "template"),
                 names.join(", ")
             ));
         }

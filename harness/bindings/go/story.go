@@ -46,16 +46,16 @@ func (g *group) explain(model *checkedModel, all []part, taken time.Duration, is
 	case !isTold:
 		return Result{Verdict: "invalid"}
 	case s.outcome == broken:
-		return g.withoutStory(all, fmt.Sprintf("There is no story, as the model broke in the search for one: %v.", s.failure))
+		return g.withoutStory(all, fmt.Sprintf("There is no explanation, as the model broke in the search for one: %v.", s.failure))
 	case suspects > 1 || s.best.furthest == nil:
-		return g.withoutStory(all, "The time for a story ran out.")
+		return g.withoutStory(all, "The time for an explanation ran out.")
 	}
 
 	opening, order := fmt.Sprintf("%s are not linearizable.", subject(s.part, all)), s.order()
 	culprit := s.operations[s.best.culprit]
 	story := fmt.Sprintf("No order explains %s, %s.", name(model.Model, culprit), s.when(culprit))
 	if s.outcome != invalid {
-		story = fmt.Sprintf("The time for a story ran out, so the violation may lie later than %s, %s, which no order had explained by then.",
+		story = fmt.Sprintf("The time for an explanation ran out, so the violation may lie later than %s, %s, which no order had explained by then.",
 			name(model.Model, culprit), s.when(culprit))
 	}
 	story += attempt(model, s.operations, order, culprit)

@@ -83,7 +83,7 @@ const EXAMPLES: [(&str, &[&str], &str); 8] = [
             "matrix nightly.toml",
             "matrix --on lab1,lab2   # whole tests on each machine",
         ],
-        "A cell is one test of the matrix. docs/ci.md has a sample file.",
+        "docs/ci.md has a sample file.",
     ),
     (
         "new",

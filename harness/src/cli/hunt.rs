@@ -43,7 +43,14 @@ const SORT_TIME: Duration = Duration::from_secs(120);
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
 #[command(mut_arg("nemesis", |arg| arg.default_value(FAULTS)))]
-#[command(mut_arg("time_limit_ms", |arg| arg.default_value(format!("{EPISODE_SECONDS}s")).hide_default_value(false).help("How long clients work in each episode")))]
+#[command(mut_arg("time_limit_ms", |arg| arg.default_value(format!("{EPISODE_SECONDS}s")).hide_default_value(false).help("How long clients work in each run")))]
+#[command(mut_arg("workload", |arg| arg.help("What clients do (see `partita list workloads`), or the path of a script [default: workloads that fit the target take turns]")))]
+#[command(mut_arg("nodes", |arg| arg.help("Number of nodes [default: varies from run to run if the target allows it, mostly 3 or 5]")))]
+#[command(mut_arg("concurrency", |arg| arg.help("Number of concurrent clients [default: varies from run to run]")))]
+#[command(mut_arg("rate", |arg| arg.help("Operations per second, over all clients [default: varies from run to run]")))]
+#[command(mut_arg("snapshot_entries", |arg| arg.help("Log entries between snapshots, for the built-in servers [default: 500 in some runs, 20 in others]")))]
+#[command(mut_arg("value_size", |arg| arg.help("Pad values to this size, such as 4KiB, or to sizes in a range; from 32B to 1MiB. Reads verify the padding [default: small integers; without --rate, some runs may use 100B..4KiB]")))]
+#[command(mut_arg("variables", |arg| arg.help("A value for a variable of the definition. For one that changes, repeat it: the starts of a node take the values in turn [default: varies from run to run where possible]")))]
 #[command(mut_arg("invariants", |arg| arg.hide(true)))]
 #[command(mut_arg("nemesis_interval_ms", |arg| arg.hide(true)))]
 #[command(mut_arg("nemesis_flip_flop", |arg| arg.hide(true)))]
@@ -53,13 +60,14 @@ pub(super) struct Arguments {
     // First, because parsing a value also removes the record of its source.
     #[command(flatten)]
     given: Given,
-    /// How long to search in all; violations that are not shrunk by then each take --shrink-time more
+    /// How long to start new runs. Runs under way may end later, and violations that are not shrunk by then each take
+    /// --shrink-time more
     #[arg(long = "time-budget", alias = "time", default_value = "30m", value_parser = units::duration)]
     time: Duration,
-    /// How many clusters run at a time [default: for every two cores one, or three single nodes; for our own servers, four per core]
+    /// How many clusters run at a time [default: for every two cores one, or three single nodes; for the built-in servers, four per core]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
-    /// Use the whole budget: list each bug once, and steer away from what it needs
+    /// Use the whole budget: list each bug once, and steer away from its trigger
     #[arg(long)]
     keep_going: bool,
     /// How long to repeat a violation and look for a smaller plan [default: 5m; with --keep-going, 2m]
@@ -391,7 +399,7 @@ fn write_result(summary: &HuntSummary<'_>) -> String {
 /// What a second Ctrl-C does. The nodes of an episode end with this process.
 fn at_once(runs: PathBuf) -> progress::OnInterrupt {
     progress::OnInterrupt {
-        early: "ending after this episode",
+        early: "ending after this run",
         at_once: Box::new(move || {
             directory::remove_unfinished(&runs);
             Verdict::HarnessFailure.exit_code()

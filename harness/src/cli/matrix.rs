@@ -35,16 +35,16 @@ pub(super) struct Arguments {
     night: NightOptions,
     #[command(flatten)]
     machines: Machines,
-    /// After the night, wait this long for it to be fetched: the files of a pod go when it ends
+    /// After the matrix run, wait this long for it to be fetched: the files of a pod go when it ends
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     linger: Option<Duration>,
     /// The directory to create for the results [default: runs/night-TIME]
     #[arg(long, conflicts_with = "resume")]
     dir: Option<PathBuf>,
-    /// Continue the night in this directory, which was interrupted
+    /// Continue the matrix run in this directory, which was interrupted
     #[arg(long, value_name = "DIR")]
     resume: Option<PathBuf>,
-    /// List the cells without running them
+    /// List the tests without running them
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -114,7 +114,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     if !arguments.json {
         let left = dir.to_do().len();
         say(&format!(
-            "{left} of {all} cells to do, seed {}, {} at a time, in {}",
+            "{left} of {all} tests to do, seed {}, {} at a time, in {}",
             dir.night.seed,
             dir.night.jobs,
             dir.directory.display()
@@ -187,7 +187,8 @@ pub(super) fn conclude(dir: &NightDir, as_json: bool) -> Result<Verdict, Failure
 }
 
 fn remove_others(arguments: &Arguments, dir: &NightDir) -> anyhow::Result<()> {
-    let directory = std::path::absolute(&dir.directory).context("can't resolve the path of the night")?;
+    let directory =
+        std::path::absolute(&dir.directory).context("can't resolve the path of the matrix run")?;
     match directory.parent() {
         Some(nights) => remove_old(&arguments.keep, nights, Some(&directory)),
         None => Ok(()),
@@ -203,7 +204,7 @@ fn list(night: &Night, to_do: &[usize]) -> String {
     names
         + &format!(
             "{}, including {}; at least {} min of load, {} at a time\n",
-            units::counted(cells.len() as u64, "cell"),
+            units::counted(cells.len() as u64, "test"),
             match canaries {
                 0 => "no canary".to_owned(),
                 1 => "1 canary".to_owned(),

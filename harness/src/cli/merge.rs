@@ -15,7 +15,7 @@ pub(super) struct Arguments {
     /// The directories of the shards, from `matrix --shard`
     #[arg(required = true, value_name = "DIR")]
     shards: Vec<PathBuf>,
-    /// The directory to create for the night [default: runs/night-TIME]
+    /// The directory to create for the matrix run [default: runs/night-TIME]
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Print one JSON object on standard output, and nothing else

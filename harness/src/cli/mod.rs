@@ -114,7 +114,7 @@ enum Verb {
     CheckTarget(check_target::Arguments),
     /// Check a linearization that `check --witness` wrote
     Verify(verify::Arguments),
-    /// Simulate one of our own protocols in one process, with clients and faults
+    /// Simulate one of the built-in protocols in one process, with clients and faults
     Simulate(simulate::Arguments),
     /// Repeat a run with the same plan and seed
     Replay(replay::Arguments),
@@ -124,17 +124,17 @@ enum Verb {
     Report(report::Arguments),
     /// Search for a violation with many short runs under overlapping faults
     Hunt(Box<hunt::Arguments>),
-    /// Run a matrix of tests (a night): many runs and one verdict
+    /// Run a matrix of tests: many runs and one verdict
     Matrix(matrix::Arguments),
-    /// Merge the shards of a matrix into one night
+    /// Merge the shards of a matrix into one result
     Merge(merge::Arguments),
-    /// Compare runs, nights, targets or builds: verdicts, throughput and latency
+    /// Compare runs, matrix runs, targets or builds: verdicts, throughput and latency
     Compare(compare::Arguments),
-    /// Browse runs and nights in a browser on this machine
+    /// Browse runs and matrix runs in a browser on this machine
     Serve(serve::Arguments),
     /// Measure how often deliberate bugs are found, and how often false alarms occur
     Calibrate(calibrate::Arguments),
-    /// List targets, workloads, faults, models, formats and defects
+    /// List targets, workloads, faults, models, formats and deliberate bugs
     List(list::Arguments),
     /// Show which faults work on this machine, and how to fix the others
     Doctor(doctor::Arguments),

@@ -14,7 +14,7 @@ use crate::verdict::failure::usage;
 /// Arguments of `serve`.
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// The folder of runs and nights
+    /// The folder of runs and matrix runs
     #[arg(default_value = "runs")]
     dir: PathBuf,
     /// The address to listen on; others can read all runs unless it is a loopback address

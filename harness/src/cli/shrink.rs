@@ -362,7 +362,7 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
     if let Some(life) = &shrunk.plan.sql_life {
         let size = units::counted(life.steps.len() as u64, "statement");
         return format!(
-            "not smaller: {size}; a life is shrunk by the run that draws it\n  {}\n  {reproduce}",
+            "not smaller: {size}; a test case is shrunk by the run that draws it\n  {}\n  {reproduce}",
             printable(&shrunk.story)
         );
     }
@@ -411,7 +411,9 @@ fn no_life(Tally { hits, runs }: Tally) -> String {
         (0, _) => {
             format!("the violation did not show in {tried}. It may need calls that overlap, or their timing")
         }
-        _ => format!("the violation showed in {hits} of {tried}, but no such life was seen to keep failing"),
+        _ => format!(
+            "the violation showed in {hits} of {tried}, but no such test case was seen to keep failing"
+        ),
     };
     format!("no steps: {why}\n  ")
 }

@@ -118,10 +118,10 @@ pub(super) fn check(
 ) -> anyhow::Result<()> {
     match (load, clock) {
         (Load::Lives, Clock::Paused) => bail!(
-            "a life reopens a store on its disk, and Maelstrom's protocol has no such store: choose another workload"
+            "a test case reopens a store on its disk, and Maelstrom's protocol has no such store: choose another workload"
         ),
         (Load::Lives, _) if nodes != 1 || !placement.is_local() => bail!(
-            "workload `short-lives` needs a single node on this machine, since it deletes the node's data after each life: give \
+            "workload `short-lives` needs a single node on this machine, since it deletes the node's data after each test case: give \
              --nodes 1, and no --hosts or --attach"
         ),
         (_, Clock::Real) => Ok(()),

@@ -246,7 +246,7 @@ impl Plan {
         let (object, functions) = (self.workload.object(), self.workload.functions());
         let other_call = || {
             format!(
-                "this life is on a {object}, and its calls are: {}, {MAINTAIN}, {REOPEN}",
+                "this test case is on a {object}, and its calls are: {}, {MAINTAIN}, {REOPEN}",
                 functions.join(", ")
             )
         };
@@ -269,7 +269,7 @@ impl Plan {
             }
             Step::Fault(step) => {
                 let fault = fault::find(&step.fault).filter(|it| self.has_step(*it));
-                let fault = fault.ok_or("a life has no such fault")?;
+                let fault = fault.ok_or("a test case has no such fault")?;
                 let obstacle = (self.obstacle)(fault).or_else(|| fault.impossible_with(&step.settings));
                 return obstacle.map_or_else(|| check_settings(fault, &step.settings), Err);
             }

@@ -143,7 +143,7 @@ pub(crate) struct RunRequest {
     #[arg(long = "variable", value_name = "NAME=VALUE")]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) variables: Vec<String>,
-    /// For sql: a file that adds forms of statements and tables, or leaves some out
+    /// For sql: a file that adds templates of statements and tables, or leaves some out
     #[arg(long, value_name = "FILE")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) forms: Option<PathBuf>,
@@ -177,18 +177,19 @@ pub(crate) struct RunRequest {
     )]
     #[serde(skip)]
     pub(crate) schedule_file: Option<PathBuf>,
-    /// Faults, as in partition,kill; a set, such as hard; or none (see `partita list faults` and `partita list sets`)
+    /// Faults, as in partition,kill; a named set of faults, such as `standard` or `hard`; or none (see `partita list faults`
+    /// and `partita list sets`)
     ///
     /// Network faults also accept links, as in 'partition:n1>n2+n3'. A role narrows a fault, as in kill@broker
     #[arg(long, default_value = nemesis_syntax::DEFAULT, value_delimiter = ',')]
     pub(crate) nemesis: Vec<String>,
     /// Time faults as Jepsen does: each is in force and healed in turn, for up to twice --nemesis-interval (default: 10s).
-    /// Partitions have Jepsen's shapes
+    /// Partitions split the nodes as Jepsen's do
     #[arg(long, conflicts_with = "schedule")]
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) nemesis_flip_flop: bool,
     /// Mean time from one fault to the next; their lengths are in proportion. 2s suits a system that elects within a second
-    /// [default: the system sets the pace]
+    /// [default: adapts to the speed of the system, such as how long its elections take]
     #[arg(long = "nemesis-interval", value_name = "TIME", conflicts_with = "schedule", value_parser = units::milliseconds)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) nemesis_interval_ms: Option<u64>,
@@ -204,7 +205,7 @@ pub(crate) struct RunRequest {
     /// How long a client waits for an operation; after that its outcome is unknown [default: 1s]
     #[arg(long = "operation-timeout", value_name = "TIME", default_value = USUAL, hide_default_value = true, value_parser = or_unset(USUAL, units::milliseconds))]
     pub(crate) operation_timeout_ms: Unsettable<u64>,
-    /// How nodes are connected: network namespaces with iptables (netns) or with our own switch (switch), or forwarders
+    /// How nodes are connected: network namespaces with iptables (netns) or with Partita's own switch (switch), or forwarders
     /// on loopback (proxy)
     #[arg(long, default_value = "auto", value_parser = ["auto", "netns", "switch", "proxy"])]
     pub(crate) network: String,
@@ -212,18 +213,18 @@ pub(crate) struct RunRequest {
     #[arg(long, value_enum, default_value_t)]
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) tcp: TcpChoice,
-    /// A deliberate bug to switch on in our own servers (see `partita list defects`)
+    /// A deliberate bug to switch on in the built-in servers (see `partita list defects`)
     #[arg(long)]
     pub(crate) defect: Option<String>,
-    /// Log entries between snapshots, for our own servers [default: 500]
+    /// Log entries between snapshots, for the built-in servers [default: 500]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) snapshot_entries: Option<u64>,
-    /// Leaders of our own servers answer reads while they hold a lease. This is safe only while clock speeds differ by
+    /// Leaders of the built-in servers answer reads while they hold a lease. This is safe only while clock speeds differ by
     /// 10 % at most
     #[arg(long)]
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) lease_reads: bool,
-    /// Also check the protocol's invariants after every step of our own servers, as a simulation does
+    /// Also check the protocol's invariants after every step of the built-in servers, as a simulation does
     #[arg(long)]
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) invariants: bool,

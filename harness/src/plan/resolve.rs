@@ -81,7 +81,7 @@ impl Plan {
             let ours = target_and_fault_lookup::targets().filter(|target| target.facts().is_ours);
             let ours: Vec<_> = ours.map(|target| target.name()).collect();
             bail!(
-                "`{option}` is for our own servers ({}), not for `{}`",
+                "`{option}` is for the built-in servers ({}), not for `{}`",
                 ours.join(", "),
                 target.name()
             );

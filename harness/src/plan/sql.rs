@@ -110,7 +110,7 @@ impl Plan {
             .map_err(anyhow::Error::msg)
             .with_context(|| match &self.forms {
                 Some(path) => format!("--forms `{}`", path.display()),
-                None => "the forms of workload `sql`".into(),
+                None => "the templates of workload `sql`".into(),
             })
     }
 
@@ -157,7 +157,7 @@ impl Plan {
         let is_timed = self.schedule_file.is_some() || !self.schedule.is_empty() || !self.faults.is_empty();
         ensure!(
             !is_timed,
-            "in workload `sql` a crash ends a life, so it takes no schedule: name the crash with --nemesis"
+            "in workload `sql` a crash ends a test case, so it takes no schedule: name the crash with --nemesis"
         );
         if let Some(other) = self.asked_by_name().find(|it| !is_crash(*it)) {
             let crashes = Vec::from_iter(fault::all().filter(|it| is_crash(*it)).map(|it| it.name()));
@@ -169,7 +169,7 @@ impl Plan {
         }
         ensure!(
             self.can_crash() || self.sql_crashes().is_empty(),
-            "a life of workload `sql` can end in a crash only on a single node that Partita starts"
+            "a test case of workload `sql` can end in a crash only on a single node that Partita starts"
         );
         if let Some(life) = &self.sql_life {
             life.validate()
@@ -191,7 +191,7 @@ impl Plan {
     pub(super) fn too_few_sql_lives(&self, history: &History, least: u64) -> Option<String> {
         let judged = sql::Lives::of(history).ok()?.tally.judged();
         (self.sql_life.is_none() && judged < least).then(|| {
-            format!("the number of lives that were judged is {judged} (the least for a pass is {least})")
+            format!("the number of test cases that were judged is {judged} (the least for a pass is {least})")
         })
     }
 

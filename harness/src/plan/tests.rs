@@ -136,13 +136,16 @@ fn options_that_the_target_does_not_have_are_refused() {
     for (line, expected) in [
         (
             "etcd --defect stale-reads",
-            "`--defect` is for our own servers (raft, ",
+            "`--defect` is for the built-in servers (raft, ",
         ),
         (
             "etcd --snapshot-entries 10",
-            "`--snapshot-entries` is for our own servers",
+            "`--snapshot-entries` is for the built-in servers",
         ),
-        ("etcd --lease-reads", "`--lease-reads` is for our own servers"),
+        (
+            "etcd --lease-reads",
+            "`--lease-reads` is for the built-in servers",
+        ),
         ("etcd --workload queue", "needs `enqueue` on a queue"),
         ("nats --reads local", "target `nats` has no local reads"),
         (

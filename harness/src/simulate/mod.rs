@@ -87,7 +87,7 @@ impl Simulation {
     pub(crate) fn options(&self, defect: Option<&str>) -> anyhow::Result<Options> {
         let (defect, protocol) = (defect.map(name_lookup::defect).transpose()?, self.protocol.name());
         if let Some(defect) = defect.filter(|defect| !defect.fits(protocol)) {
-            bail!("the defect `{defect}` is not one of {protocol}");
+            bail!("the deliberate bug `{defect}` is not one of {protocol}");
         }
         Ok(Options {
             defect,

@@ -108,9 +108,13 @@ _ => html!("<tr><th scope=\"row\">{}<td class=\"number\">{}<td><i style=\"width:
             Html::from_iter(rows)
         ))
     };
+    let charts = Html::from_iter(charts.into_iter().filter_map(chart));
+    if charts.0.is_empty() {
+        return charts;
+    }
     html!(
         "<h2>What was reached</h2>\n<div class=\"bars\">{}</div>\n",
-        Html::from_iter(charts.into_iter().filter_map(chart))
+        charts
     )
 }
 

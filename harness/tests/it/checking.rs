@@ -68,7 +68,9 @@ fn a_violation_without_times_or_concurrency_gets_no_advice_about_either() {
     let invalid = text(STALE);
     assert!(invalid.contains("stalest answer"), "{invalid}");
     assert!(
-        !invalid.contains("nothing was concurrent") && !invalid.contains("clocks"),
+        !invalid.contains("nothing was concurrent")
+            && !invalid.contains("clocks")
+            && !invalid.contains("Clock skew"),
         "{invalid}"
     );
 }

@@ -86,7 +86,7 @@ fn a_state_that_no_steps_bring_about_again_is_a_violation_all_the_same() {
         return;
     };
     let (_, run) = lives(1, &store, "kill");
-    assert!(text(&run, "faults.jsonl").contains("those of an earlier life"));
+    assert!(text(&run, "faults.jsonl").contains("those of an earlier test case"));
     let checked = partita(&["check"]).arg(&run).output().unwrap();
     assert_eq!(checked.status.code(), Some(1), "{}", printed(&checked));
 }

@@ -57,7 +57,7 @@ fn a_forgotten_vote_ends_the_run_though_no_client_sees_it() {
 fn steps_of_other_programs_are_refused() {
     let runs = tempfile::tempdir().unwrap();
     for (arguments, expected) in [
-        (&["etcd", "--invariants"][..], "is for our own servers"),
+        (&["etcd", "--invariants"][..], "is for the built-in servers"),
         (
             &["raft", "--invariants", "--binary", "/bin/true"],
             "leave out --invariants",

@@ -173,7 +173,7 @@ fn lists_sets_and_registers_have_lives_with_their_own_calls() {
         shrunk["after"]["steps"],
         object!([r#"append("k1", 3)"#, "reopen()"])
     );
-    store.live("none", r#"'put("a", 1)'"#, 254, "this life is on a list");
+    store.live("none", r#"'put("a", 1)'"#, 254, "this test case is on a list");
     store.live("none", r#"'append("k1")'"#, 254, "expected append(key, value)");
 }
 

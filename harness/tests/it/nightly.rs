@@ -80,7 +80,7 @@ fn a_night_without_work_is_red() {
     assert_eq!(json(&empty)["reason"], "nothing was done");
     let listed = partita(&["matrix", &file, "--dry-run"]).output().unwrap();
     let listed = String::from_utf8_lossy(&listed.stdout).into_owned();
-    assert!(listed.contains("2 cells, including 1 canary"), "{listed}");
+    assert!(listed.contains("2 tests, including 1 canary"), "{listed}");
 }
 
 #[test]

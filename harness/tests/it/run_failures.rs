@@ -35,7 +35,7 @@ fn unknown_names_are_answered_with_the_valid_ones() {
         ),
         (
             &["etcd", "--snapshot-entries", "100"],
-            "`--snapshot-entries` is for our own servers",
+            "`--snapshot-entries` is for the built-in servers",
         ),
         (
             &["--workload", "nothing"],

@@ -163,7 +163,7 @@ fn hunt(bed: &Bed, machines: &str) {
     );
     let (nothing, said) = hunt("--time 1s --dir nothing");
     assert_eq!(
-        nothing["reason"], "nothing was violated in 2 episodes of 2 shards",
+        nothing["reason"], "nothing was violated in 2 runs of 2 shards",
         "{said}"
     );
     assert_eq!(nothing["warnings"], serde_json::json!([]), "{said}");

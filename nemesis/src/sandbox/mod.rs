@@ -439,7 +439,7 @@ fn with_namespaces(isolation: Isolation, backend: NetnsBackend, because: &str) -
         NetnsBackend::Switch => "joined by our own switch".to_owned(),
     };
     Decision {
-        why: format!("a namespace for each node works here, {privilege}, {means}{because}"),
+        why: format!("each node gets a network namespace, {privilege}, {means}{because}"),
         backend: Some(backend),
         isolation: Some(isolation),
     }

@@ -79,7 +79,7 @@ pub(crate) const CUT: Shapes = shapes![
     .needs_leader()
     .election_rank(3)
     .course(Course::LagFirst)
-    .links_text("a minority of OTHERS until it lagged, then HIT | OTHERS"),
+    .links_text("first a minority, drawn from OTHERS, until it fell behind; then HIT | OTHERS"),
     // With fewer than five nodes, every majority on a ring is everyone.
     shape(
         "majorities-ring",
@@ -94,11 +94,11 @@ pub(crate) const CUT: Shapes = shapes![
     shape("one-way-in", "what other nodes send to one node", inwards)
         .min_nodes(2)
         .takes_role(1)
-        .links_text("what OTHERS send to HIT"),
+        .links_text("one way, from OTHERS to HIT"),
     shape("one-way-out", "what one node sends to the others", outwards)
         .min_nodes(2)
         .takes_role(1)
-        .links_text("what HIT sends to OTHERS"),
+        .links_text("one way, from HIT to OTHERS"),
     shape(
         "random-links",
         "a random third of all directed links",

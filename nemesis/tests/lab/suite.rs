@@ -205,7 +205,7 @@ fn need_user_namespaces(run_as: RunAs) -> Result<(), String> {
     let test_dir = TestDir::open();
     let mut scenario = test_dir.scenario(run_as, "exit", "auto");
     scenario.wait();
-    if scenario.output().contains("a namespace for each node works here") {
+    if scenario.output().contains("each node gets a network namespace") {
         Ok(())
     } else {
         Err(scenario.output().trim().to_owned())

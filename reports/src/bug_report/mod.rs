@@ -184,7 +184,7 @@ fn overview(out: &mut String, run: &Report<'_>, attached: &Attachments) {
             .for_each(|text| item(name, text));
     }
     if let Some(note) = anomaly_context::defect_note(run) {
-        item("Defect", &note);
+        item("Deliberate bug", &note);
     }
     let broken = Vec::from_iter(failed(run).filter(|check| check.verdict == Verdict::Invalid));
     for check in &broken {

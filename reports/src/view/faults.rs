@@ -122,7 +122,7 @@ fn outcome(fault: &FaultEvent) -> &'static str {
         (FaultPhase::Planned, _) => "",
         (_, Some(FaultOutcome::Took)) => "confirmed",
         (_, Some(FaultOutcome::Skipped)) => "skipped",
-        (_, Some(FaultOutcome::Uncertain) | None) => "uncertain",
+        (_, Some(FaultOutcome::Uncertain) | None) => "unconfirmed",
     }
 }
 

@@ -82,7 +82,7 @@ fn gap(gap: &Gap) -> LeaderEvent {
         End::Lasted => format!("{last} was no longer leader"),
     };
     let next = match &gap.next {
-        Some((node, _)) if node == last => format!("{node} became leader again"),
+        Some((node, _)) if node == last => format!("{node} was the next leader too"),
         Some((node, term)) => format!("{node} became leader{}", in_term(*term)),
         None => "there was no leader until the end".to_owned(),
     };

@@ -247,7 +247,10 @@ fn brief(run: &Run) -> Vec<String> {
     let brief = [
         Some(summary.target.clone()),
         Some(summary.workload.clone()),
-        summary.defect.as_ref().map(|defect| format!("defect {defect}")),
+        summary
+            .defect
+            .as_ref()
+            .map(|defect| format!("deliberate bug {defect}")),
         (nodes > 0).then(|| display::counted(nodes, "node")),
         Some(display::duration(summary.duration_ms)),
         Some(display::counted(run.history.len() as u64, "operation")),
@@ -308,7 +311,7 @@ fn facts(run: &Run) -> Vec<(&str, String)> {
         ("target", summary.target.clone()),
         ("workload", summary.workload.clone()),
         (
-            "defect",
+            "deliberate bug",
             summary.defect.clone().unwrap_or_else(|| "none".to_owned()),
         ),
         ("nodes", summary.nodes.join(", ")),

@@ -76,7 +76,7 @@ pub(crate) enum Meaning {
 #[serde(
     untagged,
     deny_unknown_fields,
-    expecting = "a form is a string, or a table with `sql` and `needs`"
+    expecting = "a template is a string, or a table with `sql` and `needs`"
 )]
 enum Entry {
     Plain(String),
@@ -229,7 +229,7 @@ impl Forms {
         ] {
             if !self.of(part).any(|form| form.fits(1, &[])) {
                 return Err(format!(
-                    "no form in `{section}` is left that works on one plain table"
+                    "no template in `{section}` is left that works on one plain table"
                 ));
             }
         }
@@ -291,23 +291,23 @@ impl File {
                 let sql = sql.trim().trim_end_matches(';').to_owned();
                 if name.is_empty() || !name.chars().all(|it| it.is_alphanumeric() || "-_".contains(it)) {
                     return Err(format!(
-                        "the name of the form {name:?} may have only letters, digits, - and _"
+                        "the name of the template {name:?} may have only letters, digits, - and _"
                     ));
                 }
                 if let Some(problem) = unknown_hole(&sql, part) {
-                    return Err(format!("the form `{name}` {problem}"));
+                    return Err(format!("the template `{name}` {problem}"));
                 }
                 match (part, sql.split_terminator(';').count()) {
                     (Part::Table | Part::Index, 1..) | (Part::Step(Kind::Savepoint), 2) => {}
                     (Part::Step(Kind::Savepoint), _) => {
                         return Err(format!(
-                            "the form `{name}` must set a savepoint and, after a semicolon, roll back to it"
+                            "the template `{name}` must set a savepoint and, after a semicolon, roll back to it"
                         ));
                     }
                     (_, 1) => {}
                     _ => {
                         return Err(format!(
-                            "the form `{name}` must be one piece of SQL, without a semicolon"
+                            "the template `{name}` must be one piece of SQL, without a semicolon"
                         ));
                     }
                 }
@@ -340,7 +340,7 @@ fn all_known<'a>(
     names.find(|name| !known.contains(*name)).map_or(Ok(()), |name| {
         let known: Vec<_> = known.iter().map(String::as_str).collect();
         Err(format!(
-            "no form or exception is named {name:?}; there are {}",
+            "no template or exception is named {name:?}; there are {}",
             known.join(", ")
         ))
     })
@@ -373,7 +373,7 @@ fn unknown_hole(sql: &str, part: Part) -> Option<String> {
     fill(sql, &mut |hole| {
         if !holes.contains(&hole) {
             problem = Some(format!(
-                "has the unknown hole {{{hole}}}; it may have {{{}}}",
+                "has the unknown placeholder {{{hole}}}; it may have {{{}}}",
                 holes.join("}, {")
             ));
         }

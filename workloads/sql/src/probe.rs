@@ -76,7 +76,7 @@ pub(crate) async fn try_set_up(server: &mut Server) -> Result<(), Failure> {
         }
     }
     Err(Failure::Error(format!(
-        "lives need `INSERT INTO t VALUES (1, 1, NULL, 1)`, `SELECT * FROM t`, `DELETE FROM t WHERE k IN (1, 2)` and \
+        "test cases need `INSERT INTO t VALUES (1, 1, NULL, 1)`, `SELECT * FROM t`, `DELETE FROM t WHERE k IN (1, 2)` and \
          `DELETE FROM t`; the server refused one of them with {refusal}"
     )))
 }

@@ -333,11 +333,11 @@ fn a_violation_shrinks_to_plain_forms_and_comes_again_from_a_plan() {
 fn mistakes_in_a_file_are_named() {
     for (file, message) in [
         ("without = ['marge']", "named \"marge\""),
-        ("without = ['table', 'no-primary-key']", "no form in `tables`"),
+        ("without = ['table', 'no-primary-key']", "no template in `tables`"),
         ("raeds.a = 'SELECT 1'", "unknown field `raeds`"),
-        ("reads.a = 'SELECT {z}'", "unknown hole {z}"),
+        ("reads.a = 'SELECT {z}'", "unknown placeholder {z}"),
         ("reads.a = 'SELECT 1; COMMIT'", "without a semicolon"),
-        ("reads.a = 3", "a form is a string"),
+        ("reads.a = 3", "a template is a string"),
         ("settings.strict = []", "is no isolation"),
         ("lanes = 0", "from 1 to 64"),
     ] {
@@ -392,6 +392,6 @@ fn the_set_up_does_without_what_a_server_lacks_or_says_that_it_cannot() {
         fake.finish(lane.probe())
             .unwrap_err()
             .to_string()
-            .starts_with("lives need")
+            .starts_with("test cases need")
     );
 }

@@ -34,7 +34,7 @@ pub(crate) const ORDERED_MAP: Builtin = Builtin {
 /// A run draws its steps by [`life::draw`], and does not ask its generator.
 pub(crate) const SHORT_LIVES: Builtin = Builtin {
     name: "short-lives",
-    summary: "the same from one client, with reopens and crashes as steps, again and again on an empty store",
+    summary: "many short test cases, each on an empty store: calls from one client, with reopens and crashes in between",
     ..ORDERED_MAP
 };
 

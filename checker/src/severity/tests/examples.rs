@@ -85,7 +85,7 @@ fn a_stale_read() {
         severity.lines(),
         [
             "The stalest answer was 40 ms out of date, and 2 versions behind at worst.",
-            "Client clocks less than 20 ms apart could not explain all answers on this object.",
+            "Clock skew of less than 20 ms between clients can't explain all answers on this object.",
             "1 of 2 answers was certainly stale, by 40 ms; from n2 (1 of 1).",
             "Still holds for this object: sequential, causal, PRAM, monotonic reads, read your writes, monotonic writes, writes follow \
              reads; broken: regular, safe, eventual.",

@@ -45,7 +45,7 @@ pub(super) fn markdown(summary: &HuntSummary<'_>) -> String {
     let listing = &summary.groups;
     let groups = Vec::from_iter(listing.groups());
     if !groups.is_empty() {
-        text += "\n| group | status | violation | when |\n|---|---|---|---|\n";
+        text += "\n| finding | status | violation | when |\n|---|---|---|---|\n";
         for (number, group) in groups.iter().take(ROWS_MAX) {
             let (what, when) = (line(&group.headline()), line(&group.seen()));
             text += &format!("| {number} | {} | {what} | {when} |\n", group.status());

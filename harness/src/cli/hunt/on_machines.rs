@@ -68,7 +68,7 @@ pub(super) fn main(
             {
                 say(&format!(
                     "shard {shard}: {} in {}",
-                    counted(episodes, "episode"),
+                    counted(episodes, "run"),
                     minutes(seconds)
                 ));
             }

@@ -43,7 +43,7 @@ pub(super) fn text(sweep: &Sweep, options: &Options, summary: &Summary) -> Strin
         counted(sweep.tally.finished, "seed")
     );
     if let Some(defect) = options.defect {
-        text += &format!(", with the defect {defect}");
+        text += &format!(", with the deliberate bug {defect}");
     }
     if let Some(fingerprint) = sweep.fingerprint {
         text += &format!("; fingerprint {fingerprint:016x}");

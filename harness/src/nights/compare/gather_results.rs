@@ -17,7 +17,7 @@ const INTERVAL: &str = "--nemesis-interval";
 /// What to compare.
 #[derive(clap::Args)]
 pub(crate) struct Sides {
-    /// Run directories, night directories, targets, or builds of this program (paths); the first is compared with each of
+    /// Directories of runs or of matrix runs, targets, or builds of this program (paths); the first is compared with each of
     /// the others. Targets and builds are run in turn, with the same load and faults
     #[arg(required = true, num_args = 2..)]
     sides: Vec<String>,
@@ -51,7 +51,7 @@ fn kind(word: &str) -> Result<Kind, Failure> {
         _ if target_and_fault_lookup::is_target(word) => Ok(Kind::Target),
         path if path.is_file() => Ok(Kind::Build),
         _ => Err(usage!(
-            "`{word}` is not a run, a night, a target (see `partita list targets`) or a program"
+            "`{word}` is not a run, a matrix run, a target (see `partita list targets`) or a program"
         )),
     }
 }
@@ -82,7 +82,7 @@ impl Sides {
             [kind] => return self.run(kind, parse, progress, warn),
             _ => {
                 return Err(usage!(
-                    "can't compare different kinds: give only runs, only nights, only targets or only builds"
+                    "can't compare different kinds: give only runs, only matrix runs, only targets or only builds"
                 ));
             }
         };

@@ -42,8 +42,8 @@ pub(crate) struct NightOptions {
     /// The file that lists what to run [default: nightly.toml if it exists, or else the built-in plan]
     #[arg(conflicts_with = "resume")]
     file: Option<PathBuf>,
-    /// Run only a part of the cells, such as 3/8; `auto` or `auto/8` takes the number from Kubernetes, Slurm or GitLab. All
-    /// parts of a night need the same --seed
+    /// Run only a part of the tests, such as 3/8; `auto` or `auto/8` takes the number from Kubernetes, Slurm or GitLab. All
+    /// parts of a matrix run need the same --seed
     #[arg(long, conflicts_with = "resume", value_parser = Shard::from_option)]
     shard: Option<Shard>,
     /// The seed of everything random

@@ -114,7 +114,7 @@ impl NightDir {
     pub(crate) fn create(directory: &Path, night: Night) -> anyhow::Result<NightDir> {
         let cannot = || {
             format!(
-                "can't create the directory of the night, `{}`",
+                "can't create the directory of the matrix run, `{}`",
                 directory.display()
             )
         };
@@ -144,9 +144,9 @@ impl NightDir {
     /// When there is none, it can't be read, or it is running.
     pub(crate) fn resume(directory: &Path) -> anyhow::Result<NightDir> {
         let file = File::open(directory.join(FILE))
-            .with_context(|| format!("`{}` is not the directory of a night", directory.display()))?;
+            .with_context(|| format!("`{}` is not the directory of a matrix run", directory.display()))?;
         if file.try_lock().is_err() {
-            bail!("the night in `{}` is still running", directory.display());
+            bail!("the matrix run in `{}` is still running", directory.display());
         }
         let mut dir = NightDir::read(directory)?;
         // An old result would make the night look finished.

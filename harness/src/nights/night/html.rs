@@ -98,15 +98,13 @@ fn row(cell: &Cell, done: Option<&CellResult>) -> [Html; 6] {
         )
     };
     let attempts: Html = done.attempts.iter().map(attempt).collect();
+    // A canary passes when one of its runs is invalid, so "valid" would contradict the attempt beside it.
+    let outcome = match cell.canary.is_some() && done.verdict == Verdict::Valid {
+        true => html!(r#"<span class="mark valid">✓ {}</span>"#, "caught"),
+        false => mark(done.verdict),
+    };
     let (rate, seconds) = (done.rate().unwrap_or_default(), done.seconds.round());
-    cells![
-        cell.name,
-        mark(done.verdict),
-        done.reason,
-        rate,
-        seconds,
-        attempts
-    ]
+    cells![cell.name, outcome, done.reason, rate, seconds, attempts]
 }
 
 #[cfg(test)]

@@ -46,7 +46,7 @@ pub(crate) fn markdown(dir: &NightDir, summary: &NightSummary) -> String {
         .filter(|it| it.verdict != Verdict::Valid)
         .collect();
     if !failed.is_empty() {
-        out.push_str("\n| cell | verdict | reason | reproduce |\n|---|---|---|---|\n");
+        out.push_str("\n| test | verdict | reason | reproduce |\n|---|---|---|---|\n");
     }
     for done in failed.iter().take(FAILURES_MAX) {
         let (name, reason) = (inline(&done.name), inline(&done.reason));
@@ -57,7 +57,7 @@ pub(crate) fn markdown(dir: &NightDir, summary: &NightSummary) -> String {
         let _ = writeln!(out, "\n{} more are in index.html.", failed.len() - FAILURES_MAX);
     }
     out +=
-        "\n<details><summary>All cells</summary>\n\n| cell | verdict | ok/s | seconds |\n|---|---|---|---|\n";
+        "\n<details><summary>All tests</summary>\n\n| test | verdict | ok/s | seconds |\n|---|---|---|---|\n";
     for (number, cell) in night.cells.iter().enumerate() {
         let result = dir.done.get(&number).map_or("not done | - | -".into(), |done| {
             let rate = done.rate().unwrap_or("-".into());

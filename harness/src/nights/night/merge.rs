@@ -59,7 +59,7 @@ pub(crate) fn merge(
         }
         if !names.insert(cell.name.clone()) {
             bail!(
-                "the cell `{}` is in two shards, so they are not of one plan",
+                "the test `{}` is in two shards, so they are not of one plan",
                 cell.name
             );
         }
@@ -155,7 +155,7 @@ fn numbered(shards: Vec<NightDir>) -> anyhow::Result<(BTreeMap<u64, Starts>, u64
         let shard = shard.filter(|shard: &Shard| shard.of <= SHARDS_MAX);
         shard.ok_or_else(|| {
             anyhow!(
-                "`{}` is a whole night, not a shard of `matrix --shard`",
+                "`{}` is a whole matrix run, not a shard of `matrix --shard`",
                 dir.directory.display()
             )
         })
@@ -359,7 +359,7 @@ mod tests {
                 "different numbers of shards",
             ),
             (|night| night.time_budget_ms = None, "different time budgets"),
-            (|night| night.shard = None, "is a whole night"),
+            (|night| night.shard = None, "is a whole matrix run"),
         ];
         for (change, expected) in changes {
             let home = tempfile::tempdir().unwrap();

@@ -87,7 +87,7 @@ impl NightSummary {
             let all = units::counted(never.len() as u64, "kind");
             worse(
                 Verdict::NotExercised,
-                format!("the time budget left no time for {all} of cells, such as {first}"),
+                format!("the time budget left no time for {all} of tests, such as {first}"),
             );
         }
 
@@ -95,7 +95,7 @@ impl NightSummary {
         if left_out > 0 && dir.night.time_budget_ms.is_none() {
             worse(
                 Verdict::NotExercised,
-                format!("interrupted: {}", units::counted(left_out as u64, "cell")),
+                format!("interrupted: {}", units::counted(left_out as u64, "test")),
             );
         }
 
@@ -123,7 +123,7 @@ impl NightSummary {
                 known => (done.len() - known, format!(", {known} had only known violations")),
             };
             format!(
-                "{passed} of {all} cells passed{known}, and {caught} of {canaries_all} canaries were caught"
+                "{passed} of {all} tests passed{known}, and {caught} of {canaries_all} canaries were caught"
             )
         });
         let missing = missing.filter(|missing| *missing != reason);
@@ -311,12 +311,12 @@ pub(crate) mod tests {
         dir.night.time_budget_ms = None;
         let summary = NightSummary::of(&dir);
         assert_eq!(summary.verdict, Verdict::NotExercised);
-        assert_eq!(summary.reason, "interrupted: 1 cell");
+        assert_eq!(summary.reason, "interrupted: 1 test");
         dir.night.time_budget_ms = Some(60_000);
         dir.done.remove(&2);
         let summary = NightSummary::of(&dir);
         assert_eq!(summary.verdict, Verdict::NotExercised);
-        assert!(summary.reason.contains("1 kind of cells"), "{}", summary.reason);
+        assert!(summary.reason.contains("1 kind of tests"), "{}", summary.reason);
         dir.done.retain(|number, _| *number == 0);
         assert_eq!(NightSummary::of(&dir).reason, "nothing was done");
         dir.night.cells.remove(0);

@@ -53,7 +53,7 @@ pub(super) fn page(runs: &RunIndex, form: &BTreeMap<String, String>) -> String {
         .collect();
     let links = (1..=pages).map(|page| html!(r#" <a href="/?{0}page={1}">{1}</a>"#, fields, page));
     let body = html!(
-        "<h1>Runs</h1>\n{}{}{}<p>{} of {} runs\n<form action=\"/compare\">{}<button>Compare a with b</button></form>\n{}",
+        "<h1>Runs</h1>\n{}{}{}<p>{} of {} runs\n<form action=\"/compare\">{}<button>Compare the runs chosen in columns a and b</button></form>\n{}",
         findings(runs),
         trend::section(&runs.nights()),
         filters(&all, form, sort),
@@ -96,7 +96,7 @@ fn findings(runs: &RunIndex) -> Html {
     Html::from_iter((!all.is_empty()).then(|| {
         html!(
             "<h2>Findings</h2>\n{}",
-            table([Name("hunt or night"), Long("findings")], rows)
+            table([Name("hunt or matrix run"), Long("findings")], rows)
         )
     }))
 }

@@ -14,7 +14,10 @@ pub(super) fn page(a: &RunRow, b: &RunRow, latency: impl Fn(&RunRow) -> Option<(
         text("anomalies", runs.map(|run| run.anomalies().join(", "))),
         text("target", runs.map(|run| &run.target)),
         text("workload", runs.map(|run| &run.workload)),
-        text("defect", runs.map(|run| run.defect.as_deref().unwrap_or("none"))),
+        text(
+            "deliberate bug",
+            runs.map(|run| run.defect.as_deref().unwrap_or("none")),
+        ),
         text("nodes", runs.map(|run| run.nodes.len())),
         text("seed", runs.map(|run| run.seed)),
         text("started", runs.map(|run| &run.started)),

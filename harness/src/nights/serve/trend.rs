@@ -34,13 +34,13 @@ pub(super) fn section(nights: &[(String, NightDir)]) -> Html {
         ]
     });
     let columns = [
-        Name("night"),
+        Name("matrix run"),
         Short("verdict"),
-        Short("cells"),
+        Short("tests"),
         Labeled("canaries"),
         Long("why"),
     ];
-    let section = html!("<h2>Nights</h2>\n{}", table(columns, rows));
+    let section = html!("<h2>Matrix runs</h2>\n{}", table(columns, rows));
     let throughput = throughput(shown);
     if shown.len() == 1 || throughput.is_empty() {
         return section;
@@ -56,7 +56,7 @@ pub(super) fn section(nights: &[(String, NightDir)]) -> Html {
         )
     });
     html!(
-        "{}<h3>Median throughput of valid runs per night (ok operations per second)</h3>\n<table class=\"cards\">\n{}</table>\n",
+        "{}<h3>Median throughput of valid runs per matrix run (ok operations per second)</h3>\n<table class=\"cards\">\n{}</table>\n",
         section,
         Html::from_iter(lines)
     )

@@ -137,9 +137,12 @@ impl StoredPlan {
             variables,
         ];
         let workload = request.workload.as_deref().and_then(partita_workloads::find);
-        let in_lives = workload
-            .is_some_and(has_lives)
-            .then(|| format!("Each life draws its faults from: {}.", request.nemesis.join(", ")));
+        let in_lives = workload.is_some_and(has_lives).then(|| {
+            format!(
+                "Each test case draws its faults from: {}.",
+                request.nemesis.join(", ")
+            )
+        });
         let mut faults = Vec::from_iter(&request.faults);
         faults.sort_by_key(|fault| fault.at_ms);
         Schedule {

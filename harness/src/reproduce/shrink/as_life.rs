@@ -50,7 +50,7 @@ impl Search<'_, '_> {
             return Ok(());
         }
         let lives = lives(self.plan(), &self.trials.best().sighting)?;
-        self.once(|search| search.improve("trying it as a life", lives))
+        self.once(|search| search.improve("trying it with one call at a time", lives))
             .map(drop)
     }
 }

@@ -68,7 +68,7 @@ impl Search<'_, '_> {
             plan.single_out_failed_life();
             plan.seed = plan.seed.map(|seed| seed ^ more);
         });
-        self.is_done = !self.improve("trying the last life alone", alone)?;
+        self.is_done = !self.improve("trying the last test case alone", alone)?;
         if self.is_done {
             // All lives together still repeat it.
             self.improve("repeating the plan", vec![self.plan().clone()])?;

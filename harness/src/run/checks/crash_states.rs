@@ -13,7 +13,7 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
     }
     let cut_short = tried
         .is_cut_short
-        .then(|| "some lives had too much data for crash states".to_owned());
+        .then(|| "some test cases had too much data for crash states".to_owned());
     let mut skipped = cut_short.into_iter().chain(tried.failed_once.clone());
     if tried.crash_states + tried.flipped_bits == 0 {
         return skipped.next().map(CheckOutcome::Skipped);

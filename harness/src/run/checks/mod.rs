@@ -126,7 +126,7 @@ fn replicas(
     }
     let why = match plan.placement.is_attached() {
         true => "Partita did not start them",
-        false if plan.is_sql() => "each life is read on one node, and its tables are dropped",
+        false if plan.is_sql() => "each test case is read on one node, and its tables are dropped",
         false => "the target gives no checksums",
     };
     // Only messages reach Maelstrom's nodes.

@@ -13,7 +13,7 @@ use crate::os::files;
 /// How many runs and nights to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::Args)]
 pub(crate) struct Retention {
-    /// Keep only this many of the newest runs and nights in the directory, and remove the others
+    /// Keep only this many of the newest runs and matrix runs in the directory, and remove the others
     #[arg(long, value_name = "NUMBER")]
     keep: Option<usize>,
     /// Also keep older ones that did not pass

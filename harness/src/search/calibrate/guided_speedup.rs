@@ -67,7 +67,7 @@ impl fmt::Display for Speedup {
         }
         write!(
             f,
-            ", by the geometric mean of the medians. Defects compared: {}.",
+            ", by the geometric mean of the medians. Deliberate bugs compared: {}.",
             self.compared
         )?;
         if self.left_out > 0 {
@@ -111,7 +111,7 @@ mod tests {
         ];
         assert_eq!(
             Speedup::of(&rows).unwrap().to_string(),
-            "Guided runs were 4.0 times as fast, by the geometric mean of the medians. Defects compared: 2. \
+            "Guided runs were 4.0 times as fast, by the geometric mean of the medians. Deliberate bugs compared: 2. \
              Left out, because a trial found nothing: 1."
         );
         assert_eq!(Speedup::of(&rows[..1]), None);

@@ -41,17 +41,17 @@ pub(crate) struct Settings {
     /// Only these protocols, separated by commas
     #[arg(long, value_delimiter = ',')]
     protocol: Vec<String>,
-    /// Only these defects, separated by commas (see `partita list defects`)
+    /// Only these deliberate bugs, separated by commas (see `partita list defects`)
     #[arg(long, value_delimiter = ',')]
     defect: Vec<String>,
-    /// Number of simulated runs per defect
+    /// Number of simulated runs per deliberate bug
     #[arg(long, default_value_t = 200)]
     seeds: u64,
-    /// Repeat each simulated run with further seeds until the defect is found, to measure the CPU time that this takes;
+    /// Repeat each simulated run with further seeds until the deliberate bug is found, to measure the CPU time that this takes;
     /// --time-limit then limits that time, too
     #[arg(long)]
     until_found: bool,
-    /// Number of runs with real processes per defect, for each fault that should expose it
+    /// Number of runs with real processes per deliberate bug, for each fault that should expose it
     #[arg(long, default_value_t = 0)]
     runs: u64,
     /// Compare guided searches with random faults. With --until-found, or alone: in virtual time (see `partita simulate --guided`).
@@ -191,7 +191,9 @@ fn chosen(settings: &Settings) -> anyhow::Result<(Vec<ProtocolKind>, Vec<&'stati
     };
     for defect in &defects {
         if !settings.defect.is_empty() && !protocols.iter().any(|kind| defect.fits(kind.name())) {
-            return Err(anyhow!("{defect} is not a defect of the chosen protocols"));
+            return Err(anyhow!(
+                "{defect} is not a deliberate bug of the chosen protocols"
+            ));
         }
     }
     Ok((protocols, defects))

@@ -74,7 +74,7 @@ pub(crate) fn markdown(calibration: &Calibration) -> String {
     for (title, seconds, rows) in parts(calibration) {
         let _ = write!(
             out,
-            "\n## {title}\n\n| protocol | defect | faults | found as expected | detection rate (95 % confidence) | {seconds} to finding: \
+            "\n## {title}\n\n| protocol | deliberate bug | faults | found as expected | detection rate (95 % confidence) | {seconds} to finding: \
              median (95 % confidence) | 90 % | what was found |\n|---|---|---|---|---|---|---|---|\n"
         );
         for row in rows {
@@ -166,14 +166,14 @@ pub(crate) fn html(calibration: &Calibration) -> String {
         };
         let subjects = distinct(rows.iter().map(|row| (row.protocol, row.subject())));
         html!(
-            "<h2>{}</h2>\n<table><thead><tr><th scope=\"col\">protocol<th scope=\"col\">defect{}</thead>\n{}</table>\n",
+            "<h2>{}</h2>\n<table><thead><tr><th scope=\"col\">protocol<th scope=\"col\">deliberate bug{}</thead>\n{}</table>\n",
             title,
             Html::from_iter(faults.iter().map(|fault| html!(r#"<th scope="col">{}"#, fault))),
             Html::from_iter(subjects.into_iter().map(line))
         )
     });
     let body = html!(
-        "<h1>How well deliberate bugs are found</h1>\n<p>Each cell counts the trials that found what the defect should \
+        "<h1>How well deliberate bugs are found</h1>\n<p>Each cell counts the trials that found what the bug should \
          cause. Darker means more often.</p>\n{}{}",
         Html::from_iter(maps),
         Html::from_iter(calibration.speedup.map(|speedup| html!("<p>{}</p>\n", speedup)))

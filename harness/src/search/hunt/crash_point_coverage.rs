@@ -46,7 +46,7 @@ impl CrashPointCoverage {
             return String::new();
         }
         let mut text = format!(
-            "  {} of {} crash points visited; {} before and after the call under each of {}\n",
+            "  {} of {} crash points visited; {} of them both before and after the system call, with each of these faults: {}\n",
             self.visited,
             self.known,
             self.visited - self.partly_visited.len(),
@@ -124,7 +124,7 @@ mod tests {
         let coverage = CrashPointCoverage::new(&serde_json::from_value(points).unwrap(), vec!["kill".into()]);
         assert_eq!(
             coverage.text(),
-            "  2 of 3 crash points visited; 1 before and after the call under each of kill\n    \
+            "  2 of 3 crash points visited; 1 of them both before and after the system call, with each of these faults: kill\n    \
              not visited: mkdir of # following start\n    partly visited: fsync of log following write\n    \
              a visit tries one of the many states that a crash there can leave\n"
         );

@@ -275,7 +275,7 @@ impl Corpus {
         match counts.is_empty() {
             true => String::new(),
             false => format!(
-                "  also tried: {}, a sample of those that the lives allow\n",
+                "  also tried: {}, a sample of those that the test cases allow\n",
                 counts.join(" and ")
             ),
         }

@@ -123,7 +123,7 @@ pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<Outcome> {
         // The shard would have tried it again if the cluster was only late.
         None => (
             Verdict::Unknown,
-            format!("it was lost after an episode had failed: see {}", runs.display()),
+            format!("it was lost after a run had failed: see {}", runs.display()),
         ),
     };
     Ok(Outcome {
@@ -221,7 +221,7 @@ pub(crate) fn judge(outcomes: &[Outcome], shards: u64, placements: &[Placement])
     .into_iter()
     .find_map(with);
     let missing = (1..=shards).find(|&shard| !outcomes.iter().any(|it| it.shard == shard && it.has_ended));
-    let episodes = counted(outcomes.iter().map(|outcome| outcome.episodes).sum(), "episode");
+    let episodes = counted(outcomes.iter().map(|outcome| outcome.episodes).sum(), "run");
     let name = |shard| Placement::with_failure(placements, shard);
     let came = if outcomes.iter().any(|it| it.has_known) {
         "only known violations came"

@@ -41,7 +41,7 @@ impl Life<'_> {
         if state.damage.is_some() {
             return self.read_damaged(fault, state).await.map(|()| None);
         }
-        let evidence = "the calls before are those of an earlier life, and the data is what this crash would have left of it";
+        let evidence = "the calls before are those of an earlier test case, and the data is what this crash would have left of it";
         self.record_fault(fault, &[FaultPhase::Planned, FaultPhase::Injected], evidence);
         self.start_on(state).await?;
         self.record_fault(fault, &[FaultPhase::Healed], "the store was started on that data");

@@ -100,7 +100,7 @@ async fn one_after_another(
                 && life.caller.events().iter().any(is_write);
             anyhow::ensure!(
                 !is_elsewhere,
-                "the store has no file in its data directory, so a life can't begin with an empty store: let it keep its files in `{{data}}`"
+                "the store has no file in its data directory, so a test case can't begin with an empty store: let it keep its files in `{{data}}`"
             );
             let took = Duration::from_nanos(recorder.now() - observed.data_since);
             search.follow(&mut life, took).await?;

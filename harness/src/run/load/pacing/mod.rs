@@ -242,7 +242,7 @@ impl<'a> FaultDriver<'a> {
         let actions = pacer.actions(moment);
         if let Some(&election) = pacer.measured().elections.first().filter(|_| !was_measured) {
             let election = seconds(election);
-            let text = format!("an election takes {election}; faults keep that pace");
+            let text = format!("an election takes {election}; faults are timed to match");
             self.run.progress.line(&text);
         }
         for step in actions {

@@ -121,7 +121,7 @@ async fn conclude(run: &RunContext<'_>, lanes: &Lanes, observed: &mut Observatio
             biased;
             () = run.progress.interrupted() => observed.ended = EndReason::Interrupted,
             served = lanes.database.serves() => if let Err(why) = served {
-                observed.recovery_unproven = failure("after the last life", why);
+                observed.recovery_unproven = failure("after the last test case", why);
             },
         }
     }
