@@ -5,6 +5,7 @@ use partita_checker::{Analysis, Anomaly, Verdict};
 use crate::cause::standing;
 use crate::display;
 use crate::report::Report;
+use crate::run::CRASH;
 
 /// The first lines of a report.
 #[derive(Debug, PartialEq, Eq)]
@@ -32,6 +33,12 @@ impl Headline {
                 "replicas" => Some("Diverged replicas."),
                 _ => None,
             });
+        let crash = run
+            .main_check()
+            .filter(|it| it.checker == "processes")
+            .and(run.summary.facts.get(CRASH))
+            .map(|it| run.sentence(it));
+        let title = crash.as_deref().or(title);
         let text = match run.main_anomaly() {
             None if let Some(title) = title => {
                 extent = Some(run.sentence(&run.summary.reason));

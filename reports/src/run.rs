@@ -76,6 +76,9 @@ pub const STANDSTILL: &str = "replica stands still";
 pub const DEPOSITIONS: &str = "unstable leader";
 #[doc(hidden)]
 pub const LEAK: &str = "possible leak";
+/// The fact with the function and the message of the first crash.
+#[doc(hidden)]
+pub const CRASH: &str = "crash";
 
 /// The start of the name of each fact that says what a pass does not cover. The rest is the subject, as in `not checked: replicas`.
 const GAP: &str = "not checked: ";

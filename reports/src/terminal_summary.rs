@@ -1,8 +1,10 @@
 //! The summary of a run for a terminal.
 
+mod brief;
+
 use std::fmt::Write as _;
 
-use partita_checker::{Model, Severity, Verdict};
+use partita_checker::{Analysis, Model, Severity, Verdict};
 
 use crate::anomaly_context;
 use crate::cause::standing::standing;
@@ -70,30 +72,17 @@ pub fn text_part(run: &Run, part: Part, width: usize, color: bool) -> String {
 }
 
 fn render(run: &Report<'_>, part: Part, width: usize, color: bool, is_verbose: bool) -> String {
-    let mut page = Sheet {
-        out: String::new(),
-        width: width.max(WIDTH_MIN),
-        color,
-    };
+    let mut page = Sheet::new(width, color);
     match part {
         Part::Verdict => head(&mut page, run),
         Part::Story => {
-            // Not with the verdict, which is printed before the nodes' logs are read.
-            if let Some(note) = no_failover(run) {
-                page.paragraph(&note, 2);
-                page.gap();
-            }
-            story(&mut page, run, is_verbose);
-            if let Some(standing) = standing(run) {
-                page.reason(&standing, 2);
-                page.gap();
-            }
+            explanation(&mut page, run, is_verbose);
             operations(&mut page, run);
             faults(&mut page, run);
-            checks(&mut page, run);
+            run.summary.checks.iter().for_each(|it| check(&mut page, run, it));
         }
         Part::Time => page.fact("time", &times(&run.summary.phases)),
-        Part::Files => foot(&mut page, run),
+        Part::Files => foot(&mut page, run, true),
         Part::End => end(&mut page, run),
     }
     page.out
@@ -107,6 +96,14 @@ struct Sheet {
 }
 
 impl Sheet {
+    fn new(width: usize, color: bool) -> Sheet {
+        Sheet {
+            out: String::new(),
+            width: width.max(WIDTH_MIN),
+            color,
+        }
+    }
+
     /// Wraps a reason, whose lines begin new lines.
     fn reason(&mut self, text: &str, margin: usize) {
         for line in display::lines(text) {
@@ -185,6 +182,19 @@ fn head(page: &mut Sheet, run: &Report<'_>) {
     page.gap();
 }
 
+fn explanation(page: &mut Sheet, run: &Report<'_>, is_verbose: bool) {
+    // Not with the verdict, which is printed before the nodes' logs are read.
+    if let Some(note) = no_failover(run) {
+        page.paragraph(&note, 2);
+        page.gap();
+    }
+    story(page, run, is_verbose);
+    if let Some(standing) = standing(run) {
+        page.reason(&standing, 2);
+        page.gap();
+    }
+}
+
 fn story(page: &mut Sheet, run: &Report<'_>, is_verbose: bool) {
     if let Some((check, anomaly)) = run.anomalies().next() {
         let title = headline::title(anomaly);
@@ -242,13 +252,17 @@ fn operations(page: &mut Sheet, run: &Report<'_>) {
         let _ = writeln!(page.out, "  {f:<14}{ok:>10}{fail:>10}{info:>10}");
     }
     page.fact("rate", &display::rates(&summary.rate));
-    for (name, text) in summary.figures() {
+    figures(page, run);
+    page.gap();
+}
+
+fn figures(page: &mut Sheet, run: &Report<'_>) {
+    for (name, text) in run.summary.figures() {
         page.fact(name, text);
     }
     for (name, text) in run.check_figures() {
         page.fact("figure", &format!("{name}: {text}"));
     }
-    page.gap();
 }
 
 fn faults(page: &mut Sheet, run: &Report<'_>) {
@@ -294,36 +308,34 @@ fn faults(page: &mut Sheet, run: &Report<'_>) {
     }
 }
 
-fn checks(page: &mut Sheet, run: &Report<'_>) {
-    for check in &run.summary.checks {
-        let keys = match check.keys.len() {
-            // Transactions are judged together, and so is all that a weaker level speaks of.
-            _ if check.isolation.is_some() || display::is_weaker_level(check) => String::new(),
-            // A model with a check of its own sees the whole history at once.
-            _ if Model::by_name(&check.model).is_some_and(|it| !it.has_specification()) => String::new(),
-            0 => String::new(),
-            1 if check.model == check.checker && check.keys[0].key.is_none() => String::new(),
-            keys => format!(", {}", display::counted(keys as u64, "key")),
-        };
-        let name = format!("{}: {}{keys}", display::check(check), check.verdict);
-        let reason = if check.reason == run.summary.reason {
-            String::new()
-        } else {
-            format!(". {}", run.sentence(&check.reason))
-        };
-        page.fact_in_lines(
-            "check",
-            display::lines(&format!("{}{reason}", display::printable(&name))),
-        );
-    }
+fn check(page: &mut Sheet, run: &Report<'_>, check: &Analysis) {
+    let keys = match check.keys.len() {
+        // Transactions are judged together, and so is all that a weaker level speaks of.
+        _ if check.isolation.is_some() || display::is_weaker_level(check) => String::new(),
+        // A model with a check of its own sees the whole history at once.
+        _ if Model::by_name(&check.model).is_some_and(|it| !it.has_specification()) => String::new(),
+        0 => String::new(),
+        1 if check.model == check.checker && check.keys[0].key.is_none() => String::new(),
+        keys => format!(", {}", display::counted(keys as u64, "key")),
+    };
+    let name = format!("{}: {}{keys}", display::check(check), check.verdict);
+    let reason = if check.reason == run.summary.reason {
+        String::new()
+    } else {
+        format!(". {}", run.sentence(&check.reason))
+    };
+    page.fact_in_lines(
+        "check",
+        display::lines(&format!("{}{reason}", display::printable(&name))),
+    );
 }
 
-fn foot(page: &mut Sheet, run: &Report<'_>) {
+fn foot(page: &mut Sheet, run: &Report<'_>, with_evidence: bool) {
     if !run.directory.as_os_str().is_empty() {
         let report = run.directory.join("report.html");
         page.whole("report", &report.display().to_string());
     }
-    for (name, text) in run.summary.evidence() {
+    for (name, text) in run.summary.evidence().filter(|_| with_evidence) {
         page.fact(name, text);
     }
     if !run.summary.command.is_empty() {

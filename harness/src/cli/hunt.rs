@@ -349,7 +349,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
     add_to_step_summary(write_result(&summary));
     match json {
         true => print_json(&output::json(&summary)),
-        false => super::print_painted(&output::text(&summary)),
+        false => super::print_painted(&output::text(&summary, super::terminal::is_verbose())),
     }
     if arguments.shard.is_some() {
         files::write(&hunt.dir.path, RESULT, &output::json(&summary).to_string())?;

@@ -171,6 +171,20 @@ fn work_that_never_settles_is_named_and_a_worker_that_cannot_start_fails_the_sta
     );
 }
 
+#[test]
+fn a_role_that_exits_with_0_is_told_of_once() {
+    let Some(home) = sample() else { return };
+    let definition = home.path().join("shop/shop.toml");
+    replace(&definition, "python3 worker.py", "true");
+    replace(&definition, r#"restart = "always""#, "");
+    let output = run(&home, "run shop/shop.toml --nemesis none --time-limit 1s");
+    let said = printed(&output);
+    assert!(
+        output.status.code() == Some(255) && said.contains("add `once = true` to the role `worker`"),
+        "{said}"
+    );
+}
+
 /// Runs `job_queue.py` with this flaw and these lines under `[cluster]`, and asserts the exit code and a part of what is printed.
 #[track_caller]
 fn queue(flaw: &str, cluster: &str, code: i32, part: &str) {

@@ -91,7 +91,7 @@ fn a_night_fails_for_a_new_bug_or_an_error_and_goes_on_from_its_cache() {
     fs::write(&server, &buggy).unwrap();
     let mark = new[new.find("[[known]]").unwrap()..].split("```").next().unwrap();
     fs::write(home.join("mykv/mykv.known.toml"), mark).unwrap();
-    let (code, known) = night_with("only known violations came");
+    let (code, known) = night_with("only suppressed violations came");
     assert!(code == 0 && known.contains("run --plan"), "{known}");
 
     // Other options begin a new hunt, in which no node starts.

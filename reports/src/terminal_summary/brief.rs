@@ -28,11 +28,24 @@ impl Report<'_> {
 fn work(page: &mut Sheet, run: &Report<'_>) {
     let summary = &run.summary;
     let operations = |count: fn(&Outcomes) -> u64| thousands(summary.operations.values().map(count).sum());
-    page.fact("operations", &format!("{} ok, {} failed, {} unknown", operations(|it| it.ok), operations(|it| it.fail), operations(|it| it.info)));
+    page.fact(
+        "operations",
+        &format!(
+            "{} ok, {} failed, {} unknown",
+            operations(|it| it.ok),
+            operations(|it| it.fail),
+            operations(|it| it.info)
+        ),
+    );
 
     let faults = |outcome: &str, count: fn(&FaultCount) -> u64| {
-        let each = summary.faults.iter().filter(|it| count(it.1) > 0).map(|(name, it)| format!("{} {name}", count(it)));
-        each.reduce(|all, next| format!("{all}, {next}")).map(|it| format!("{outcome}{it}"))
+        let each = summary
+            .faults
+            .iter()
+            .filter(|it| count(it.1) > 0)
+            .map(|(name, it)| format!("{} {name}", count(it)));
+        each.reduce(|all, next| format!("{all}, {next}"))
+            .map(|it| format!("{outcome}{it}"))
     };
     let faults = [
         faults("", |it| it.took).or_else(|| Some("none".into())),
@@ -45,18 +58,29 @@ fn work(page: &mut Sheet, run: &Report<'_>) {
     }
     if run.verdict() != Verdict::Invalid {
         figures(page, run);
-        if summary.not_exercised.iter().any(|it| !summary.reason.contains(it)) {
+        if summary
+            .not_exercised
+            .iter()
+            .any(|it| !summary.reason.contains(it))
+        {
             page.fact("not tested", &summary.not_exercised.join("; "));
         }
     }
 }
 
 fn checks(page: &mut Sheet, run: &Report<'_>) {
-    let (passed, others): (Vec<_>, Vec<_>) = run.summary.checks.iter().partition(|it| it.verdict == Verdict::Valid);
+    let (passed, others): (Vec<_>, Vec<_>) = run
+        .summary
+        .checks
+        .iter()
+        .partition(|it| it.verdict == Verdict::Valid);
     for other in others {
         check(page, run, other);
     }
     if !passed.is_empty() {
-        page.fact("checks passed", &Vec::from_iter(passed.into_iter().map(display::check)).join(", "));
+        page.fact(
+            "checks passed",
+            &Vec::from_iter(passed.into_iter().map(display::check)).join(", "),
+        );
     }
 }

@@ -57,6 +57,23 @@ fn a_valid_run() {
 }
 
 #[test]
+fn the_brief_summary_fits_one_screen() {
+    use partita_reports::Part::{Files, Story, Verdict};
+    for (name, run) in [
+        ("valid-brief", sample::valid(&brief())),
+        ("invalid-brief", sample::invalid(&brief())),
+    ] {
+        let run = placed(&run);
+        let report = partita_reports::Report::of(&run);
+        let text = [Verdict, Story, Files]
+            .map(|part| report.brief_text_part(part, 100, false))
+            .concat();
+        assert!(text.lines().count() <= 30, "{text}");
+        insta::assert_snapshot!(name, text);
+    }
+}
+
+#[test]
 fn an_invalid_run() {
     let run = placed(&sample::invalid(&brief()));
     insta::assert_snapshot!("invalid-text", text(&run, 80, false));

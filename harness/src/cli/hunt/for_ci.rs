@@ -17,7 +17,7 @@ const CLASS: &str = "partita.hunt";
 
 fn cut(text: &str, max: usize) -> String {
     match text.char_indices().nth(max) {
-        Some((end, _)) => format!("{} (cut short; the job's log has the rest)", &text[..end]),
+        Some((end, _)) => format!("{} (cut short; index.html has the rest)", &text[..end]),
         None => text.to_owned(),
     }
 }

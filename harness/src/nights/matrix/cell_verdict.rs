@@ -90,7 +90,7 @@ fn worst(attempts: &[Attempt]) -> (Verdict, String) {
             Verdict::Unknown,
             format!("the checker gave up, beside a known violation: {reason}"),
         ),
-        verdict => (verdict, format!("only known violations came: {reason}")),
+        verdict => (verdict, format!("only suppressed violations came: {reason}")),
     }
 }
 

@@ -120,7 +120,10 @@ impl NightSummary {
                 .filter(|(_, it)| it.attempts.iter().any(|it| !it.cases.is_empty()));
             let (passed, known) = match known.count() {
                 0 => (done.len(), String::new()),
-                known => (done.len() - known, format!(", {known} had only known violations")),
+                known => (
+                    done.len() - known,
+                    format!(", {known} had only suppressed violations"),
+                ),
             };
             format!(
                 "{passed} of {all} tests passed{known}, and {caught} of {canaries_all} canaries were caught"

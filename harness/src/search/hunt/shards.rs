@@ -224,7 +224,7 @@ pub(crate) fn judge(outcomes: &[Outcome], shards: u64, placements: &[Placement])
     let episodes = counted(outcomes.iter().map(|outcome| outcome.episodes).sum(), "run");
     let name = |shard| Placement::with_failure(placements, shard);
     let came = if outcomes.iter().any(|it| it.has_known) {
-        "only known violations came"
+        "only suppressed violations came"
     } else {
         "nothing was violated"
     };
