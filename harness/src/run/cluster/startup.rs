@@ -10,9 +10,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use anyhow::{Context, anyhow};
 use futures_util::future::try_join_all;
 use humantime::format_rfc3339_micros;
-use partita_nemesis::{Cluster, PortRole, disk, fault};
+use partita_nemesis::{Cluster, PortRole, ProcessState, disk, fault};
 use partita_target::SnapshotEvidence;
-use partita_targets::{ClientOptions, ClusterTarget, Node, Remark, Role};
+use partita_targets::{ClientOptions, ClusterTarget, Node, Remark, Role, Target};
 use tokio::time::Instant;
 
 use super::cluster_operator::{Launcher, Operator};
@@ -187,7 +187,12 @@ pub(crate) async fn start_nodes(
     };
     let (roles, limit) = (target.facts().roles, target.facts().start_limit);
     let not_ready = |why: String| {
-        let lines = [vec![why], launcher.restarter.describe(cluster)].concat();
+        let lines = [
+            vec![why],
+            launcher.restarter.describe(cluster),
+            Vec::from_iter(cure_for_exit(cluster, target)),
+        ]
+        .concat();
         anyhow!(run.deployment.not_ready(cluster, target, &lines.join("\n")))
     };
     // Asks again and again until all these nodes are ready. Without any, it waits until the cluster is initialized.
@@ -246,6 +251,25 @@ pub(crate) async fn start_nodes(
         () = run.progress.interrupted() => return Ok(None),
     }
     Ok(Some((launcher, status)))
+}
+
+/// What to change in a definition whose node has exited with 0 during the start.
+fn cure_for_exit(cluster: &Cluster, target: &dyn Target) -> Option<String> {
+    let facts = target.facts();
+    let has_ended =
+        |&node: &usize| matches!(cluster.status(node), ProcessState::Exited(exit) if exit.code() == Some(0));
+    let node = facts.definition.and((0..cluster.len()).find(has_ended))?;
+    let job = match facts.roles {
+        [] => String::new(),
+        _ => format!(
+            " If it is a job that is meant to end, such as a migration, add `once = true` to the role `{}`.",
+            facts.role(node).name
+        ),
+    };
+    Some(format!(
+        "{} exited with 0. A server must stay in the foreground, so switch off any daemon mode.{job}",
+        cluster.name(node)
+    ))
 }
 
 /// Nodes that start together, once others are ready.
