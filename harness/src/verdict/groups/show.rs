@@ -7,10 +7,12 @@ use serde_json::json;
 
 use super::known::Mark;
 use super::need::{Need, Needs, has_fault};
+use super::signature::{LAGGING, UNAVAILABLE};
 use super::{Case, Shrank};
 use crate::os::own_executable::{command, quoted};
 use crate::text::html_builder::Column::{Long, Name, Short};
 use crate::text::html_builder::{Html, cells, html, table};
+use crate::verdict::CheckKind;
 
 /// A longer life is better read in its plan.
 const STEPS_MAX: usize = 12;
@@ -51,9 +53,17 @@ pub(crate) fn listed(needs: &Needs) -> String {
 impl Case {
     /// What it is, in a few words.
     pub(crate) fn name(&self) -> String {
-        self.signature
-            .crash()
-            .unwrap_or_else(|| self.anomalies.join(" or "))
+        match (self.signature.kind(), &*self.signature.family) {
+            // The stored names of these lack their subject, which varies.
+            (CheckKind::Recovery, LAGGING) => "no recovery: a replica stays behind".into(),
+            (CheckKind::Recovery, UNAVAILABLE) => {
+                "no recovery: a node or an operation stays unavailable".into()
+            }
+            _ => self
+                .signature
+                .crash()
+                .unwrap_or_else(|| self.anomalies.join(" or ")),
+        }
     }
 
     /// What it is and what it needs, in one line.
