@@ -71,7 +71,7 @@ fn a_hunt_loses_the_answer_to_a_payment_and_the_sample_charges_twice() {
     let Some(home) = sample() else { return };
     let said = printed(&run(
         &home,
-        "hunt shop/shop.toml --time-budget 5m --shrink-time 0s",
+        "hunt shop/shop.toml --time-budget 5m --shrink-time 0s -v",
     ));
     assert!(said.contains("invalid: order done twice"), "{said}");
     let story = said.lines().skip_while(|it| !it.starts_with("invalid: ")).nth(1);
@@ -89,8 +89,7 @@ fn a_hunt_tells_an_unused_link_from_one_with_brief_connections() {
         "[role.bank]",
         "[role.bank]\nenvironment.UNUSED = '{queue_url}'",
     );
-    let line =
-        "hunt shop/shop.toml --nemesis reset --time-limit 3s --time-budget 1s --jobs 1 --seed 1 --dir hunt";
+    let line = "hunt shop/shop.toml --nemesis reset --time-limit 3s --time-budget 1s --jobs 1 --seed 1 --dir hunt -v";
     let said = printed(&run(&home, line));
     assert_plain(&said);
     let corpus = fs::read_to_string(home.path().join("hunt/corpus.json")).unwrap();
@@ -211,7 +210,7 @@ fn queue(flaw: &str, cluster: &str, code: i32, part: &str) {
     )
     .unwrap();
     let _turn = turn();
-    let line = "run jobs.toml --nemesis none --time-limit 1s --rate 20 --min-ok 6";
+    let line = "run jobs.toml --nemesis none --time-limit 1s --rate 20 --min-ok 6 -v";
     let output = partita(&Vec::from_iter(line.split(' ')))
         .current_dir(&home)
         .output_for(code);

@@ -34,6 +34,7 @@ fn ends(bug: &str, code: i32, text: &str) {
     fs::write(&definition, lines.join("\n")).unwrap();
     let output = partita(&["run", "--nodes", "1", "--nemesis", "none", "--time-limit", "3s"])
         .args([
+            "-v",
             "--workload",
             "plain-watch",
             "--rate",

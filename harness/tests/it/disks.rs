@@ -113,6 +113,9 @@ fn calls_that_the_disk_refuses_are_named_and_not_held_against_the_node() {
     ] {
         let (code, text) = mapped(expected, quirk).unwrap();
         assert!(code == expected && text.contains(said), "{text}");
+        let headline =
+            "n1 crashed in `check_version`: AssertionError: this version of the file is not supported";
+        assert_eq!(text.contains(headline), code == 1, "{text}");
     }
 }
 

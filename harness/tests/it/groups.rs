@@ -55,7 +55,7 @@ fn a_mark_lets_its_bug_pass_and_not_another_with_the_same_anomaly() {
             let group = &told["groups"][0];
             group["status"] == status
                 && (status == "new"
-                    || told["verdict"] == "valid" && told["reason"].to_string().contains("only known"))
+                    || told["verdict"] == "valid" && told["reason"].to_string().contains("only suppressed"))
         });
         assert_documented("partita hunt --json", &told);
         told
@@ -91,7 +91,7 @@ fn a_mark_lets_its_bug_pass_and_not_another_with_the_same_anomaly() {
     assert_eq!(told, [object!([["compact()"]]), object!([["batch()"]])]);
     let page = fs::read_to_string(home.join("hunt/index.html")).unwrap();
     assert!(
-        page.contains("needs compact()") && page.contains("needs batch()"),
+        page.contains("triggered by compact()") && page.contains("triggered by batch()"),
         "{page}"
     );
     crate::pages::browse(&home.join("hunt/index.html"));
@@ -163,7 +163,7 @@ fn a_night_lists_its_groups_and_passes_once_they_are_known() {
             told["groups"]["map"][0]["history"],
             if status == "new" { "new" } else { "ongoing" }
         );
-        assert!(page.contains("needs batch()"), "{page}");
+        assert!(page.contains("triggered by batch()"), "{page}");
         mark_all(home, &told["groups"]["map"]);
     }
     crate::pages::browse(&home.join("new/index.html"));

@@ -344,7 +344,7 @@ fn a_generator_drives_a_built_in_target_and_its_error_is_no_verdict() {
     let Some(home) = with_sample() else { return };
     let home = home.path();
     expect(home, "new it --with workload", 0, "");
-    let run = "run raft --nodes 3 --nemesis none --time-limit 3s --workload it/workload.py";
+    let run = "run raft --nodes 3 --nemesis none --time-limit 3s --workload it/workload.py -v";
     expect(home, run, 0, "linearizability (cas-register): valid");
     expect(
         home,
@@ -524,7 +524,7 @@ fn opaque_versions_and_put_if_absent_need_no_script() {
 fn the_examples_pass_and_find_their_planted_bugs() {
     let _turn = turn();
     let Some(home) = with_examples() else { return };
-    let run = |line: &str, code, part| expect(home.path(), &format!("run {line} --min-ok 1"), code, part);
+    let run = |line: &str, code, part| expect(home.path(), &format!("run {line} --min-ok 1 -v"), code, part);
     run("toy.toml --nemesis kill --time-limit 10s", 0, "stream.py: valid");
     run(
         "toy.toml:leases --nemesis kill --time-limit 10s",

@@ -58,7 +58,7 @@ fn said(line: &str, (old, new): (&str, &str)) -> Option<String> {
 fn each_call_of_a_session_ends_as_the_site_means_it() {
     for factor in partita_skip::doubling_factors() {
         let line = format!(
-            "run site.toml --nemesis none --concurrency 1 --rate 200 --min-ok 1 --time-limit {}s",
+            "run site.toml --nemesis none --concurrency 1 --rate 200 --min-ok 1 --time-limit {}s -v",
             2 * factor
         );
         let Some(said) = said(&line, ("", "")) else { return };

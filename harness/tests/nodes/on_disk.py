@@ -57,5 +57,9 @@ if QUIRK == "needs-fallocate" and os.path.exists("kept"):
 if QUIRK == "tries-xattr-and-crashes":
     with contextlib.suppress(OSError):
         os.setxattr(".", "user.mark", b"1")
-    assert not os.path.exists("kept"), "this version of the file is not supported"
+
+    def check_version() -> None:
+        assert not os.path.exists("kept"), "this version of the file is not supported"
+
+    check_version()
 Mapped().run()
