@@ -69,11 +69,12 @@ fn work(page: &mut Sheet, run: &Report<'_>) {
 }
 
 fn checks(page: &mut Sheet, run: &Report<'_>) {
+    // The reason of `assertions` says which of them were never reached, and that is a gap.
     let (passed, others): (Vec<_>, Vec<_>) = run
         .summary
         .checks
         .iter()
-        .partition(|it| it.verdict == Verdict::Valid);
+        .partition(|it| it.verdict == Verdict::Valid && it.checker != "assertions");
     for other in others {
         check(page, run, other);
     }

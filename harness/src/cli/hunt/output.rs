@@ -85,8 +85,8 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>, has_replicas: bool) -
         Episode::Ended(schedule, _) if schedule.workload.as_deref().is_some_and(is_sql) => {
             let with = String::from_iter(schedule.variables.iter().map(|it| format!("; {it}")));
             format!(
-                "{seconds:>5.0} s  run {number}: {} valid test cases so far{with}",
-                corpus.lives
+                "{seconds:>5.0} s  run {number}: {} so far{with}",
+                counted(corpus.lives, "valid test case")
             )
         }
         Episode::Ended(schedule, new) => {

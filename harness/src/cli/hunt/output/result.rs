@@ -45,6 +45,7 @@ fn brief(summary: &HuntSummary<'_>) -> String {
     if summary.verdict() != Verdict::Invalid {
         text += &first_line(corpus.crash_point_coverage().text());
         text += &session.outages.text();
+        text += &past_violations(summary);
         untested += &(session.reached.missed(summary.plan) + &gaps(summary));
     }
     let mut lines = untested.split_inclusive('\n');
@@ -122,7 +123,7 @@ fn work(summary: &HuntSummary<'_>) -> String {
         text += &format!("  resumed: the totals below include {before}, and the verdict does not\n");
     }
     text += &format!("  succeeded: {}", counted(corpus.operations, "operation"));
-    text.extend((corpus.lives > 0).then(|| format!(", in {} test cases", corpus.lives)));
+    text.extend((corpus.lives > 0).then(|| format!(", in {}", counted(corpus.lives, "test case"))));
     text += &match corpus.starved {
         0 => "\n".to_owned(),
         starved => format!("; too few in {}\n", counted(starved, "run")),
