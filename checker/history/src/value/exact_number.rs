@@ -5,8 +5,8 @@ use std::fmt;
 
 use super::Value;
 
-/// Beyond so many digits, or so many zeros, a number is written with an exponent.
-const PLAIN_DIGITS_MAX: i64 = 40;
+/// An integer that ends in more zeros is written with an exponent, which scripts read as a float.
+const ZEROS_MAX: i64 = 40;
 
 /// An exact number, independent of its notation: `0.5`, `5e-1` and `0.50` are equal. 64-bit integers, including `1.0`,
 /// are [`Value::Int`].
@@ -121,7 +121,7 @@ impl fmt::Display for Parts {
         }
         f.write_str(if is_negative { "-" } else { "" })?;
         let length = digits.len() as i64;
-        if point > PLAIN_DIGITS_MAX.max(length) || point < -5 {
+        if point - length > ZEROS_MAX || point < -5 {
             let (first, rest) = digits.split_at(1);
             let dot = if rest.is_empty() { "" } else { "." };
             write!(f, "{first}{dot}{rest}e{}", point - 1)
@@ -157,6 +157,8 @@ mod tests {
             &["9223372036854775808", "9223372036854775808.0"],
             "9223372036854775808",
         );
+        let long = "1234567890".repeat(8);
+        same(&[&long], &long);
         same(&["1e300", "10e299"], "1e300");
         same(&["-1.25e-9"], "-1.25e-9");
         assert_eq!(Number::parse("1.0"), Some(Value::Int(1)));
