@@ -98,6 +98,8 @@ struct ClusterState {
     life_cycle: LifeCycle,
     /// The nodes that have passed the check of their first start.
     checked: Mutex<BTreeSet<usize>>,
+    /// How each node starts, by its latest command. Its environment and its files must fit that.
+    starts: Mutex<BTreeMap<usize, Start>>,
     /// The nodes that were removed, and not added since.
     removed: Mutex<BTreeSet<usize>>,
     /// What each node has last given as its `[status] id`, unless it was added anew since.
@@ -203,11 +205,12 @@ impl DefinedTarget {
         helper.into_iter().chain(words).collect()
     }
 
-    fn node_spec(&self, cluster: &[Node], node: &Node, start: Start) -> &NodeSpec {
+    fn node_spec(&self, cluster: &[Node], node: &Node) -> &NodeSpec {
+        let start = lock(&self.state.starts).get(&index(cluster, node)).copied();
         let number = cluster.iter().position(|known| known.name == node.name);
         let role = self.role_spec(index(cluster, node));
         match &role.joining {
-            Some(joining) if start == Start::Joining => joining,
+            Some(joining) if start == Some(Start::Joining) => joining,
             _ if number == Some(0) => &role.first,
             _ => &role.plain,
         }
@@ -260,12 +263,7 @@ impl DefinedTarget {
 
     /// A command of the definition, as it is run for a node.
     fn command_spec(&self, command: &[Template], cluster: &[Node], node: &Node) -> CommandSpec {
-        self.command_in(
-            self.node_spec(cluster, node, Start::Member),
-            command,
-            cluster,
-            node,
-        )
+        self.command_in(self.node_spec(cluster, node), command, cluster, node)
     }
 
     /// The same, in the environment of `spec`.
@@ -415,7 +413,7 @@ impl Target for DefinedTarget {
         if let Some(role) = self.shipped_role(index(cluster, node)) {
             role.prepare(cluster, node, data)?;
         }
-        let node_spec = self.node_spec(cluster, node, Start::Member);
+        let node_spec = self.node_spec(cluster, node);
         self.set_up_node(self.role_spec(index(cluster, node)), node_spec, cluster, node)
     }
 
@@ -432,7 +430,8 @@ impl Target for DefinedTarget {
         if let Some(role) = self.shipped_role(index(cluster, node)) {
             return role.command(options, cluster, node, data);
         }
-        let command = &self.node_spec(cluster, node, start).command;
+        lock(&self.state.starts).insert(index(cluster, node), start);
+        let command = &self.node_spec(cluster, node).command;
         if self.definition.image.is_some() {
             // The program is not on this machine.
             return self.with_context(cluster, node, |context| {

@@ -164,7 +164,7 @@ fn the_first_node_has_placeholders_unless_the_definition_uses_their_names() {
     let words = |more: &str| {
         let command = "/kv {first_name} {first_host} {first_address} {first_peer_address}";
         let target = read(&format!("{READ}\n[node]\ncommand = '{command}'\n{more}")).unwrap();
-        let command = &target.node_spec(&cluster, &cluster[2], Start::Member).command;
+        let command = &target.node_spec(&cluster, &cluster[2]).command;
         target.command_spec(command, &cluster, &cluster[2]).words[1..].join(" ")
     };
     assert_eq!(words(""), "n1 10.0.0.1 10.0.0.1:8000 10.0.0.1:7000");
@@ -178,4 +178,32 @@ fn the_first_node_has_placeholders_unless_the_definition_uses_their_names() {
 fn a_number_of_nodes_is_stated_even_if_it_is_the_default() {
     let states = |more: &str| crate::states_nodes(&read(&format!("{READ}\n{more}")).unwrap());
     assert!(states("[run]\nnodes = 5") && !states("[run]\nrate = 5"));
+}
+
+#[test]
+fn a_first_node_that_joins_again_does_not_bootstrap_again() {
+    let target = read(&format!(
+        "{READ}\n[node]\ncommand = '/kv'\n\
+         [first]\nenvironment.MODE = 'bootstrap'\nfiles.mode = 'bootstrap'\n\
+         [joining]\ncommand = '/kv join'\nenvironment.MODE = 'join'\nfiles.mode = 'join'"
+    ))
+    .unwrap();
+    let (cluster, program) = (
+        crate::tests::cluster(),
+        Program {
+            path: "/kv".into(),
+            version: String::new(),
+        },
+    );
+    for (start, mode) in [(Start::Member, "bootstrap"), (Start::Joining, "join")] {
+        let folder = tempfile::tempdir().unwrap();
+        let (node, data) = (&cluster[0], folder.path());
+        target.command(&program, &Options::default(), &cluster, node, data, start);
+        target.prepare(&cluster, node, data).unwrap();
+        assert_eq!(
+            target.surroundings(&cluster, node, data).environment["MODE"],
+            mode
+        );
+        assert_eq!(std::fs::read_to_string(data.join("mode")).unwrap(), mode);
+    }
 }
