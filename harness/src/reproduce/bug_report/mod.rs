@@ -117,6 +117,11 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
     };
     let (original, small, repeats, used, programs) = read().map_err(Failure::Usage)?;
     let smallest = small.as_ref().unwrap_or(&original);
+    // If the shrunk run is the one that is told, `original` is its plan.
+    let first = StoredPlan::read(&found.join(PLAN))
+        .map_err(Failure::Usage)?
+        .with_scripts_of(&original);
+    let has_moved = smallest.is_virtual() && !first.is_virtual();
 
     let mut private_paths = programs.private_paths();
     let homes = std::env::home_dir().map(|home| (home, "HOME"));
@@ -151,11 +156,7 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
         ("report.md".to_owned(), page.clone()),
         (
             "repeat.sh".to_owned(),
-            repeat_script::text(
-                &run.summary,
-                &attached,
-                smallest.is_virtual() && !original.is_virtual(),
-            ),
+            repeat_script::text(&run.summary, &attached, has_moved),
         ),
         (PLAN.to_owned(), smallest.portable(&programs, ".")?),
         (format!("run/{PLAN}"), original.portable(&programs, "..")?),
@@ -166,6 +167,9 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
             .clone()
             .map(|text| (DEFINITION.to_owned(), text)),
     );
+    if has_moved {
+        texts.push(("real-time-plan.toml".to_owned(), first.portable(&programs, ".")?));
+    }
     if let Some(recorded) = Environment::of_run(directory).map_err(Failure::Usage)? {
         let text = recorded.portable().context("can't serialize the environment")?;
         texts.push((format!("run/{}", environment::FILE), text));

@@ -40,7 +40,7 @@ const MOVED: &str = r#"
 # The smallest plan needs virtual time, and may miss the bug with other programs. Then the original gets its tries.
 "$partita" run --plan "$plan" --no-config
 [ $? != 1 ] || exit 1
-plan=run/plan.toml
+plan=real-time-plan.toml
 "#;
 
 const RUN: &str = r#"
