@@ -79,7 +79,7 @@ pub(super) fn settle(options: &mut RunRequest, target: &dyn Target) -> anyhow::R
     }
     if !target.facts().can_be_attached {
         bail!(
-            "target `{}` can't be tested on a cluster that already runs, because its clients need more than one address of each node",
+            "target `{}` can't be tested on a cluster that already runs; leave out --attach, so that Partita starts its nodes",
             target.name()
         );
     }

@@ -27,15 +27,11 @@ pub struct Failure {
 /// Runs one seed after another, and returns the first failure, minimized.
 ///
 /// A test of a protocol is one line: `assert!(find_failure::<MyRaft>(0..1_000, &Options::default()).is_none())`.
-///
-/// A test of a protocol is one line: `assert!(find_failure::<MyRaft>(0..1_000, &Options::default()).is_none())`.
 pub fn find_failure<P: Protocol>(seeds: Range<u64>, options: &Options) -> Option<Failure> {
     first_failure::<P>(seeds.map(|seed| (seed, options.clone())))
 }
 
 /// Like [`find_failure`], with [guided](Options::guided) runs, which find most bugs sooner.
-///
-/// The protocol must take its timeouts from its [`Config`](partita_protocols::Config), or it gains little.
 ///
 /// The protocol must take its timeouts from its [`Config`](partita_protocols::Config), or it gains little.
 pub fn find_failure_guided<P: Protocol>(seeds: Range<u64>, options: &Options) -> Option<Failure> {
