@@ -163,7 +163,7 @@ fn originals() -> impl TypedValueParser<Value = Original> {
 }
 
 /// Writes a definition, which is the first file and gets the name of the folder, with its other files. Returns its path.
-fn write_definition(folder: &Path, files: &[Template]) -> Result<String, Failure> {
+fn write_definition(folder: &Path, files: &[(&str, &str)]) -> Result<String, Failure> {
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     partita_targets::check_name(&name).map_err(|wrong| usage!(wrong))?;
     let definition = format!("{name}.toml");
@@ -295,14 +295,20 @@ fn application(folder: &Path, language: Language) -> Result<(), Failure> {
 }
 
 fn system(folder: &Path, language: Language) -> Result<(), Failure> {
-    let files = language.templates()?;
-    let definition = write_definition(folder, files)?;
+    let mut files: Vec<(&str, &str)> = language.templates()?.to_vec();
+    let text = [files[0].1, include_str!("../../templates/consensus.toml")].concat();
+    files[0].1 = &text;
+    let definition = write_definition(folder, &files)?;
     let run = ["run", &definition, "--nodes", "3", "--time-limit", "15s"].map(str::to_owned);
     print(&format!(
         "{} is a key-value server with a bug. This finds it:\n  {}\n\
-         Then change the line below THE BUG as it says, and run it again. What comes next: docs/your-own-system.md\n",
+         Then change the line below THE BUG as it says, and run it again.\n\
+         Next, put your own server into {definition} (docs/your-own-system.md), try it, and hunt:\n  {}\n  {}\n\
+         For Raft or another consensus protocol, also uncomment the tables at the end of that file (docs/raft.md).\n",
         folder.join(files[1].0).display(),
         own_executable::command(&run),
+        own_executable::command(&["check-target".to_owned(), definition.clone()]),
+        hunt(&definition),
     ));
     Ok(())
 }
