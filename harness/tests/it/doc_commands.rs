@@ -136,13 +136,13 @@ const SHORTER: &[(&str, &str)] = &[
 
 /// A Markdown file: the lines of its shell samples, and its other samples with their languages.
 #[derive(Default)]
-struct Page {
-    commands: Vec<String>,
-    samples: Vec<(String, String)>,
+pub(crate) struct Page {
+    pub(crate) commands: Vec<String>,
+    pub(crate) samples: Vec<(String, String)>,
 }
 
 impl Page {
-    fn read(path: &Path) -> Page {
+    pub(crate) fn read(path: &Path) -> Page {
         let text = fs::read_to_string(path).unwrap();
         let mut page = Page::default();
         let mut lines = text.lines();
@@ -163,7 +163,7 @@ impl Page {
 
     /// The content of a file that a command names: the sample that begins with its name in a comment, or else the page's
     /// first sample in its language.
-    fn sample(&self, file: &str) -> Option<&str> {
+    pub(crate) fn sample(&self, file: &str) -> Option<&str> {
         let header = format!("# {file}\n");
         let named = self
             .samples
@@ -275,6 +275,8 @@ fn commands_in_the_docs_work_as_they_stand() {
     let programs = tempfile::tempdir().unwrap();
     symlink(env!("CARGO_BIN_EXE_partita"), programs.path().join("partita")).unwrap();
     let mut pages = crate::support::manual_pages();
+    // `raft_guide` runs the commands of this page, with its hunts.
+    pages.retain(|page| !page.ends_with("docs/raft.md"));
     pages.extend(["README.md", "CONTRIBUTING.md"].map(|name| root().join(name)));
     let failures: Vec<String> = std::thread::scope(|scope| {
         let tried = pages.iter().map(|page| {

@@ -67,6 +67,7 @@ mod plain_stories;
 mod planted;
 mod postgres;
 mod races;
+mod raft_guide;
 mod recorders;
 mod recovery;
 mod run_checks;

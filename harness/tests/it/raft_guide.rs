@@ -1,0 +1,153 @@
+//! docs/raft.md: its commands lead from a bug of PySyncObj to a hunt that passes, and `partita new` writes a definition of its form.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::{Command, Output};
+
+use serde_json::Value;
+
+use crate::doc_commands::Page;
+use crate::longer_runs::{LongerRuns, exited_with, until_enough};
+use crate::support::{has_netns, json, partita, printed, root, skip_optional, skip_without, turn};
+
+const SUPPRESSIONS: &str = "myraft/myraft.known.toml";
+
+/// The bug needs no fault. With only a mild one and a fixed load, runs are short and stay clear of the library's other bugs.
+const MILD_HUNT: &str = "--json --jobs 1 --shrink-time 0s --nemesis snapshot --max-outage 10m \
+                         --nodes 3 --rate 50 --concurrency 10";
+
+fn guide() -> Page {
+    Page::read(&root().join("docs/raft.md"))
+}
+
+fn definition() -> String {
+    fs::read_to_string(root().join("harness/examples/pysyncobj/myraft.toml")).unwrap()
+}
+
+/// A `partita` command of the guide. These options are added, or replace its own.
+fn command(home: &Path, line: &str, options: &str) -> Command {
+    let mut words = Vec::from_iter(line.split_whitespace().skip(1).take_while(|word| *word != "#"));
+    for option in options.split_whitespace().filter(|word| word.starts_with("--")) {
+        if let Some(at) = words.iter().position(|word| *word == option) {
+            words.drain(at..at + 2);
+        }
+    }
+    words.extend(options.split_whitespace());
+    let mut command = partita(&words);
+    command.current_dir(home);
+    command
+}
+
+fn shell(home: &Path, line: &str) -> Output {
+    Command::new("sh")
+        .args(["-c", line])
+        .current_dir(home)
+        .output()
+        .unwrap()
+}
+
+/// The findings of a hunt that ends with this exit code. There is at least one.
+fn findings(home: &Path, line: &str, expected: i32) -> Vec<Value> {
+    until_enough(|factor| {
+        let (run, hunt) = (5 * factor, 30 * factor);
+        let options = format!("{MILD_HUNT} --time-limit {run}s --time-budget {hunt}s");
+        let output = exited_with(expected, command(home, line, &options).output().unwrap())?;
+        let told = json(&output);
+        let findings = told["groups"].as_array().filter(|all| !all.is_empty());
+        findings.cloned().ok_or_else(|| printed(&output))
+    })
+}
+
+#[test]
+#[ignore = "second tier"]
+fn the_commands_find_a_bug_and_pass_once_it_is_suppressed() {
+    if skip_optional("network namespaces", has_netns()) {
+        return;
+    }
+    let guide = guide();
+    let [copy, install, check, run, first_hunt, last_hunt] = guide.commands.as_slice() else {
+        panic!("the guide has other commands: {:?}", guide.commands);
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let home = folder.path();
+    symlink(root().join("harness"), home.join("harness")).unwrap();
+    assert!(shell(home, copy).status.success());
+    let installed = shell(home, install);
+    if skip_without(
+        &format!("PySyncObj: {}", printed(&installed)),
+        installed.status.success(),
+    ) {
+        return;
+    }
+
+    let _turn = turn();
+    let checked = command(home, check, "").output_for(0);
+    assert_eq!(checked.status.code(), Some(0), "{}", printed(&checked));
+
+    // These faults may meet another bug of the library, so any verdict will do if both took effect.
+    until_enough(|factor| {
+        let options = format!("--json --time-limit {}s", 15 * factor);
+        let output = command(home, run, &options).output().unwrap();
+        assert!(
+            matches!(output.status.code(), Some(0..=3)),
+            "{}",
+            printed(&output)
+        );
+        let told = json(&output);
+        let took = |fault: &str| told["faults"][fault]["took"].as_u64() > Some(0);
+        match took("partition") && took("membership") {
+            true => Ok(()),
+            false => Err(printed(&output)),
+        }
+    });
+
+    for finding in findings(home, first_hunt, 1) {
+        assert_eq!(
+            finding["cases"][0]["signature"]["functions"],
+            serde_json::json!(["loads", "__onMessageReceived"]),
+            "{finding:#}"
+        );
+    }
+    fs::write(home.join(SUPPRESSIONS), guide.sample(SUPPRESSIONS).unwrap()).unwrap();
+    for finding in findings(home, last_hunt, 0) {
+        assert_eq!(finding["status"], "known", "{finding:#}");
+    }
+}
+
+#[test]
+fn the_guide_shows_the_whole_definition() {
+    let samples = guide().samples.into_iter();
+    let parts = samples.filter(|(language, text)| language == "toml" && !text.contains(SUPPRESSIONS));
+    let shown: String = parts.map(|(_, text)| text).collect();
+    assert_eq!(
+        shown.parse::<toml::Table>().unwrap(),
+        definition().parse::<toml::Table>().unwrap()
+    );
+}
+
+/// The headers of a definition's tables, from `[status]` on.
+fn consensus_tables(definition: &str) -> Vec<&str> {
+    let words = definition.lines().filter_map(|line| line.split(' ').next());
+    let headers = words.filter(|word| word.starts_with('[') && *word != "[variables]");
+    headers.skip_while(|header| *header != "[status]").collect()
+}
+
+#[test]
+fn a_new_definition_has_the_tables_of_the_guide_once_they_are_uncommented() {
+    for language in ["python", "go", "node", "rust", "shell"] {
+        let home = tempfile::tempdir().unwrap();
+        let succeeds = |words: &[&str]| {
+            let output = partita(words).current_dir(&home).output().unwrap();
+            assert!(output.status.success(), "{language}: {}", printed(&output));
+        };
+        succeeds(&["new", "mykv", "--language", language]);
+        let path = home.path().join("mykv/mykv.toml");
+        let written = fs::read_to_string(&path).unwrap();
+        let (live, commented) = written.split_at(written.find("\n# [status]").unwrap());
+        let uncommented = format!("{live}{}", commented.replace("\n# ", "\n"));
+        assert_eq!(consensus_tables(&uncommented), consensus_tables(&definition()));
+        fs::write(&path, uncommented).unwrap();
+        succeeds(&["list", "mykv/mykv.toml"]);
+    }
+}
