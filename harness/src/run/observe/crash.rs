@@ -12,7 +12,7 @@ const NOT_OWN: &str = "runtime. runtime/ internal/ log. log/slog. go.uber.org/za
     k8s.io/klog github.com/golang/glog github.com/coreos/pkg/capnslog core:: std:: alloc:: __rust rust_begin_unwind log:: slog:: \
     tracing:: java. jdk. sun. kotlin. scala. clojure.";
 
-/// The last stack trace in a log that these last words of a node quote.
+/// The stack trace in a log that these last words of a node quote last. The node may have crashed again since, in a similar way.
 pub(crate) fn trace(log: &str, last_words: &str) -> Option<String> {
     let lines = Vec::from_iter(log.lines());
     let from = |at: usize, count| lines[at..lines.len().min(at + count)].join("\n");
@@ -21,15 +21,10 @@ pub(crate) fn trace(log: &str, last_words: &str) -> Option<String> {
         lines[at].ends_with("(most recent call last):")
             || gist(&from(at, 2)).is_some() && gist(&from(at + 1, 1)).is_none()
     };
-    let mut traces = (0..lines.len())
-        .rev()
-        .filter(begins)
-        .map(|at| from(at, TRACE_LINES));
-    traces.find(|it| {
-        recovered(it)
-            .or_else(|| gist(it))
-            .is_some_and(|it| last_words.contains(&it))
-    })
+    let traces = (0..lines.len()).filter(begins).map(|at| from(at, TRACE_LINES));
+    let quoted =
+        traces.filter_map(|it| Some((last_words.rfind(&recovered(&it).or_else(|| gist(&it))?)?, it)));
+    quoted.max_by_key(|it| it.0).map(|it| it.1)
 }
 
 /// The message of a trace, without what varies, and its top functions, without those of the runtime and the logger.
@@ -127,6 +122,24 @@ fn without_quotes(message: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_later_crash_does_not_change_the_trace_of_a_chained_exception() {
+        let raised = |function, error| {
+            format!("Traceback (most recent call last):\n  File \"/a.py\", line 1, in {function}\n{error}\n")
+        };
+        let chain = |last| {
+            raised("decode", "ValueError")
+                + "\nDuring handling of the above exception:\n\n"
+                + &raised("serve", last)
+        };
+        let words = partita_target::stack_trace::ending(&chain("IndexError")).unwrap();
+        let found = trace(&(chain("IndexError") + &chain("EOFError")), &words).unwrap();
+        assert_eq!(
+            message_and_functions(&found),
+            Some(("IndexError".into(), vec!["serve".into()]))
+        );
+    }
 
     #[test]
     fn a_crash_is_named_by_its_message_and_its_own_functions() {
