@@ -55,8 +55,9 @@ const REST: Range<f64> = 0.7..1.0;
 const MOSTLY: f64 = 0.8;
 /// The most that the fault `delay` takes.
 const DELAY_MS_MAX: u64 = 5_000;
-/// Rounds begin for so many times the usual load, which makes about six.
-const EPISODE_TIMES: u64 = 3;
+/// Rounds begin for so many times the usual load, which makes about twelve. Each tries only one change and one order of healing, of
+/// some dozens.
+const EPISODE_TIMES: u64 = 6;
 
 fn from_start() -> (&'static str, Value) {
     (FROM_START.0, Value::Text(FROM_START.1.into()))
