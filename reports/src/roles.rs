@@ -29,7 +29,11 @@ pub(crate) fn roles(run: &Run) -> RoleSamples<'_> {
     let mut logged = BTreeSet::new();
     if let Some(zero_us) = run.summary.time_zero_us {
         let skewed = crate::log_times::skewed(run);
-        for log in run.logs.iter().filter(|log| !skewed.contains(log.node.as_str())) {
+        for log in run
+            .logs
+            .iter()
+            .filter(|log| !skewed.contains(log.node.as_str()) && is_exact(&log.lines))
+        {
             let zero_us = zero_us.saturating_add(crate::log_times::zone_of(run, log, zero_us));
             let said: Vec<Metric> = log
                 .lines
@@ -54,6 +58,13 @@ pub(crate) fn roles(run: &Run) -> RoleSamples<'_> {
     }
     metrics.sort_by_key(|metric| metric.time);
     RoleSamples { metrics, logged }
+}
+
+/// Go's default logger gives whole seconds. Such a line would put an election up to a second too early, before the polls that it followed.
+fn is_exact(lines: &[String]) -> bool {
+    let mut changes = lines.iter().filter(|it| RoleChange::parse(it).is_some());
+    changes
+        .any(|line| log_timestamps::stamp(line).is_some_and(|it| line[it.from..it.to].contains(['.', ','])))
 }
 
 /// A status may lag behind the log: etcd's has the term of the last entry that it has applied. Only if the status itself goes back has
@@ -185,7 +196,9 @@ mod tests {
                 .into(),
             logs: vec![NodeLog {
                 node: "n1".into(),
-                lines: vec![r#"1970-01-01T00:00:02Z now {"role":"leader","term":2,"leader":"n1"}"#.into()],
+                lines: vec![
+                    r#"1970-01-01T00:00:02.000Z now {"role":"leader","term":2,"leader":"n1"}"#.into(),
+                ],
                 cut: false,
             }],
             ..Run::default()
@@ -200,5 +213,12 @@ mod tests {
         let roles: Vec<_> = told.metrics.iter().map(|metric| metric.role.as_deref()).collect();
         assert_eq!(roles, [None, Some("leader"), None]);
         assert!(told.logged.contains("n1"));
+        run.logs[0].lines = vec!["raft1970/01/01 00:00:02 INFO: 2 became leader at term 2".into()];
+        assert!(change(&run.logs[0].lines[0], 0).is_some());
+        assert_eq!(
+            roles(&run).metrics.len(),
+            2,
+            "whole seconds are less exact than polls"
+        );
     }
 }

@@ -156,7 +156,7 @@ fn the_logs_of_a_node_whose_clock_was_changed_are_not_believed() {
     run.summary.time_zero_us = Some(0);
     run.logs = vec![crate::load_run::NodeLog {
         node: "n3".into(),
-        lines: vec![r#"1970-01-01T00:00:02Z now {"role":"leader","term":2,"leader":"n3"}"#.into()],
+        lines: vec![r#"1970-01-01T00:00:02.000Z now {"role":"leader","term":2,"leader":"n3"}"#.into()],
         cut: false,
     }];
     let mut is_believed = |clock: &str| {
