@@ -1,5 +1,6 @@
 //! Reduces a log line to its template: `became leader at term 7` and `became leader at term 8` have the same one.
 
+use partita_history::printable;
 use serde_json::Value;
 
 /// Replaces the variable parts.
@@ -54,6 +55,13 @@ pub(crate) fn error_template(line: &str) -> Option<String> {
         .skip_while(|word| !word.contains(char::is_alphabetic));
     let cut = String::from_iter(Vec::from_iter(said).join(" ").chars().take(CHARS_MAX));
     (!cut.is_empty()).then_some(cut)
+}
+
+/// A line for people: a record in JSON can fill a screen, so only its message.
+pub(crate) fn readable(line: &str) -> String {
+    json_message(line)
+        .filter(|_| line.starts_with('{'))
+        .map_or_else(|| line.trim().into(), |it| printable(&it).into())
 }
 
 /// The message of a line that is a JSON object.

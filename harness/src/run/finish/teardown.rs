@@ -18,7 +18,7 @@ use crate::run::checks::unused_disks;
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::{crash, logged_errors, node_diagnostics, sanitizers};
-use crate::text::log_templates::error_template;
+use crate::text::log_templates::{error_template, readable};
 use crate::verdict::NOT_RECOVERED;
 use crate::verdict::secrets::Secrets;
 
@@ -75,7 +75,11 @@ pub(crate) fn record_exits(
     {
         observed.fact(
             CRASH,
-            format!("{} crashed in `{function}`: {}", own[0].node, crash.last_words),
+            format!(
+                "{} crashed in `{function}`: {}",
+                own[0].node,
+                readable(&crash.last_words)
+            ),
         );
     }
     observed.circumstances.crashes = crashes;
@@ -196,7 +200,7 @@ fn crash_of(run: &RunContext<'_>, cluster: &Cluster, exit: &UnexpectedExit, bega
     let (message, functions) = trace
         .as_deref()
         .and_then(crash::message_and_functions)
-        .unwrap_or((said, Vec::new()));
+        .unwrap_or_else(|| (said, crash::functions_of_record(&last_words).unwrap_or_default()));
     Crash {
         time: began.and_then(|it| exit.at.saturating_duration_since(it).as_nanos().try_into().ok()),
         last_words,

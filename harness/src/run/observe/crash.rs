@@ -59,14 +59,25 @@ pub(crate) fn message_and_functions(trace: &str) -> Option<(String, Vec<String>)
             .filter_map(|it| it.trim().strip_prefix("at ")?.split_once('('));
         (first, frames.map(|it| it.0.trim()).collect())
     };
+    Some((error_template(&without_quotes(message))?, top(frames)))
+}
+
+/// The top functions of a fatal error that zap has logged as JSON, as etcd's are.
+pub(crate) fn functions_of_record(line: &str) -> Option<Vec<String>> {
+    let record: serde_json::Value = serde_json::from_str(line).ok()?;
+    let lines = record["stacktrace"]
+        .as_str()
+        .filter(|_| record["level"] == "fatal")?
+        .lines();
+    Some(top(lines.filter(|it| !it.starts_with('\t')).collect()))
+}
+
+fn top(frames: Vec<&str>) -> Vec<String> {
     let names = frames
         .into_iter()
         .filter(|it| is_own(it))
         .map(|it| it.rsplit('/').next().unwrap_or(it).to_owned());
-    Some((
-        error_template(&without_quotes(message))?,
-        names.take(FUNCTIONS).collect(),
-    ))
+    names.take(FUNCTIONS).collect()
 }
 
 pub(super) fn is_own(function: &str) -> bool {
@@ -122,6 +133,16 @@ fn without_quotes(message: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_fatal_record_has_functions_and_a_mere_error_has_none() {
+        let fatal = r#"{"level":"fatal","msg":"gap","stacktrace":"x.io/kv.(*Store).get\n\tx.io/kv/a.go:1\nmain.serve\n\ta.go:2\nmain.main"}"#;
+        assert_eq!(
+            functions_of_record(fatal).unwrap(),
+            ["kv.(*Store).get", "main.serve"]
+        );
+        assert_eq!(functions_of_record(&fatal.replace("fatal", "error")), None);
+    }
 
     #[test]
     fn a_later_crash_does_not_change_the_trace_of_a_chained_exception() {

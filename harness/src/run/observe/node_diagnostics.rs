@@ -10,6 +10,7 @@ use partita_reports::run::Summary;
 use partita_targets::{ClusterTarget, Remark, Target};
 
 use crate::run::progress::Progress;
+use crate::text::log_templates::readable;
 use crate::verdict::BREACH;
 
 /// The fact that the clients may have made a correct system look broken.
@@ -153,7 +154,7 @@ pub(crate) fn unexpected_exits(cluster: &Cluster) -> Vec<String> {
             true => ", and it ran the other program (--binary-b)",
             false => "",
         };
-        let log = Vec::from_iter(exit.last_words.lines().map(str::trim)).join(" | ");
+        let log = Vec::from_iter(exit.last_words.lines().map(readable)).join(" | ");
         format!("{}: {}{program}; its log ends: {log}", exit.node, exit.exit)
     };
     cluster.unexpected_exits().iter().map(describe).collect()
