@@ -40,7 +40,7 @@ function logsCaption({ nodes, aligned, by_stamps: byStamps, messages: [all, show
     aligned && byStamps && "Lines are timed by their own timestamps, which a fault of the clock makes wrong.",
     aligned && !byStamps && "A line without an exact timestamp has the time at which Partita saw it, which is a little later.",
     cut.length > 0 && `Only lines near the first violation and at the end are here: ${cut.join("; ")}. See nodes/.`,
-    all === 0 && nodes.length > 1 && "Messages between servers are listed only for an invalid run in virtual time, which `partita shrink` tries.",
+    all === 0 && nodes.length > 1 && "Messages between servers are listed only for an invalid run in virtual time. `partita shrink` tries to repeat a violation there.",
     all > 0 && "There may have been messages before and after those listed. Repeated heartbeats are folded.",
     shown < all && `Only ${whole(shown)} of ${whole(all)} messages are here: those near the first violation and at the end.`,
   ].filter(Boolean).join(" ");

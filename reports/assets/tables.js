@@ -71,7 +71,7 @@ function workView(work, passed) {
     Boolean(work.snapshots) && make("p", {}, `Snapshots: ${work.snapshots}.`),
     work.not_exercised.length > 0
       ? make("div", { class: "missing not-exercised" }, make("h3", {}, "Not tested"), make("ul", {}, work.not_exercised.map((text) => make("li", {}, text))))
-      : passed && (work.achieved !== null || work.faults.length > 0) && make("p", { class: "small soft" }, "Everything that was requested was tested."),
+      : passed && (work.achieved !== null || work.faults.length > 0) && make("p", { class: "small soft" }, "The run did enough work for a pass."),
     make("h3", { class: "spaced" }, "Checks"),
     make("div", { class: "checks" }, work.checks.length > 0 ? work.checks.map(checkView) : make("p", { class: "soft" }, "No checks ran.")));
 }

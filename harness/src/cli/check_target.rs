@@ -24,7 +24,13 @@ pub(super) fn main(system: &Arguments) -> Result<Verdict, Failure> {
         &check.seen,
         &check.possible,
     ));
-    check.verdict()
+    let verdict = check.verdict()?;
+    if verdict == Verdict::Valid {
+        print(
+            "\nThe nodes start, and the calls above work. No fault and no change of the cluster was tried: `partita run` does that.\n",
+        );
+    }
+    Ok(verdict)
 }
 
 fn summary_text(target: &dyn Target, version: &str, seen: &SmokeTest, possible: &Plan) -> String {

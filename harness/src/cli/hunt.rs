@@ -64,7 +64,7 @@ pub(super) struct Arguments {
     /// --shrink-time more
     #[arg(long = "time-budget", alias = "time", default_value = "30m", value_parser = units::duration)]
     time: Duration,
-    /// How many clusters run at a time [default: for every two cores one, or three single nodes; for the built-in servers, four per core]
+    /// How many clusters run at a time [default: one per two cores, or three if each is a single node; four per core for the built-in servers]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
     /// Use the whole budget: list each bug once, and steer away from its trigger

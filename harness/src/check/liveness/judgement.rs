@@ -93,7 +93,7 @@ impl Liveness {
                 "whether the leader is stable, since none was seen while a majority was healthy".into(),
             ),
             None => Held::new(
-                format!("no healthy majority lost its leader more than {DEPOSITIONS_MAX} times"),
+                format!("no healthy majority lost its leader more than the {DEPOSITIONS_MAX} times that are allowed"),
                 "in",
                 self.leader_statuses,
                 "sample",

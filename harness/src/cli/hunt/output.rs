@@ -32,7 +32,7 @@ pub(super) fn start(hunt: &Hunt, time: Duration) -> String {
         episodes => format!(", after {}", counted(episodes, "run")),
     };
     format!(
-        "hunting for {}{before}: {}\nin {}",
+        "hunting for {}{before}, with variations of: {}\nin {}\na line follows when each run ends, which can take minutes",
         minutes(time.as_secs_f64()),
         command(&corpus.command),
         hunt.dir.path.display()

@@ -285,7 +285,7 @@ impl Listing<'_> {
             )
         });
         html!(
-            "<p>Since the last result: {}.</p>\n{}",
+            "<p>In this result: {}.</p>\n{}",
             self.news(),
             Html::from_iter(rows)
         )

@@ -16,7 +16,7 @@ use crate::text::console::plain;
 use crate::text::units::counted;
 
 /// So many functions or values are named in a line.
-const NAMES_MAX: usize = 20;
+const NAMES_MAX: usize = 40;
 /// So many lines on what was not tested fit on the screen.
 const GAPS_MAX: usize = 8;
 
@@ -131,8 +131,12 @@ fn work(summary: &HuntSummary<'_>) -> String {
     text += &corpus.states_text();
     let took = corpus.faults.iter().filter(|(_, tally)| tally.took > 0);
     let kinds = BTreeSet::from_iter(took.map(|(name, _)| name.split(':').next())).len();
+    let untried = match never_took(summary, false).len() {
+        0 => String::new(),
+        count => format!("; {count} had no turn yet"),
+    };
     text + &format!(
-        "  took effect: {kinds} of {} of faults\n",
+        "  took effect: {kinds} of {} of faults{untried}\n",
         counted((kinds + summary.never_took.len()) as u64, "kind")
     )
 }
@@ -244,7 +248,7 @@ fn gaps(summary: &HuntSummary<'_>) -> String {
     text += &listed("planned, but never took effect", &never_took(summary, true));
     text += &listed("never called", &summary.unused.never_called);
     text += &listed("never succeeded", &summary.unused.never_ok);
-    text + &listed("never drawn", &summary.unused.never_drawn)
+    text + &listed("values of variables never tried", &summary.unused.never_drawn)
 }
 
 /// The episodes that came to no result.
