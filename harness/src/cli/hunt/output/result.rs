@@ -18,7 +18,7 @@ use crate::text::units::counted;
 /// So many functions or values are named in a line.
 const NAMES_MAX: usize = 40;
 /// So many lines on what was not tested fit on the screen.
-const GAPS_MAX: usize = 8;
+const GAPS_MAX: usize = 12;
 
 pub(in crate::cli::hunt) fn text(summary: &HuntSummary<'_>, is_verbose: bool) -> String {
     let verdict = format!("{}: {}\n", painted(summary.verdict()), plain(&summary.reason()));
