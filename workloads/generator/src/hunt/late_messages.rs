@@ -46,16 +46,18 @@ const CHANGES: [Change; 9] = [
     Change { fault: Some(("membership", "leader")), links: FROM_LEADER, isolates: false, weight: 1 },
 ];
 /// In elections: the delay of a slow link, how long the change lasts, the time from one healing to the next, and that between rounds.
-/// All healings fit into one election, since a leader that wakes alone resigns after that.
+/// All healings fit into one election, since a leader that wakes alone resigns after that. The change must outlast a slow election,
+/// and the time that clients need to find the successor and write there.
 const DELAY: Range<f64> = 0.3..1.5;
-const AWAY: Range<f64> = 2.0..2.5;
+const AWAY: Range<f64> = 2.5..3.0;
 const STEP: Range<f64> = 0.1..0.3;
 const REST: Range<f64> = 0.7..1.0;
-/// The chance that a link is slow first, that the clients lose an isolated leader too, and that it hears from the others last.
+/// The chance that a link is slow first, that the clients lose an isolated leader too, that it wakes before they are back, and that it
+/// hears from the others last.
 const MOSTLY: f64 = 0.8;
 /// The most that the fault `delay` takes.
 const DELAY_MS_MAX: u64 = 5_000;
-/// Rounds begin for so many times the usual load, which makes about twelve. Each tries only one change and one order of healing, of
+/// Rounds begin for so many times the usual load, which makes about ten. Each tries only one change and one order of healing, of
 /// some dozens.
 const EPISODE_TIMES: u64 = 6;
 
@@ -131,7 +133,10 @@ fn round(
     if change.isolates && has(space, "reject") && rng.random_bool(MOSTLY) {
         parts.push(("reject", "clients<>leader", at_ms.saturating_sub(time(rng, STEP))));
     }
-    parts.shuffle(rng);
+    // Clients that come back while their node is still away might as well have stayed.
+    if !rng.random_bool(MOSTLY) {
+        parts.shuffle(rng);
+    }
     parts.push(("hold", link, *at_ms));
     if change.isolates {
         let place = if rng.random_bool(MOSTLY) {
