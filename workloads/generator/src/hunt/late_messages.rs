@@ -49,7 +49,7 @@ const CHANGES: [Change; 9] = [
 /// All healings fit into one election, since a leader that wakes alone resigns after that. The change must outlast a slow election,
 /// and the time that clients need to find the successor and write there.
 const DELAY: Range<f64> = 0.3..1.5;
-const AWAY: Range<f64> = 2.5..3.0;
+const AWAY: Range<f64> = 2.0..2.5;
 const STEP: Range<f64> = 0.1..0.3;
 const REST: Range<f64> = 0.7..1.0;
 /// The chance that a link is slow first, that the clients lose an isolated leader too, that it wakes before they are back, and that it

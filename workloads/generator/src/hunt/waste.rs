@@ -88,11 +88,11 @@ impl Effort {
         }
     }
 
-    /// The median time of an election.
+    /// The upper quartile of the times of elections. Timeouts are random, so faults that are timed by the median often end too soon.
     pub fn election_ms(&self) -> Option<u64> {
         let mut times = self.elections_ms.clone();
         times.sort_unstable();
-        times.get(times.len().saturating_sub(1) / 2).copied()
+        times.get(times.len() * 3 / 4).copied()
     }
 
     /// What has been learnt so far.
