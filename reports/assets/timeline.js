@@ -311,7 +311,7 @@ function drawProgress(view, panel) {
   const top = panel.top + 22;
   const height = panel.height - 26;
   svg.append(draw("text", { x: left, y: panel.top + 13, "font-size": 12, "font-weight": 600 }, "Log position",
-    draw("tspan", { class: "faint", "font-weight": 400, dx: 6 }, "thick: committed, if reported; thin: applied")));
+    draw("tspan", { class: "faint", "font-weight": 400, dx: 6 }, "where two lines differ: committed, and applied (thin)")));
   const series = line.progress.map((node) => {
     const points = [];
     for (let i = 0; i < node.points.length; i += 3) points.push(node.points.slice(i, i + 3));

@@ -216,7 +216,7 @@ mod tests {
         run.logs[0].lines = vec!["raft1970/01/01 00:00:02 INFO: 2 became leader at term 2".into()];
         assert!(change(&run.logs[0].lines[0], 0).is_some());
         assert_eq!(
-            roles(&run).metrics.len(),
+            super::roles(&run).metrics.len(),
             2,
             "whole seconds are less exact than polls"
         );

@@ -53,9 +53,13 @@ pub(super) fn is_repeated(first: (&Path, &Summary), second: (&Path, &Summary)) -
 
 impl Violation {
     pub(super) fn has(&self, signature: &Signature) -> bool {
-        // Runs of earlier versions don't say how a node has crashed.
+        // Runs of earlier versions don't say how a node has crashed, or not where.
         let is_unnamed = signature.kind() == CheckKind::Processes && signature.message.is_empty();
-        self.signature == *signature || is_unnamed && self.signature.check == signature.check
+        let lacks_functions = signature.kind() == CheckKind::Processes
+            && signature.functions.is_empty()
+            && signature.message == self.signature.message;
+        self.signature == *signature
+            || (is_unnamed || lacks_functions) && self.signature.check == signature.check
     }
 }
 

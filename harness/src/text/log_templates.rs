@@ -57,10 +57,10 @@ pub(crate) fn error_template(line: &str) -> Option<String> {
     (!cut.is_empty()).then_some(cut)
 }
 
-/// A line for people: a record in JSON can fill a screen, so only its message.
+/// A line for people: of a long record in JSON, only the message.
 pub(crate) fn readable(line: &str) -> String {
     json_message(line)
-        .filter(|_| line.starts_with('{'))
+        .filter(|_| line.starts_with('{') && line.len() > CHARS_MAX)
         .map_or_else(|| line.trim().into(), |it| printable(&it).into())
 }
 

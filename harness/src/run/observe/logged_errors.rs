@@ -12,7 +12,7 @@ use partita_reports::log_times::{FILE, Length};
 use partita_target::TargetFacts;
 use regex::bytes::RegexBuilder;
 
-use super::sanitizers::{self, SIGNALS, SIGNS};
+use super::sanitizers::{self, SIGNALS, SIGNS, UNDEFINED};
 use crate::check::circumstances::LoggedError;
 
 /// A log is searched in pieces of about this size, and a report is read up to the next.
@@ -43,8 +43,13 @@ pub(crate) fn search(
             memrchr(b'\n', &piece[..at]).map_or(0, |it| it + 1)
                 ..memchr(b'\n', &piece[at..]).map_or(piece.len(), |it| at + it)
         };
+        let mut undefined = BTreeSet::new();
         for sign in SIGNS.iter().filter(|_| !facts.ignores_sanitizers) {
             for line in memmem::find_iter(&piece, sign).map(line_at) {
+                // UBSan's first line has the place, and a node that restarts repeats it.
+                if *sign == UNDEFINED && !undefined.insert(piece[line.clone()].to_vec()) {
+                    continue;
+                }
                 let (at, title) = (
                     offset + line.start as u64,
                     sanitizers::report(&String::from_utf8_lossy(&piece[line])),

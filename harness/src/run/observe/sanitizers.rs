@@ -7,7 +7,7 @@ use crate::check::circumstances::{LoggedError, RACE};
 
 /// The first line of each report has one of these.
 pub(super) const SIGNS: [&str; 3] = ["WARNING: DATA RACE", "Sanitizer: ", UNDEFINED];
-const UNDEFINED: &str = ": runtime error: ";
+pub(super) const UNDEFINED: &str = ": runtime error: ";
 const END: &str = "==================";
 /// With these, a sanitizer tells of its own trouble, such as a limit that a fault has set.
 const OWN_TROUBLE: [&str; 4] = ["out of memory", "out-of-memory", "failed", "memory layout"];
