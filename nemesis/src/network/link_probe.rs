@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use super::link::{Interference, Link};
@@ -144,15 +146,23 @@ impl Network {
 /// Every link, cut or not, is tried: a fault that cuts too much is as wrong as one that cuts too little.
 async fn probe_by_datagrams(netns: &Netns) -> Evidence {
     for _ in 0..PROBES {
+        // Faults begin and end while this waits for the prober, and while it probes. To go on waiting for a link that is cut by now would
+        // hold up all other probes, and with them the healing of their faults.
+        let mut prober = netns.prober().await;
         let expected = netns.expected();
-        let open = expected.open.clone();
-        let carried = match netns.with_prober(move |prober| prober.carried(&open)).await {
-            Ok(carried) => carried,
-            Err(error) => return Evidence::uncertain(format!("the probe failed: {error}")),
+        let (open, (wanted, _wanting)) = (expected.open.clone(), oneshot::channel::<()>());
+        let changed = async {
+            while expected == netns.expected() {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
         };
-        // Another fault may have begun or ended in the meantime.
-        if expected == netns.expected() {
-            return judge(&expected, &carried);
+        tokio::select! {
+            carried = spawn_blocking(move || prober.carried(&open, || !wanted.is_closed())) => match carried {
+                Ok(carried) if expected == netns.expected() => return judge(&expected, &carried),
+                Ok(_) => {}
+                Err(error) => return Evidence::uncertain(format!("the probe failed: {error}")),
+            },
+            () = changed => {}
         }
     }
     Evidence::uncertain("other faults changed the network during every probe")

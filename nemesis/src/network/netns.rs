@@ -85,7 +85,7 @@ pub(crate) struct Netns {
     means: Fabric,
     ends: Ends,
     faults: Arc<Mutex<LinkFaults>>,
-    prober: Arc<Mutex<Prober>>,
+    prober: Arc<tokio::sync::Mutex<Prober>>,
     recovery: Recovery,
 }
 
@@ -170,7 +170,7 @@ impl Netns {
     }
 
     fn new(means: Fabric, ends: Ends, faults: Arc<Mutex<LinkFaults>>, recovery: Recovery) -> Netns {
-        let prober = Arc::new(Mutex::new(Prober::new(ends.clone())));
+        let prober = Arc::new(tokio::sync::Mutex::new(Prober::new(ends.clone())));
         Netns {
             means,
             ends,
@@ -281,14 +281,9 @@ impl Netns {
         }
     }
 
-    /// Uses the prober on a thread that may block: another probe may hold it for seconds.
-    pub(crate) async fn with_prober<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&mut Prober) -> T + Send + 'static,
-    ) -> Result<T, String> {
-        let prober = Arc::clone(&self.prober);
-        let done = spawn_blocking(move || work(&mut prober.lock())).await;
-        done.map_err(|error| error.to_string())
+    /// Waits for the prober, which another probe may hold for seconds. Its methods block.
+    pub(crate) async fn prober(&self) -> tokio::sync::OwnedMutexGuard<Prober> {
+        Arc::clone(&self.prober).lock_owned().await
     }
 
     /// Whether a new connection over a link is refused. Only a fault can refuse it.

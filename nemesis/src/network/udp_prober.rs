@@ -68,8 +68,12 @@ impl Prober {
     }
 
     /// Sends over every directed link at once, a few times, and returns those links over which anything
-    /// arrived. Takes 0.1 s; longer if one that is awaited does not carry at once. Blocks.
-    pub(crate) fn carried(&mut self, awaited: &BTreeSet<Link>) -> BTreeSet<Link> {
+    /// arrived. Takes 0.1 s; longer if one that is awaited does not carry at once, and the result `is_wanted` still. Blocks.
+    pub(crate) fn carried(
+        &mut self,
+        awaited: &BTreeSet<Link>,
+        is_wanted: impl Fn() -> bool,
+    ) -> BTreeSet<Link> {
         self.probes += 1;
         let links = all_links(self.ends.keys().filter_map(|end| end.node()).count());
         let mut carried = BTreeSet::new();
@@ -87,7 +91,7 @@ impl Prober {
                 carried.insert(link);
             });
             let elapsed = begun.elapsed();
-            if elapsed >= TIMEOUT || (elapsed >= WATCH && awaited.is_subset(&carried)) {
+            if elapsed >= TIMEOUT || (elapsed >= WATCH && (awaited.is_subset(&carried) || !is_wanted())) {
                 return carried;
             }
         }

@@ -174,9 +174,10 @@ async fn echoes(
         Interference::Reorder { by, .. } => (0, by + DRAIN),
         _ => (0, DRAIN),
     };
-    netns
-        .with_prober(move |prober| prober.echoes(&links, COUNT, length, drain))
+    let mut prober = netns.prober().await;
+    tokio::task::spawn_blocking(move || prober.echoes(&links, COUNT, length, drain))
         .await
+        .map_err(|error| error.to_string())
 }
 
 /// Whether the switch's counters show the interference.
