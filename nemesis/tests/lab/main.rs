@@ -30,7 +30,7 @@ fn main() {
         Some(subprocess::WITHOUT_TRACING) => subprocess::without_tracing(&args[1..]),
         Some(partial_syncs::COMMAND) => partial_syncs::write(Path::new(&args[1])),
         Some("scenario") => scenario(&args[1], &args[2], Path::new(&args[3])),
-        _ => suite::run(&args),
+        _ => suite::run(),
     }
 }
 

@@ -6,12 +6,11 @@ mod links;
 mod processes;
 mod settings;
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::fs::File;
+use std::io;
 use std::process::Command;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Instant;
 
+use libtest_mimic::{Arguments, Trial};
 use nix::sys::signal::Signal;
 use partita_nemesis::clean;
 use partita_nemesis::sandbox::{NetworkChoice, SearchPath};
@@ -104,54 +103,27 @@ const AT_A_TIME: usize = 8;
 /// The prefix of a reason to skip that no package can remedy.
 const KERNEL: &str = "this kernel does not allow it: ";
 
-/// Runs those tests whose names contain one of the arguments, or all.
-pub(crate) fn run(args: &[String]) {
-    // None of them is of the second tier.
-    if args.iter().any(|arg| arg == "--ignored") {
-        return;
-    }
-    // The numbers belong to options of the usual test runner, such as `--test-threads 1`.
-    let is_filter = |arg: &&String| !arg.starts_with('-') && arg.parse::<u32>().is_err();
-    let filters: Vec<&String> = args.iter().filter(is_filter).collect();
-    let is_asked_for =
-        |name: &str| filters.is_empty() || filters.iter().any(|filter| name.contains(filter.as_str()));
-    let tests = Mutex::new(TESTS.iter().filter(|(name, _)| is_asked_for(name)));
-    let next = || tests.lock().unwrap().next();
-    let failed = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        for _ in 0..AT_A_TIME {
-            scope.spawn(|| {
-                while let Some((name, test)) = next() {
-                    failed.fetch_or(!passes(name, *test), Relaxed);
-                }
-            });
-        }
-    });
-    for (name, test) in ALONE.iter().filter(|(name, _)| is_asked_for(name)) {
-        failed.fetch_or(!passes(name, *test), Relaxed);
-    }
-    std::process::exit(i32::from(failed.into_inner()) * 101);
+/// Runs the tests that the command line asks for, which is that of Rust's own test runner.
+pub(crate) fn run() {
+    let mut arguments = Arguments::from_args();
+    arguments.test_threads.get_or_insert(AT_A_TIME);
+    let together = TESTS.iter().map(|test| trial(test, File::lock_shared));
+    let alone = ALONE.iter().map(|test| trial(test, File::lock));
+    libtest_mimic::run(&arguments, together.chain(alone).collect()).exit()
 }
 
-fn passes(name: &str, test: Test) -> bool {
-    let required = std::env::var_os("PARTITA_REQUIRE_TOOLS").is_some();
-    println!("test {name} ...");
-    let begun = Instant::now();
-    let result = catch_unwind(AssertUnwindSafe(test));
-    let seconds = begun.elapsed().as_secs();
-    match result {
-        Ok(Ok(())) => println!("test {name} ... ok ({seconds} s)"),
-        Ok(Err(reason)) if !required || reason.starts_with(KERNEL) => partita_skip::skip(name, &reason),
-        Ok(Err(reason)) => {
-            println!("test {name} ... FAILED: it must not be skipped here: {reason}");
-            return false;
+fn trial(&(name, test): &(&'static str, Test), lock: fn(&File) -> io::Result<()>) -> Trial {
+    Trial::test(name, move || {
+        // A lock on a file also holds if each test has a process of its own.
+        let program = File::open(std::env::current_exe()?)?;
+        lock(&program)?;
+        let Err(reason) = test() else { return Ok(()) };
+        if std::env::var_os("PARTITA_REQUIRE_TOOLS").is_some() && !reason.starts_with(KERNEL) {
+            return Err(format!("it must not be skipped here: {reason}").into());
         }
-        Err(_) => {
-            println!("test {name} ... FAILED ({seconds} s)");
-            return false;
-        }
-    }
-    true
+        partita_skip::skip(name, &reason);
+        Ok(())
+    })
 }
 
 /// What a netns sandbox and these tests of it need.

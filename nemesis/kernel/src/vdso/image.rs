@@ -193,7 +193,7 @@ impl Image {
         code: &[u8],
         entry: impl Fn(&str) -> Option<usize>,
     ) -> io::Result<()> {
-        debug_assert!(code.len() <= LENGTH);
+        assert!(code.len() <= LENGTH);
         let mut bytes = self.bytes.clone();
         bytes[self.site..][..code.len()].copy_from_slice(code);
         for function in self.symbols.iter().filter(|symbol| symbol.length > 0) {
