@@ -371,9 +371,9 @@ mod tests {
         bytes
     }
 
-    /// How many random inputs are replayed, unless `PARTITA_HISTORIES` asks for another number.
+    /// How many random inputs are replayed.
     fn inputs() -> u64 {
-        std::env::var("PARTITA_HISTORIES").map_or(3_000, |number| number.parse().expect("it is a number"))
+        partita_skip::histories(3_000)
     }
 
     #[test]
@@ -394,6 +394,7 @@ mod tests {
 
     /// A target that only ever saw refused input would find nothing.
     #[test]
+    #[ignore = "second tier: a large sample"]
     fn the_histories_are_worth_checking() {
         let mut verdicts: BTreeMap<(&str, Option<Verdict>), u32> = BTreeMap::new();
         // Each model gets the same bytes, however many models there are.

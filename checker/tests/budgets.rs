@@ -103,6 +103,7 @@ fn search(history: &History, model: &str, memory_bytes_max: u64) -> Analysis {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn memory_stays_within_a_tenth_of_its_budget() {
     let _alone = ALONE.lock();
     let cases = [
@@ -250,6 +251,7 @@ const ROUNDS: i64 = 40_000;
 /// The command line measures the memory, and says stop when that or the time is used up. So a check that has allocated much
 /// since it last asked, or goes on after the answer, would keep neither budget.
 #[test]
+#[ignore = "second tier: a large input"]
 fn every_check_gives_up_soon_after_it_is_told_to() {
     let _alone = ALONE.lock();
     let sequential = Model::by_name("sequential-register");

@@ -182,6 +182,7 @@ fn empty_input_is_an_empty_history_and_crashes_are_unknown() {
 /// What decompresses to much, but to nothing that is kept, takes time and no memory; and a window of more than 128 MiB
 /// is refused.
 #[test]
+#[ignore = "second tier: a large input"]
 fn compressed_emptiness_is_read_through() {
     let blank = vec![b'\n'; 32 << 20];
     for bomb in [zstd::encode_all(&blank[..], 3).unwrap(), gzip(&blank)] {

@@ -305,6 +305,7 @@ fn deep_nesting_is_refused() {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn lines_of_any_length_are_refused_without_being_held() {
     const LONG: u64 = 100 << 20;
     let long = |begin: &'static str, byte| BufReader::new(begin.as_bytes().chain(repeat(byte).take(LONG)));

@@ -55,7 +55,7 @@ fn call(text: &str) -> (&'static str, Value) {
 const HISTORIES: u64 = 5_000;
 
 fn histories() -> u64 {
-    std::env::var("PARTITA_HISTORIES").map_or(HISTORIES, |it| it.parse().unwrap())
+    partita_skip::histories(HISTORIES)
 }
 
 /// So many kinds of calls are drawn.
@@ -190,8 +190,11 @@ fn it_agrees_with_an_oracle_that_tries_every_order() {
         });
         *tally.entry(verdicts).or_insert(0) += 1;
     }
-    assert!(names.len() >= 8 && names["no order"] > 0, "{names:?}");
-    assert!(tally[&[false, true, true]] > 0, "{tally:?}");
+    // Only a full sample has the rare cases.
+    if count >= HISTORIES {
+        assert!(names.len() >= 8 && names["no order"] > 0, "{names:?}");
+        assert!(tally[&[false, true, true]] > 0, "{tally:?}");
+    }
     for verdicts in [[true; 3], [false, false, true], [false; 3]] {
         assert!(tally[&verdicts] > count / 100, "{tally:?}");
     }

@@ -260,7 +260,7 @@ fn every_model_agrees_with_brute_force() {
         .filter(|model| model.level() == Some(ObjectLevel::Linearizable))
     {
         let specification = (model.specification)(&Options::default());
-        let (failed, late) = compare(model.name, 100, |rng, operations| {
+        let (failed, late) = compare(model.name, 1_000, |rng, operations| {
             let shape = Shape {
                 operations,
                 clients: 3,
@@ -279,7 +279,9 @@ fn every_model_agrees_with_brute_force() {
 
 #[test]
 fn unique_registers_agree_with_brute_force() {
-    let (failed, late) = compare("cas-register", 600, |rng, size| unique_register(rng, size as u64));
+    let (failed, late) = compare("cas-register", 6_000, |rng, size| {
+        unique_register(rng, size as u64)
+    });
     assert!(failed > 60 && late > 60, "{failed} failed, {late} were late");
 }
 
@@ -407,6 +409,7 @@ fn lagging(seed: u64, operations: u64, timeouts: f64) -> History {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn lagging_reads_of_repeated_values_are_put_in_order_in_linear_effort() {
     for (seed, timeouts) in [(1, 0.0), (2, 0.02), (3, 0.2)] {
         let options = Options {

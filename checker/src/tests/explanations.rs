@@ -513,6 +513,7 @@ fn a_model_is_known_by_its_type_and_not_by_its_name() {
 
 /// On random histories most violations get a name, and no model but the general ones is left without.
 #[test]
+#[ignore = "second tier: a large sample"]
 fn most_violations_have_a_name() {
     for model in super::without_levels() {
         let mut names: BTreeMap<String, usize> = BTreeMap::new();

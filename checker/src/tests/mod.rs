@@ -27,6 +27,7 @@ mod sweeps_long;
 mod tags;
 
 use partita_history::History;
+pub(crate) use partita_skip::histories;
 
 use crate::engine::Algorithms;
 use crate::registry::{self, ALL, Registration};
@@ -34,14 +35,6 @@ use crate::specification::{Engine, Model, Options, Specification};
 
 /// Somewhat more random histories than the mutation tests ask for (checker/README.md).
 pub(crate) const ENOUGH: u64 = 5_000;
-
-/// How many random histories a test judges: `normally`, unless `PARTITA_HISTORIES` asks for another number.
-pub(crate) fn histories(normally: u64) -> u64 {
-    match std::env::var("PARTITA_HISTORIES") {
-        Ok(number) => number.parse().expect("PARTITA_HISTORIES is a number"),
-        Err(_) => normally,
-    }
-}
 
 /// The models that a random history of a few values is good enough for. Transactions write no value twice.
 pub(crate) fn without_levels() -> impl Iterator<Item = &'static Model> + Clone {

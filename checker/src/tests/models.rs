@@ -67,7 +67,7 @@ fn fuzz(model: &Model, histories: u64) {
 fn the_first_half_of_the_models_agrees_with_the_oracle() {
     without_levels()
         .step_by(2)
-        .for_each(|model| fuzz(model, super::ENOUGH));
+        .for_each(|model| fuzz(model, partita_skip::sample_size(super::ENOUGH)));
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn the_other_half_of_the_models_agrees_with_the_oracle() {
     without_levels()
         .skip(1)
         .step_by(2)
-        .for_each(|model| fuzz(model, super::ENOUGH));
+        .for_each(|model| fuzz(model, partita_skip::sample_size(super::ENOUGH)));
 }
 
 // The other models have suites of their own; these have more histories here instead.
@@ -161,7 +161,7 @@ fn any_value(rng: &mut ChaCha8Rng, depth: usize) -> Value {
 fn no_value_makes_a_model_panic() {
     for model in ALL.iter().filter(|model| model.has_specification()) {
         let (mut understood, mut refused) = (0, 0);
-        for seed in 0..3_000 {
+        for seed in 0..partita_skip::sample_size(3_000) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let options = Options {
                 initial: [Value::Null, any_value(&mut rng, 3)][rng.random_range(0..2)].clone(),
@@ -272,7 +272,8 @@ fn unknown_results_are_as_if_all_had_been_tried() {
     for name in ["fifo-queue", "bag", "stack", "priority-queue", "fenced-lock"] {
         let model = Model::by_name(name).unwrap();
         let (mut valid, mut invalid, mut with_unknown) = (0, 0, 0);
-        for seed in 0..6_000 {
+        let count = partita_skip::sample_size(6_000);
+        for seed in 0..count {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let shape = Shape {
                 crashed: 35,
@@ -308,14 +309,14 @@ fn unknown_results_are_as_if_all_had_been_tried() {
             if open.len() > 3 {
                 continue;
             }
-            with_unknown += usize::from(!open.is_empty());
+            with_unknown += u64::from(!open.is_empty());
             let expected = by_trying_everything(&*specification, &mut known, &open);
             let found = by_trying_everything(&*specification, &mut direct, &[]);
             assert_eq!(found, expected, "{name}, seed {seed}: {history:#?}");
             *if found { &mut valid } else { &mut invalid } += 1;
         }
         assert!(
-            valid > 300 && invalid > 300 && with_unknown > 1_000,
+            valid > count / 20 && invalid > count / 20 && with_unknown > count / 6,
             "{name}: {valid} valid, {invalid} invalid, {with_unknown} with something unknown"
         );
     }

@@ -418,6 +418,7 @@ impl Clients {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn memory_does_not_grow_with_the_history() {
     for clients in [5, 100] {
         let (early, most) = Clients::new(clients, i64::MAX).sizes(20_000, 2_000_000);

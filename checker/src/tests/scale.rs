@@ -183,6 +183,7 @@ fn one_busy_key_with_hundreds_of_crashed_writes_is_judged() {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn one_stale_read_among_thousands_of_operations_is_found_and_made_small() {
     let mut found = 0;
     for seed in 0..5 {
@@ -257,6 +258,7 @@ fn a_hundred_thousand_operations_on_one_key_are_judged_without_a_search() {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn one_stale_read_among_a_hundred_thousand_operations_is_made_small_without_a_search() {
     // (Under another seed the old value is of a crashed write that nothing else saw, and the read is right.)
     for (seed, clients, crashed_percent) in [(0, 20, 0), (2, 20, 5), (3, 100, 5)] {

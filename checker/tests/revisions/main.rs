@@ -35,7 +35,7 @@ fn stories(analysis: &Analysis) -> String {
 }
 
 fn seeds(usual: u64) -> std::ops::Range<u64> {
-    0..std::env::var("PARTITA_HISTORIES").map_or(usual, |count| count.parse().unwrap())
+    0..partita_skip::histories(usual)
 }
 
 #[test]

@@ -67,6 +67,7 @@ fn mend(home: &TempDir) {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_hunt_loses_the_answer_to_a_payment_and_the_sample_charges_twice() {
     let Some(home) = sample() else { return };
     let said = printed(&run(
@@ -81,6 +82,7 @@ fn a_hunt_loses_the_answer_to_a_payment_and_the_sample_charges_twice() {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_hunt_tells_an_unused_link_from_one_with_brief_connections() {
     let Some(home) = sample() else { return };
     mend(&home);
@@ -132,6 +134,7 @@ fn the_mended_sample_passes_although_its_worker_exits() {
 }
 
 #[test]
+#[ignore = "second tier: it waits for a limit in vain"]
 fn work_that_never_settles_is_named_and_a_worker_that_cannot_start_fails_the_start() {
     let Some(home) = sample() else { return };
     let (definition, worker) = (

@@ -269,7 +269,7 @@ fn is_installed(target: &str) -> bool {
 }
 
 #[test]
-#[ignore = "tier 2: etcd"]
+#[ignore = "second tier: etcd"]
 fn go_prints_its_stacks_and_its_exit_is_no_violation() {
     if is_installed("etcd") {
         assert_dumped("etcd", "SIGQUIT: quit");
@@ -277,7 +277,7 @@ fn go_prints_its_stacks_and_its_exit_is_no_violation() {
 }
 
 #[test]
-#[ignore = "tier 2: ZooKeeper"]
+#[ignore = "second tier: ZooKeeper"]
 fn the_jvm_prints_its_stacks() {
     if is_installed("zookeeper") {
         assert_dumped("zookeeper", "Full thread dump");

@@ -12,6 +12,7 @@ use crate::longer_runs::LongerRuns;
 use crate::support::{has_netns, json, partita, printed, root, skip_without, small_turn};
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn resets_shrink_to_one_lost_reply_which_tells_a_fix_from_a_rebuild() {
     let python = Command::new("python3")
         .args(["-c", "import sys; print(sys.executable, end='')"])

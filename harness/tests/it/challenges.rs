@@ -127,7 +127,7 @@ fn expect_row(row: &[&str], home: &Path, inconclusive: &[&str]) {
 }
 
 #[test]
-#[ignore = "tier 2: forty runs"]
+#[ignore = "second tier: forty runs"]
 fn each_example_passes_and_a_bug_in_it_is_explained_on_both_clocks() {
     if lacks("python3", "--version") {
         return;
@@ -146,7 +146,7 @@ fn each_example_passes_and_a_bug_in_it_is_explained_on_both_clocks() {
 }
 
 #[test]
-#[ignore = "tier 2: nineteen runs"]
+#[ignore = "second tier: nineteen runs"]
 fn each_starter_in_python_passes_alone_and_fails_on_three_nodes() {
     if !lacks("python3", "--version") {
         for_each_workload(|workload, _, home| {
@@ -161,7 +161,7 @@ fn each_starter_in_python_passes_alone_and_fails_on_three_nodes() {
 }
 
 #[test]
-#[ignore = "tier 2: ten builds and runs"]
+#[ignore = "second tier: ten builds and runs"]
 fn each_starter_in_go_builds_and_passes_alone() {
     if !lacks("go", "version") {
         for_each_workload(|workload, _, home| follow(workload, "go", home, &[0, 0]));

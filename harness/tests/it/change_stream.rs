@@ -50,7 +50,7 @@ fn ends(bug: &str, code: i32, text: &str) {
 }
 
 #[test]
-#[ignore = "tier 2: two real runs"]
+#[ignore = "second tier: two real runs"]
 fn a_change_stream_passes_unless_it_skips_events() {
     ends("none", 0, "with none");
     ends("skips", 1, "is not reliable");

@@ -137,7 +137,7 @@ for line in sys.stdin:
 "#;
 
 #[test]
-#[ignore = "tier 2: waits twice for convergence"]
+#[ignore = "second tier: waits twice for convergence"]
 fn nothing_is_called_lost_while_a_node_does_not_answer() {
     let _turn = small_turn();
     let home = tempfile::tempdir().unwrap();

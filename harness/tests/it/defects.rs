@@ -84,6 +84,7 @@ fn stale_reads_are_found() {
 }
 
 #[test]
+#[ignore = "second tier: the simulator finds this bug too"]
 fn early_acks_are_found() {
     found(
         "early-acks",
@@ -97,6 +98,7 @@ fn unsynced_acks_are_found() {
 }
 
 #[test]
+#[ignore = "second tier: the simulator finds this bug too"]
 fn blind_votes_are_found() {
     found("blind-votes", "partition:handover");
 }

@@ -13,6 +13,7 @@ const NOT_RUN: &[(&str, &str)] = &[
     ("cargo test --workspace", "it runs this test"),
     ("cargo install", "`ci/install-test` installs"),
     (".ci/run", "it runs this test"),
+    ("ci/all", "it runs this test"),
     ("ci/quick", "it builds the workspace and runs its tests"),
     ("docker ", "it builds and runs an image on the machine"),
     (

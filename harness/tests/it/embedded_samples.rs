@@ -206,6 +206,7 @@ fn the_one_in_python_keeps_its_promises_unless_it_is_unsynced() {
 }
 
 #[test]
+#[ignore = "second tier: the same in another language"]
 fn the_one_in_go_keeps_its_promises_unless_it_is_unsynced() {
     if !skip_without("go", works("go version")) {
         check("go", &[]);
@@ -213,6 +214,7 @@ fn the_one_in_go_keeps_its_promises_unless_it_is_unsynced() {
 }
 
 #[test]
+#[ignore = "second tier: the same in another language"]
 fn the_one_in_rust_keeps_its_promises_unless_it_is_unsynced() {
     if !skip_without("rustc", works("rustc --version")) {
         check("rust", &[]);
@@ -220,6 +222,7 @@ fn the_one_in_rust_keeps_its_promises_unless_it_is_unsynced() {
 }
 
 #[test]
+#[ignore = "second tier: the same in another language"]
 fn the_one_in_cpp_keeps_its_promises_unless_it_is_unsynced() {
     if !skip_optional("a compiler for C++", works("c++ --version")) {
         check("cpp", &[]);
@@ -227,6 +230,7 @@ fn the_one_in_cpp_keeps_its_promises_unless_it_is_unsynced() {
 }
 
 #[test]
+#[ignore = "second tier: the same in another language"]
 fn the_one_in_java_keeps_its_promises_unless_it_is_unsynced() {
     if !skip_optional("a compiler for Java 17", works("javac --release 17 --version")) {
         check("java", &[]);

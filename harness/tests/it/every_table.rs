@@ -33,6 +33,7 @@ const TABLES: &[(&str, &str, &str)] = &[
     ("checksum", "unique-ids", "unrelated"),
     ("change", "unique-ids", "empty"),
 ];
+const OF_CONSENSUS: [&str; 4] = ["register", "status", "checksum", "change"];
 
 /// The keys that say how to start a system or to disturb it. No check reads a response through them.
 const WITHOUT_RESPONSES: &str = "format name summary folder default_variant installation requires variables variant role node attach fault \
@@ -178,7 +179,17 @@ fn misjudged(table: &str, workload: &str, mode: &str) -> Option<String> {
 }
 
 #[test]
-fn every_table_passes_a_correct_server_and_no_other() {
+fn the_tables_of_a_consensus_cluster_pass_a_correct_server_and_no_other() {
+    assert_judged_rightly(|table| OF_CONSENSUS.contains(&table));
+}
+
+#[test]
+#[ignore = "second tier: fifty runs"]
+fn the_other_tables_pass_a_correct_server_and_no_other() {
+    assert_judged_rightly(|table| !OF_CONSENSUS.contains(&table));
+}
+
+fn assert_judged_rightly(is_wanted: fn(&str) -> bool) {
     if lacks_python() {
         return;
     }
@@ -186,7 +197,7 @@ fn every_table_passes_a_correct_server_and_no_other() {
         let start = |&(table, workload, blind): &(&'static str, &'static str, &'static str)| {
             ["correct", "broken", blind].map(|mode| scope.spawn(move || misjudged(table, workload, mode)))
         };
-        let runs = Vec::from_iter(TABLES.iter().flat_map(start));
+        let runs = Vec::from_iter(TABLES.iter().filter(|it| is_wanted(it.0)).flat_map(start));
         runs.into_iter().filter_map(|run| run.join().unwrap()).collect()
     });
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));

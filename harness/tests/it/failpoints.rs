@@ -42,7 +42,7 @@ fn run(expected: i32, faults: &[(&str, &str)]) -> Option<(i32, String)> {
 }
 
 #[test]
-#[ignore = "tier 2: it waits in vain for the lost element"]
+#[ignore = "second tier: it waits in vain for the lost element"]
 fn a_kill_before_a_write_loses_it() {
     let Some((code, text)) = run(1, &[("kill:one", "before write 2 of log")]) else {
         return;

@@ -38,6 +38,7 @@ fn mark_all(home: &Path, groups: &Value) {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_mark_lets_its_bug_pass_and_not_another_with_the_same_anomaly() {
     let _turn = turn();
     let Some((home, target)) = store("'drops-batches'") else {
@@ -100,6 +101,7 @@ fn a_mark_lets_its_bug_pass_and_not_another_with_the_same_anomaly() {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_violation_of_several_clients_ends_as_the_steps_of_a_life() {
     let _turn = turn();
     let Some((home, _)) = store("'drops-batches'") else {

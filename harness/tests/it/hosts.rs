@@ -230,6 +230,7 @@ options = "--nodes 1 --time-limit 1s --rate 200"
 "#;
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn shards_get_the_definition_and_a_dead_host_is_shown_with_its_cause() {
     let _turn = turn();
     let Some(home) = home() else { return };

@@ -178,6 +178,7 @@ fn lists_sets_and_registers_have_lives_with_their_own_calls() {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_hunt_of_lists_on_one_node_begins_with_lives() {
     let _turn = turn();
     let Some(store) = Store::with(LIST) else { return };

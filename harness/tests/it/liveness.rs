@@ -58,7 +58,7 @@ fn an_outage_is_always_told_and_fails_a_run_and_its_check_only_if_it_breaks_a_pr
     let run = |code, words: &str| {
         let output = store(
             folder.path(),
-            &format!("{words} --virtual-time --time-limit 8s --concurrency 3 --operation-timeout 500ms --rate 15 --cold-keys 0 --once"),
+            &format!("{words} --virtual-time --time-limit 8s --concurrency 3 --operation-timeout 500ms --rate 15 --min-ok 3 --cold-keys 0 --once"),
             ONE_DOWN,
         )
         .output()

@@ -48,7 +48,7 @@ fn a_correct_broker_passes_with_transactions_that_abort() {
 }
 
 #[test]
-#[ignore = "tier 2: the final polls wait for what is lost"]
+#[ignore = "second tier: the final polls wait for what is lost"]
 fn a_broker_that_forgets_or_shows_aborted_messages_is_found_out() {
     ends("kafka", "forgets", 1, "lost-write");
     ends("kafka-txn", "keeps-aborted", 1, "G1a");

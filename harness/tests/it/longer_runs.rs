@@ -14,12 +14,20 @@ use crate::support::{json, partita, printed};
 
 /// Calls `attempt` with a growing factor for its times, until it succeeds. Its error says what was too little.
 #[track_caller]
+#[expect(
+    clippy::print_stderr,
+    reason = "nothing else tells why a test has tried again"
+)]
 pub(crate) fn until_enough<T>(mut attempt: impl FnMut(u32) -> Result<T, String>) -> T {
     let mut last = String::new();
     for factor in partita_skip::doubling_factors() {
         match with_seed(factor, || attempt(factor)) {
             Ok(result) => return result,
-            Err(too_little) => last = too_little,
+            Err(too_little) => {
+                // It shows with `--nocapture`, and if the test fails.
+                eprintln!("the try with factor {factor} did too little: {too_little}");
+                last = too_little;
+            }
         }
     }
     panic!("longer runs did not help within PARTITA_WAIT_LIMIT; the last: {last}");

@@ -24,6 +24,7 @@ fn skip() -> bool {
 }
 
 #[test]
+#[ignore = "second tier: a long run"]
 fn a_raft_without_networking_code_survives_cuts_and_kills() {
     let _turn = turn();
     if skip() {

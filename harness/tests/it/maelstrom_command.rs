@@ -197,7 +197,7 @@ fn a_threshold_that_is_missed_fails_the_run_and_its_replay() {
 }
 
 #[test]
-#[ignore = "tier 2: several runs"]
+#[ignore = "second tier: several runs"]
 fn exit_codes_are_maelstroms() {
     let _turn = turn();
     if skip() {

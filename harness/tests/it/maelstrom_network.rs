@@ -75,7 +75,7 @@ fn without_namespaces_a_partition_loses_messages_on_its_links_and_no_others() {
 }
 
 #[test]
-#[ignore = "tier 2: starts 40 Python programs"]
+#[ignore = "second tier: starts 40 Python programs"]
 fn forty_nodes_are_partitioned_in_every_shape() {
     let runs = tempfile::tempdir().unwrap();
     let shapes = [
@@ -99,7 +99,7 @@ fn forty_nodes_are_partitioned_in_every_shape() {
 }
 
 #[test]
-#[ignore = "tier 2: takes 256 MiB of memory"]
+#[ignore = "second tier: takes 256 MiB of memory"]
 fn a_run_in_which_the_relay_gives_up_has_no_verdict() {
     let runs = tempfile::tempdir().unwrap();
     let options = "--nodes 1 --node-arg endless --nemesis none --time-limit 1s";

@@ -58,7 +58,7 @@ fn strict(expected: i32, workload: &str, serves: &str, mistake: &str) -> Option<
 }
 
 #[test]
-#[ignore = "tier 2: nine runs"]
+#[ignore = "second tier: nine runs"]
 fn nodes_get_only_what_maelstrom_would_send() {
     let all = "echo unique-ids broadcast g-set g-counter pn-counter lin-kv txn-rw-register txn-list-append";
     for workload in all.split(' ') {
@@ -70,7 +70,7 @@ fn nodes_get_only_what_maelstrom_would_send() {
 }
 
 #[test]
-#[ignore = "tier 2: five runs"]
+#[ignore = "second tier: five runs"]
 fn wrong_answers_are_named() {
     for (workload, mistake, expected, named) in [
         ("echo", "changed", 1, "came back changed"),

@@ -1,6 +1,6 @@
 //! The command as a user meets it: the built binary, real processes, real faults.
 //!
-//! Long runs against other people's systems are the second tier: `cargo test --workspace --test it -- --ignored`.
+//! Long runs, most hunts and other people's systems are the second tier: `cargo test --workspace --test it -- --ignored`.
 
 mod applications;
 mod architecture;

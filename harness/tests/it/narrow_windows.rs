@@ -45,6 +45,7 @@ fn in_folder(home: &Path, words: &str) -> Output {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_hunt_finds_the_crash_point_and_its_plan_names_it() {
     let _turn = turn();
     let Some(home) = home() else { return };
@@ -109,7 +110,7 @@ fn a_crash_point_in_words_replays_and_is_shrunk_to_one_crash() {
 }
 
 #[test]
-#[ignore = "tier 2: it hunts until every crash point is visited"]
+#[ignore = "second tier: it hunts until every crash point is visited"]
 fn a_correct_store_passes_at_every_crash_point_over_several_hunts() {
     let _turn = turn();
     let Some(home) = home() else { return };

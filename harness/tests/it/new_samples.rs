@@ -69,6 +69,7 @@ fn the_python_sample_fails_until_its_marked_bug_is_fixed() {
 }
 
 #[test]
+#[ignore = "second tier: the same in another language"]
 fn the_go_sample_fails_until_its_marked_bug_is_fixed() {
     if !skip_without("go", has("go", "version")) {
         check("go", "150");
@@ -76,6 +77,7 @@ fn the_go_sample_fails_until_its_marked_bug_is_fixed() {
 }
 
 #[test]
+#[ignore = "second tier: the same in another language"]
 fn the_node_sample_fails_until_its_marked_bug_is_fixed() {
     if !skip_without("node", has("node", "--version")) {
         check("node", "150");
@@ -83,6 +85,7 @@ fn the_node_sample_fails_until_its_marked_bug_is_fixed() {
 }
 
 #[test]
+#[ignore = "second tier: the same in another language"]
 fn the_rust_sample_fails_until_its_marked_bug_is_fixed() {
     if !skip_without("rustc", has("rustc", "--version")) {
         check("rust", "150");
@@ -90,6 +93,7 @@ fn the_rust_sample_fails_until_its_marked_bug_is_fixed() {
 }
 
 #[test]
+#[ignore = "second tier: the same in another language"]
 fn the_shell_sample_fails_until_its_marked_bug_is_fixed() {
     let has_both = has("python3", "--version") && has("curl", "--version");
     if !skip_without("python3 and curl", has_both) {
@@ -98,6 +102,7 @@ fn the_shell_sample_fails_until_its_marked_bug_is_fixed() {
 }
 
 #[test]
+#[ignore = "second tier: a long run"]
 fn the_embedded_sample_survives_strict_power_cuts_unless_it_is_unsynced() {
     let _turn = turn();
     if skip_without("python3", has("python3", "--version"))

@@ -153,6 +153,7 @@ fn a_store_that_takes_texts_and_damages_a_large_one_or_dies_of_it_is_invalid() {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_hunt_whose_large_values_are_refused_counts_that_episode_and_says_that_none_was_tried() {
     let Some(home) = store("small-values") else { return };
     let _turn = turn();

@@ -77,6 +77,7 @@ fn stall(for_ms: u64, settings: &str) -> String {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_race_between_two_locks_is_found_and_shrinks_to_its_function() {
     let Some(server) = Server::built(&[]) else { return };
     let everywhere = |for_ms| stall(for_ms, "functions = '*', longest_ms = 40");

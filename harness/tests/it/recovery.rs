@@ -107,6 +107,7 @@ fn a_node_that_turns_read_only_is_found_though_its_clients_move_to_others() {
 }
 
 #[test]
+#[ignore = "second tier: the first has this rule on stored data"]
 fn keys_that_turn_read_only_are_found_though_every_node_serves_others() {
     let story = ["served no `write` of key r", CAUSE, "the shard is read-only"];
     // No write may time out before the fault.
@@ -115,6 +116,7 @@ fn keys_that_turn_read_only_are_found_though_every_node_serves_others() {
 }
 
 #[test]
+#[ignore = "second tier: the first has this rule on stored data"]
 fn a_queue_that_only_runs_empty_has_not_recovered() {
     let story = ["n2 has served no `enqueue` since ", CAUSE, "read-only"];
     expect(
@@ -161,6 +163,7 @@ fn a_replica_must_catch_up_by_its_checksum() {
 }
 
 #[test]
+#[ignore = "second tier: the first has this rule on stored data"]
 fn a_replica_that_no_longer_gives_a_checksum_is_lost() {
     expect(
         "no-position",
@@ -172,6 +175,7 @@ fn a_replica_that_no_longer_gives_a_checksum_is_lost() {
 }
 
 #[test]
+#[ignore = "second tier: the first has this rule on stored data"]
 fn a_former_leader_may_refuse_like_any_follower() {
     expect(
         "new-leader",

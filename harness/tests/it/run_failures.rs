@@ -455,6 +455,7 @@ http.server.ThreadingHTTPServer((host, int(port)), Handler).serve_forever()
 "#;
 
 #[test]
+#[ignore = "second tier: it waits for a limit in vain"]
 fn a_cluster_that_answers_nothing_in_the_end_has_not_recovered() {
     let _turn = turn();
     let python = std::process::Command::new("python3")

@@ -21,6 +21,8 @@ fn raft_survives_kills_and_partitions_through_forwarders() {
     let arguments = [
         "--network",
         "proxy",
+        "--rate",
+        "100",
         "--nodes",
         "3",
         "--time-limit",

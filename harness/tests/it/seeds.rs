@@ -1,5 +1,5 @@
-//! No test leaves its seed to chance. Commands start through `tests/seeded`, which adds a seed if they name none: 1, and in a retry
-//! the factor of that try.
+//! No test leaves its seed to chance. Commands start through `tests/seeded`, which adds a seed if they name none: 1 or
+//! `PARTITA_TEST_SEED`, which a retry multiplies by its factor.
 
 use std::cell::Cell;
 use std::fs;
@@ -12,25 +12,33 @@ use crate::support::{partita, printed, root};
 pub(crate) const SEEDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/seeded");
 
 thread_local! {
-    static SEED: Cell<u32> = const { Cell::new(1) };
+    static FACTOR: Cell<u32> = const { Cell::new(1) };
 }
 
-/// Gives this seed to what `attempt` starts on this thread.
-pub(crate) fn with_seed<T>(seed: u32, attempt: impl FnOnce() -> T) -> T {
-    let outer = SEED.replace(seed);
+fn first_seed() -> u64 {
+    std::env::var("PARTITA_TEST_SEED").map_or(1, |it| it.parse().expect("PARTITA_TEST_SEED is a number"))
+}
+
+fn seed() -> u64 {
+    first_seed() * u64::from(FACTOR.get())
+}
+
+/// Gives the seed of the try with this factor to what `attempt` starts on this thread.
+pub(crate) fn with_seed<T>(factor: u32, attempt: impl FnOnce() -> T) -> T {
+    let outer = FACTOR.replace(factor);
     let result = attempt();
-    SEED.set(outer);
+    FACTOR.set(outer);
     result
 }
 
 /// Tells the script the seed of this try.
 pub(crate) fn pass_seed(command: &mut Command) {
-    command.env("TEST_SEED", SEED.get().to_string());
+    command.env("TEST_SEED", seed().to_string());
 }
 
 /// A run through the library, with the seed of this try.
 pub(crate) fn seeded_test(target: &'static dyn partita::target::Target) -> partita::Test {
-    partita::test(target).seed(u64::from(SEED.get()))
+    partita::test(target).seed(seed())
 }
 
 #[test]
@@ -62,8 +70,11 @@ fn a_retry_has_a_seed_of_its_own() {
     let words = ["maelstrom", "test", "--bin", "/bin/cat", "--print-command"];
     let said = || printed(&partita(&words).output().unwrap());
     let (retry, later) = (with_seed(4, said), said());
-    assert!(retry.contains(" --seed 4\n"), "{retry}");
-    assert!(later.contains(" --seed 1\n"), "{later}");
+    assert!(
+        retry.contains(&format!(" --seed {}\n", 4 * first_seed())),
+        "{retry}"
+    );
+    assert!(later.contains(&format!(" --seed {}\n", first_seed())), "{later}");
 }
 
 #[test]

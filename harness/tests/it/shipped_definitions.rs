@@ -128,6 +128,7 @@ fn mongodb_has_snapshot_isolation_and_stale_secondaries() {
 }
 
 #[test]
+#[ignore = "second tier: it needs boto3"]
 fn the_s3_client_records_odd_answers_truly_and_takes_no_role_unasked() {
     let installed = std::env::var_os("PARTITA_INSTALLATIONS");
     let installed = installed.map(|folder| Path::new(&folder).join("seaweedfs/bin/python3"));

@@ -108,6 +108,7 @@ fn drawn_lives_pass_on_sqlite_also_with_a_crash() {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_hunt_prints_a_script_and_goes_past_marked_forms() {
     let (_turn, folder) = (small_turn(), with_sample());
     let home = folder.path();

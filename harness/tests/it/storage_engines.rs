@@ -131,6 +131,7 @@ fn a_life_that_goes_wrong_shrinks_to_its_calls_and_the_variable_that_matters() {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_run_of_several_clients_shrinks_to_steps() {
     let _turn = turn();
     let Some((home, target)) = store("'drops-batches'") else {
@@ -314,6 +315,7 @@ fn several_clients_see_one_map_across_kills_while_it_is_compacted() {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_default_hunt_draws_the_value_with_the_bug_and_a_short_one_says_what_it_left_out() {
     let _turn = turn();
     let Some((home, target)) = store("['none', 'skips-deletes']") else {

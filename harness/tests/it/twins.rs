@@ -52,7 +52,7 @@ settings = { halves = "apart" }
 const STOP: &str = "--time-limit 120s --on-violation stop";
 
 #[test]
-#[ignore = "tier 2: runs Python nodes"]
+#[ignore = "second tier: runs Python nodes"]
 fn raft_has_a_majority_in_each_half() {
     let home = tempfile::tempdir().unwrap();
     let Some(told) = expect(
@@ -82,7 +82,7 @@ fn raft_has_a_majority_in_each_half() {
 }
 
 #[test]
-#[ignore = "tier 2: runs Python nodes"]
+#[ignore = "second tier: runs Python nodes"]
 fn pbft_with_too_small_a_quorum_is_found_out() {
     let home = tempfile::tempdir().unwrap();
     let more = format!("--nodes 4 --node-arg quorum=2 {STOP}");
@@ -90,7 +90,7 @@ fn pbft_with_too_small_a_quorum_is_found_out() {
 }
 
 #[test]
-#[ignore = "tier 2: runs Python nodes"]
+#[ignore = "second tier: runs Python nodes"]
 fn pbft_survives_and_one_node_stays_the_faulty_one() {
     let home = tempfile::tempdir().unwrap();
     let schedule = r#"

@@ -139,6 +139,7 @@ fn our_raft_repeats_under_faults_of_links_processes_threads_and_clocks() {
 }
 
 #[test]
+#[ignore = "second tier: a long run"]
 fn etcd_repeats_and_stops_at_a_moment_with_its_stacks() {
     let is_there = Command::new("etcd").arg("--version").output().is_ok();
     let Some(home) = Home::new().filter(|_| !skip_without("etcd (apt-get install etcd-server)", is_there))
@@ -166,6 +167,7 @@ fn etcd_repeats_and_stops_at_a_moment_with_its_stacks() {
 }
 
 #[test]
+#[ignore = "second tier: a long run"]
 fn a_store_repeats_under_power_cuts_crash_points_and_failed_calls() {
     let Some(home) = Home::with_store("none").filter(|_| !skip_optional("FUSE", disks_can_fail())) else {
         return;
@@ -185,6 +187,7 @@ fn a_store_repeats_under_power_cuts_crash_points_and_failed_calls() {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_violation_is_run_again_and_in_real_time_and_shrinks_to_one_restart() {
     let Some(home) = Home::with_store("skips-deletes") else {
         return;
@@ -299,7 +302,7 @@ fn nothing_is_left_after_a_kill_of_partita() {
 
 /// Hunts in virtual time need long for these defects, as each shows only if two faults overlap in the right way.
 #[test]
-#[ignore = "tier 2: ten runs or more"]
+#[ignore = "second tier: ten runs or more"]
 fn schedules_expose_rare_defects_of_raft_and_the_correct_raft_passes_them() {
     let Some(home) = Home::new() else { return };
     let track = |faults: &str, rest: &str| {
@@ -376,6 +379,7 @@ fn plan_of(run: &Path) -> Value {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_race_with_a_background_thread_repeats_in_lives_and_shrinks_to_steps() {
     let Some(home) = Home::with_store("races") else {
         return;
@@ -404,6 +408,7 @@ fn a_race_with_a_background_thread_repeats_in_lives_and_shrinks_to_steps() {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn lives_of_a_hunt_go_on_from_earlier_crash_points_and_still_repeat() {
     let Some(home) = Home::with_store("none") else {
         return;

@@ -157,7 +157,7 @@ fn requests_that_are_read_together_find_different_times() {
 }
 
 #[test]
-#[ignore = "tier 2: 16,000 messages"]
+#[ignore = "second tier: 16,000 messages"]
 fn a_storm_of_messages_ends_the_run() {
     let Some(home) = with_many_waits() else { return };
     home.says(
@@ -190,6 +190,7 @@ fn a_raft_repeats_under_every_kind_of_fault_and_from_its_plan() {
 }
 
 #[test]
+#[ignore = "second tier: a long run"]
 fn a_replay_shows_the_faults_in_force_and_tells_drops_from_delays() {
     let Some(home) = Home::new() else { return };
     home.write_node("examples/maelstrom/raft.py", &[]);
@@ -233,6 +234,7 @@ fn a_go_node_repeats() {
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn only_a_failure_that_comes_again_is_said_to_repeat() {
     let Some(home) = with_many_waits() else { return };
     home.says(&format!("{IDS} node repeats"), 1, &["second run repeats exactly"]);
@@ -360,6 +362,7 @@ print(json.dumps({"antithesis_assert": fields}), file=open(path, "a"), flush=Tru
 }
 
 #[test]
+#[ignore = "second tier: it hunts or shrinks"]
 fn a_search_whose_seeds_test_nothing_says_why_and_names_a_panic() {
     let Some(home) = Home::new() else { return };
     let panics = r#"print("thread 'main' panicked at src/main.rs:7:5:\nno leader", file=sys.stderr)"#;
@@ -425,7 +428,7 @@ fn what_virtual_time_lacks_is_refused() {
 }
 
 #[test]
-#[ignore = "tier 2: dozens of runs"]
+#[ignore = "second tier: dozens of runs"]
 fn a_bug_in_raft_is_found_shrunk_and_looked_into_with_prints() {
     let Some(home) = Home::new() else { return };
     let bug = (
@@ -488,7 +491,7 @@ fn a_bug_in_raft_is_found_shrunk_and_looked_into_with_prints() {
 }
 
 #[test]
-#[ignore = "tier 2: a guided run with each tactic"]
+#[ignore = "second tier: a guided run with each tactic"]
 fn the_example_raft_survives_guided_faults() {
     let Some(home) = Home::new() else { return };
     home.write_node("examples/maelstrom/raft.py", &[]);
@@ -501,7 +504,7 @@ fn the_example_raft_survives_guided_faults() {
 }
 
 #[test]
-#[ignore = "tier 2: guided runs, and the same from their plans"]
+#[ignore = "second tier: guided runs, and the same from their plans"]
 fn the_plan_of_a_guided_run_has_the_same_history() {
     let Some(home) = Home::new() else { return };
     home.write_node("examples/maelstrom/raft.py", &[]);

@@ -91,6 +91,7 @@ fn every_kind_of_report_can_be_used_by_everybody() {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn a_million_operations_can_be_used_too() {
     let temporary = tempfile::tempdir().unwrap();
     let page = temporary.path().join("million/report.html");

@@ -93,6 +93,7 @@ pub(crate) fn million_page() -> &'static str {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn a_million_operations_fit_into_less_than_five_megabytes() {
     let page = million_page();
     assert!(page.len() < 5_000_000, "{} bytes", page.len());

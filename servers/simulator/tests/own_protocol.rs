@@ -15,15 +15,15 @@ use partita_protocols::Protocol;
 use partita_simulator::{Options, find_failure, find_failure_guided, simulate};
 
 fn nothing_is_wrong_with<P: Protocol>(options: &Options) {
-    let mut working = 0;
-    for seed in 0..40 {
+    let (mut working, seeds) = (0, partita_skip::sample_size(40));
+    for seed in 0..seeds {
         let report = simulate::<P>(seed, options);
         assert_eq!(report.violation, None, "seed {seed}");
         let guided = simulate::<P>(seed, &options.guided(seed));
         assert_eq!(guided.violation, None, "guided seed {seed}");
         working += u64::from(report.counts.calm_writes > 0);
     }
-    assert!(working > 20, "{working} of 40");
+    assert!(working > seeds / 2, "{working} of {seeds}");
 }
 
 #[test]
@@ -37,6 +37,7 @@ fn the_raft_is_right_until_it_forgets_its_votes() {
 }
 
 #[test]
+#[ignore = "second tier: it shrinks a long run"]
 fn the_bug_of_the_smallest_example_is_found_and_minimized() {
     nothing_is_wrong_with::<FixedLeader>(&options());
     HASTY.store(true, Ordering::Relaxed);

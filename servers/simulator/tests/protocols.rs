@@ -5,6 +5,7 @@
 
 use partita_protocols::{Defect, ProtocolKind};
 use partita_simulator::{Counts, Options, Overrides, Report, Simulator};
+use partita_skip::sample_size;
 
 /// Tests for each protocol.
 macro_rules! tests {
@@ -18,6 +19,7 @@ macro_rules! tests {
             }
 
             #[test]
+            #[ignore = "second tier: guided runs find them sooner"]
             fn every_defect_is_found() {
                 super::every_defect_is_found(ProtocolKind::$kind);
             }
@@ -71,7 +73,7 @@ fn seeds(normally: u64) -> std::ops::Range<u64> {
 fn nothing_is_violated(protocol: ProtocolKind) {
     let (name, facts) = (protocol.name(), protocol.facts());
     let mut total = Counts::default();
-    let seeds = seeds(150);
+    let seeds = seeds(sample_size(150).max(30));
     for seed in seeds.clone() {
         let Report {
             violation, counts, ..
@@ -140,7 +142,9 @@ fn every_defect_is_found(protocol: ProtocolKind) {
 fn the_same_seed_is_the_same_run(protocol: ProtocolKind) {
     let planted = protocol.facts().defects.first().copied();
     for defect in [None, planted] {
-        let reports: Vec<_> = (0..10).map(|seed| run(protocol, seed, defect)).collect();
+        let reports: Vec<_> = (0..sample_size(10).max(2))
+            .map(|seed| run(protocol, seed, defect))
+            .collect();
         for report in &reports {
             assert_eq!(run(protocol, report.seed, defect), *report);
         }
@@ -155,7 +159,7 @@ fn guided_runs_find_nothing(protocol: ProtocolKind) {
     let name = protocol.name();
     let simulator = Simulator::by_name(name).expect("it can be simulated");
     let mut total = Counts::default();
-    let seeds = seeds(200);
+    let seeds = seeds(sample_size(200));
     for seed in seeds.clone() {
         let report = (simulator.simulate)(seed, &Options::default().guided(seed));
         assert_eq!(report.violation, None, "{name}, seed {seed}");

@@ -43,6 +43,7 @@ fn replaying_a_drawn_schedule_gives_the_same_run() {
     clippy::print_stdout,
     reason = "what became of the scenario, for those who ask with --nocapture"
 )]
+#[ignore = "second tier: it shrinks a long run"]
 fn a_smaller_scenario_fails_alike_and_survives_being_written() {
     let options = Options {
         defect: Defect::by_name("stale-reads").ok(),

@@ -387,7 +387,7 @@ fn holds(ops: &[Op], index: &Index<'_>, claim: &Claim) -> bool {
 #[test]
 fn the_check_agrees_with_its_definitions() {
     let mut kinds = BTreeSet::new();
-    for seed in 0..crate::tests::histories(2_000) {
+    for seed in 0..crate::tests::histories(20_000) {
         let mistakes = [0.0, 0.02, 0.1, 0.3][seed as usize % 4];
         let ops = simulate(&mut ChaCha8Rng::seed_from_u64(seed), mistakes);
         let history = history(&ops);

@@ -192,7 +192,7 @@ fn random_history(seed: u64) -> (Script, bool) {
 
 #[test]
 fn the_verdict_is_that_of_trying_every_order() {
-    let count = std::env::var("PARTITA_HISTORIES").map_or(400, |count| count.parse().unwrap());
+    let count = partita_skip::histories(400);
     let (mut invalid, mut wrong) = (0, Vec::new());
     for seed in 0..count {
         let (script, is_valid) = random_history(seed);

@@ -100,7 +100,7 @@ fn compare(register: &RegisterHistory<'_>, found: &mut [u32; 2]) -> Result<(), S
 #[test]
 fn staleness_and_clock_error_are_the_least_that_mend() {
     let mut found = [0; 2];
-    for seed in seeds(100_000, 5_000) {
+    for seed in seeds(100_000, 50_000) {
         let (history, model) = random(seed, true);
         with_object(&history, model, |object| {
             let register = RegisterHistory::new(object, &object.entries).unwrap();
@@ -117,7 +117,7 @@ fn staleness_and_clock_error_are_the_least_that_mend() {
     assert!(
         found
             .iter()
-            .all(|&found| u64::from(found) >= super::histories(5_000) / 20),
+            .all(|&found| u64::from(found) >= super::histories(50_000) / 20),
         "{found:?}"
     );
 }

@@ -35,6 +35,7 @@ fn judge(history: &History, kind: Kind) -> Analysis {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn fifty_thousand_operations_are_judged_without_a_search() {
     for kind in [QUEUE, STACK, PRIORITY_QUEUE, BAG] {
         for (seed, crashed) in [(1, 0), (2, 2)] {
@@ -78,6 +79,7 @@ fn with_one_exchange(kind: Kind, operations: usize, seed: u64) -> History {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn one_exchange_among_fifty_thousand_operations_is_found_and_made_small() {
     for kind in [QUEUE, STACK, PRIORITY_QUEUE] {
         for seed in 0..2 {

@@ -96,9 +96,9 @@ fn all_answers(
     })
 }
 
-/// How many histories are judged, unless `PARTITA_HISTORIES` asks for another number.
+/// How many histories are judged.
 fn count() -> u64 {
-    std::env::var("PARTITA_HISTORIES").map_or(10_000, |number| number.parse().expect("it is a number"))
+    partita_skip::histories(10_000)
 }
 
 #[test]

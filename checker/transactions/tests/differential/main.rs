@@ -18,9 +18,9 @@ use partita_transactions::{Initial, Level, LevelResult, Objects, Options, check}
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-/// How many histories are judged, unless `PARTITA_HISTORIES` asks for another number.
+/// How many histories are judged.
 fn count() -> u64 {
-    std::env::var("PARTITA_HISTORIES").map_or(10_000, |number| number.parse().expect("it is a number"))
+    partita_skip::histories(10_000)
 }
 
 fn agree(objects: Objects) {

@@ -81,6 +81,7 @@ fn assert_everywhere(planted: Planted, holding: &[Level], broken: &[Level]) {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn stale_reads_leave_a_history_serializable() {
     assert_everywhere(
         Planted::StaleRead,
@@ -100,6 +101,7 @@ fn write_skew_leaves_snapshot_isolation() {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn long_forks_leave_parallel_snapshot_isolation() {
     assert_everywhere(
         Planted::LongFork,
@@ -114,6 +116,7 @@ fn lost_updates_leave_causal_consistency() {
 }
 
 #[test]
+#[ignore = "second tier: a large input"]
 fn a_very_stale_writer_fits_nowhere() {
     let planted = Planted::StaleWriter(1_000);
     assert_verdicts(

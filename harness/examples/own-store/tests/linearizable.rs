@@ -35,7 +35,7 @@ fn reads_from_a_cache_may_be_old() {
 #[test]
 fn the_program_is_a_whole_partita() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_own-store"));
-    command.args("run raft --nodes 3 --nemesis none --time-limit 10s --seed 1".split(' '));
+    command.args("run raft --nodes 3 --nemesis none --rate 50 --time-limit 10s --seed 1".split(' '));
     let folder = env!("CARGO_TARGET_TMPDIR");
     let output = command
         .current_dir(folder)

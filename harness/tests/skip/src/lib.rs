@@ -30,6 +30,25 @@ pub fn beyond_wait_limit() -> Duration {
     3 * wait_limit()
 }
 
+/// How many random cases a test draws: a tenth of `full`, or all if `PARTITA_FULL_SAMPLES` is set, as in the second tier.
+pub fn sample_size(full: u64) -> u64 {
+    match std::env::var_os("PARTITA_FULL_SAMPLES") {
+        Some(_) => full,
+        None => full.div_ceil(10),
+    }
+}
+
+/// How many random histories a test judges: the [`sample_size`], unless `PARTITA_HISTORIES` asks for another number.
+///
+/// # Panics
+/// If the variable is not a whole number.
+pub fn histories(full: u64) -> u64 {
+    match std::env::var("PARTITA_HISTORIES") {
+        Ok(number) => number.parse().expect("PARTITA_HISTORIES is a number"),
+        Err(_) => sample_size(full),
+    }
+}
+
 /// The numbers from 1 to `most`, for a test that leaves the loop once a try has worked. Each try after the first is listed.
 #[track_caller]
 pub fn tries(most: u32) -> impl Iterator<Item = u32> {
