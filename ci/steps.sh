@@ -1,4 +1,4 @@
-# What `.ci/run`, `ci/quick` and `ci/nightly-tests` share: steps that are timed, and that may run beside each other.
+# What `.ci/run` and the scripts here share: steps that are timed, and that may run beside each other.
 
 logs=$(mktemp -d)
 background=()
@@ -29,6 +29,8 @@ beside() {
 
 # Runs a command with only the processor time that nothing else wants.
 when_idle() {
+    # A download may then get no processor for a while.
+    export CARGO_HTTP_TIMEOUT=300 PIP_TIMEOUT=300
     chrt --idle --pid 0 $BASHPID || renice -n 19 -p $BASHPID
     "$@"
 }
@@ -48,6 +50,15 @@ listed() { cat "$logs"/*.log | grep --text "^$1 " | sort || true; }
 
 repeats_on_purpose=longer_runs::only_an_inconclusive_run_is_repeated
 repeats() { listed REPEATED | grep -v "$repeats_on_purpose" || true; }
+sees_repeats() { listed REPEATED | grep "$repeats_on_purpose"; }
+
+# Tests try again if a run has missed its bug, which a slow machine can cause. More repeats than this mean that Partita has become worse
+# at finding bugs, or that a test's first try is too short.
+repeats_max=8
+few_repeats() {
+    echo "Tests tried again $(repeats | wc -l) times, and may do so $repeats_max times."
+    [ "$(repeats | wc -l)" -le $repeats_max ]
+}
 
 # What each failed test printed. A step's output is too long to search for that, and many services keep only the end of a log.
 failures() { awk '/^---- .* ----$/ { left = 15 } /^(failures:|stack backtrace:)$/ { left = 0 } left-- > 0' "$logs"/*.log | cut -c1-1500; }

@@ -242,10 +242,10 @@ jobs:
             target/release/partita simulate "${search[@]}" --time-limit 5m --until-found --quiet
           done
 
-  # The tests that need more than `.ci/run` installs: other machines, Docker, Kubernetes, and other people's histories.
+  # Every test and lint, also those that need other machines, Docker, Kubernetes, or other people's histories.
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 180
     container:
       image: rust:1.95-bookworm
       options: --privileged --init
@@ -253,6 +253,8 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # ci/semver compares with the last release.
+          fetch-depth: 0
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
@@ -268,7 +270,14 @@ jobs:
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
-      - run: PARTITA_CORPORA=$PWD/target/corpora ci/nightly-tests
+      # Debian 12 has Go 1.19.
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+        with:
+          go-version: stable
+          cache: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup component add clippy rustfmt
+      - run: PARTITA_CORPORA=$PWD/target/corpora ci/all
 
   # The sockets of virtual time against the kernel's: CPython's tests, and far more drawn programs than the normal test has.
   sockets:
@@ -282,7 +291,7 @@ jobs:
         with:
           persist-credentials: false
       - run: ci/debian-packages iproute2 libpython3.11-testsuite python3 util-linux
-      - run: cargo build --locked --profile test
+      - run: cargo build --locked
       - run: /usr/bin/python3 ci/cpython/compare.py target/debug/partita
       - run: PARTITA_PROGRAMS=5000 cargo test --locked -p partita-virtual-time --lib drawn_programs
       - name: Results and logs
