@@ -16,6 +16,12 @@ pub trait Administrator: Send + Sync {
         MemberFacts::default()
     }
 
+    /// Whether a node that was started without data should give a status before it is added.
+    #[doc(hidden)]
+    fn awaits_joining_nodes(&self) -> bool {
+        false
+    }
+
     /// Adds a node as a member without a vote.
     #[doc(hidden)]
     fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {

@@ -46,7 +46,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     };
     let imposed = network.impose(force, links.clone()).await;
     // Probes go to a listening port.
-    let (evidence, period) = network.probe_cut(&links).await;
+    let (evidence, period) = network.probe_cut(&links, hit.fixed_length).await;
     Ok(hit.injected(
         hit.victims.clone(),
         evidence.unless(imposed),

@@ -8,7 +8,9 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 use tokio::time::Instant;
 
-use super::{Administrator, BoxFuture, Capability, Context, Fault, Healed, Injected, LEADER};
+use super::{
+    Administrator, BoxFuture, Capability, Context, Fault, Healed, Injected, LEADER, counts_from_start,
+};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
 use crate::network::Link;
@@ -59,6 +61,8 @@ pub(super) struct Hit<'a> {
     /// Decides everything that the settings leave open.
     pub(super) seed: u64,
     pub(super) settings: &'a Settings,
+    /// How long it lasts, if that counts from its start, and not from the end of its probe.
+    pub(super) fixed_length: Option<Duration>,
     /// The shape as the plan has it, and its definition; `None` if the victims were named explicitly.
     pub(super) shape: &'a str,
     pub(super) def: Option<&'static ShapeDef>,
@@ -131,6 +135,7 @@ impl<'a> Hit<'a> {
             id: planned.id,
             seed: planned.seed,
             settings: &planned.settings,
+            fixed_length: counts_from_start(planned).then(|| Duration::from_millis(planned.for_ms)),
             shape,
             def,
             victims: victims.nodes,

@@ -46,7 +46,7 @@ pub(super) async fn inject(hit: Hit<'_>, interference: Interference) -> Injectio
         imposed = imposed.and(cluster.lift(id | FIRST_CUT).await.map(drop));
     }
     cluster.remember_hit(&hit.victims);
-    let (mut evidence, period) = cluster.network().probe_cut(&hit.links).await;
+    let (mut evidence, period) = cluster.network().probe_cut(&hit.links, hit.fixed_length).await;
     if interference == Interference::Reset {
         evidence.add(
             cluster
@@ -101,7 +101,7 @@ pub(super) async fn inject(hit: Hit<'_>, interference: Interference) -> Injectio
 async fn cut_until_lagging(cluster: &Cluster, id: u64, links: BTreeSet<Link>) -> Evidence {
     let began = tokio::time::Instant::now();
     let imposed = cluster.impose(id, Interference::Stall, links.clone()).await;
-    let (evidence, _) = cluster.network().probe_cut(&links).await;
+    let (evidence, _) = cluster.network().probe_cut(&links, None).await;
     tokio::time::sleep_until(began + LAG).await;
     evidence.unless(imposed)
 }

@@ -58,6 +58,9 @@ pub(super) fn inject(
         let probe = cluster
             .network()
             .probe_interference(id, interference, &period, &links);
+        let probe = cluster
+            .network()
+            .within(hit.fixed_length, interference, &period, probe);
         let evidence = probe.await.unless(imposed);
         let mut injected = hit.injected(hit.victims.clone(), evidence, move |context, _| async move {
             let lifted = context.cluster.lift(id).await.map(drop);

@@ -19,6 +19,8 @@ pub(super) const KNOWN: Duration = Duration::from_secs(2);
 pub(super) const HEALING: Duration = Duration::from_secs(30);
 /// How long a learner that answers stays one, so that other faults can meet it.
 const LEARNING: Duration = Duration::from_millis(500);
+/// How long a node that is to be added may take to give its first status.
+const STARTING: Duration = Duration::from_secs(5);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The state of a node that must become a member again.
@@ -276,6 +278,9 @@ impl<'a> MemberChanges<'a> {
             self.restart_as(Absence::Empty, node, deadline).await?;
         }
         if self.absence(node)? != Absence::Added {
+            if !starts_late && administrator.awaits_joining_nodes() {
+                self.wait_for_start(node, deadline).await;
+            }
             self.reach(Milestone::MemberJoining, node).await;
             match as_learner {
                 true => {
@@ -307,6 +312,16 @@ impl<'a> MemberChanges<'a> {
         cluster.corrupted.note_member(node);
         self.reach(Milestone::MemberAdded, node).await;
         Some(())
+    }
+
+    /// Gives a node time to start before it is added: the others may need an id that it has yet to choose. Some nodes give no status
+    /// until they are members, so silence is no error.
+    async fn wait_for_start(&self, node: usize, deadline: Instant) {
+        let (name, now) = (self.context.cluster.name(node), Instant::now());
+        let until = now + STARTING.min(deadline.saturating_duration_since(now) / 2);
+        while !self.context.observer.answers(name).await && Instant::now() < until {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Asks for a change until it is made. `done` follows "n1 was".

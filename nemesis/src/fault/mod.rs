@@ -96,6 +96,7 @@ pub use self::power_cut::loss;
 pub use self::registry::{add, all, find, find_with};
 #[doc(hidden)]
 pub use self::roles::{is_built_in, possible, roles};
+pub(crate) use self::settings::counts_from_start;
 pub use self::settings::{Allowed, Setting, check};
 use crate::cluster::Cluster;
 use crate::containers::Access;

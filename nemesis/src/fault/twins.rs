@@ -104,7 +104,7 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
     twin.split(&given);
     let mut period = None;
     if is_apart {
-        let (cut, since) = cluster.network().probe_cut(&hit.links).await;
+        let (cut, since) = cluster.network().probe_cut(&hit.links, None).await;
         evidence.add(cut);
         period = Some(since);
     }

@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tokio::sync::oneshot;
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use super::link::{Interference, Link};
@@ -57,16 +55,50 @@ impl Network {
         }
     }
 
-    /// Probes whether these links are cut, just after they were.
-    pub(crate) async fn probe_cut(&self, links: &BTreeSet<Link>) -> (Evidence, Period) {
+    /// The result of a probe that may take no longer than its fault lasts. If it is cut short, only the switch can confirm the fault.
+    pub(crate) async fn within(
+        &self,
+        length: Option<Duration>,
+        interference: Interference,
+        period: &Period,
+        probe: impl Future<Output = Evidence>,
+    ) -> Evidence {
+        const CUT_SHORT: &str = "the fault was over before its probe";
+        let Some(length) = length else { return probe.await };
+        if let Ok(evidence) = tokio::time::timeout_at(period.begun + length, probe).await {
+            return evidence;
+        }
+        match self.counted_in(period) {
+            Some(counted) => Evidence::new(
+                verify_packet_faults::counts(interference, counted),
+                format!("{CUT_SHORT}; the switch: {counted}"),
+            ),
+            None => Evidence::uncertain(CUT_SHORT),
+        }
+    }
+
+    fn counted_in(&self, period: &Period) -> Option<Counters> {
+        let (links, before) = period.counted.as_ref()?;
+        Some(self.tally(links).unwrap_or_default() - *before)
+    }
+
+    /// Probes whether these links are cut, just after they were, and [`within`](Self::within) this length.
+    pub(crate) async fn probe_cut(
+        &self,
+        links: &BTreeSet<Link>,
+        length: Option<Duration>,
+    ) -> (Evidence, Period) {
         let period = self.begin_period(links);
-        let evidence = match self {
-            Network::Netns(netns) | Network::Containers(netns, _) => probe_by_datagrams(netns).await,
-            Network::Messages(switch) => probe_by_messages(switch).await,
-            Network::Proxy(proxy) => watch_cut(proxy, &period).await,
-            Network::Virtual(table) => table.evidence(),
-            Network::Attached(_) => Evidence::uncertain(NOT_OURS),
+        let probe = async {
+            match self {
+                Network::Netns(netns) | Network::Containers(netns, _) => probe_by_datagrams(netns).await,
+                Network::Messages(switch) => probe_by_messages(switch).await,
+                Network::Proxy(proxy) => watch_cut(proxy, &period).await,
+                Network::Virtual(table) => table.evidence(),
+                Network::Attached(_) => Evidence::uncertain(NOT_OURS),
+            }
         };
+        let evidence = self.within(length, Interference::Stall, &period, probe).await;
         (evidence, period)
     }
 
@@ -114,8 +146,7 @@ impl Network {
             Network::Virtual(table) => table.evidence(),
             Network::Attached(_) => Evidence::uncertain(NOT_OURS),
         };
-        if let Some((links, before)) = &period.counted {
-            let counted = self.tally(links).unwrap_or_default() - *before;
+        if let Some(counted) = self.counted_in(period) {
             evidence.note(format!("since it began: {counted}"));
         }
         evidence
@@ -146,18 +177,16 @@ impl Network {
 /// Every link, cut or not, is tried: a fault that cuts too much is as wrong as one that cuts too little.
 async fn probe_by_datagrams(netns: &Netns) -> Evidence {
     for _ in 0..PROBES {
-        // Faults begin and end while this waits for the prober, and while it probes. To go on waiting for a link that is cut by now would
-        // hold up all other probes, and with them the healing of their faults.
-        let mut prober = netns.prober().await;
+        // Faults begin and end during the probe, which must not go on waiting for a link that is cut by now.
         let expected = netns.expected();
-        let (open, (wanted, _wanting)) = (expected.open.clone(), oneshot::channel::<()>());
+        let open = expected.open.clone();
         let changed = async {
             while expected == netns.expected() {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
         tokio::select! {
-            carried = spawn_blocking(move || prober.carried(&open, || !wanted.is_closed())) => match carried {
+            carried = netns.prober.run(move |probe, is_wanted| probe.carried(&open, is_wanted)) => match carried {
                 Ok(carried) if expected == netns.expected() => return judge(&expected, &carried),
                 Ok(_) => {}
                 Err(error) => return Evidence::uncertain(format!("the probe failed: {error}")),

@@ -85,7 +85,7 @@ pub(crate) struct Netns {
     means: Fabric,
     ends: Ends,
     faults: Arc<Mutex<LinkFaults>>,
-    prober: Arc<tokio::sync::Mutex<Prober>>,
+    pub(super) prober: Arc<Prober>,
     recovery: Recovery,
 }
 
@@ -170,7 +170,7 @@ impl Netns {
     }
 
     fn new(means: Fabric, ends: Ends, faults: Arc<Mutex<LinkFaults>>, recovery: Recovery) -> Netns {
-        let prober = Arc::new(tokio::sync::Mutex::new(Prober::new(ends.clone())));
+        let prober = Arc::new(Prober::new(ends.clone()));
         Netns {
             means,
             ends,
@@ -279,11 +279,6 @@ impl Netns {
             cut: table.cut(),
             open,
         }
-    }
-
-    /// Waits for the prober, which another probe may hold for seconds. Its methods block.
-    pub(crate) async fn prober(&self) -> tokio::sync::OwnedMutexGuard<Prober> {
-        Arc::clone(&self.prober).lock_owned().await
     }
 
     /// Whether a new connection over a link is refused. Only a fault can refuse it.

@@ -1,7 +1,12 @@
 //! Sends UDP datagrams over links, to see which carry them and with what delay, loss and order.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+use tokio::task::{JoinError, spawn_blocking};
 
 use super::link::{Endpoint, Link, all_links};
 use super::probe_endpoint::{Ends, sender};
@@ -16,10 +21,24 @@ const ROUND: Duration = Duration::from_millis(25);
 const CLOSE_ROUND: Duration = Duration::from_millis(5);
 const POLL: Duration = Duration::from_millis(1);
 
+/// Probes run side by side, since one may take seconds. They share the sockets, so whichever receives a datagram sorts it for all.
 #[derive(Debug)]
 pub(crate) struct Prober {
     ends: Ends,
-    probes: u64,
+    inboxes: Mutex<Inboxes>,
+}
+
+#[derive(Debug, Default)]
+struct Inboxes {
+    last_probe: u64,
+    /// By running probe: the link and the number of each datagram that has come for it.
+    waiting: BTreeMap<u64, Vec<(Link, u32)>>,
+}
+
+/// One probe. Its methods block.
+pub(crate) struct Probe {
+    prober: Arc<Prober>,
+    id: u64,
 }
 
 /// What became of the probe datagrams sent over one link.
@@ -64,18 +83,42 @@ impl Datagram {
 
 impl Prober {
     pub(crate) fn new(ends: Ends) -> Prober {
-        Prober { ends, probes: 0 }
+        Prober {
+            ends,
+            inboxes: Mutex::default(),
+        }
+    }
+
+    /// Runs a probe on a thread that may block. `probe` also gets a function that says whether anybody still awaits it.
+    pub(crate) async fn run<T: Send + 'static>(
+        self: &Arc<Self>,
+        probe: impl FnOnce(Probe, &dyn Fn() -> bool) -> T + Send + 'static,
+    ) -> Result<T, JoinError> {
+        let (prober, (wanted, _wanting)) = (Arc::clone(self), oneshot::channel::<()>());
+        spawn_blocking(move || probe(Probe::begin(prober), &|| !wanted.is_closed())).await
+    }
+}
+
+impl Drop for Probe {
+    fn drop(&mut self) {
+        self.prober.inboxes.lock().waiting.remove(&self.id);
+    }
+}
+
+impl Probe {
+    fn begin(prober: Arc<Prober>) -> Probe {
+        let mut inboxes = prober.inboxes.lock();
+        inboxes.last_probe += 1;
+        let id = inboxes.last_probe;
+        inboxes.waiting.insert(id, Vec::new());
+        drop(inboxes);
+        Probe { prober, id }
     }
 
     /// Sends over every directed link at once, a few times, and returns those links over which anything
-    /// arrived. Takes 0.1 s; longer if one that is awaited does not carry at once, and the result `is_wanted` still. Blocks.
-    pub(crate) fn carried(
-        &mut self,
-        awaited: &BTreeSet<Link>,
-        is_wanted: impl Fn() -> bool,
-    ) -> BTreeSet<Link> {
-        self.probes += 1;
-        let links = all_links(self.ends.keys().filter_map(|end| end.node()).count());
+    /// arrived. Takes 0.1 s; longer if one that is awaited does not carry at once, and the result `is_wanted` still.
+    pub(crate) fn carried(self, awaited: &BTreeSet<Link>, is_wanted: impl Fn() -> bool) -> BTreeSet<Link> {
+        let links = all_links(self.prober.ends.keys().filter_map(|end| end.node()).count());
         let mut carried = BTreeSet::new();
         let begun = Instant::now();
         let mut sent: Option<Instant> = None;
@@ -98,15 +141,15 @@ impl Prober {
     }
 
     /// Sends this many datagrams of this length over each link. Waits until all have arrived or the timeout is over, and
-    /// briefly for duplicates. Blocks.
+    /// briefly for duplicates.
     pub(crate) fn echoes(
-        &mut self,
+        self,
         links: &BTreeSet<Link>,
         count: u32,
         length: usize,
         drain: Duration,
+        is_wanted: impl Fn() -> bool,
     ) -> BTreeMap<Link, Arrivals> {
-        self.probes += 1;
         let mut echoes: BTreeMap<Link, Arrivals> =
             links.iter().map(|link| (*link, Arrivals::default())).collect();
         let mut sent_at: Vec<Instant> = Vec::new();
@@ -128,7 +171,7 @@ impl Prober {
             let quiet_for = sent_at.last().map_or(drain, Instant::elapsed);
             let all_sent = sent_at.len() == count as usize;
             let all_came = echoes.values().all(|echo| echo.missing() == 0);
-            if all_sent && (quiet_for >= drain || all_came && quiet_for >= ROUND) {
+            if !is_wanted() || all_sent && (quiet_for >= drain || all_came && quiet_for >= ROUND) {
                 return echoes;
             }
         }
@@ -137,22 +180,28 @@ impl Prober {
     /// Whether it was sent. A full queue on the way refuses it at once.
     fn send(&self, link: Link, number: u32, length: usize) -> bool {
         let datagram = Datagram {
-            probe: self.probes,
+            probe: self.id,
             from: link.from.code().into(),
             number,
         };
-        sender(&self.ends, link).send_probe(link, &datagram.bytes(length))
+        sender(&self.prober.ends, link).send_probe(link, &datagram.bytes(length))
     }
 
     fn receive(&self, mut record: impl FnMut(Link, u32)) {
-        for (to, bytes) in self.ends.values().flat_map(|end| end.receive_probes()) {
-            // Ignore datagrams of earlier probes.
-            if let Some(datagram) = Datagram::read(&bytes).filter(|datagram| datagram.probe == self.probes) {
-                record(
+        // The lock also keeps the datagrams in the order of their arrival.
+        let waiting = &mut self.prober.inboxes.lock().waiting;
+        for (to, bytes) in self.prober.ends.values().flat_map(|end| end.receive_probes()) {
+            if let Some(datagram) = Datagram::read(&bytes)
+                && let Some(inbox) = waiting.get_mut(&datagram.probe)
+            {
+                inbox.push((
                     Link::new(Endpoint::from_code(datagram.from as u32), to),
                     datagram.number,
-                );
+                ));
             }
+        }
+        for (link, number) in waiting.entry(self.id).or_default().drain(..) {
+            record(link, number);
         }
     }
 }

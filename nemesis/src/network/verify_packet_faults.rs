@@ -174,14 +174,15 @@ async fn echoes(
         Interference::Reorder { by, .. } => (0, by + DRAIN),
         _ => (0, DRAIN),
     };
-    let mut prober = netns.prober().await;
-    tokio::task::spawn_blocking(move || prober.echoes(&links, COUNT, length, drain))
+    netns
+        .prober
+        .run(move |probe, is_wanted| probe.echoes(&links, COUNT, length, drain, is_wanted))
         .await
         .map_err(|error| error.to_string())
 }
 
 /// Whether the switch's counters show the interference.
-fn counts(interference: Interference, tally: Counters) -> bool {
+pub(super) fn counts(interference: Interference, tally: Counters) -> bool {
     let count = match interference {
         Interference::Delay { .. } => tally.delayed,
         Interference::Rate(_) => tally.throttled,

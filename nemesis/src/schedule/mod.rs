@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use partita_generator::faults::PlannedFault;
 use partita_generator::milestone::Milestone;
-use partita_generator::possible_fault::{FROM_START, FaultRole};
+use partita_generator::possible_fault::FaultRole;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
@@ -309,7 +309,7 @@ impl ScheduledFault {
         };
         self.record(value.clone());
         if injected.outcome != FaultOutcome::Skipped && fault.facts().lasts {
-            let from = match self.planned.settings.text(FROM_START.0) == Some(FROM_START.1) {
+            let from = match fault::counts_from_start(&self.planned) {
                 true => context.cluster.imposed_at(self.planned.id).unwrap_or(clock_read),
                 false => Instant::now(),
             };

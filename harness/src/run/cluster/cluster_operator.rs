@@ -279,6 +279,11 @@ impl Administrator for Operator {
         self.change(Change::Add(node))
     }
 
+    /// The built-in targets need nothing of a node to add it.
+    fn awaits_joining_nodes(&self) -> bool {
+        self.launcher.target.facts().definition.is_some()
+    }
+
     fn member_facts(&self) -> MemberFacts {
         self.launcher.target.facts().members
     }
