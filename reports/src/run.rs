@@ -53,9 +53,10 @@ pub const LIVENESS_FILE: &str = "liveness.json";
 pub const OUTAGE: &str = "outage";
 /// The facts that point out what is no violation, and what the user should know all the same. They are shown with the verdict.
 #[doc(hidden)]
-pub const WARNINGS: [&str; 7] = [
+pub const WARNINGS: [&str; 8] = [
     CONTROL,
     MACHINE,
+    EXCUSED_EXITS,
     LONG_OUTAGE,
     STANDSTILL,
     DEPOSITIONS,
@@ -66,6 +67,8 @@ pub const WARNINGS: [&str; 7] = [
 pub const CONTROL: &str = "control";
 #[doc(hidden)]
 pub const MACHINE: &str = "machine stood still";
+#[doc(hidden)]
+pub const EXCUSED_EXITS: &str = "excused exits";
 #[doc(hidden)]
 pub const LONG_LOGS: &str = "long logs";
 #[doc(hidden)]

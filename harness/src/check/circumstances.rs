@@ -21,17 +21,22 @@ pub(crate) struct Circumstances {
     /// Only if work may still have been in flight then.
     pub(crate) final_reads_began: Option<u64>,
     pub(crate) replicas_differ_since: Option<u64>,
-    /// The first of each node that has ended by itself.
+    /// For each node that has ended by itself, the first exit of each signature.
     pub(crate) crashes: Vec<Crash>,
     /// The first of each signature, in the order of time.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) logged_errors: Vec<LoggedError>,
     /// Whether the cluster has not recovered only because a replica stays behind.
     pub(crate) is_replica_behind: bool,
+    /// The nodes that stayed behind, although only a minority of others had crashed.
+    pub(crate) lagging_survivors: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Crash {
+    /// Empty in the runs of earlier versions.
+    #[serde(default)]
+    pub(crate) node: String,
     pub(crate) time: Option<u64>,
     /// The line that says best why. Suppressions of earlier versions go by it.
     pub(crate) last_words: String,

@@ -6,9 +6,9 @@ use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_history::printable;
 use partita_reports::run::Summary;
 
-use crate::check::circumstances::Circumstances;
+use crate::check::circumstances::{Circumstances, Crash};
 use crate::run::observe::assertions;
-use crate::text::log_templates::error_template;
+use crate::text::log_templates::{error_template, readable};
 use crate::verdict::groups::signature::{LAGGING, Signature, UNAVAILABLE};
 use crate::verdict::{CheckKind, NOT_RECOVERED};
 
@@ -32,13 +32,17 @@ pub(super) fn of(run: &Path, summary: &Summary, object: &str) -> Vec<Violation> 
         [] => of_nodes(run, summary, check, object, &known),
         anomalies => anomalies.iter().map(|it| of_anomaly(check, it, object)).collect(),
     }));
-    // A node that has crashed does not recover either.
+    // A node that has crashed does not recover either. But the checks of liveness leave that node out, and others may stay behind.
     if summary
         .checks
         .iter()
         .any(|it| it.verdict == Verdict::Invalid && CheckKind::of(it) == CheckKind::Processes)
     {
-        all.retain(|it| !it.signature.is_incidental());
+        all.retain(|it| match it.signature.kind() {
+            CheckKind::Outage | CheckKind::ReplicaProgress | CheckKind::StableLeader => true,
+            CheckKind::Recovery => !known.lagging_survivors.is_empty(),
+            _ => !it.signature.is_incidental(),
+        });
     }
     all
 }
@@ -107,7 +111,18 @@ fn of_nodes(
             if !known.crashes.is_empty() && crashes.clone().next().is_none() {
                 return Vec::new();
             }
+            let differs = |pair: &[Crash]| {
+                (&pair[0].message, &pair[0].functions) != (&pair[1].message, &pair[1].functions)
+            };
+            let are_several_bugs = known.crashes.windows(2).any(differs);
             for crash in crashes.cloned() {
+                if are_several_bugs && !crash.node.is_empty() {
+                    let said = readable(&crash.last_words);
+                    it.story = format!(
+                        "{} ended by itself: {said}. The run had other crashes, too",
+                        crash.node
+                    );
+                }
                 (it.name, it.time) = (with("a node ended", &crash.last_words), crash.time);
                 (it.signature.message, it.signature.functions) = (crash.message, crash.functions);
                 several.push(it.clone());
@@ -133,7 +148,7 @@ fn of_nodes(
                 "no recovery",
                 summary.facts.get(NOT_RECOVERED).map_or("", String::as_str),
             );
-            it.signature.family = if known.is_replica_behind {
+            it.signature.family = if known.is_replica_behind || !known.lagging_survivors.is_empty() {
                 LAGGING
             } else {
                 UNAVAILABLE

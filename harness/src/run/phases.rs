@@ -203,7 +203,12 @@ fn announce(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineChecker) ->
         live.clients.factory.target.clone(),
     );
     let (alarm, progress, mut tasks) = (online.alarm(), run.progress.clone(), JoinSet::new());
-    tasks.spawn(node_diagnostics::watch(cluster, target, progress.clone()));
+    tasks.spawn(node_diagnostics::watch(
+        cluster,
+        target,
+        progress.clone(),
+        run.directory.clone(),
+    ));
     tasks.spawn(async move { progress.line(&alarm.await.describe()) });
     tasks
 }

@@ -48,6 +48,16 @@ impl Secrets {
             .flat_map(|it| found_secrets(&it));
         // Paths, pointers and placeholders only say where a secret is.
         let given = given.filter(|it| !it.starts_with(['/', '.', '{', '[']));
+        let settings = definition
+            .iter()
+            .filter_map(|it| it.parse::<toml::Table>().ok())
+            .flat_map(texts);
+        let variables = std::env::vars_os()
+            .map(|(name, value)| (name.display().to_string(), value.display().to_string()));
+        let whole = settings
+            .chain(variables)
+            .filter(|(name, value)| is_whole_secret(name, value));
+        let given = given.chain(whole.map(|it| it.1));
         let is_word = |it: &String| {
             it.len() < LENGTH_MIN
                 || it.len() < 20
@@ -60,6 +70,15 @@ impl Secrets {
             values,
             words: words.into_iter().filter(|it| it.len() >= LENGTH_MIN).collect(),
         }
+    }
+
+    /// Those that are known before the run in this directory has any result.
+    pub(crate) fn given(directory: &Path) -> Secrets {
+        Secrets::of(&Run {
+            directory: directory.to_owned(),
+            plan: fs::read_to_string(directory.join("plan.toml")).ok(),
+            ..Run::default()
+        })
     }
 
     fn is_in(&self, text: &str) -> bool {
@@ -152,6 +171,24 @@ impl Secrets {
     }
 }
 
+/// The strings of a table and of those in it, each with its key.
+fn texts(table: toml::Table) -> Vec<(String, String)> {
+    let of_entry = |(name, value)| match value {
+        toml::Value::String(text) => vec![(name, text)],
+        toml::Value::Table(inner) => texts(inner),
+        _ => Vec::new(),
+    };
+    table.into_iter().flat_map(of_entry).collect()
+}
+
+/// Where name and value are given apart, a secret may have any sign in it. It must look drawn, and not be a path.
+fn is_whole_secret(name: &str, value: &str) -> bool {
+    let is_drawn = [char::is_uppercase, char::is_lowercase, char::is_numeric]
+        .into_iter()
+        .all(|it| value.contains(it));
+    (mentions(name.as_bytes()) || name.ends_with("_KEY")) && is_drawn && !Path::new(value).exists()
+}
+
 /// Loads a run, in order to make pages of it.
 pub(crate) fn load_hidden(directory: &Path) -> Result<Run, LoadError> {
     let mut run = partita_reports::load(directory)?;
@@ -216,6 +253,15 @@ mod tests {
     use partita_reports::NodeLog;
 
     use super::*;
+
+    #[test]
+    fn the_value_of_a_variable_is_hidden_whatever_signs_it_has() {
+        let folder = tempfile::tempdir().unwrap();
+        let definition = "[node.environment]\nDB_PASSWORD = 'Xy7;made-up'\nRING_KEY = '/Made+Up3'\nTOKEN_FILE = '/etc/t'\nMODE = 'Fast2Go'";
+        fs::write(folder.path().join("definition.toml"), definition).unwrap();
+        let hidden = Secrets::given(folder.path()).hide("Xy7;made-up /Made+Up3 /etc/t Fast2Go");
+        assert_eq!(hidden, "*** *** /etc/t Fast2Go");
+    }
 
     #[test]
     fn a_secret_is_hidden_wherever_it_stands_and_other_words_stay() {

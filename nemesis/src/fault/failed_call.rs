@@ -74,7 +74,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
         // The call is still held, so the node can't have exited yet.
         cluster
             .node(node)
-            .expect_exit(id, Some("a call to its disk had failed".into()));
+            .expect_deliberate_exit(id, "a call to its disk had failed".into());
         what = match (call, how) {
             (FileCall::Write, SHORT) => "it stores only a part, or fails if it is too small for that",
             (FileCall::Write, SHORT_THEN_ERROR) => "it stores at most a part, and the rest gets ENOSPC",

@@ -54,6 +54,12 @@ impl Exit {
         })
     }
 
+    /// How the server has ended, if this is the exit of a shell script around it.
+    #[doc(hidden)]
+    pub fn unwrapped(self) -> Exit {
+        self.code().map_or(self, Exit::of_code)
+    }
+
     /// The number of the signal that ended it, if one did.
     pub fn signal(self) -> Option<i32> {
         ExitStatus::from_raw(self.0).signal()

@@ -108,6 +108,8 @@ requests! {
     fn wait_for_exit(pid: i32, timeout: Duration) -> Option<ProcessState>;
     /// From now on it may exit for this reason, even after a restart. `None` withdraws the fault's reason.
     fn expect_exit(fault: u64, reason: Option<String>) -> ();
+    /// The same for a fault of its disk, which excuses no segmentation fault.
+    fn expect_deliberate_exit(fault: u64, reason: String) -> ();
     /// The exits that no signal of ours caused.
     fn exits() -> Exits;
 

@@ -11,6 +11,13 @@ pub fn gist(log: &str) -> Option<String> {
     (0..lines.len()).find_map(|start| gist_at(&lines[start..]))
 }
 
+/// Whether a line has the level at which loggers end a program.
+#[doc(hidden)]
+pub fn is_fatal(line: &str) -> bool {
+    let mut words = line.split(|it: char| !it.is_alphanumeric() && !"-_".contains(it));
+    words.any(|word| ["fatal", "panic"].iter().any(|it| word.eq_ignore_ascii_case(it)))
+}
+
 /// If a log ends in stack traces: their gists, and the last ordinary lines after them.
 pub fn ending(log: &str) -> Option<String> {
     let lines = Vec::from_iter(log.lines());

@@ -28,6 +28,7 @@ use crate::run::clients::{ClientFactory, Clients};
 use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::recorder::Recorder;
 use crate::run::observe::{assertions, node_diagnostics};
+use crate::verdict::secrets::Secrets;
 
 /// How long a node may take to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
@@ -174,12 +175,13 @@ pub(crate) async fn start_nodes(
         let counter = |node| Some((node, LineCounter::new(run.deployment.log(cluster, node)?, text)));
         status.logged_snapshots = (0..cluster.len()).filter_map(counter).collect();
     }
+    let hide = |text: &str| Secrets::given(&run.directory).hide(text);
     let has_warned = AtomicBool::new(false);
     let hopeless = || {
         for remark in target.remarks() {
             match remark {
                 Remark::NoStart(why) => return Some(why),
-                Remark::Note(text) if !has_warned.swap(true, Relaxed) => run.progress.line(&text),
+                Remark::Note(text) if !has_warned.swap(true, Relaxed) => run.progress.line(&hide(&text)),
                 _ => {}
             }
         }
@@ -193,7 +195,11 @@ pub(crate) async fn start_nodes(
             Vec::from_iter(cure_for_exit(cluster, target)),
         ]
         .concat();
-        anyhow!(run.deployment.not_ready(cluster, target, &lines.join("\n")))
+        anyhow!(hide(&run.deployment.not_ready(
+            cluster,
+            target,
+            &lines.join("\n")
+        )))
     };
     // Asks again and again until all these nodes are ready. Without any, it waits until the cluster is initialized.
     let wait_for = async |needed: &[usize]| {

@@ -8,10 +8,9 @@ use anyhow::{Context, bail};
 use nix::sys::signal::Signal;
 use partita_history::printable;
 use partita_nemesis::{Cluster, UnexpectedExit};
-use partita_reports::run::CRASH;
-use partita_target::stack_trace::gist;
+use partita_reports::run::{CRASH, EXCUSED_EXITS};
+use partita_target::stack_trace::{gist, is_fatal};
 
-use super::after_verdict::verdict_only;
 use crate::check::circumstances::{Crash, LoggedError};
 use crate::os::files;
 use crate::run::checks::unused_disks;
@@ -37,6 +36,8 @@ const PANIC_LINES: usize = 500;
 const TRACE_BYTES: u64 = 8 << 20;
 /// So many characters of a line of a log are quoted.
 const QUOTE_WIDTH: usize = 300;
+/// So many of the exits that faults explain are shown with the verdict.
+const EXCUSED_MAX: usize = 3;
 
 /// Records which nodes have exited or panicked. Later exits are no part of the test.
 ///
@@ -56,28 +57,21 @@ pub(crate) fn record_exits(
         let time = exit.at.saturating_duration_since(began);
         Some((exit.node, time.as_nanos().try_into().ok()?))
     });
-    // A node that ends again may do so because of its first end.
-    let exits = cluster.unexpected_exits();
-    let crashes = Vec::from_iter(
-        exits
-            .chunk_by(|one, other| one.node == other.node)
-            .map(|own| crash_of(run, cluster, &own[0], observed.began)),
-    );
+    let crashes = crashes(run, cluster, observed.began);
     if first.is_some() {
         observed.fact(
             "last words",
             Vec::from_iter(crashes.iter().map(|it| &*it.last_words)).join("\n"),
         );
     }
-    let nodes = exits.chunk_by(|one, other| one.node == other.node);
-    if let Some((own, crash)) = nodes.zip(&crashes).min_by_key(|(own, _)| own[0].at)
+    if let Some(crash) = crashes.iter().min_by_key(|it| it.time)
         && let Some(function) = crash.functions.first()
     {
         observed.fact(
             CRASH,
             format!(
                 "{} crashed in `{function}`: {}",
-                own[0].node,
+                crash.node,
                 readable(&crash.last_words)
             ),
         );
@@ -99,6 +93,17 @@ pub(crate) fn record_exits(
     let excused = cluster.excused_exits();
     observed.excused_exits = excused.len() as u64;
     observed.list("ended because of a fault", &excused);
+    let mut shown = Vec::from_iter(
+        excused
+            .iter()
+            .take(EXCUSED_MAX)
+            .map(|it| printable(it).into_owned()),
+    );
+    shown.extend(
+        (excused.len() > EXCUSED_MAX)
+            .then(|| format!("and {} more, in the report", excused.len() - EXCUSED_MAX)),
+    );
+    observed.list(EXCUSED_EXITS, &shown);
     // Later exits may follow from the first. A node that may exit matters only if the cluster did not recover.
     let counts = |node: &str, pid| match &first {
         Some(first) => (first.node.as_str(), first.pid) == (node, pid),
@@ -106,10 +111,7 @@ pub(crate) fn record_exits(
     };
     // A server that handles the signal exits with 0, or with the code that a shell would give.
     let is_polite = |it: &UnexpectedExit| {
-        it.exit
-            .code()
-            .is_some_and(|code| code == 0 || is_ending(code - 128))
-            || it.exit.signal().is_some_and(is_ending)
+        it.exit.code() == Some(0) || it.exit.unwrapped().signal().is_some_and(is_ending)
     };
     if run.progress.is_interrupted() && first.as_ref().is_some_and(is_polite) {
         observed.were_nodes_cancelled = true;
@@ -130,20 +132,17 @@ pub(crate) fn record_logged_errors(
     cluster: &Cluster,
     observed: &mut Observations,
 ) -> anyhow::Result<()> {
-    let (mut errors, exits) = (Vec::new(), cluster.unexpected_exits());
+    let mut errors = Vec::new();
     for node in 0..cluster.len() {
         let Some(log) = run.deployment.log(cluster, node).filter(|it| it.is_file()) else {
             continue;
         };
         let end = LazyCell::new(|| end_of_log(cluster, node));
         let node = cluster.name(node);
-        let crashes = exits
-            .chunk_by(|one, other| one.node == other.node)
-            .zip(&mut observed.circumstances.crashes);
-        let aborts =
-            Vec::from_iter(crashes.filter(|(own, crash)| {
-                own[0].node == node && sanitizers::is_last_line(&end, &crash.last_words)
-            }));
+        let crashes = observed.circumstances.crashes.iter_mut();
+        let aborts = Vec::from_iter(
+            crashes.filter(|it| it.node == node && sanitizers::is_last_line(&end, &it.last_words)),
+        );
         let found = logged_errors::search(
             &log,
             &run.target.facts(),
@@ -151,7 +150,7 @@ pub(crate) fn record_logged_errors(
             observed.time_zero_us,
         );
         let found = found.with_context(|| format!("can't search `{}`", log.display()))?;
-        for (_, crash) in aborts {
+        for crash in aborts {
             crash.is_reported = found.iter().any(|it| it.sanitizer.is_some());
         }
         errors.extend(found.into_iter().map(|it| LoggedError {
@@ -163,7 +162,7 @@ pub(crate) fn record_logged_errors(
     let mut names = BTreeSet::new();
     errors.sort_by_key(|it| it.time.unwrap_or(u64::MAX));
     errors.retain(|it| names.insert(it.name()));
-    let secrets = LazyCell::new(|| Secrets::of(&verdict_only(&run.directory, &Default::default())));
+    let secrets = LazyCell::new(|| Secrets::given(&run.directory));
     for error in &mut errors {
         error.quote = Vec::from_iter(
             secrets
@@ -182,26 +181,49 @@ fn end_of_log(cluster: &Cluster, node: usize) -> String {
         .unwrap_or_else(|_| cluster.log_tail(node, PANIC_LINES))
 }
 
+/// For each node, the first exit of each signature.
+fn crashes(run: &RunContext<'_>, cluster: &Cluster, began: Option<Instant>) -> Vec<Crash> {
+    let (mut exits, mut signatures) = (cluster.unexpected_exits(), BTreeSet::new());
+    // A node that can't start says the same each time, and its log need not be searched again.
+    exits.dedup_by_key(|it| (it.node.clone(), it.exit, it.last_words.clone()));
+    let all = exits.iter().map(|it| crash_of(run, cluster, it, began));
+    all.filter(|it| signatures.insert((it.node.clone(), it.message.clone(), it.functions.clone())))
+        .collect()
+}
+
+/// A program says why it aborts, or why it ends itself. Any other signal comes unannounced, after any line.
+fn is_sudden(exit: &UnexpectedExit) -> bool {
+    match exit.exit.signal() {
+        Some(signal) if is_ending(signal) => !exit.last_words.lines().next_back().is_some_and(is_fatal),
+        signal => signal.is_some_and(|it| it != Signal::SIGABRT as i32),
+    }
+}
+
 fn crash_of(run: &RunContext<'_>, cluster: &Cluster, exit: &UnexpectedExit, began: Option<Instant>) -> Crash {
     let log = cluster.find(&exit.node).map(|node| end_of_log(cluster, node));
     // The message goes into the summary of a hunt, in a form in which no secret could be found any more.
-    let secrets = Secrets::of(&verdict_only(&run.directory, &Default::default()));
+    let secrets = Secrets::given(&run.directory);
     let trace = crash::trace(&log.unwrap_or_default(), &exit.last_words).map(|it| secrets.hide(&it));
     // What follows a stack trace is often the same for every error.
     let last = exit.last_words.lines().next_back().map(str::to_owned);
     let last_words = gist(trace.as_ref().unwrap_or(&exit.last_words))
         .or(last)
         .map_or_else(|| exit.exit.to_string(), |it| secrets.hide(&it));
-    // A program says why it aborts. Any other signal comes unannounced, after any line.
-    let is_sudden = exit.exit.signal().is_some_and(|it| it != Signal::SIGABRT as i32);
-    let said = error_template(&last_words)
-        .filter(|_| !is_sudden)
-        .unwrap_or_else(|| exit.exit.to_string());
+    let said = Some(&*last_words).filter(|_| !is_sudden(exit));
     let (message, functions) = trace
         .as_deref()
         .and_then(crash::message_and_functions)
-        .unwrap_or_else(|| (said, crash::functions_of_record(&last_words).unwrap_or_default()));
+        .unwrap_or_else(|| {
+            let message = said
+                .and_then(error_template)
+                .unwrap_or_else(|| exit.exit.to_string());
+            (
+                message,
+                said.and_then(crash::functions_of_record).unwrap_or_default(),
+            )
+        });
     Crash {
+        node: exit.node.clone(),
         time: began.and_then(|it| exit.at.saturating_duration_since(it).as_nanos().try_into().ok()),
         last_words,
         is_reported: false,
@@ -233,14 +255,14 @@ fn machine_failed(cluster: &Cluster) -> Option<String> {
     let first = exits.iter().min_by_key(|it| it.at)?;
     if let Some(killed) = exits
         .iter()
-        .find(|exit| exit.exit.signal() == Some(Signal::SIGKILL as i32))
+        .find(|exit| exit.exit.unwrapped().signal() == Some(Signal::SIGKILL as i32))
     {
         return Some(format!(
             "{} was killed, but not by Partita; the machine may have run out of memory",
             killed.node
         ));
     }
-    if first.exit.signal().is_some_and(is_ending) {
+    if first.exit.signal().is_some_and(is_ending) && is_sudden(first) {
         return Some(format!(
             "{} was ended by a signal that Partita did not send ({})",
             first.node, first.exit
@@ -248,14 +270,7 @@ fn machine_failed(cluster: &Cluster) -> Option<String> {
     }
     let node = cluster.find(&first.node)?;
     let free = cluster.free_bytes(node)?;
-    // The C library's words for ENOSPC.
-    let was_refused = || {
-        cluster
-            .log_tail(node, PANIC_LINES)
-            .to_lowercase()
-            .contains("no space left on device")
-    };
-    (free < FREE_BYTES_MIN || free < RESERVED_BYTES_MAX && was_refused()).then(|| {
+    (free < FREE_BYTES_MIN || free < RESERVED_BYTES_MAX && !is_sudden(first)).then(|| {
         format!(
             "{} ended, and the disk is full or too small: {} MB are free",
             first.node,

@@ -13,6 +13,8 @@ const NOT_OWN: &str = "runtime. runtime/ internal/ log. log/slog. go.uber.org/za
     tracing:: java. jdk. sun. kotlin. scala. clojure.";
 
 /// The stack trace in a log that these last words of a node quote last. The node may have crashed again since, in a similar way.
+///
+/// In Rust it is the first of them: a thread that joins a failed one, or finds its lock poisoned, only panics in turn.
 pub(crate) fn trace(log: &str, last_words: &str) -> Option<String> {
     let lines = Vec::from_iter(log.lines());
     let from = |at: usize, count| lines[at..lines.len().min(at + count)].join("\n");
@@ -22,9 +24,15 @@ pub(crate) fn trace(log: &str, last_words: &str) -> Option<String> {
             || gist(&from(at, 2)).is_some() && gist(&from(at + 1, 1)).is_none()
     };
     let traces = (0..lines.len()).filter(begins).map(|at| from(at, TRACE_LINES));
-    let quoted =
-        traces.filter_map(|it| Some((last_words.rfind(&recovered(&it).or_else(|| gist(&it))?)?, it)));
-    quoted.max_by_key(|it| it.0).map(|it| it.1)
+    let mut quoted = Vec::from_iter(
+        traces.filter_map(|it| Some((last_words.rfind(&recovered(&it).or_else(|| gist(&it))?)?, it))),
+    );
+    let is_rust = |trace: &str| trace.starts_with("thread '");
+    if quoted.iter().all(|it| is_rust(&it.1)) {
+        let first = quoted.iter().map(|it| it.0).min()?;
+        quoted.retain(|it| it.0 == first);
+    }
+    quoted.into_iter().max_by_key(|it| it.0).map(|it| it.1)
 }
 
 /// The message of a trace, without what varies, and its top functions, without those of the runtime and the logger.
@@ -180,6 +188,11 @@ mod tests {
             ),
             (
                 "thread 'w' panicked at src/a.rs:6:4:\nno entry",
+                "no entry",
+                "a.rs:6:4",
+            ),
+            (
+                "thread 'w' panicked at src/a.rs:6:4:\nno entry\n\nthread 'main' panicked at src/a.rs:9:1:\nErr value: Any { .. }",
                 "no entry",
                 "a.rs:6:4",
             ),

@@ -1,6 +1,7 @@
 //! Remarks for the user that no check covers: what the target noticed about its nodes, and which calls their disks refused.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use partita_targets::{ClusterTarget, Remark, Target};
 use crate::run::progress::Progress;
 use crate::text::log_templates::readable;
 use crate::verdict::BREACH;
+use crate::verdict::secrets::Secrets;
 
 /// The fact that the clients may have made a correct system look broken.
 pub(crate) const DOUBT: &str = "look at the clients first";
@@ -46,14 +48,14 @@ fn troubles(cluster: &Cluster, remarks: &[Remark]) -> Vec<String> {
 }
 
 /// Shows each trouble as soon as it is known, so that nobody waits for the end of a run that can't pass. It never returns.
-pub(crate) async fn watch(cluster: Arc<Cluster>, target: ClusterTarget, progress: Progress) {
+pub(crate) async fn watch(cluster: Arc<Cluster>, target: ClusterTarget, progress: Progress, run: PathBuf) {
     let mut shown = BTreeSet::new();
     loop {
         tokio::time::sleep(WATCH_EVERY).await;
         let is_first = shown.is_empty();
         for trouble in troubles(&cluster, &target.remarks()) {
             if shown.insert(trouble.clone()) {
-                progress.line(&trouble);
+                progress.line(&Secrets::given(&run).hide(&trouble));
             }
         }
         if is_first

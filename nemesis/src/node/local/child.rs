@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::expected_exit::{ExpectedExit, ExpectedExits};
 use super::supervised::Supervised;
+use super::{exit_cause, log_tail};
 use crate::disk::Disk;
 use crate::mark::{Mark, VARIABLE};
 use crate::namespaces::NetnsThread;
@@ -29,6 +30,8 @@ use crate::procfs;
 
 /// How many lines of its log are kept with an unexpected exit.
 const LAST_LINES: usize = 3;
+/// How many characters of its last line are kept with an exit that a fault explains.
+const QUOTE_WIDTH: usize = 300;
 
 /// Takes the standard input and output of each process of a node.
 pub(crate) struct Pipes(pub(crate) Box<dyn Fn(ChildStdin, ChildStdout) + Send + Sync>);
@@ -84,6 +87,8 @@ struct Inner {
     ended: Option<Instant>,
     /// Whether it runs the node's other program.
     is_other: bool,
+    /// Where its output begins in the log.
+    log_start: u64,
     expected: ExpectedExits,
     exits: Exits,
 }
@@ -161,6 +166,12 @@ impl Process {
         self.inner.lock().expected.set(fault, expected);
     }
 
+    /// The same for a fault of its disk, which excuses no segmentation fault.
+    pub(super) fn expect_deliberate_exit(&self, fault: u64, expected: Option<ExpectedExit>) {
+        self.inner.lock().expected.of_disks.insert(fault);
+        self.expect_exit(fault, expected);
+    }
+
     /// The fault is healed. A process that it hit may exit because of it only for a little longer.
     pub(super) fn expire_expected_exit(&self, fault: u64) {
         const GRACE: Duration = Duration::from_secs(5);
@@ -183,6 +194,7 @@ impl Process {
         if self.state().pid().is_some() {
             return Ok(None);
         }
+        inner.log_start = fs::metadata(&self.log).map_or(0, |it| it.len());
         let (pid, piped) = match &self.supervised {
             Some(supervised) => supervised.start(&command, &self.log, pipes.is_some())?,
             None => {
@@ -227,37 +239,42 @@ impl Process {
     fn record_end(&self, inner: &mut Inner, pid: i32, exit: Exit) {
         let now = self.now();
         inner.ended = Some(now);
-        let is_ours = inner.ending.is_some_and(|ending| ending.explains(exit));
-        if !is_ours {
-            let call = self.refused_call().filter(|_| exit.code() != Some(0));
-            inner
-                .exits
-                .at_refused_calls
-                .extend(call.map(|call| (pid, call.to_owned())));
+        if inner.ending.is_some_and(|ending| ending.explains(exit)) {
+            return self.set_state(ProcessState::Killed(exit));
         }
-        if is_ours {
-            self.set_state(ProcessState::Killed(exit));
-        } else if let Some(reason) = inner.expected.reason(now) {
-            let text = format!("pid {pid}, {exit}: {reason}");
+        let output = log_tail::output_since(&self.log, inner.log_start).unwrap_or_default();
+        let last_line = exit_cause::last_words(&output, 1);
+        let call = self.refused_call(&last_line).filter(|_| exit.code() != Some(0));
+        inner
+            .exits
+            .at_refused_calls
+            .extend(call.map(|call| (pid, call.to_owned())));
+        if let Some(reason) = inner
+            .expected
+            .reason(now, exit_cause::is_segmentation_fault(exit, &output))
+        {
+            let said = last_line
+                .lines()
+                .next()
+                .map(|it| format!("; its log ends: {:.QUOTE_WIDTH$}", it.trim()));
+            let text = format!("pid {pid}, {exit}: {reason}{}", said.unwrap_or_default());
             inner.exits.expected.push(text);
             inner.exits.is_down_as_expected = true;
-            self.set_state(ProcessState::Exited(exit));
         } else {
-            let ended = UnexpectedExit {
+            inner.exits.unexpected.push(UnexpectedExit {
                 node: self.node.clone(),
                 pid,
                 exit,
                 is_other: inner.is_other,
                 at: now,
-                last_words: super::log_tail::last_words(&self.log, LAST_LINES).unwrap_or_default(),
-            };
-            inner.exits.unexpected.push(ended);
-            self.set_state(ProcessState::Exited(exit));
+                last_words: exit_cause::last_words(&output, LAST_LINES),
+            });
         }
+        self.set_state(ProcessState::Exited(exit));
     }
 
     /// The call that it has just ended at, if we refused one.
-    fn refused_call(&self) -> Option<&'static str> {
+    fn refused_call(&self, last_line: &str) -> Option<&'static str> {
         /// A line that is older was not said about this exit.
         const FRESH: Duration = Duration::from_secs(2);
         let disk = self.disk.get().and_then(Weak::upgrade);
@@ -269,10 +286,7 @@ impl Process {
         let age = || fs::metadata(&self.log).ok()?.modified().ok()?.elapsed().ok();
         // Real time must decide nothing in virtual time.
         let is_fresh = self.supervised.is_some() || age().is_none_or(|age| age <= FRESH);
-        let said = super::log_tail::last_words(&self.log, 1)
-            .ok()
-            .filter(|_| is_fresh);
-        super::refused_exit::call(&refusals, fuse.is_some(), &said.unwrap_or_default())
+        super::refused_exit::call(&refusals, fuse.is_some(), if is_fresh { last_line } else { "" })
     }
 
     /// Sends SIGKILL to the process and its group. Returns its pid, if there was one.

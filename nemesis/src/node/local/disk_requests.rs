@@ -71,6 +71,11 @@ impl LocalNode {
         calls.map(|refusal| refusal.call.to_owned()).collect()
     }
 
+    pub(in crate::node) fn expect_deliberate_exit(&self, fault: u64, reason: String) {
+        self.process
+            .expect_deliberate_exit(fault, Some(ExpectedExit::Lasting(reason)));
+    }
+
     pub(in crate::node) fn begin_io_fault(
         &self,
         fault: u64,
@@ -80,7 +85,7 @@ impl LocalNode {
     ) {
         let Some(disk) = self.disk.get() else { return };
         let expected = exit_reason.map(|reason| ExpectedExit::IoFault(Arc::clone(disk), reason));
-        self.process.expect_exit(fault, expected);
+        self.process.expect_deliberate_exit(fault, expected);
         disk.begin(fault, io_fault, files);
     }
 
@@ -105,7 +110,7 @@ impl LocalNode {
         let expected = exit_reason
             .filter(|_| hits.calls > 0)
             .map(ExpectedExit::ThisProcess);
-        self.process.expect_exit(fault, expected);
+        self.process.expect_deliberate_exit(fault, expected);
         self.process.expire_expected_exit(fault);
         hits
     }
@@ -179,7 +184,7 @@ impl LocalNode {
                 ));
             };
             let evidence = Evidence::new(damage.is_there(&data)?, format!("{name}: {damage}"));
-            self.expect_exit(fault, Some(damage.exit_reason()));
+            self.expect_deliberate_exit(fault, damage.exit_reason());
             Ok((Some(damage), evidence))
         };
         corrupt().unwrap_or_else(|error| (None, Evidence::uncertain(format!("{name}: {error}"))))

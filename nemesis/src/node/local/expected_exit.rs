@@ -1,6 +1,6 @@
 //! Reasons that faults give a process to exit, so that its exit is not reported as a crash.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -39,20 +39,24 @@ impl ExpectedExit {
 
 /// The reasons by fault: faults overlap, and each sets and withdraws its own.
 #[derive(Debug, Default)]
-pub(super) struct ExpectedExits(BTreeMap<u64, ExpectedExit>);
+pub(super) struct ExpectedExits {
+    by_fault: BTreeMap<u64, ExpectedExit>,
+    /// The faults that allow only a deliberate exit. A disk's error or bad bytes are for the program to handle.
+    pub(super) of_disks: BTreeSet<u64>,
+}
 
 impl ExpectedExits {
     /// Sets, replaces or withdraws a fault's reason.
     pub(super) fn set(&mut self, fault: u64, expected: Option<ExpectedExit>) {
         match expected {
-            Some(expected) => drop(self.0.insert(fault, expected)),
-            None => drop(self.0.remove(&fault)),
+            Some(expected) => drop(self.by_fault.insert(fault, expected)),
+            None => drop(self.by_fault.remove(&fault)),
         }
     }
 
     /// Makes a reason for the current process expire at this time.
     pub(super) fn end(&mut self, fault: u64, end: Instant) {
-        if let Some(expected) = self.0.get_mut(&fault)
+        if let Some(expected) = self.by_fault.get_mut(&fault)
             && let ExpectedExit::ThisProcess(reason) = expected
         {
             *expected = ExpectedExit::Until(std::mem::take(reason), end);
@@ -61,13 +65,14 @@ impl ExpectedExits {
 
     /// Another process is started.
     pub(super) fn restart(&mut self) {
-        self.0.retain(|_, expected| expected.outlives_process());
+        self.by_fault.retain(|_, expected| expected.outlives_process());
     }
 
     /// A reason for an exit at this moment, if there is one.
-    pub(super) fn reason(&self, now: Instant) -> Option<&str> {
-        self.0
+    pub(super) fn reason(&self, now: Instant, is_segmentation_fault: bool) -> Option<&str> {
+        self.by_fault
             .iter()
+            .filter(|(fault, _)| !(is_segmentation_fault && self.of_disks.contains(fault)))
             .find_map(|(&fault, expected)| expected.reason(fault, now))
     }
 }
@@ -79,17 +84,28 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_lack_of_memory_explains_a_segmentation_fault_and_a_disk_does_not() {
+        let (now, mut exits) = (Instant::now(), ExpectedExits::default());
+        exits.set(1, Some(ExpectedExit::Lasting("a bit was flipped".into())));
+        exits.of_disks.insert(1);
+        assert_eq!(exits.reason(now, false), Some("a bit was flipped"));
+        assert_eq!(exits.reason(now, true), None);
+        exits.set(2, Some(ExpectedExit::ThisProcess("no memory".into())));
+        assert_eq!(exits.reason(now, true), Some("no memory"));
+    }
+
+    #[test]
     fn a_fault_withdraws_only_its_own_exit_reason() {
         let now = Instant::now();
         let mut exits = ExpectedExits::default();
         exits.set(1, Some(ExpectedExit::Lasting("a bit was flipped".into())));
         exits.set(2, Some(ExpectedExit::ThisProcess("no memory".into())));
         exits.set(2, None);
-        assert_eq!(exits.reason(now), Some("a bit was flipped"));
+        assert_eq!(exits.reason(now, false), Some("a bit was flipped"));
         exits.restart();
-        assert_eq!(exits.reason(now), Some("a bit was flipped"));
+        assert_eq!(exits.reason(now, false), Some("a bit was flipped"));
         exits.set(1, None);
-        assert_eq!(exits.reason(now), None);
+        assert_eq!(exits.reason(now, false), None);
     }
 
     #[test]
@@ -98,10 +114,13 @@ mod tests {
         let mut exits = ExpectedExits::default();
         exits.set(1, Some(ExpectedExit::ThisProcess("no memory".into())));
         exits.end(1, now + Duration::from_secs(5));
-        assert_eq!(exits.reason(now + Duration::from_secs(5)), Some("no memory"));
-        assert_eq!(exits.reason(now + Duration::from_secs(6)), None);
+        assert_eq!(
+            exits.reason(now + Duration::from_secs(5), false),
+            Some("no memory")
+        );
+        assert_eq!(exits.reason(now + Duration::from_secs(6), false), None);
         exits.restart();
         exits.end(1, now + Duration::from_secs(5));
-        assert_eq!(exits.reason(now), None, "the next process never met it");
+        assert_eq!(exits.reason(now, false), None, "the next process never met it");
     }
 }

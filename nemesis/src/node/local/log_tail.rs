@@ -5,17 +5,16 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
 /// No tail is longer than this, in bytes, however long its lines are.
-const LONGEST: u64 = 64 * 1024;
+pub(super) const LONGEST: u64 = 64 * 1024;
 
 /// How far back the beginning of a stack trace is looked for, in bytes. Go may print those of all its goroutines.
 const TRACE_MAX: u64 = 4 << 20;
 
-/// What a log says about the exit of its program: the gist of the stack trace in which it ends, or else its last lines.
-pub(crate) fn last_words(path: &Path, lines: usize) -> io::Result<String> {
-    let trace = partita_target::stack_trace::ending(&last_bytes(path, TRACE_MAX)?);
-    trace
-        .filter(|trace| trace.len() as u64 <= LONGEST)
-        .map_or_else(|| tail(path, lines), Ok)
+/// The end of what was logged from this offset on.
+pub(super) fn output_since(path: &Path, start: u64) -> io::Result<String> {
+    let length = path.metadata()?.len();
+    // A log that has become shorter was begun anew.
+    last_bytes(path, length.checked_sub(start).unwrap_or(length).min(TRACE_MAX))
 }
 
 /// Bytes that are not UTF-8 are replaced.

@@ -10,6 +10,7 @@ mod data_directory_requests;
 mod diagnostics_requests;
 mod disk_requests;
 mod earlier_crashes;
+mod exit_cause;
 mod expected_exit;
 mod final_heal;
 mod log_tail;

@@ -1,0 +1,74 @@
+//! What the output of a process says about why it has ended.
+
+use nix::sys::signal::Signal;
+use partita_target::stack_trace;
+
+use super::log_tail::LONGEST;
+use crate::node::Exit;
+
+/// At its exit, a program writes what is still in the buffer of its standard output. In C and Python, that is at most so many bytes.
+const BUFFERED: usize = 8 << 10;
+/// A line whose form has come so often is about the program's usual work.
+const ROUTINE: usize = 3;
+
+/// The gist of the stack traces in which the output ends, or else its last lines.
+pub(super) fn last_words(output: &str, lines: usize) -> String {
+    let trace = stack_trace::ending(output).filter(|it| it.len() as u64 <= LONGEST);
+    trace.unwrap_or_else(|| {
+        let end = &output[output.ceil_char_boundary(output.len().saturating_sub(LONGEST as usize))..];
+        let all = Vec::from_iter(end.lines());
+        let said = &all[..before_flush(&all).map_or(all.len(), |at| at + 1)];
+        said[said.len().saturating_sub(lines)..].join("\n")
+    })
+}
+
+/// The position of a fatal error that only routine output has followed.
+fn before_flush(lines: &[&str]) -> Option<usize> {
+    let form = |line: &str| line.replace(|it: char| it.is_ascii_digit(), "");
+    let last = form(lines.last()?);
+    lines.iter().filter(|it| form(it) == last).nth(ROUTINE - 1)?;
+    let at = lines.iter().rposition(|it| stack_trace::is_fatal(it))?;
+    (lines[at + 1..].iter().map(|it| it.len()).sum::<usize>() <= BUFFERED).then_some(at)
+}
+
+/// Go and the JVM catch the signal, name it, and then end in another way.
+pub(super) fn is_segmentation_fault(exit: Exit, output: &str) -> bool {
+    let names_it = |line: &str| {
+        ["[signal SIGSEGV:", "SIGSEGV: ", "#  SIGSEGV ("]
+            .iter()
+            .any(|it| line.starts_with(it))
+    };
+    exit.unwrapped().signal() == Some(Signal::SIGSEGV as i32) || output.lines().any(names_it)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn output_that_was_flushed_at_the_exit_does_not_hide_the_error() {
+        let served = |count| String::from_iter((0..count).map(|it| format!("served request {it}\n")));
+        let said = |after: String| last_words(&format!("started\nfatal: the log has a gap\n{after}"), 1);
+        assert_eq!(said(served(90)), "fatal: the log has a gap");
+        assert_eq!(said(served(900)), "served request 899", "it has survived that");
+        assert_eq!(said(served(9) + "the disk is gone"), "the disk is gone");
+    }
+
+    #[test]
+    fn a_segmentation_fault_shows_through_a_shell_and_through_go() {
+        let go = "panic: runtime error\n[signal SIGSEGV: segmentation violation code=0x1 addr=0x0 pc=0x1]\n";
+        for (status, output, expected) in [
+            (11, "", true),
+            (139 << 8, "", true),
+            (2 << 8, go, true),
+            (2 << 8, "panic: no space left on device", false),
+            (1 << 8, "installed a handler for SIGSEGV: ok", false),
+        ] {
+            assert_eq!(
+                is_segmentation_fault(Exit(status), output),
+                expected,
+                "{status}: {output}"
+            );
+        }
+    }
+}
