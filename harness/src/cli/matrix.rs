@@ -236,6 +236,10 @@ fn summary_text(dir: &NightDir, summary: &NightSummary) -> String {
             text += &format!("    reproduce: {}\n", attempt.command);
         }
     }
+    text.extend(
+        dir.blind_spots()
+            .map(|it| format!("warning: {}\n", console::line(&it))),
+    );
     for (target, groups) in dir.groups() {
         text += &format!("\nViolations of {}:\n{}\n", console::plain(target), groups.text());
     }

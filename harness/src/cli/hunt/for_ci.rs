@@ -7,6 +7,7 @@ use partita_reports::markup::{escape_markdown, fence};
 use super::Failure;
 use super::output::details;
 use crate::search::hunt::summary::HuntSummary;
+use crate::verdict::groups::known;
 
 /// With these limits, a summary fits into a comment on a pull request, which GitHub allows 65,536 characters.
 const BLOCK_MAX: usize = 20_000;
@@ -42,6 +43,7 @@ pub(super) fn markdown(summary: &HuntSummary<'_>) -> String {
         )
     };
     let mut text = format!("## Hunt: {}\n\n{}\n", summary.verdict(), line(&summary.reason()));
+    text.extend(known::blind_spots(summary.marks).map(|it| format!("\nWarning: {}\n", line(&it))));
     let listing = &summary.groups;
     let groups = Vec::from_iter(listing.groups());
     if !groups.is_empty() {

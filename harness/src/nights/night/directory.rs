@@ -20,8 +20,8 @@ use serde::{Deserialize, Serialize};
 use crate::nights::night::cell::{Cell, CellResult};
 use crate::nights::night::shard::Placement;
 use crate::os::files;
-use crate::verdict::groups::Case;
 use crate::verdict::groups::show::Listing;
+use crate::verdict::groups::{Case, known};
 
 /// The version of `night.json` and of the cells.
 pub(crate) const FORMAT: u32 = 1;
@@ -227,6 +227,15 @@ impl NightDir {
         self.done
             .iter()
             .map(|(&number, done)| (&self.night.cells[number], done))
+    }
+
+    /// For each file of suppressions that is within reach: which whole classes of bugs it hides, if any.
+    pub(crate) fn blind_spots(&self) -> impl Iterator<Item = String> {
+        let files = BTreeSet::from_iter(self.night.cells.iter().map(Cell::marks));
+        files.into_iter().filter_map(|file| {
+            let hidden = known::blind_spots(&known::read(&file).ok()?)?;
+            Some(format!("in {}, {hidden}", file.display()))
+        })
     }
 
     /// The groups of violations of each target that has any.

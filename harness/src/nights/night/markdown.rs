@@ -22,8 +22,8 @@ pub(crate) fn markdown(dir: &NightDir, summary: &NightSummary) -> String {
         night.seed,
         night.part()
     );
-    for warning in &summary.warnings {
-        let _ = writeln!(out, "\nWarning: {}", inline(warning));
+    for warning in summary.warnings.iter().cloned().chain(dir.blind_spots()) {
+        let _ = writeln!(out, "\nWarning: {}", inline(&warning));
     }
     for (target, listing) in dir.groups() {
         let _ = writeln!(

@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use partita_checker::{Anomaly, AnomalyKind};
+use partita_history::printable;
 use serde::{Deserialize, Serialize};
 
 use super::Case;
 use super::need::{Need, Needs, with_milder};
-use super::signature::{HISTORY, Signature, family};
+use super::signature::{HISTORY, LAGGING, ORDER, Signature, UNAVAILABLE, family};
 use crate::verdict::CheckKind;
 
 /// One `[[known]]`. A field that is empty matches anything.
@@ -85,6 +86,12 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Mark>> {
 /// If a suppression matches this case: the note of the first.
 pub(crate) fn note(marks: &[Mark], case: &Case) -> Option<String> {
     marks.iter().find(|it| it.matches(case)).map(|it| it.note.clone())
+}
+
+/// Says which whole classes of bugs these hide, if any.
+pub(crate) fn blind_spots(marks: &[Mark]) -> Option<String> {
+    let classes = BTreeSet::from_iter(marks.iter().filter_map(Mark::switches_off));
+    (!classes.is_empty()).then(|| format!("suppressions hide {}", Vec::from_iter(classes).join("; ")))
 }
 
 impl Mark {
@@ -166,7 +173,36 @@ impl Mark {
 
     /// The lines for its file.
     pub(crate) fn table(&self) -> String {
-        format!("[[known]]\n{}\nnote = \"\"\n", self.fields().join("\n"))
+        let warning = self.switches_off().map(|it| format!("# This hides {it}.\n"));
+        format!(
+            "[[known]]\n{}\nnote = \"\"\n{}",
+            self.fields().join("\n"),
+            warning.unwrap_or_default()
+        )
+    }
+
+    /// What can't fail any more, if this hides a whole class of bugs.
+    pub(crate) fn switches_off(&self) -> Option<String> {
+        if !self.functions.is_empty()
+            || !self.anomalies.is_empty()
+            || self.unrepeated
+            || self.all_needs().any(|it| !it.is_empty())
+        {
+            return None;
+        }
+        let class = match (&*self.check, &*self.family, &*self.message) {
+            ("", "", "") => "violation".into(),
+            (check, "", "") => format!("violation of the check `{check}`"),
+            (_, ORDER, "") => "lost write and stale read".into(),
+            (_, UNAVAILABLE, "") => "cluster that does not serve again".into(),
+            (_, LAGGING, "") => "replica that does not catch up".into(),
+            (_, _, exit) if exit.starts_with("signal: ") || exit.starts_with("exit status: ") => {
+                format!("crash that shows only `{exit}`")
+            }
+            _ => return None,
+        };
+        let object = (!self.object.is_empty()).then(|| format!(" on `{}`", self.object));
+        Some(printable(&format!("every {class}{}", object.unwrap_or_default())).into_owned())
     }
 
     /// A misspelling that keeps it from matching.

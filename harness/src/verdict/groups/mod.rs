@@ -45,6 +45,9 @@ pub(crate) struct Case {
     pub(crate) is_telling: bool,
     /// The names under which it has shown, that of the example first.
     pub(crate) anomalies: Vec<String>,
+    /// Its name in its first result. It keeps that, since CI follows a test by its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reported_as: Option<String>,
     pub(crate) object: String,
     pub(crate) needs: Needs,
     /// Other needs with which the life of the example has failed too.
@@ -107,15 +110,16 @@ impl Case {
             (old.clone(), &self)
         };
         example.add_names(&other.anomalies);
-        // Its steps say more than those of a violation that was not shrunk.
-        if old.is_proved() {
-            if !example.is_proved() {
+        // What shrinking has shown outlasts the run of the example.
+        if old.shrank == Shrank::Fully && old.is_proved() >= example.is_proved() {
+            if example.shrank != Shrank::Fully || old.is_proved() && !example.is_proved() {
                 example.saved_plan = old.saved_plan;
             }
             (example.needs, example.or_needs, example.shrank, example.steps) =
                 (old.needs, old.or_needs, old.shrank, old.steps);
         }
         cases[at] = Case {
+            reported_as: old.reported_as,
             count: old.count + self.count,
             recent: old.recent + self.recent,
             absent_for: old.absent_for,
@@ -173,6 +177,7 @@ pub(crate) fn are_known(cases: &[Case]) -> bool {
 /// Makes the cases of a night whose result was given the earlier ones of the next.
 pub(crate) fn end_night(cases: &mut Vec<Case>) {
     for it in cases.iter_mut() {
+        it.reported_as = Some(it.name());
         it.absent_for = if std::mem::take(&mut it.recent) > 0 {
             0
         } else {

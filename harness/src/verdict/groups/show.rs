@@ -62,6 +62,7 @@ impl Case {
             _ => self
                 .signature
                 .crash()
+                .or_else(|| self.reported_as.clone())
                 .unwrap_or_else(|| self.anomalies.join(" or ")),
         }
     }

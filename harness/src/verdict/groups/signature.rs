@@ -15,7 +15,7 @@ pub(crate) const HISTORY: &str = "history";
 pub(crate) const LAGGING: &str = "lagging-replica";
 pub(crate) const UNAVAILABLE: &str = "unavailable";
 
-const ORDER: &str = "lost-or-stale";
+pub(super) const ORDER: &str = "lost-or-stale";
 const FAMILIES: [(AnomalyFamily, &str); 7] = [
     (AnomalyFamily::Order, ORDER),
     (AnomalyFamily::Invented, "invented"),

@@ -173,3 +173,44 @@ fn what_the_system_has_said_stays_text() {
     assert!(listing.text().contains("<script>") && !listing.text().contains('\u{1b}'));
     assert!(listing.html().0.contains("&lt;script&gt;") && !listing.html().0.contains("<script>"));
 }
+
+#[test]
+fn a_suppression_says_so_if_it_hides_a_whole_class_of_bugs() {
+    for (fields, hidden) in [
+        (
+            "check = 'max-outage'",
+            Some("violation of the check `max-outage`"),
+        ),
+        (
+            "family = 'lost-or-stale'\nobject = 'list'",
+            Some("lost write and stale read on `list`"),
+        ),
+        (
+            "message = 'signal: 11 (SIGSEGV)'",
+            Some("crash that shows only `signal: 11 (SIGSEGV)`"),
+        ),
+        ("check = 'max-outage'\nneeds = ['pause']", None),
+        ("check = 'processes'\nmessage = 'the log has a gap'", None),
+    ] {
+        let marks = read(&format!("[[known]]\n{fields}")).unwrap();
+        assert_eq!(
+            known::blind_spots(&marks),
+            hidden.map(|it| format!("suppressions hide every {it}"))
+        );
+        assert_eq!(marks[0].table().contains("# This hides every"), hidden.is_some());
+    }
+}
+
+#[test]
+fn a_later_night_keeps_the_name_and_the_trigger_of_a_finding() {
+    let mut cases = vec![case("stale read", "kill")];
+    let first = cases[0].headline();
+    end_night(&mut cases);
+    cases[0].plan.clear();
+    let again = Case {
+        shrank: Shrank::Partly,
+        ..case("lost write", "kill, partition")
+    };
+    again.add_to(&mut cases);
+    assert_eq!((cases[0].headline(), cases[0].count), (first, 2));
+}

@@ -14,6 +14,7 @@ use crate::search::hunt::saved_state::{Unexplained, WEAK};
 use crate::search::hunt::summary::{HuntSummary, minutes};
 use crate::text::console::plain;
 use crate::text::units::counted;
+use crate::verdict::groups::known;
 
 /// So many functions or values are named in a line.
 const NAMES_MAX: usize = 40;
@@ -24,7 +25,7 @@ pub(in crate::cli::hunt) fn text(summary: &HuntSummary<'_>, is_verbose: bool) ->
     let verdict = format!("{}: {}\n", painted(summary.verdict()), plain(&summary.reason()));
     let findings = &summary.groups;
     if let Some(violation) = violation(summary) {
-        return verdict + &violation + &findings.suppressions();
+        return verdict + &violation + &suppressions(summary, false) + &findings.suppressions();
     }
     let page = format!(
         "  page: {}\n",
@@ -202,7 +203,7 @@ fn past_violations(summary: &HuntSummary<'_>) -> String {
     )
 }
 
-/// How often each suppression has matched. Unless `all` are wanted, only those that never can.
+/// How often each suppression has matched. Unless `all` are wanted, only those that never can. Then, what they hide as a whole.
 fn suppressions(summary: &HuntSummary<'_>, all: bool) -> String {
     let mut text = String::new();
     let is_fault = |name: &str| {
@@ -227,6 +228,7 @@ fn suppressions(summary: &HuntSummary<'_>, all: bool) -> String {
             printable(&format!("{how_often}: {}", mark.fields().join(", ")))
         );
     }
+    text.extend(known::blind_spots(summary.marks).map(|it| format!("  {it}\n")));
     text
 }
 
