@@ -128,7 +128,7 @@ use partita_kernel::{fd_limit, procfs};
 pub use cluster::diagnostics;
 pub use cluster::{Cluster, ClusterError, check_names};
 #[doc(hidden)]
-pub use cluster::{hits, virtual_servers};
+pub use cluster::{NodeChange, hits, virtual_servers};
 pub use deprecated::lab;
 pub use network::{Endpoint, Interference, Jitter, Link, PortRole, Share};
 pub use node::{CommandSpec, Exit, ProcessState, UnexpectedExit};

@@ -10,7 +10,12 @@ use flate2::write::GzEncoder;
 use partita_history::format::decompressed;
 
 /// The files that are compressed: no other grows as fast.
-const PACKED: [&str; 3] = ["history.jsonl", "metrics.jsonl", "resources.jsonl"];
+const PACKED: [&str; 4] = [
+    "history.jsonl",
+    "metrics.jsonl",
+    crate::run::NODES_FILE,
+    "resources.jsonl",
+];
 /// Gives 12.5 % of the size on our histories, at 17 MB/s. Higher levels take over twice as long for little gain.
 const LEVEL: u32 = 6;
 /// How much is read at once, in bytes.

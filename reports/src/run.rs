@@ -6,6 +6,7 @@
 //! faults.jsonl     the fault events alone
 //! metrics.jsonl    one [`Metric`] a line
 //! resources.jsonl  the memory, descriptors and threads of the nodes
+//! nodes.jsonl      all that the nodes have said, for the checks of a cluster
 //! liveness.json    when a majority was healthy, and its longest outage
 //! verdict.json     one [`Summary`]
 //! findings.json    what the checks found besides their verdicts
@@ -15,7 +16,7 @@
 //! report.html      made from the above, as are junit.xml and, after a violation, anomaly.svg
 //! ```
 //!
-//! When a run is over, `history.jsonl`, `metrics.jsonl` and `resources.jsonl` are compressed ([`crate::compression`]).
+//! When a run is over, `history.jsonl`, `metrics.jsonl`, `nodes.jsonl` and `resources.jsonl` are compressed ([`crate::compression`]).
 
 mod weak_pass_advice;
 
@@ -45,6 +46,9 @@ pub const DISK_AT_CRASH: &str = "disk at crash";
 #[doc(hidden)]
 pub const SHRUNK_STEPS: &str = "shrunk steps";
 
+/// The record of the nodes.
+#[doc(hidden)]
+pub const NODES_FILE: &str = "nodes.jsonl";
 /// The file of the check of liveness.
 #[doc(hidden)]
 pub const LIVENESS_FILE: &str = "liveness.json";

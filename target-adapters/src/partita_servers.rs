@@ -87,6 +87,7 @@ impl Target for PartitaServer {
         can_be_attached: true,
         reads_locally: true,
         has_leader: self.0.facts().has_one_log,
+        election_log: Some(r#""role":"(?:leader|primary|leading)","term":([0-9]+)"#),
         has_one_leader_a_term: self.0.facts().has_one_leader_a_term,
         administers: match (self.0.facts().is_administered, self.0.facts().recovers_lost_disks) {
             (false, _) => &[],

@@ -5,13 +5,14 @@
 //!   [`detect_jepsen_workload`]: one in a store of Jepsen or Maelstrom is checked for what its workload promises.
 //! - [`initial`]: applies `--initial`. [`unread_columns`]: tries whether what was not read explains a violation.
 //! - [`likely_slips`]: signs that the history is not what its author meant.
-//! - [`liveness`]: whether a healthy majority has served, here and in a run.
+//! - [`cluster`] and [`liveness`] judge the [`node_record`] of a run, here and in the run itself.
 //! - [`late_work`]: takes back the violations that work in flight may explain, here and in a run. [`before_kill`]: the same for
 //!   a kill that is among the run's [`circumstances`].
 
 pub(crate) mod before_kill;
 pub(crate) mod choose_model;
 pub(crate) mod circumstances;
+pub(crate) mod cluster;
 mod detect_jepsen_workload;
 mod find_history;
 mod initial;
@@ -19,6 +20,7 @@ pub(crate) mod input;
 pub(crate) mod late_work;
 pub(crate) mod likely_slips;
 pub(crate) mod liveness;
+pub(crate) mod node_record;
 mod restore_maelstrom_polls;
 mod run_settings;
 mod unread_columns;
@@ -33,7 +35,6 @@ use partita_history::format::unread;
 use crate::os::checker_budget::CheckerBudget;
 use crate::script;
 use crate::text::units;
-use crate::verdict::CheckResults;
 use crate::verdict::failure::Failure;
 use choose_model::Interpretation;
 use circumstances::Circumstances;
@@ -179,30 +180,17 @@ pub(crate) fn check<'a>(
         }
         other_checks.push(other);
     }
-    if let Some(liveness) = liveness::Liveness::again(file, history).map_err(Failure::Usage)? {
-        let mut results = CheckResults::default();
-        liveness
-            .checks()
-            .into_iter()
-            .for_each(|(kind, outcome)| results.add(kind, outcome));
-        for mut other in results.checks {
-            if other.verdict > analysis.verdict {
-                std::mem::swap(&mut other, &mut analysis);
-            }
-            other_checks.push(other);
+    let of_nodes = cluster::again::check(file, history, &mut notes).map_err(Failure::Usage)?;
+    for mut other in of_nodes.checks {
+        if other.verdict > analysis.verdict {
+            std::mem::swap(&mut other, &mut analysis);
         }
-        notes.extend(results.gaps.iter().map(|it| format!("not checked: {}", it.what)));
-        notes.extend(
-            liveness
-                .facts()
-                .iter()
-                .map(|(name, text)| format!("{name}: {text}")),
-        );
+        other_checks.push(other);
     }
     if !history.not_read().is_empty() {
         notes.push(unread::how_to_ignore(history));
     }
-    let mut weaknesses = history.doubts.clone();
+    let mut weaknesses = [history.doubts.clone(), of_nodes.weaknesses].concat();
     weaknesses.extend(likely_slips::keys_of_two_types(history));
     if analysis.verdict != Verdict::Valid {
         notes.append(&mut weaknesses);

@@ -33,7 +33,8 @@ impl Plan {
         let room = self
             .padding()
             .map_or(u32::MAX, |it| (BYTES_MAX / it.mean()) as u32);
-        Some(self.cold_keys.min(room)).filter(|&most| most > 0 && self.takes_cold_keys())
+        let allowed = self.target.facts().run_defaults.cold_keys.unwrap_or(u32::MAX);
+        Some(self.cold_keys.min(room).min(allowed)).filter(|&most| most > 0 && self.takes_cold_keys())
     }
 }
 

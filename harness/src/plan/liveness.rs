@@ -1,8 +1,13 @@
 //! Which runs have a majority whose liveness is measured, and what they promise of it.
 
 use partita_checker::ObjectLevel;
+use partita_history::object;
 
 use super::{Load, Plan};
+use crate::registry::name_lookup::built_in_workload;
+
+/// The types of objects that a probe can write to, each with its function.
+const PROBE_CALLS: [(&str, &str); 3] = [("register", "write"), ("list", "append"), ("set", "add")];
 
 impl Plan {
     /// Why its liveness can't be measured, if it can't.
@@ -32,6 +37,22 @@ impl Plan {
         let of_target = self.target.facts().run_defaults.max_outage;
         self.max_outage_ms
             .or(of_target.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX)))
+    }
+
+    /// The object and the function of the writes that probe its liveness. It has none if the workload might see them: watches and scans
+    /// would, and a user's own workload may do anything.
+    pub(crate) fn probe_call(&self) -> Option<(&'static str, &'static str)> {
+        let own = built_in_workload(self.workload.name())?.object();
+        let sees_all =
+            [object::MVCC.name, object::ORDERED_MAP.name].contains(&own) || !self.target.has_keys(own);
+        let is_offered = |&(object, f): &(&str, &str)| {
+            self.target.has_keys(object) && self.target.functions(object).contains(&f)
+        };
+        let call = PROBE_CALLS
+            .into_iter()
+            .filter(is_offered)
+            .min_by_key(|it| it.0 != own);
+        call.filter(|_| !sees_all && self.without_majorities().is_none())
     }
 
     pub(crate) fn promises_liveness(&self) -> bool {

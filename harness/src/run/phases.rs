@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use super::checks::online_checker::{OnlineChecker, Tap};
 use super::checks::unpromised_kill;
 use super::checks::watchers::Watchers;
+use super::cluster::recording;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::{self, LiveCluster};
 use super::finish::explanation::PendingExplanation;
@@ -137,6 +138,7 @@ impl Test {
         };
         let factory = &live.clients.factory;
         self.started = Some((factory.target.clone(), Arc::clone(&factory.nodes)));
+        recording::begin(run, &live)?;
         let metrics = live.status.start_recording(&run.directory, &live.recorder);
         // Virtual time waits for a slow machine, and must not depend on it.
         let is_sampled = !run.plan.virtual_time && run.plan.load() == Load::Clients;
@@ -171,8 +173,8 @@ impl Test {
         on_complete_history(observed);
         if observed.ended != EndReason::Violation && run.plan.load() == Load::Clients {
             let _lap = run.times.lap("comparison of the nodes");
-            let is_invalid = recovery::is_invalid(&live, &watchers.online);
-            replica_catch_up::inspect(run, &live, applied.checksums, is_invalid, observed).await;
+            let is_alarmed = watchers.online.is_alarmed();
+            replica_catch_up::inspect(run, &live, applied.checksums, is_alarmed, observed).await;
         }
         metrics.stop().await?;
         if let Some(sampling) = sampling {
@@ -180,9 +182,7 @@ impl Test {
         }
         announcing.shutdown().await;
         observed.snapshots_installed = live.status.snapshots_installed();
-        observed.leaders = live
-            .status
-            .check_leaders(|node| run.deployment.log(cluster, node))?;
+        recording::finish(run, &live)?;
         Ok(true)
     }
 

@@ -178,6 +178,11 @@ impl CheckKind {
         }
     }
 
+    /// Whether it looks at what clients saw, and not at the nodes.
+    pub(crate) fn is_of_history(self) -> bool {
+        matches!(self, Self::Linearizability | Self::Other)
+    }
+
     /// The name of the violation that this check finds in the cluster, whatever values clients saw.
     pub(crate) fn node_violation(self) -> Option<&'static str> {
         match self {

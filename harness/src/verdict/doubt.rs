@@ -24,6 +24,13 @@ pub(crate) enum Doubt {
     Standstill(Duration),
     /// Something outside the test has kept nodes from working, in this way.
     Disturbed(String),
+    /// Padded values may have filled the system, which gave this error.
+    Full(String),
+    /// A node was killed that need not survive that. The `earlier` checks had failed by then.
+    UnpromisedKill {
+        preface: String,
+        earlier: Vec<CheckKind>,
+    },
 }
 
 impl Doubt {
@@ -33,7 +40,10 @@ impl Doubt {
             Doubt::FailsAlone(checks, _) | Doubt::NeverRight(checks, _) => checks.contains(&check),
             Doubt::UnlikeLinux(_) => true,
             // No disturbance makes a correct system give a wrong answer.
-            Doubt::Disturbed(_) => ![CheckKind::Linearizability, CheckKind::Other].contains(&check),
+            Doubt::Disturbed(_) => !check.is_of_history(),
+            Doubt::Full(_) => check == Recovery,
+            // The history is checked again up to the kill.
+            Doubt::UnpromisedKill { earlier, .. } => !check.is_of_history() && !earlier.contains(&check),
             Doubt::Cancelled => [Processes, Recovery, Settle, Members].contains(&check),
             Doubt::Standstill(_) => [Recovery, Settle, Members].contains(&check),
         }
@@ -61,6 +71,14 @@ impl Doubt {
                 Verdict::HarnessFailure,
                 format!("{reason}; but the system may not be to blame: {why}"),
             ),
+            Doubt::Full(error) => (
+                Verdict::NotExercised,
+                format!(
+                    "the system did not serve again, but the padded values may have filled it: `{error}`. Lower --value-size, --rate or \
+                     --time-limit"
+                ),
+            ),
+            Doubt::UnpromisedKill { preface, .. } => (Verdict::Unknown, format!("{preface}{reason}")),
             Doubt::Cancelled => (
                 Verdict::NotExercised,
                 "the signal that interrupted the run has ended nodes, too".into(),

@@ -31,6 +31,7 @@ pub(crate) struct Held {
     claim: String,
     observed: Vec<Observed>,
     skipped: Vec<String>,
+    weaknesses: Vec<String>,
     /// Follows the sentence, whatever the verdict.
     note: Option<String>,
     /// Follows the sentence if nothing was observed.
@@ -53,6 +54,7 @@ impl Held {
             claim: claim.into(),
             observed: Vec::new(),
             skipped: Vec::new(),
+            weaknesses: Vec::new(),
             note: None,
             remedy: None,
         };
@@ -69,6 +71,12 @@ impl Held {
     /// Adds what the check did not look at, each as a clause that stands by itself.
     pub(crate) fn skipping(mut self, skipped: impl IntoIterator<Item = String>) -> Held {
         self.skipped.extend(skipped);
+        self
+    }
+
+    /// Adds what speaks against the claim without refuting it, which makes the pass weak.
+    pub(crate) fn weakly(mut self, weaknesses: impl IntoIterator<Item = String>) -> Held {
+        self.weaknesses.extend(weaknesses);
         self
     }
 
@@ -154,7 +162,10 @@ impl CheckResults {
                 ..Analysis::default()
             }));
         let skipped = match outcome {
-            CheckOutcome::Held(held) if held.has_observed() => held.skipped,
+            CheckOutcome::Held(held) if held.has_observed() => {
+                self.weaknesses.extend(held.weaknesses);
+                held.skipped
+            }
             CheckOutcome::Skipped(why) => vec![why],
             CheckOutcome::Weak(why) => return self.weaknesses.push(why),
             CheckOutcome::Missing(work) => return self.not_exercised.extend(work),
@@ -162,6 +173,20 @@ impl CheckResults {
         };
         self.gaps
             .extend(skipped.into_iter().map(|what| Gap { kind, what }));
+    }
+}
+
+#[cfg(test)]
+impl CheckOutcome {
+    /// `invalid: ...`, `weak: ...` and so on.
+    pub(crate) fn told(&self) -> String {
+        let mut results = CheckResults::default();
+        results.add(CheckKind::Other, self.clone());
+        match (results.weaknesses.first(), self.judged()) {
+            (Some(why), _) => format!("weak: {why}"),
+            (None, Some((verdict, reason))) => format!("{verdict}: {reason}"),
+            (None, None) => "skipped".into(),
+        }
     }
 }
 

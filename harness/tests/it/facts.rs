@@ -148,7 +148,7 @@ fn a_wrapper_with_the_older_methods_has_the_targets_facts() {
         // Later facts have no method.
         (expected.takes_padded_values, expected.stages) = (false, None);
         (expected.url, expected.least_nodes) = (None, 1);
-        expected.has_client_program = false;
+        (expected.has_client_program, expected.election_log) = (false, None);
         (
             expected.has_majorities,
             expected.has_stable_leader,

@@ -35,6 +35,8 @@ use tokio::time::Instant;
 use self::command_faults::InForce;
 use self::corrupted_nodes::CorruptedNodes;
 pub use self::node_names::check_names;
+#[doc(hidden)]
+pub use self::restarts::NodeChange;
 pub(crate) use self::twin::Twin;
 use crate::namespaces::NetnsThread;
 use crate::network::{Endpoint, Interference, Link, LinkFault, Netns, Network, PortRole, Proxy};
@@ -112,6 +114,7 @@ pub struct Cluster {
     pub(crate) corrupted: CorruptedNodes,
     /// The nodes that stay down after an exit with 0.
     may_finish: Mutex<BTreeSet<usize>>,
+    changes: Mutex<Vec<(Instant, usize, NodeChange)>>,
     slow_exits: Mutex<slow_exits::SlowExits>,
     /// The nodes that the latest fault hit.
     last_hit: Mutex<Option<Vec<usize>>>,
@@ -208,6 +211,7 @@ impl Cluster {
             commands: InForce::default(),
             corrupted: CorruptedNodes::default(),
             may_finish: Mutex::default(),
+            changes: Mutex::default(),
             slow_exits: Mutex::default(),
             last_hit: Mutex::default(),
             milestones: Mutex::default(),

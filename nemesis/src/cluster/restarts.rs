@@ -3,11 +3,26 @@
 use std::fs;
 
 use partita_target::LOG_START_FILE;
+use tokio::time::Instant;
 
 use super::{Cluster, ClusterError, UnexpectedExit};
 use crate::node::{OsError, ProcessState};
 
+/// What Partita has done to a node.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub enum NodeChange {
+    Started,
+    Wiped,
+}
+
 impl Cluster {
+    /// Each start and wipe so far, with its time and its node.
+    #[doc(hidden)]
+    pub fn node_changes(&self) -> Vec<(Instant, usize, NodeChange)> {
+        self.changes.lock().clone()
+    }
+
     /// Declares that a node is done when it exits with 0. Healing then does not start it again.
     #[doc(hidden)]
     pub fn let_finish(&self, node: usize) {
@@ -44,7 +59,10 @@ impl Cluster {
     ) -> Result<Option<i32>, OsError> {
         let folder = self.folder(node);
         let length = fs::metadata(folder.join("node.log")).map_or(0, |it| it.len());
-        let started = start()?;
+        let (at, started) = (Instant::now(), start()?);
+        self.changes
+            .lock()
+            .extend(started.map(|_| (at, node, NodeChange::Started)));
         if started.is_some() && length > 0 {
             // A reader must never find it empty. Without it, only `ready.log` is less exact.
             let new = folder.join(format!("{LOG_START_FILE}.new"));

@@ -1,6 +1,7 @@
 //! The observer interface: the status and checksums that nodes report.
 
 use partita_history::Value;
+use serde::{Deserialize, Serialize};
 
 use crate::BoxFuture;
 
@@ -51,7 +52,7 @@ pub trait Observer: Send + Sync {
 }
 
 /// A checksum of a node's state. Nodes at the same position must have the same sum.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checksum {
     /// The log position, or revision, up to which the node has applied operations.
     pub position: u64,
@@ -73,7 +74,7 @@ pub struct Contents {
 
 /// What one node holds.
 #[doc(hidden)]
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replica {
     /// The log position at which it was read.
     pub position: u64,
@@ -83,7 +84,7 @@ pub struct Replica {
 
 /// One part of what a node holds.
 #[doc(hidden)]
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaItem {
     /// The same on all nodes.
     pub name: String,

@@ -399,6 +399,9 @@ pub struct RunDefaults {
     /// `--max-outage`.
     #[doc(hidden)]
     pub max_outage: Option<Duration>,
+    /// An upper limit for `--cold-keys`.
+    #[doc(hidden)]
+    pub cold_keys: Option<u32>,
 }
 
 /// How a process is run: its directory, environment and stop signal.

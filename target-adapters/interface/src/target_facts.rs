@@ -34,6 +34,9 @@ pub struct TargetFacts<'a> {
     /// Whether nodes' logs name at most one leader per term. Logs show every leader, while a status shows only one that leads
     /// when it is polled. `None` means the same as `has_one_leader_a_term`.
     pub logs_one_leader_a_term: Option<bool>,
+    /// A regular expression for the line that a node logs when it has itself won an election. Its first group is the term. Without it,
+    /// such lines are guessed, and can only make a pass weak.
+    pub election_log: Option<&'a str>,
     /// Whether the nodes serve all types of objects that the target offers. If not, only the user knows which they serve, and
     /// Partita tries no other.
     pub serves_all_objects: bool,
@@ -257,6 +260,7 @@ impl Default for TargetFacts<'_> {
             has_leader: true,
             has_one_leader_a_term: false,
             logs_one_leader_a_term: None,
+            election_log: None,
             serves_all_objects: true,
             reads_locally: false,
             isolations: &[],

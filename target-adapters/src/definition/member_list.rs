@@ -18,35 +18,41 @@ pub(super) fn identify(cluster: &[Node], text: &str) -> Option<usize> {
     placeholders::named(cluster, text).or_else(numbered)
 }
 
-/// The nodes in a list, or in an object with a member for each. Entries that name no node are left out.
+/// The names of the nodes in a list, or in an object with a member for each. An entry that names no node is given as it stands. But
+/// if that is an object, whose parts may differ from node to node, it is `?`.
 ///
 /// # Errors
 /// If no entry names one: what was found instead, and what to do.
-pub(super) fn read(cluster: &[Node], listed: Option<&Json>) -> Result<Vec<usize>, String> {
+pub(super) fn read(cluster: &[Node], listed: Option<&Json>) -> Result<Vec<String>, String> {
     let entry = |entry: &Json| match entry {
-        Json::Object(_) => only_node_in(cluster, entry),
-        plain => identify(cluster, &text(plain)),
+        Json::Object(_) => only_node_in(cluster, entry).ok_or_else(|| "?".to_owned()),
+        plain => identify(cluster, &text(plain)).ok_or_else(|| text(plain).to_string()),
     };
     let Some(listed) = listed else {
         return Err("there is nothing at its pointer".into());
     };
-    let nodes: Vec<usize> = match listed {
-        Json::Array(entries) => entries.iter().filter_map(entry).collect(),
+    let nodes: Vec<Result<usize, String>> = match listed {
+        Json::Array(entries) => entries.iter().filter(|it| !it.is_null()).map(entry).collect(),
         // A key that is a number may be anything.
         Json::Object(entries) => (entries.iter())
-            .filter_map(|(key, value)| {
-                placeholders::named(cluster, key).or_else(|| only_node_in(cluster, value))
+            .map(|(key, value)| {
+                placeholders::named(cluster, key)
+                    .or_else(|| only_node_in(cluster, value))
+                    .ok_or_else(|| key.clone())
             })
             .collect(),
         _ => Vec::new(),
     };
-    if nodes.is_empty() {
+    if nodes.iter().all(Result::is_err) {
         return Err(format!(
             "it names no node in `{}`. Point to the nodes' names, numbers or addresses, as in members = \"/servers/*/id\"",
             shown(listed.to_string().as_bytes())
         ));
     }
-    Ok(nodes)
+    Ok(nodes
+        .into_iter()
+        .map(|it| it.map_or_else(|unknown| unknown, |node| cluster[node].name.clone()))
+        .collect())
 }
 
 /// The node whose name or address is among the strings of an entry, if there is just one. A number there may be a term.
@@ -95,13 +101,15 @@ mod tests {
     fn members_are_plain_values_or_objects_that_name_one_node() {
         let cluster = crate::tests::cluster();
         for listed in [
-            json!(["n1", 3, "another"]),
+            json!(["n1", 3]),
             json!([{ "ID": "n1", "term": 2 }, { "Address": "10.0.0.3:7000", "Suffrage": 2 }]),
             json!([{ "peerURLs": ["http://10.0.0.1:7000"] }, { "name": "n3", "at": { "host": "10.0.0.3" } }]),
             json!({ "n1": { "voter": true }, "x7": { "name": "n3" } }),
         ] {
-            assert_eq!(read(&cluster, Some(&listed)), Ok(vec![0, 2]), "{listed}");
+            assert_eq!(read(&cluster, Some(&listed)).unwrap(), ["n1", "n3"], "{listed}");
         }
+        let with_others = json!(["n1", "7f3a", { "id": "old" }]);
+        assert_eq!(read(&cluster, Some(&with_others)).unwrap(), ["n1", "7f3a", "?"]);
         for listed in [
             json!([{ "id": 1 }]),
             json!([{ "name": "n1", "leader": "n2" }]),

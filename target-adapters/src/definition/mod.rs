@@ -301,6 +301,7 @@ impl Target for DefinedTarget {
         name: self.definition.name,
         summary: self.definition.summary,
         has_leader: self.definition.status.as_ref().is_some_and(validated::StatusSpec::reports_leader),
+        election_log: self.definition.status.as_ref().and_then(|status| status.election_log.as_deref()),
         has_one_leader_a_term: self.definition.status.as_ref().is_some_and(|status| status.one_leader_a_term),
         reads_locally: self.definition.reads_locally,
         needs_own_addresses: self.definition.needs_own_addresses,

@@ -313,7 +313,7 @@ impl DefinedObserver {
             .and_then(|it| self.filled(it, node).find(&lists));
         let learners = member_list::read(&self.cluster, learners.as_deref()).unwrap_or_default();
         let mut voters = self.members(node, listed.as_deref(), is_due);
-        voters.retain(|name| learners.iter().all(|&it| self.cluster[it].name != *name));
+        voters.retain(|name| !learners.contains(name));
         Some(voters)
     }
 
@@ -325,10 +325,7 @@ impl DefinedObserver {
             Err(why) if is_due => self.note_unfit_members(node, why),
             Err(_) => {}
         }
-        read.into_iter()
-            .flatten()
-            .map(|node| self.cluster[node].name.clone())
-            .collect()
+        read.unwrap_or_default()
     }
 
     fn note_unfit_members(&self, node: usize, why: &str) {

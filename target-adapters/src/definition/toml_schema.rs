@@ -209,6 +209,8 @@ pub(super) struct Run {
     pub(super) max_outage: Option<Text>,
     #[serde(default, alias = "stable-leader")]
     pub(super) stable_leader: bool,
+    #[serde(alias = "cold-keys")]
+    pub(super) cold_keys: Option<u32>,
     pub(super) sanitizers: Option<bool>,
     #[serde(default, alias = "forbidden-logs")]
     pub(super) forbidden_logs: Vec<Text>,
@@ -279,6 +281,7 @@ pub(super) struct Status {
     pub(super) position: Option<Spanned<String>>,
     #[serde(default)]
     pub(super) one_leader_a_term: bool,
+    pub(super) election_log: Option<Text>,
     pub(super) members: Option<Spanned<String>>,
     pub(super) learners: Option<Spanned<String>>,
     pub(super) members_from: Option<Spanned<MembersFrom>>,

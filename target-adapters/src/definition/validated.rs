@@ -218,6 +218,7 @@ pub(super) struct StatusSpec {
     pub(super) position: Option<Pointer>,
     /// Whether two leaders in one term are a violation.
     pub(super) one_leader_a_term: bool,
+    pub(super) election_log: Option<String>,
     pub(super) members: Option<Pointer>,
     /// Those without a vote, whether or not they are among the `members`.
     pub(super) learners: Option<Pointer>,

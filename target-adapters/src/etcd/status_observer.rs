@@ -174,7 +174,11 @@ fn to_status(cluster: &[Node], ids: &[String], status: &StatusBody, members: &Me
         commit: number(&status.raft_index),
         applied: number(&status.raft_applied_index),
         log_bytes: number(&status.db_size),
-        members: Some(voters.filter_map(name).collect()),
+        members: Some(
+            voters
+                .map(|it| name(it).unwrap_or_else(|| it.id.clone()))
+                .collect(),
+        ),
         ..Status::default()
     }
 }

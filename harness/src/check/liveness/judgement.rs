@@ -3,15 +3,15 @@
 use partita_history::clock;
 use partita_reports::run::{DEPOSITIONS, LONG_OUTAGE, OUTAGE, STANDSTILL};
 
-use super::{Depositions, Liveness, Outage, SECOND, Standstill, outages};
-use crate::verdict::CheckOutcome::{self, Invalid, Skipped};
+use super::{Depositions, Liveness, Outage, Standstill, USUAL_LIMIT, outages};
+use crate::verdict::CheckOutcome::{self, Invalid, Skipped, Weak};
 use crate::verdict::{CheckKind, Held};
 
-/// Without a promise, a run points out what this one would not allow. It leaves time for an election that has to be repeated.
-const USUAL_LIMIT: u64 = 3 * SECOND;
 const PROMISE: &str = "pass `--max-outage 3s`, or write `max_outage = \"3s\"` under [run] in a definition";
 const PROMISE_OF_LEADER: &str =
     "write `stable_leader = true` under [run] in a definition, or pass `--max-outage 3s` for etcd or raft";
+const UNPROBED: &str =
+    "outages while the workload sent no write, since Partita could make no writes of its own";
 /// A lost heartbeat can depose any leader, and its successor may meet a late candidate.
 const DEPOSITIONS_MAX: u64 = 2;
 
@@ -59,10 +59,13 @@ impl Liveness {
             )
         });
         match self.longest_outage().filter(|it| it.length > limit) {
-            Some(it) => Skipped(format!(
-                "whether an outage of {} broke the promise, since no new write is known to have reached the healthy nodes after its first {}",
+            Some(it) => Weak(format!(
+                "an outage of {} may have broken the promise, but {}",
                 clock(it.length, 1),
-                clock(it.certain, 1)
+                match it.may_be_slowness {
+                    true => "the log grew while writes timed out, so they may only have been slow",
+                    false => "the healthy nodes are not known to have been asked throughout",
+                }
             )),
             None if self.writes == 0 => Skipped(
                 starved.unwrap_or("outages, since no write was sent while a majority was healthy".into()),
@@ -74,6 +77,7 @@ impl Liveness {
                 "write",
             )
             .skipping(starved)
+            .skipping((!self.has_probes).then(|| UNPROBED.to_owned()))
             .into(),
         }
     }
@@ -88,7 +92,7 @@ impl Liveness {
 
     fn check_leaders(&self) -> CheckOutcome {
         match self.many_depositions() {
-            Some(it) => Invalid(self.conditions.depositions(it)),
+            Some(it) => Invalid(format!("{}. Raft keeps this promise only with pre-vote", self.conditions.depositions(it))),
             None if self.leader_statuses == 0 => Skipped(
                 "whether the leader is stable, since none was seen while a majority was healthy".into(),
             ),

@@ -1,7 +1,8 @@
 //! Checks that a healthy majority makes progress while faults are in force, in a run and in `partita check`.
 //!
 //! [`majorities`] finds the periods in which some majority of the members had no fault. Within each, [`outages`] looks at the
-//! history, and [`statuses`] at what the nodes said. [`judgement`] holds the worst of each kind against the promise, in [`words`].
+//! probes and the history, and [`statuses`] at what the nodes said.
+//! [`judgement`] holds the worst of each kind against the promise, in [`words`].
 //! All times are nanoseconds on the run's clock.
 
 mod judgement;
@@ -15,19 +16,22 @@ use std::ops::Range;
 use std::path::Path;
 
 use partita_history::History;
-use partita_reports::run::{LIVENESS_FILE, Metric};
+use partita_reports::run::LIVENESS_FILE;
 use serde::{Deserialize, Serialize};
 
 use self::majorities::Period;
 use self::outages::{Outage, Writes};
-use self::statuses::{Depositions, Standstill, Statuses};
+use self::statuses::{Depositions, Standstill, Status, Statuses};
+use super::node_record::NodeRecord;
 use crate::os::files;
 
 const SECOND: u64 = 1_000_000_000;
 /// A fault or a starved machine may show its effect this much later.
 const AFTERMATH: u64 = SECOND;
+/// Without a promise, a run points out what this one would not allow. It leaves time for an election that has to be repeated.
+const USUAL_LIMIT: u64 = 3 * SECOND;
 
-/// All that the check needs beside the history and the statuses.
+/// All that the check needs beside the history and the record of the nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Conditions {
@@ -64,7 +68,7 @@ pub(crate) struct Impairment {
 #[serde(default)]
 pub(crate) struct Stored {
     format: u32,
-    conditions: Conditions,
+    pub(super) conditions: Conditions,
     longest_outage: Option<Range<u64>>,
     /// The longest outage that began under each fault or just after it, and under no fault of another name.
     pub(crate) by_fault: BTreeMap<String, u64>,
@@ -89,9 +93,15 @@ pub(crate) struct Liveness {
     writes: u64,
     leader_statuses: u64,
     positions: u64,
+    /// Whether any probe has succeeded.
+    has_probes: bool,
 }
 
 impl Conditions {
+    fn limit(&self) -> u64 {
+        self.max_outage.unwrap_or(USUAL_LIMIT)
+    }
+
     /// The length of a time, without what the machine took of it.
     fn unstarved(&self, time: &Range<u64>) -> u64 {
         let first = self.starved.partition_point(|it| it.end <= time.start);
@@ -114,15 +124,15 @@ fn within<'a, T>(items: &'a [T], time: &Range<u64>, at: impl Fn(&T) -> u64) -> &
 }
 
 impl Liveness {
-    pub(crate) fn measure(conditions: Conditions, history: &History, metrics: &[Metric]) -> Liveness {
+    pub(crate) fn measure(conditions: Conditions, history: &History, record: &NodeRecord) -> Liveness {
         let (statuses, writes) = (
-            Statuses::new(&conditions, metrics),
-            Writes::new(&conditions, history),
+            Statuses::new(&conditions, record),
+            Writes::new(&conditions, history, record),
         );
         let periods = majorities::periods(&conditions, |node, time| statuses.first_answer(node, time));
         let healthy = majorities::union(&periods);
         let count =
-            |is_such: fn(&Metric) -> bool| healthy.iter().map(|time| statuses.count(time, is_such)).sum();
+            |is_such: fn(&Status<'_>) -> bool| healthy.iter().map(|time| statuses.count(time, is_such)).sum();
         Liveness {
             outages: periods
                 .iter()
@@ -138,22 +148,10 @@ impl Liveness {
                 .max_by_key(|it| it.unexcused),
             writes: healthy.iter().map(|time| writes.count(time)).sum(),
             leader_statuses: count(statuses::leads),
-            positions: count(|it| it.applied > Some(0)),
+            positions: count(|it| it.applied > 0),
+            has_probes: writes.has_probes,
             conditions,
         }
-    }
-
-    /// Measures with the statuses that are in a run directory.
-    pub(crate) fn of_run(run: &Path, conditions: Conditions, history: &History) -> anyhow::Result<Liveness> {
-        let metrics = partita_reports::read_records(&run.join("metrics.jsonl"), &mut Vec::new())?;
-        Ok(Liveness::measure(conditions, history, &metrics))
-    }
-
-    /// Measures a stored run again, if it was measured.
-    pub(crate) fn again(run: &Path, history: &History) -> anyhow::Result<Option<Liveness>> {
-        Stored::read(run)?
-            .map(|it| Liveness::of_run(run, it.conditions, history))
-            .transpose()
     }
 
     fn longest_outage(&self) -> Option<&Outage> {
@@ -185,5 +183,7 @@ impl Liveness {
     }
 }
 
+#[cfg(test)]
+mod drawn_tests;
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,6 @@
 //! Finds the times in which a healthy majority was asked for writes, and no node served one.
+//!
+//! Any answered write ends an outage. That the nodes were asked in vain is shown by probes, and by the history only if there are none.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -7,6 +9,7 @@ use partita_checker::run::is_answer;
 use partita_history::{History, Outcome, object};
 
 use super::{Conditions, Period, SECOND, Statuses, within};
+use crate::check::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
 
 /// Writes to a healthy system take this long now and then.
 pub(super) const SHORTEST: u64 = SECOND / 5;
@@ -18,9 +21,10 @@ pub(super) struct Outage {
     pub(super) period: Period,
     /// As clients saw it, without what the machine took.
     pub(super) length: u64,
-    /// The part of that until each healthy node that might have served was last asked in vain. After that, the clients may all have
-    /// waited for requests that were lost.
+    /// The longest part of that in which each healthy node that might have served was asked in vain again and again.
     pub(super) certain: u64,
+    /// Whether writes that were given up may have succeeded.
+    pub(super) may_be_slowness: bool,
     /// The node that the healthy nodes took for the leader throughout.
     pub(super) leader: Option<usize>,
 }
@@ -32,30 +36,37 @@ struct Write {
     first_node: Option<usize>,
     last_node: Option<usize>,
     is_answered: bool,
-    is_unknown: bool,
+    /// Its outcome is unknown, and not because of a prompt error.
+    is_given_up: bool,
 }
 
 impl Write {
-    /// The last moment of an outage at which this shows that the node did not serve.
-    fn unserved_at(&self, node: usize, outage: &Range<u64>) -> Option<u64> {
-        match self.last_node == Some(node) {
-            true if self.is_answered => Some(outage.end),
-            is_last => (is_last || self.first_node == Some(node)).then_some(self.during.start),
+    fn has_waited(&self) -> bool {
+        self.during.end.saturating_sub(self.during.start) >= SHORTEST
+    }
+
+    /// Whether this shows that the node did not serve when it began.
+    fn was_in_vain_at(&self, node: usize) -> bool {
+        let ends = [self.first_node, self.last_node];
+        match self.is_answered {
+            true => ends == [Some(node); 2] && self.has_waited(),
+            false => ends.contains(&Some(node)),
         }
     }
 }
 
-/// The writes of a history.
+/// The writes of a run.
 pub(super) struct Writes<'a> {
     conditions: &'a Conditions,
-    /// In the order in which they began.
+    pub(super) has_probes: bool,
+    /// The probes, or else the writes of the history, in the order in which they began.
     all: Vec<Write>,
-    /// When they were answered, in order.
+    /// When writes of either kind were answered, in order.
     answers: Vec<u64>,
 }
 
 impl<'a> Writes<'a> {
-    pub(super) fn new(conditions: &'a Conditions, history: &History) -> Writes<'a> {
+    pub(super) fn new(conditions: &'a Conditions, history: &History, record: &NodeRecord) -> Writes<'a> {
         let (mut all, mut processes) = (Vec::new(), BTreeSet::new());
         for it in history.operations() {
             let is_at_home = processes.insert(it.process);
@@ -68,6 +79,8 @@ impl<'a> Writes<'a> {
                 continue;
             }
             let worker = it.process.checked_rem(conditions.homes.len() as u64);
+            let has_waited =
+                during.end.saturating_sub(during.start) >= SHORTEST.min(conditions.operation_timeout / 2);
             all.push(Write {
                 during,
                 first_node: worker
@@ -78,14 +91,24 @@ impl<'a> Writes<'a> {
                     .iter()
                     .position(|name| Some(name.as_str()) == it.node),
                 is_answered,
-                is_unknown: it.outcome == Outcome::Info,
+                is_given_up: it.outcome == Outcome::Info && has_waited,
             });
         }
-        let mut answers = Vec::from_iter(all.iter().filter(|it| it.is_answered).map(|it| it.during.end));
+        let mut probes = Vec::from_iter(record.entries.iter().filter_map(|it| probe(conditions, it)));
+        probes.sort_by_key(|it| it.during.start);
+        let mut answers = Vec::from_iter(
+            all.iter()
+                .chain(&probes)
+                .filter(|it| it.is_answered)
+                .map(|it| it.during.end),
+        );
         answers.sort_unstable();
+        // A system that does not take the probes' key is not down.
+        let has_probes = probes.iter().any(|it| it.is_answered);
         Writes {
             conditions,
-            all,
+            has_probes,
+            all: if has_probes { probes } else { all },
             answers,
         }
     }
@@ -100,21 +123,13 @@ impl<'a> Writes<'a> {
 
     pub(super) fn outages(&self, period: &Period, statuses: &Statuses<'_>) -> Vec<Outage> {
         let answers = within(&self.answers, &period.during, |&it| it).iter().copied();
-        let gaps = between(period.during.clone(), answers).flat_map(|gap| {
-            // A write that its client gave up has succeeded if the log has grown: the system is slow, but it serves.
-            let given_up = self
-                .begun(&gap)
-                .iter()
-                .find(|it| it.is_unknown)
-                .map_or(gap.end, |it| it.during.start);
-            let commits = statuses.commits(&period.part(given_up..gap.end));
-            between(gap, commits.into_iter())
-        });
-        let silence = self
-            .conditions
-            .operation_timeout
-            .max(SECOND)
-            .saturating_mul(SILENT_TIMEOUTS);
+        let gaps = between(period.during.clone(), answers);
+        let pause = if self.has_probes {
+            self.conditions.limit()
+        } else {
+            self.conditions.operation_timeout
+        };
+        let silence = pause.max(SECOND).saturating_mul(SILENT_TIMEOUTS);
         let mut outages = Vec::new();
         for gap in gaps {
             let steady = self
@@ -129,26 +144,87 @@ impl<'a> Writes<'a> {
     fn outage(&self, period: &Period, writes: &[Write], end: u64, statuses: &Statuses<'_>) -> Option<Outage> {
         let time = writes.first()?.during.start..writes.iter().map(|it| it.during.end).max()?.min(end);
         let length = Some(self.conditions.unstarved(&time)).filter(|&it| it >= SHORTEST)?;
-        let last_asked = |&node: &usize| {
+        let outage = period.part(time.clone());
+        let commits = self.unacknowledged_commits(&outage, writes, statuses);
+        let asked = |&node: &usize| {
             writes
                 .iter()
-                .filter_map(|it| it.unserved_at(node, &time))
-                .max()
-                .unwrap_or(time.start)
+                .filter(move |it| it.was_in_vain_at(node))
+                .map(|it| it.during.start)
         };
+        let mut certain = Vec::from_iter(between(time.clone(), commits.iter().copied()));
+        certain = overlap(&certain, &self.covered(period.nodes.iter().flat_map(asked)));
         // Followers need not pass requests on, so whoever may have led must have been asked itself.
-        let of_each = period
-            .nodes
-            .iter()
-            .map(|node| last_asked(node).max(statuses.follows_until(*node, &time)));
-        let until = of_each.min().min(period.nodes.iter().map(last_asked).max())?;
+        for node in &period.nodes {
+            certain = overlap(
+                &certain,
+                &self.covered(asked(node).chain(statuses.following(*node, &time))),
+            );
+        }
         Some(Outage {
             length,
-            certain: self.conditions.unstarved(&(time.start..until)),
-            leader: statuses.lasting_leader(&period.part(time.clone())),
-            period: period.part(time),
+            certain: certain
+                .iter()
+                .map(|it| self.conditions.unstarved(it))
+                .max()
+                .unwrap_or(0),
+            may_be_slowness: !commits.is_empty(),
+            leader: statuses.lasting_leader(&outage),
+            period: outage,
         })
     }
+
+    /// When the log grew, perhaps by a write that was given up at a healthy node. Then the system may be slow, but serve.
+    fn unacknowledged_commits(&self, outage: &Period, writes: &[Write], statuses: &Statuses<'_>) -> Vec<u64> {
+        let is_at_healthy = |it: &Write| it.last_node.is_none_or(|node| outage.nodes.contains(&node));
+        let mut given_up = writes
+            .iter()
+            .filter(|it| it.is_given_up && is_at_healthy(it))
+            .peekable();
+        let (mut commits, mut until) = (statuses.commits(outage), 0);
+        commits.retain(|&time| {
+            while let Some(write) = given_up.next_if(|it| it.during.start <= time) {
+                until = until.max(write.during.end.saturating_add(self.conditions.limit() / 2));
+            }
+            time <= until
+        });
+        commits
+    }
+
+    /// The times that these moments cover without a pause of over half the limit. A node may have served in a longer one.
+    fn covered(&self, moments: impl Iterator<Item = u64>) -> Vec<Range<u64>> {
+        let mut moments = Vec::from_iter(moments);
+        moments.sort_unstable();
+        let dense = moments.chunk_by(|a, b| b - a <= self.conditions.limit() / 2);
+        dense.map(|it| it[0]..it[it.len() - 1]).collect()
+    }
+}
+
+fn probe(conditions: &Conditions, entry: &Entry) -> Option<Write> {
+    let Event::Probe { began, outcome } = &entry.event else {
+        return None;
+    };
+    let node = conditions.nodes.iter().position(|it| *it == entry.node);
+    Some(Write {
+        during: *began..entry.time,
+        first_node: node,
+        last_node: node,
+        is_answered: *outcome == ProbeOutcome::Ok {},
+        is_given_up: matches!(outcome, ProbeOutcome::Info { .. })
+            && entry.time.saturating_sub(*began) >= SHORTEST,
+    })
+}
+
+/// What two lists of times have in common. Each is in order, and without overlaps.
+fn overlap(some: &[Range<u64>], others: &[Range<u64>]) -> Vec<Range<u64>> {
+    let parts = some.iter().flat_map(|one| {
+        let later = &others[others.partition_point(|it| it.end <= one.start)..];
+        later
+            .iter()
+            .take_while(|it| it.start < one.end)
+            .map(|it| it.start.max(one.start)..it.end.min(one.end))
+    });
+    parts.collect()
 }
 
 /// The parts into which these moments, which are in order, cut a time. Short ones are left out.

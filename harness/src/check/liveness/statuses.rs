@@ -2,9 +2,19 @@
 
 use std::ops::Range;
 
-use partita_reports::run::Metric;
-
 use super::{AFTERMATH, Conditions, Period, within};
+use crate::check::node_record::{Entry, Event, NodeRecord};
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Status<'a> {
+    time: u64,
+    is_leader: bool,
+    term: u64,
+    leader: Option<&'a String>,
+    pub(super) applied: u64,
+    /// The node gave none, and the rest is from its last.
+    is_silent: bool,
+}
 
 /// How often a healthy leader lost its term.
 #[derive(Clone, Debug)]
@@ -19,6 +29,8 @@ pub(super) struct Depositions {
 pub(super) struct Standstill {
     pub(super) node: usize,
     pub(super) position: u64,
+    /// Whether it had stopped giving statuses in the end.
+    pub(super) is_silent: bool,
     pub(super) ahead: usize,
     pub(super) reached: u64,
     pub(super) during: Range<u64>,
@@ -27,34 +39,62 @@ pub(super) struct Standstill {
     pub(super) unexcused: u64,
 }
 
-pub(super) fn leads(status: &Metric) -> bool {
-    status.role.as_deref() == Some("leader")
+pub(super) fn leads(status: &Status<'_>) -> bool {
+    status.is_leader
 }
 
 /// The statuses with which each node has answered, in order.
 pub(super) struct Statuses<'a> {
     conditions: &'a Conditions,
-    by_node: Vec<Vec<&'a Metric>>,
+    by_node: Vec<Vec<Status<'a>>>,
+    /// The same, and the times at which it was asked in vain.
+    polls: Vec<Vec<Status<'a>>>,
     has_leaders: bool,
 }
 
 impl<'a> Statuses<'a> {
-    pub(super) fn new(conditions: &'a Conditions, metrics: &'a [Metric]) -> Statuses<'a> {
-        let of_node = |name: &String| Vec::from_iter(metrics.iter().filter(|it| it.up && it.node == *name));
+    pub(super) fn new(conditions: &'a Conditions, record: &'a NodeRecord) -> Statuses<'a> {
+        let of_node = |name: &'a String| {
+            let mut last = Status::default();
+            Vec::from_iter(record.of_node(name).filter_map(|Entry { time, event, .. }| {
+                last = match event {
+                    Event::Status(it) => Status {
+                        time: *time,
+                        is_leader: it.role == "leader",
+                        term: it.term,
+                        leader: it.leader.as_ref(),
+                        applied: it.applied,
+                        is_silent: false,
+                    },
+                    Event::Silent { .. } => Status {
+                        time: *time,
+                        is_silent: true,
+                        ..last
+                    },
+                    _ => return None,
+                };
+                Some(last)
+            }))
+        };
+        let polls = Vec::from_iter(conditions.nodes.iter().map(of_node));
         Statuses {
             conditions,
-            by_node: conditions.nodes.iter().map(of_node).collect(),
-            has_leaders: metrics.iter().any(leads),
+            by_node: polls
+                .iter()
+                .map(|own| own.iter().filter(|it| !it.is_silent).copied().collect())
+                .collect(),
+            has_leaders: polls.iter().flatten().any(leads),
+            polls,
         }
     }
 
-    fn of(&self, node: usize, time: &Range<u64>) -> &[&'a Metric] {
+    fn of(&self, node: usize, time: &Range<u64>) -> &[Status<'a>] {
         self.by_node
             .get(node)
             .map_or(&[], |all| within(all, time, |it| it.time))
     }
 
-    pub(super) fn count(&self, time: &Range<u64>, is_such: fn(&Metric) -> bool) -> u64 {
+    pub(super) fn count(&self, time: &Range<u64>, is_such: fn(&Status<'_>) -> bool) -> u64 {
         (0..self.by_node.len())
             .flat_map(|node| self.of(node, time))
             .filter(|it| is_such(it))
@@ -67,13 +107,12 @@ impl<'a> Statuses<'a> {
             .map_or(u64::MAX, |it| it.time)
     }
 
-    /// Until when in a time the node is known not to have led.
-    pub(super) fn follows_until(&self, node: usize, time: &Range<u64>) -> u64 {
-        let following = self
-            .of(node, time)
+    /// When in a time the node was seen not to lead.
+    pub(super) fn following(&self, node: usize, time: &Range<u64>) -> impl Iterator<Item = u64> {
+        self.of(node, time)
             .iter()
-            .take_while(|it| self.has_leaders && !leads(it));
-        following.last().map_or(time.start, |it| it.time)
+            .filter(|it| self.has_leaders && !leads(it))
+            .map(|it| it.time)
     }
 
     /// The leader, if these nodes named the same throughout, and it never denied that.
@@ -82,11 +121,11 @@ impl<'a> Statuses<'a> {
             .nodes
             .iter()
             .flat_map(|&node| self.of(node, &period.during))
-            .map(|it| it.leader.as_ref());
+            .map(|it| it.leader);
         let name = named.next()?.filter(|&first| named.all(|it| it == Some(first)))?;
         let leader = self.conditions.nodes.iter().position(|it| it == name)?;
         let own = self.of(leader, &period.during);
-        (own.len() > 1 && own.iter().all(|it| leads(it))).then_some(leader)
+        (own.len() > 1 && own.iter().all(leads)).then_some(leader)
     }
 
     /// When one of these nodes was seen at a new highest position, in order. A new leader's own entry is no client's write.
@@ -98,7 +137,7 @@ impl<'a> Statuses<'a> {
                 .flat_map(|&node| self.of(node, &period.during).windows(3)),
         );
         steps.sort_by_key(|it| it[2].time);
-        let mut highest = None;
+        let mut highest = 0;
         steps.retain(|it| {
             let before = highest.max(it[1].applied);
             highest = before.max(it[2].applied);
@@ -114,8 +153,8 @@ impl<'a> Statuses<'a> {
             .iter()
             .flat_map(|&node| self.of(node, &time).windows(3));
         // A single status may mix the role of one term with the number of another.
-        let is_same_reign = |a: &Metric, b: &Metric| leads(a) && leads(b) && a.term == b.term;
-        let ends = steps.filter(|it| is_same_reign(it[0], it[1]) && !is_same_reign(it[1], it[2]));
+        let is_same_reign = |a: &Status<'_>, b: &Status<'_>| leads(a) && leads(b) && a.term == b.term;
+        let ends = steps.filter(|it| is_same_reign(&it[0], &it[1]) && !is_same_reign(&it[1], &it[2]));
         let ends = ends.map(|it| it[1].time - AFTERMATH..it[2].time);
         let ends = Vec::from_iter(
             ends.filter(|it| self.conditions.unstarved(it) == it.end.saturating_sub(it.start)),
@@ -131,11 +170,10 @@ impl<'a> Statuses<'a> {
         let replicas = period
             .nodes
             .iter()
-            .filter(|&&node| self.by_node[node].iter().any(|it| it.applied > Some(0)));
+            .filter(|&&node| self.by_node[node].iter().any(|it| it.applied > 0));
         let mut all = Vec::new();
         for &node in replicas {
-            for still in self
-                .of(node, &period.during)
+            for still in within(&self.polls[node], &period.during, |it| it.time)
                 .chunk_by(|a, b| a.applied == b.applied)
             {
                 all.extend(
@@ -153,13 +191,13 @@ impl<'a> Statuses<'a> {
         &self,
         period: &Period,
         node: usize,
-        still: &[&Metric],
+        still: &[Status<'_>],
         ahead: usize,
     ) -> Option<Standstill> {
         let (first, last) = (still.first()?, still.last()?);
         // Followers need not pass entries on, so a replica that is cut off from the leader may stay behind them.
         let is_source =
-            |it: &Metric| leads(it) || !self.has_leaders && period.nodes.len() == self.by_node.len();
+            |it: &Status<'_>| leads(it) || !self.has_leaders && period.nodes.len() == self.by_node.len();
         let others = self.of(ahead, &(first.time..last.time));
         let stretches = others.split(|it| !is_source(it) || it.applied <= first.applied);
         let others = stretches.max_by_key(|it| it.len())?;
@@ -173,9 +211,10 @@ impl<'a> Statuses<'a> {
         let away = during.start.saturating_sub(moved.map_or(0, |it| it[0].time));
         Some(Standstill {
             node,
-            position: first.applied?,
+            position: first.applied,
+            is_silent: last.is_silent,
             ahead,
-            reached: advanced.applied?,
+            reached: advanced.applied,
             unexcused: self.conditions.unstarved(&during).saturating_sub(away),
             during,
         })

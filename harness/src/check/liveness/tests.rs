@@ -1,4 +1,5 @@
 use partita_history::{Event, EventType, OpEvent, Value};
+use partita_reports::run::Metric;
 use rand::RngExt;
 
 use super::*;
@@ -100,7 +101,11 @@ impl Case {
             stable_leader: true,
             ..Conditions::default()
         };
-        Liveness::measure(conditions, &history, &metrics)
+        let record = NodeRecord {
+            entries: metrics.into_iter().map(Into::into).collect(),
+            ..NodeRecord::default()
+        };
+        Liveness::measure(conditions, &history, &record)
     }
 
     fn violations(self) -> Vec<CheckKind> {

@@ -134,9 +134,14 @@ impl Conditions {
 
     pub(super) fn standstill(&self, it: &Standstill) -> String {
         format!(
-            "for {} {} stayed at position {}, while {} went on to {}, although both were healthy and connected. {}",
+            "for {} {} {} position {}, while {} went on to {}, although both were healthy and connected. {}",
             clock(it.during.end.saturating_sub(it.during.start), 1),
             self.names(&[it.node]),
+            if it.is_silent {
+                "gave no status beyond"
+            } else {
+                "stayed at"
+            },
             it.position,
             self.names(&[it.ahead]),
             it.reached,

@@ -5,6 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context;
 use futures_util::future::OptionFuture;
+use futures_util::future::join_all;
 use partita_generator::Op;
 use partita_history::{Outcome, Value, object, ordered_map};
 use partita_nemesis::Cluster;
@@ -270,7 +271,11 @@ async fn until_none<T>(limit: Duration, complaint: impl AsyncFn() -> Option<T>) 
 async fn unfit(run: &RunContext<'_>, launcher: &Launcher, status: &StatusPoller) -> Option<Vec<String>> {
     status.poll_all().await;
     // Runs don't compare the nodes of an existing cluster.
-    let sums = OptionFuture::from((!run.plan.placement.is_attached()).then(|| status.checksums(|| 0))).await;
+    let sums = OptionFuture::from(
+        (!run.plan.placement.is_attached())
+            .then(|| join_all((0..run.plan.nodes.len()).map(|node| status.observer.checksum(node)))),
+    )
+    .await;
     let mut unfit = Vec::new();
     for remark in launcher.target.remarks() {
         if let Remark::UnfitPointer { text, .. } = remark {

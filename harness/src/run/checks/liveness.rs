@@ -7,6 +7,7 @@ use partita_reports::run::{LIVENESS_FILE, OUTAGE, Summary};
 
 use super::Evidence;
 use crate::check::liveness::{Conditions, Impairment, Liveness};
+use crate::check::node_record::NodeRecord;
 use crate::os::files;
 use crate::plan::Plan;
 use crate::run::observe::controller_observations::Observations;
@@ -20,6 +21,7 @@ pub(crate) fn measure(
     plan: &Plan,
     run: &Path,
     history: &History,
+    record: &NodeRecord,
     observed: &Observations,
     summary: &mut Summary,
 ) -> anyhow::Result<Option<Liveness>> {
@@ -43,25 +45,34 @@ pub(crate) fn measure(
     } else {
         0
     };
-    // What follows an exit or a kill that the system need not survive is no finding of its own.
-    let ends = [
-        observed.first_exit.as_ref().map(|it| it.1),
-        observed.circumstances.unpromised_kill.as_ref().map(|it| it.time),
-    ];
+    // A node that has crashed never counts again, and the others are held to the promise. That is too much if it was in the middle of a
+    // change of members.
+    impairments.extend(observed.circumstances.crashes.iter().map(|crash| {
+        Impairment {
+            during: crash.time.unwrap_or(0)..u64::MAX,
+            nodes: (0..plan.nodes.len())
+                .filter(|&it| plan.nodes[it] == crash.node || plan.changes_members())
+                .collect(),
+            ..Impairment::default()
+        }
+    }));
+    // What follows a kill that the system need not survive is no finding of its own.
+    let kill = observed
+        .circumstances
+        .unpromised_kill
+        .as_ref()
+        .map_or(u64::MAX, |it| it.time);
     let conditions = Conditions {
         nodes: plan.nodes.clone(),
         homes: plan.homes().into_iter().cycle().take(workers).collect(),
         operation_timeout: plan.operation_timeout_ms.saturating_mul(MS),
-        until: ends
-            .into_iter()
-            .flatten()
-            .fold((observed.load_seconds * 1e9) as u64, u64::min),
+        until: kill.min((observed.load_seconds * 1e9) as u64),
         impairments,
         starved: observed.hindrances.starved.clone(),
         max_outage: plan.promised_outage_ms().map(|it| it * MS),
         stable_leader: plan.promises_stable_leader(),
     };
-    let liveness = Liveness::of_run(run, conditions, history)?;
+    let liveness = Liveness::measure(conditions, history, record);
     files::write(run, LIVENESS_FILE, &serde_json::to_string(&liveness.stored())?)?;
     summary.facts.extend(
         liveness

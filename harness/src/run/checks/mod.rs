@@ -1,42 +1,37 @@
 //! The checks of a run beside those of its history. A new one is a file, a [`CheckKind`] and a line in [`CHECKS`].
 //!
-//! Most are functions of the history and the [`Observations`]. Five need the running nodes, so their phase leaves their
-//! result among the observations. The [`online_checker`] follows the history while it grows.
+//! Most are functions of the history and the [`Observations`]. Those in [`crate::check`], and three that need the running
+//! nodes, have their results among the observations. The [`online_checker`] follows the history while it grows.
 
 mod crash_states;
-pub(super) mod election_safety;
 mod failed_assertions;
 mod fallbacks;
 pub(super) mod liveness;
-mod logged_election;
 mod logged_errors;
-pub(super) mod member_agreement;
 pub(super) mod online_checker;
 mod out_of_room;
 pub(super) mod protocol_invariants;
 mod ran_as_planned;
 mod recovery;
-pub(super) mod replica_agreement;
-pub(super) mod replica_story;
 mod thresholds;
 mod unconfirmed_healing;
 mod unexpected_exits;
 mod unfit_pointers;
 mod unparsed_read_responses;
 pub(super) mod unpromised_kill;
+mod unreadable_keys;
 pub(super) mod unused_disks;
 pub(super) mod watchers;
 mod work_settled;
 
 use std::time::Duration;
 
-use partita_checker::{Analysis, Verdict};
+use partita_checker::Analysis;
 use partita_history::{History, clock};
 use partita_reports::run::{MACHINE, Summary};
 
 use super::observe::controller_observations::Observations;
 use super::observe::node_diagnostics;
-use super::observe::replica_trail::Divergence;
 use crate::check::NOT_CONVERGED;
 use crate::plan::Plan;
 use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, Doubt, EndReason};
@@ -56,15 +51,13 @@ const CHECKS: [(CheckKind, Check); 29] = [
     // Before the exits, since a sanitizer says why it has ended a node.
     (CheckKind::Logs, logged_errors::check),
     (CheckKind::Processes, unexpected_exits::check),
-    (CheckKind::Recovery, |run| {
-        Some(out_of_room::excuse(run, recovery::check(run)?))
-    }),
+    (CheckKind::Recovery, recovery::check),
     // After the recovery, which answers that were not understood excuse, and a pointer of `[status]` does not.
     (CheckKind::Answers, unfit_pointers::check),
     (CheckKind::Settle, work_settled::check),
     (CheckKind::Replicas, replicas),
-    (CheckKind::Members, member_agreement::check),
-    (CheckKind::Leaders, leaders),
+    (CheckKind::Members, |run| run.observed.cluster.members.clone()),
+    (CheckKind::Leaders, |run| run.observed.cluster.leaders.clone()),
     (CheckKind::Outage, |run| liveness::check(run, CheckKind::Outage)),
     (CheckKind::ReplicaProgress, |run| {
         liveness::check(run, CheckKind::ReplicaProgress)
@@ -105,25 +98,7 @@ fn large_values(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<Check
     }
 }
 
-fn replicas(
-    &Evidence {
-        plan,
-        observed,
-        history,
-        ..
-    }: &Evidence<'_>,
-) -> Option<CheckOutcome> {
-    if let (Some(CheckOutcome::Invalid(what)), Some(divergence)) = (&observed.replicas, &observed.divergence)
-    {
-        let story = replica_story::told(divergence, history);
-        let advice = match divergence {
-            Divergence::Sums { same: None, .. } if plan.target.facts().definition.is_some() => {
-                ". Some of them were never seen to agree, so check that `sum` under [checksum] points to a sum of the data alone"
-            }
-            _ => "",
-        };
-        return Some(CheckOutcome::Invalid(format!("{what}{advice}. {story}")));
-    }
+fn replicas(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutcome> {
     let why = match plan.placement.is_attached() {
         true => "Partita did not start them",
         false if plan.is_sql() => "each test case is read on one node, and its tables are dropped",
@@ -134,20 +109,11 @@ fn replicas(
     let has_replicas = plan.nodes.len() > 1 && facts.has_replicas && !facts.relays_messages;
     let skipped = CheckOutcome::Skipped(format!("the nodes' data was not compared, since {why}"));
     let is_skipped = has_replicas && observed.ended != EndReason::Violation;
-    observed.replicas.clone().or(is_skipped.then_some(skipped))
-}
-
-fn leaders(&Evidence { plan, observed, .. }: &Evidence<'_>) -> Option<CheckOutcome> {
-    let facts = plan.target.facts();
-    // The leader of a cluster that already runs was elected before Partita began to read its logs.
-    let may_be_blind =
-        plan.placement.is_attached() && facts.logs_one_leader_a_term() && !facts.has_one_leader_a_term;
-    let verdict = observed.leaders.as_ref().and_then(CheckOutcome::judged);
-    if may_be_blind && verdict.is_none_or(|(verdict, _)| verdict == Verdict::NotExercised) {
-        let why = "two leaders in one term would be missed, since no log within reach names an election";
-        return Some(CheckOutcome::Skipped(why.into()));
-    }
-    observed.leaders.clone()
+    observed
+        .cluster
+        .replicas
+        .clone()
+        .or(is_skipped.then_some(skipped))
 }
 
 /// Adds the checks of the run to those of its history, and puts the verdict into the summary.
@@ -172,6 +138,8 @@ pub(super) fn judge(
     results
         .doubts
         .extend(observed.disturbance.clone().map(Doubt::Disturbed));
+    results.doubts.extend(out_of_room::doubt(plan, history));
+    results.doubts.extend(unpromised_kill::doubt(observed));
     let standstills = &observed.hindrances.standstills;
     let lengths = |since: u64| {
         standstills
@@ -198,7 +166,7 @@ pub(super) fn judge(
             earlier: &results.checks,
         };
         if let Some(result) = check(&evidence) {
-            results.add(kind, unpromised_kill::excuse(observed, kind, result));
+            results.add(kind, result);
         }
     }
     summary.time_zero_us = observed.time_zero_us;
@@ -211,9 +179,10 @@ pub(super) fn judge(
     summary
         .facts
         .extend(unconverged.map(|why| (NOT_CONVERGED.to_owned(), why)));
-    if let Some(divergence) = &observed.divergence {
-        let since = clock(replica_story::since(divergence, history), 3);
-        summary.facts.insert("replicas differ since".to_owned(), since);
+    if let Some(since) = observed.cluster.replicas_differ_since {
+        summary
+            .facts
+            .insert("replicas differ since".to_owned(), clock(since, 3));
     }
     verdict::decide(summary, history, results);
     node_diagnostics::record(summary, &observed.remarks);

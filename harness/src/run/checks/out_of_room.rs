@@ -1,9 +1,9 @@
 //! Excuses a system that padded values have filled. To refuse writes at its quota is right, and no failure to recover.
 
-use partita_history::printable;
+use partita_history::{History, printable};
 
-use super::Evidence;
-use crate::verdict::CheckOutcome;
+use crate::plan::Plan;
+use crate::verdict::Doubt;
 
 /// How etcd, the kernel, ZooKeeper, Redis, NATS and MariaDB say it, in lower case.
 const FULL: &[&str] = &[
@@ -19,28 +19,18 @@ const FULL: &[&str] = &[
 /// How many of the last errors are looked at. Earlier ones may be from a fault that filled the disk.
 const ERRORS: usize = 20;
 
-/// The result of the check of recovery, unless it blames a system that is full.
-pub(super) fn excuse(run: &Evidence<'_>, recovery: CheckOutcome) -> CheckOutcome {
-    if !matches!(recovery, CheckOutcome::Invalid(_)) || run.plan.padding().is_none() {
-        return recovery;
-    }
-    let errors = Vec::from_iter(run.history.operations().filter_map(|operation| operation.error));
+pub(super) fn doubt(plan: &Plan, history: &History) -> Option<Doubt> {
+    plan.padding()?;
+    let errors = Vec::from_iter(history.operations().filter_map(|operation| operation.error));
     let says_full = |error: &&&str| FULL.iter().any(|words| error.to_lowercase().contains(words));
     // A life ends with the call that keeps failing, and the error just before may be from a failed call.
-    let count = if run.plan.has_lives() { 1 } else { ERRORS };
-    match errors.iter().rev().take(count).find(says_full) {
-        None => recovery,
-        Some(error) => CheckOutcome::Undecided(format!(
-            "the system did not serve again, but the padded values may have filled it: `{}`. Lower --value-size, --rate or \
-             --time-limit",
-            printable(error)
-        )),
-    }
+    let count = if plan.has_lives() { 1 } else { ERRORS };
+    let error = errors.iter().rev().take(count).find(says_full)?;
+    Some(Doubt::Full(printable(error).into()))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::Observations;
     use super::*;
     use crate::plan::tests::asked;
 
@@ -55,15 +45,9 @@ mod tests {
                 "{{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":1}}\n\
                  {{\"process\":0,\"type\":\"info\",\"f\":\"write\",\"value\":1,\"error\":\"{error}\"}}\n"
             );
-            let run = Evidence {
-                plan: &asked(line).unwrap(),
-                history: &partita_history::jsonl::read(events.as_bytes(), false).unwrap(),
-                observed: &Observations::default(),
-                earlier: &[],
-            };
-            let outcome = excuse(&run, CheckOutcome::Invalid("no writes".into()));
+            let history = partita_history::jsonl::read(events.as_bytes(), false).unwrap();
             assert_eq!(
-                matches!(outcome, CheckOutcome::Undecided(_)),
+                doubt(&asked(line).unwrap(), &history).is_some(),
                 is_excused,
                 "{line}: {error}"
             );

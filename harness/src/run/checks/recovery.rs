@@ -2,7 +2,7 @@
 
 use partita_history::{FaultPhase, Outcome};
 
-use super::{Evidence, unparsed_read_responses};
+use super::{Evidence, unparsed_read_responses, unreadable_keys};
 use crate::run::observe::recovery_failure::RecoveryFailure;
 use crate::run::observe::{broken_clients, node_diagnostics};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided};
@@ -94,6 +94,10 @@ fn recovered(
     let unread = (!observed.has_read_all).then(|| "not every final read was answered".to_owned());
     Held::new(text, "in", served.count() as u64, "successful operation")
         .skipping(unread.into_iter().chain(unfollowed))
+        .weakly(
+            plan.most_cold_keys()
+                .and_then(|_| unreadable_keys::find(history, observed.final_reads_began_ns)),
+        )
 }
 
 /// Why a failure says nothing about the system, if the clients are as likely to be at fault. That is so if the same

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use partita_checker::Verdict;
 use partita_generator::faults::PlannedFault;
 use partita_history::{Event, FaultEvent, FaultOutcome, FaultPhase, FaultValue};
 
@@ -250,23 +251,6 @@ fn findings_outrank_a_poor_run_and_name_themselves() {
         why.starts_with("the cluster stopped serving without any fault"),
         "{why}"
     );
-}
-
-#[test]
-fn logs_without_an_election_prevent_a_pass_unless_the_cluster_ran_before() {
-    let observed = Observations {
-        ended: EndReason::TimeLimit,
-        leaders: Some(election_safety::Leaders::default().check()),
-        ..Observations::default()
-    };
-    for (line, expected) in [
-        ("etcd --nemesis none", Verdict::NotExercised),
-        ("etcd --attach n1=127.0.0.1:2379", Verdict::Valid),
-    ] {
-        let plan = crate::plan::tests::asked(line).unwrap();
-        let (judged, why) = verdict(&plan, &rich_history(), &observed, Verdict::Valid);
-        assert_eq!(judged, expected, "{why}");
-    }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use partita_nemesis::Cluster;
 use crate::check::circumstances::UnpromisedKill;
 use crate::plan::Plan;
 use crate::run::observe::controller_observations::Observations;
-use crate::verdict::{CheckKind, CheckOutcome};
+use crate::verdict::{CheckKind, Doubt};
 
 /// Call it when no node will be stopped any more.
 pub(crate) fn note(
@@ -28,22 +28,23 @@ pub(crate) fn note(
     observed.circumstances.write(directory)
 }
 
-/// Turns a violation into *unknown*, unless it is known to have come first.
-pub(super) fn excuse(observed: &Observations, kind: CheckKind, outcome: CheckOutcome) -> CheckOutcome {
-    let time = match kind {
-        CheckKind::Processes => observed.first_exit.as_ref().map(|it| it.1),
-        CheckKind::Assertions => observed.assertion_failed_ns,
-        CheckKind::Logs => observed
-            .circumstances
-            .logged_errors
-            .first()
-            .and_then(|it| it.time),
-        _ => None,
-    };
-    match (outcome, &observed.circumstances.unpromised_kill) {
-        (CheckOutcome::Invalid(what), Some(kill)) if time.is_none_or(|it| it >= kill.time) => {
-            CheckOutcome::Unknown(kill.may_explain(&what))
-        }
-        (outcome, _) => outcome,
-    }
+/// It concerns each violation that is not known to have come first.
+pub(super) fn doubt(observed: &Observations) -> Option<Doubt> {
+    let known = &observed.circumstances;
+    let kill = known.unpromised_kill.as_ref()?;
+    let times = [
+        (CheckKind::Processes, observed.first_exit.as_ref().map(|it| it.1)),
+        (CheckKind::Assertions, observed.assertion_failed_ns),
+        (
+            CheckKind::Logs,
+            known.logged_errors.first().and_then(|it| it.time),
+        ),
+    ];
+    let earlier = times
+        .into_iter()
+        .filter(|it| it.1.is_some_and(|time| time < kill.time));
+    Some(Doubt::UnpromisedKill {
+        preface: kill.may_explain(""),
+        earlier: earlier.map(|it| it.0).collect(),
+    })
 }

@@ -1,10 +1,12 @@
 //! The clients: each worker plays one logical process after another.
 //!
 //! They take their operations from [`operation_dispatch`]. After the faults, [`resumed_load`] decides how long they go on.
-//! One more makes the calls of [`maintenance`]. For an ordered map, the history also has the node's [`restarts`].
+//! One more makes the calls of [`maintenance`], and others send the [`probes`] of liveness.
+//! For an ordered map, the history also has the node's [`restarts`].
 
 pub(crate) mod maintenance;
 pub(crate) mod operation_dispatch;
+pub(crate) mod probes;
 pub(crate) mod restarts;
 pub(crate) mod resumed_load;
 
@@ -129,7 +131,7 @@ async fn worker(
     let (factory, operations) = (&clients.factory, &clients.operations);
     let cluster = Vec::from_iter(factory.homes.iter().map(|&node| &factory.nodes[node]));
     let stays = operations.polls();
-    let tests_its_node = stays && !operations.are_final();
+    let tests_its_node = operations.tests_each_node();
     // Set while the generator has nothing for this worker, which then must not use up the pace of the others.
     let mut pause = None;
     let mut home = number as usize % cluster.len();

@@ -54,6 +54,8 @@ struct Inner {
     tap: Option<Tap>,
     /// None before the final reads.
     failed_reads: Option<FailedReads>,
+    /// Whether a client must not turn to another node when its own fails.
+    tests_each_node: bool,
     /// When the generator took over, on the run's clock.
     began: u64,
     /// If the history has them.
@@ -82,6 +84,7 @@ impl Operations {
             rng: random(plan.seed, "operations"),
             tap: Some(tap),
             failed_reads: None,
+            tests_each_node: false,
             began: 0,
             restarts,
             restart_argument: restarts::argument(plan),
@@ -246,6 +249,17 @@ impl Operations {
         let mut inner = lock(&self.inner);
         (inner.generator, inner.pace, inner.began) = (generator, pace, self.recorder.now());
         (inner.failed_reads, inner.request_times) = (Some(FailedReads::default()), None);
+        inner.tests_each_node = false;
+    }
+
+    /// Until the next final operations, each client asks only its own node.
+    pub(crate) fn test_each_node(&self) {
+        lock(&self.inner).tests_each_node = true;
+    }
+
+    pub(crate) fn tests_each_node(&self) -> bool {
+        let inner = lock(&self.inner);
+        inner.tests_each_node || inner.generator.polls() && inner.failed_reads.is_none()
     }
 
     /// Whether the generator [polls](Generator::polls).

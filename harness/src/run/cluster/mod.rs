@@ -18,6 +18,7 @@ mod line_counter;
 pub(crate) mod node_status;
 pub(crate) mod padding_trial;
 pub(crate) mod program_fingerprints;
+pub(crate) mod recording;
 pub(crate) mod replica_progress;
 pub(crate) mod setup;
 pub(crate) mod startup;

@@ -1,10 +1,10 @@
-//! Polls the status of the nodes: for the metrics of a run, for the roles that faults aim at, and to know when the cluster is
-//! healthy.
+//! Polls the status of the nodes: for the record and the metrics of a run, for the roles that faults aim at, and to know when
+//! the cluster is healthy.
 
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -18,17 +18,15 @@ use tokio::task::JoinHandle;
 
 use super::line_counter::LineCounter;
 use super::replica_progress::ReplicaProgress;
-use crate::run::checks::election_safety::Leaders;
-use crate::run::checks::replica_agreement::{AppliedBlocks, ChecksumChanges};
+use crate::check::node_record::{Event, Sample};
 use crate::run::lock;
-use crate::run::observe::controller_observations::MemberLists;
 use crate::run::observe::recorder::Recorder;
 use crate::run::observe::recovery_failure::RecoveryFailure;
-use crate::run::observe::replica_trail::{Divergence, ReplicaTrail};
-use crate::verdict::CheckOutcome;
 
 /// How often nodes are asked: several times within an election timeout.
 const PERIOD: Duration = Duration::from_millis(200);
+/// So many characters of an error are recorded.
+const ERROR_MAX: usize = 200;
 
 /// Asks the nodes for their status, and keeps what it learns.
 pub(crate) struct StatusPoller {
@@ -37,10 +35,6 @@ pub(crate) struct StatusPoller {
     fixed_roles: &'static [Role],
     /// Whether a healthy cluster has a leader.
     has_leader: bool,
-    /// Whether a term has at most one leader: by the nodes' status, and by their logs.
-    unique_leader_by_status: bool,
-    unique_leader_by_logs: bool,
-    has_atomic_checksums: bool,
     has_definition: bool,
     /// By node, if they tell of installed snapshots only in their logs.
     pub(super) logged_snapshots: BTreeMap<usize, LineCounter>,
@@ -54,11 +48,7 @@ struct Seen {
     /// How many snapshots each node has installed since its last start.
     installed: BTreeMap<usize, u64>,
     installed_in_all: Option<u64>,
-    leaders: Leaders,
-    applied: AppliedBlocks,
-    checksums: ChecksumChanges,
     progress: ReplicaProgress,
-    trail: ReplicaTrail,
     /// By node: when it last answered and knew a leader, if there is to be one; and when it first did not after that.
     well_at: BTreeMap<usize, u64>,
     unwell_since: BTreeMap<usize, u64>,
@@ -94,9 +84,6 @@ impl StatusPoller {
             cluster,
             fixed_roles: target.facts().roles,
             has_leader: target.facts().has_leader,
-            unique_leader_by_status: target.facts().has_one_leader_a_term,
-            unique_leader_by_logs: target.facts().logs_one_leader_a_term(),
-            has_atomic_checksums: target.facts().has_atomic_checksums,
             has_definition: target.facts().definition.is_some(),
             logged_snapshots: BTreeMap::new(),
             seen: Mutex::new(seen),
@@ -118,14 +105,14 @@ impl StatusPoller {
     }
 
     /// The members that each node has last listed; none unless all have a list.
-    pub(crate) fn member_lists(&self) -> Option<MemberLists> {
-        let nodes = self.cluster.iter().zip(self.latest());
-        nodes
-            .map(|(node, status)| Some((node.name.clone(), sorted(status?).members?)))
+    pub(crate) fn member_lists(&self) -> Option<Vec<Vec<String>>> {
+        self.latest()
+            .into_iter()
+            .map(|status| sorted(status?).members)
             .collect()
     }
 
-    /// Records a status that was polled.
+    /// Counts the snapshots of a status that was polled.
     fn note(&self, node: usize, status: &Status) {
         let mut seen = lock(&self.seen);
         if let Some(now) = status.snapshots_installed {
@@ -133,68 +120,18 @@ impl StatusPoller {
             // A restarted node counts from zero.
             *seen.installed_in_all.get_or_insert(0) += now.checked_sub(before).unwrap_or(now);
         }
-        if self.unique_leader_by_status {
-            seen.leaders.note_status(&self.cluster[node].name, status);
-        }
     }
 
-    /// Whether every term had at most one leader, by the statuses so far and the logs that are within reach. Returns `None`
-    /// if the target may have several, or nothing shows its leaders.
-    ///
-    /// # Errors
-    /// When a log can't be read.
-    pub(crate) fn check_leaders(
-        &self,
-        log: impl Fn(usize) -> Option<PathBuf>,
-    ) -> anyhow::Result<Option<CheckOutcome>> {
-        let leaders = &mut lock(&self.seen).leaders;
-        let mut applies = self.unique_leader_by_status;
-        for (at, node) in self.cluster.iter().enumerate() {
-            if let Some(log) = log(at).filter(|_| self.unique_leader_by_logs) {
-                applies = true;
-                let read = leaders.read_log(&node.name, &log);
-                read.with_context(|| format!("can't read {}", log.display()))?;
-            }
-        }
-        Ok(applies.then(|| leaders.check()))
-    }
-
-    /// Describes two nodes that applied different operations or had different states at the same position, if any did.
-    pub(crate) fn divergence(&self) -> Option<(String, Divergence)> {
-        let seen = lock(&self.seen);
-        let by_sums = || {
-            seen.trail
-                .first_difference()
-                .filter(|_| self.has_atomic_checksums)
-        };
-        seen.applied.divergence.clone().or_else(by_sums)
-    }
-
-    /// The positions and checksums so far.
-    pub(crate) fn trail(&self) -> ReplicaTrail {
-        lock(&self.seen).trail.clone()
-    }
-
-    /// The checksum of each node's state. `now` reads the run's clock.
-    pub(crate) async fn checksums(&self, now: impl Fn() -> u64) -> Vec<Result<Option<Checksum>, String>> {
+    /// Asks for the checksum of each node's state, and records it.
+    pub(crate) async fn checksums(&self, recorder: &Recorder) -> Vec<Result<Option<Checksum>, String>> {
         let ask = async |node: usize| {
             let sum = self.observer.checksum(node).await;
             if let Ok(Some(sum)) = &sum {
-                lock(&self.seen)
-                    .trail
-                    .note_sum(&self.cluster[node].name, sum, now());
+                recorder.node(&self.cluster[node].name, Event::Checksum(sum.clone()));
             }
             sum
         };
-        let sums = join_all((0..self.cluster.len()).map(ask)).await;
-        let changes = &mut lock(&self.seen).checksums;
-        sums.iter().flatten().flatten().for_each(|sum| changes.note(sum));
-        sums
-    }
-
-    /// What equal checksums leave open, by those so far.
-    pub(crate) fn gap_of_checksums(&self) -> Option<String> {
-        lock(&self.seen).checksums.gap()
+        join_all((0..self.cluster.len()).map(ask)).await
     }
 
     /// Asks all nodes at once.
@@ -238,6 +175,8 @@ impl StatusPoller {
     ) -> anyhow::Result<()> {
         let mut ticks = tokio::time::interval(PERIOD);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let record = |event| recorder.node(&self.cluster[node].name, event);
+        let mut recorded_blocks = Vec::new();
         loop {
             tokio::select! {
                 biased;
@@ -246,15 +185,17 @@ impl StatusPoller {
             }
             let answer = self.status(node).await;
             self.follow(node, &answer, recorder.now());
+            record(self.event(answer.clone()));
             let status = answer.ok();
             if let Some(status) = &status {
                 self.note(node, status);
-                if let Ok(sums) = self.observer.applied(node).await
-                    && !sums.is_empty()
-                {
-                    lock(&self.seen)
-                        .applied
-                        .note(&self.cluster[node].name, sums, recorder.now());
+                if let Some(sum) = self.observer.checksum_in_status(node) {
+                    record(Event::Checksum(sum));
+                }
+                if let Ok(blocks) = self.observer.applied(node).await {
+                    let new = blocks.iter().filter(|it| !recorded_blocks.contains(*it));
+                    new.cloned().map(Event::Applied).for_each(record);
+                    recorded_blocks = blocks;
                 }
             }
             lock(&self.seen).last[node].clone_from(&status);
@@ -262,6 +203,23 @@ impl StatusPoller {
             let mut line = serde_json::to_vec(&metric)?;
             line.push(b'\n');
             file.write_all(&line)?;
+        }
+    }
+
+    fn event(&self, answer: Result<Status, String>) -> Event {
+        match answer {
+            Ok(status) => Event::Status(Sample {
+                role: status.role,
+                term: status.term,
+                leader: status.leader,
+                // That of a definition is only a copy.
+                commit: if self.has_definition { 0 } else { status.commit },
+                applied: status.applied,
+                members: status.members,
+            }),
+            Err(error) => Event::Silent {
+                error: format!("{error:.ERROR_MAX$}"),
+            },
         }
     }
 
@@ -367,13 +325,6 @@ impl StatusPoller {
         } else {
             seen.unwell_since.entry(node).or_insert(now);
         }
-        if let Ok(status) = answer {
-            let name = &self.cluster[node].name;
-            seen.trail.note_position(name, status.applied, now);
-            if let Some(sum) = self.observer.checksum_in_status(node) {
-                seen.trail.note_sum(name, &sum, now);
-            }
-        }
         let leads = answer.as_ref().is_ok_and(|status| status.role == "leader");
         let position = answer
             .as_ref()
@@ -406,10 +357,16 @@ impl fault::Observer for StatusPoller {
 
     fn look(&self) -> BoxFuture<'_, Vec<Option<Status>>> {
         Box::pin(async {
+            // Faults change only the members that are nodes of the run.
+            let of_nodes = |mut status: Status| {
+                let is_node = |name: &String| self.cluster.iter().any(|it| it.name == *name);
+                status.members.iter_mut().for_each(|it| it.retain(is_node));
+                sorted(status)
+            };
             StatusPoller::poll_all(self)
                 .await
                 .into_iter()
-                .map(|answer| answer.ok().map(sorted))
+                .map(|answer| answer.ok().map(of_nodes))
                 .collect()
         })
     }

@@ -354,6 +354,8 @@ pub(crate) struct LiveCluster {
     pub(crate) status: Arc<StatusPoller>,
     pub(crate) clients: Arc<Clients>,
     pub(crate) recorder: Arc<Recorder>,
+    /// The members that each node listed before the load, if all have a list.
+    pub(crate) first_members: Option<Vec<Vec<String>>>,
 }
 
 impl LiveCluster {
@@ -406,7 +408,7 @@ impl LiveCluster {
                 observed.fact(VALUES, text);
             }
         }
-        observed.first_members = status.member_lists();
+        let first_members = status.member_lists();
         cluster.settle_disks();
         let (status, launcher) = (Arc::new(status), Arc::new(launcher));
         let faults = fault::Context {
@@ -470,6 +472,7 @@ impl LiveCluster {
             status,
             clients,
             recorder,
+            first_members,
         }))
     }
 }

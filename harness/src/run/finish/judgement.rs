@@ -9,6 +9,8 @@ use partita_reports::run::{LEAK, Summary};
 
 use super::explanation::PendingExplanation;
 use super::offline_checker::{CHECK, OfflineChecker};
+use crate::check::cluster::ClusterChecks;
+use crate::check::node_record::NodeRecord;
 use crate::run::checks;
 use crate::run::checks::online_checker::{OnlineChecker, Tap};
 use crate::run::cluster::setup::RunContext;
@@ -54,8 +56,16 @@ pub(crate) async fn judge(
         figures.write(&run.directory)?;
         summary.facts.extend(figures.facts());
     }
-    observed.liveness =
-        checks::liveness::measure(run.plan, &run.directory, &offline.history, observed, summary)?;
+    let record = NodeRecord::read(&run.directory)?;
+    observed.cluster = ClusterChecks::of(&record, &offline.history);
+    observed.liveness = checks::liveness::measure(
+        run.plan,
+        &run.directory,
+        &offline.history,
+        &record,
+        observed,
+        summary,
+    )?;
     let mut samples: Vec<resources::Sample> =
         partita_reports::read_records(&run.directory.join(resources::FILE), &mut Vec::new())?;
     if run.plan.holds_in_functions() {
@@ -66,10 +76,7 @@ pub(crate) async fn judge(
         .facts
         .extend(resources::leaks(&samples, &offline.history.faults).map(|it| (LEAK.into(), it)));
     let known = &mut observed.circumstances;
-    known.replicas_differ_since = observed
-        .divergence
-        .as_ref()
-        .map(|it| checks::replica_story::since(it, &offline.history));
+    known.replicas_differ_since = observed.cluster.replicas_differ_since;
     if known.replicas_differ_since.is_some()
         || known.is_replica_behind
         || !known.crashes.is_empty()

@@ -158,6 +158,9 @@ pub(crate) fn record_logged_errors(
             ..it
         }));
         observed.searched_logs += 1;
+        observed
+            .empty_logs
+            .extend(log.metadata().is_ok_and(|it| it.len() == 0).then(|| node.into()));
     }
     let mut names = BTreeSet::new();
     errors.sort_by_key(|it| it.time.unwrap_or(u64::MAX));

@@ -17,7 +17,7 @@ use crate::plan::{OnViolation, Plan};
 use crate::run::checks::online_checker::Alarm;
 use crate::run::checks::protocol_invariants::InvariantChecker;
 use crate::run::checks::watchers::Watchers;
-use crate::run::clients::maintenance;
+use crate::run::clients::{maintenance, probes};
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::lock;
@@ -105,6 +105,10 @@ async fn work_under_faults(
         () = driver.until_the_end(online) => EndReason::TimeLimit,
         lost = lost_agent(&live.faults.cluster) => {
             saved = Err(anyhow!(lost));
+            EndReason::Unknown
+        }
+        Err(error) = probes::run(run.plan, &live.clients.factory, recorder) => {
+            saved = Err(error);
             EndReason::Unknown
         }
         () = run.progress.interrupted() => EndReason::Interrupted,

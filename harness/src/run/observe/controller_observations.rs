@@ -8,16 +8,13 @@ use serde::{Deserialize, Serialize};
 use super::failed_final_reads::FailedReads;
 use super::gossip_stats::Figures;
 use super::recovery_failure::RecoveryFailure;
-use super::replica_trail::Divergence;
 use super::work_in_flight::Settling;
 use crate::check::circumstances::Circumstances;
+use crate::check::cluster::ClusterChecks;
 use crate::check::liveness::Liveness;
 use crate::plan::Step;
 use crate::run::progress::Counts;
 use crate::verdict::{CheckOutcome, EndReason};
-
-/// By node: the members that it lists, in the order of their names.
-pub(crate) type MemberLists = BTreeMap<String, Vec<String>>;
 
 /// The phases fill this in, and the [checks](crate::run::checks) read it. With servers in virtual time, it travels between two processes.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -46,11 +43,10 @@ pub(crate) struct Observations {
     pub(crate) breakpoint_gap: Option<String>,
     /// In how many logs errors were looked for.
     pub(crate) searched_logs: u64,
+    /// The nodes whose logs were empty.
+    pub(crate) empty_logs: Vec<String>,
     /// How many snapshots the nodes installed, if they report it.
     pub(crate) snapshots_installed: Option<u64>,
-    /// The members that the nodes listed before the load, and after they had recovered and caught up.
-    pub(crate) first_members: Option<MemberLists>,
-    pub(crate) last_members: Option<MemberLists>,
     /// What the target noticed about its nodes, and what their disks refused.
     pub(crate) remarks: Vec<Remark>,
     /// The nodes whose status never had a position, although those of others had.
@@ -103,18 +99,16 @@ pub(crate) struct Observations {
     /// Why what the last reads lack may only be late, as a clause.
     pub(crate) unsettled: Option<String>,
     /// The results of the checks that need the running nodes, where they apply.
-    pub(crate) replicas: Option<CheckOutcome>,
     pub(crate) large_values: Option<CheckOutcome>,
     pub(crate) invariants: Option<CheckOutcome>,
     pub(crate) assertions: Option<CheckOutcome>,
-    pub(crate) leaders: Option<CheckOutcome>,
-    /// Since when the replicas differ, if they do.
-    pub(crate) divergence: Option<Divergence>,
     /// Computed from the history and the above, once that is complete.
     #[serde(skip)]
     pub(crate) figures: Option<Figures>,
     #[serde(skip)]
     pub(crate) liveness: Option<Liveness>,
+    #[serde(skip)]
+    pub(crate) cluster: ClusterChecks,
     /// For the report only: the verdict does not depend on these.
     pub(crate) facts: BTreeMap<String, String>,
 }

@@ -1,4 +1,4 @@
-//! Writes every event of a run to the history, in the order in which they happened.
+//! Writes every event of a run to the history, in the order in which they happened, and what its nodes say to their record.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -9,8 +9,10 @@ use std::time::Duration;
 use partita_checker::run::OutageTracker;
 use partita_history::disk_loss::DiskLoss;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
+use partita_reports::run::NODES_FILE;
 use tokio::time::Instant;
 
+use crate::check::node_record::{self, Entry, Header};
 use crate::run::lock;
 use crate::run::progress::Counts;
 
@@ -27,6 +29,7 @@ pub(crate) struct Recorder {
 struct Inner {
     history: File,
     faults: File,
+    nodes: File,
     line: Vec<u8>,
     index: u64,
     counts: Counts,
@@ -40,6 +43,7 @@ impl Recorder {
         let inner = Inner {
             history: File::create_new(directory.join("history.jsonl"))?,
             faults: File::create_new(directory.join("faults.jsonl"))?,
+            nodes: File::create_new(directory.join(NODES_FILE))?,
             line: Vec::new(),
             index: 0,
             counts: Counts::default(),
@@ -60,6 +64,39 @@ impl Recorder {
     /// The moment `time` nanoseconds after the start of the run.
     pub(crate) fn moment(&self, time: u64) -> Instant {
         self.start + Duration::from_nanos(time)
+    }
+
+    /// Begins the record of the nodes. As with faults, a failure to write shows in [`broken`](Self::broken).
+    pub(crate) fn cluster(&self, header: &Header) {
+        self.write_of_nodes(&serde_json::json!({ "cluster": header }));
+    }
+
+    /// Records an event of a node, now.
+    pub(crate) fn node(&self, node: &str, event: node_record::Event) {
+        self.node_at(self.now(), node, event);
+    }
+
+    pub(crate) fn each_node(&self, nodes: &[String], events: impl Iterator<Item = node_record::Event>) {
+        nodes
+            .iter()
+            .zip(events)
+            .for_each(|(node, event)| self.node(node, event));
+    }
+
+    pub(crate) fn node_at(&self, time: u64, node: &str, event: node_record::Event) {
+        self.write_of_nodes(&Entry {
+            time,
+            node: node.into(),
+            event,
+        });
+    }
+
+    fn write_of_nodes(&self, line: &impl serde::Serialize) {
+        let line = serde_json::to_string(line).map_err(io::Error::from);
+        let mut inner = lock(&self.inner);
+        if let Err(error) = line.and_then(|it| inner.nodes.write_all((it + "\n").as_bytes())) {
+            inner.broken.get_or_insert(format!("{NODES_FILE}: {error}"));
+        }
     }
 
     /// Records that a client's operation began or ended now. Sets the event's index and time, and returns it.

@@ -29,6 +29,8 @@ const ROUNDS_OF_SAMPLE: u64 = 2;
 const STARVED: Duration = Duration::from_millis(125);
 /// It also is if a node's thread has waited for a processor during this share of it. Many short waits only make a node slower.
 const WAITED_SHARE: f64 = 0.8;
+/// But not if the node has run for this share of it: then its threads have waited for each other.
+const RAN_SHARE: f64 = 0.5;
 /// No load makes a timer this late.
 const STANDSTILL: Duration = Duration::from_secs(3);
 
@@ -52,6 +54,8 @@ struct Sampler {
     canary: Option<File>,
     /// How long each thread has waited for a processor so far.
     waits: BTreeMap<i32, Duration>,
+    /// How long each node has run so far.
+    ran: BTreeMap<usize, Duration>,
     rounds: u64,
     seen: Hindrances,
 }
@@ -111,6 +115,7 @@ impl Sampler {
                 .then(|| unnamed(&run.join("canary")))
                 .transpose()?,
             waits: BTreeMap::new(),
+            ran: BTreeMap::new(),
             rounds: 0,
             seen: Hindrances::default(),
         })
@@ -119,6 +124,10 @@ impl Sampler {
     fn look(&mut self, round: Range<u64>, mut is_starved: bool) -> io::Result<()> {
         if let Some((cluster, file)) = &mut self.nodes {
             let before = std::mem::take(&mut self.waits);
+            let share = |it| Duration::from_nanos(round.end - round.start).mul_f64(it);
+            let has_waited = |(thread, all): &(i32, Duration)| {
+                *all >= before.get(thread).copied().unwrap_or_default() + share(WAITED_SHARE)
+            };
             for node in 0..cluster.len() {
                 let state = cluster.status(node);
                 extend(
@@ -139,13 +148,12 @@ impl Sampler {
                     };
                     file.write_all((serde_json::to_string(&sample)? + "\n").as_bytes())?;
                 }
+                let ran = usage
+                    .ran
+                    .saturating_sub(self.ran.insert(node, usage.ran).unwrap_or_default());
+                is_starved |= self.rounds > 0 && ran < share(RAN_SHARE) && usage.waits.iter().any(has_waited);
                 self.waits.extend(usage.waits);
             }
-            let most = Duration::from_nanos(round.end - round.start).mul_f64(WAITED_SHARE);
-            let has_waited = |(thread, all): (_, &Duration)| {
-                *all >= before.get(thread).copied().unwrap_or_default() + most
-            };
-            is_starved |= self.rounds > 0 && self.waits.iter().any(has_waited);
         }
         extend(&mut self.seen.starved, is_starved, round);
         self.rounds += 1;

@@ -1,7 +1,7 @@
 //! After the load: all faults are healed, the cluster must serve again, and everything that was used is read once more.
 //!
 //! Work in flight gets time for [`settling`] before the reads, and a [`second_look`] after them.
-//! A system that is eventually consistent gets [`eventual_final_reads`]. At the end, [`replica_catch_up`] compares the replicas.
+//! A system that is eventually consistent gets [`eventual_final_reads`]. At the end, [`replica_catch_up`] records the replicas.
 
 mod eventual_final_reads;
 pub(crate) mod replica_catch_up;
@@ -95,7 +95,7 @@ pub(super) async fn heal_and_read(
 }
 
 /// Whether the run is invalid, however the cluster recovers.
-pub(super) fn is_invalid(live: &LiveCluster, online: &OnlineChecker) -> bool {
+fn is_invalid(live: &LiveCluster, online: &OnlineChecker) -> bool {
     online.is_alarmed() || !live.faults.cluster.unexpected_exits().is_empty()
 }
 
@@ -307,6 +307,7 @@ async fn final_reads(
             cold_keys.final_reads(generator),
             Pace::new(run.plan.seed, FINAL_RATE.max(run.plan.rate)),
         );
+        operations.test_each_node();
         let is_certain = !observed.not_recovered.is_empty() || is_invalid(live, online);
         let limit = if is_certain {
             GRACE

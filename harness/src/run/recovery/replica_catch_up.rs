@@ -1,12 +1,14 @@
-//! After the final reads: waits until every replica has caught up, and compares their states.
+//! After the final reads: waits until every replica has caught up, and records their states.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use partita_history::counted;
+use partita_targets::Contents;
 use tokio::time::{Instant, sleep};
 
-use crate::run::checks::member_agreement;
-use crate::run::checks::replica_agreement::{self, SAME_POSITION_LIMIT};
+use crate::check::cluster::members;
+use crate::check::cluster::replica_agreement::{self, Look};
+use crate::check::node_record::Event;
 use crate::run::cluster::node_status::StatusPoller;
 use crate::run::cluster::replica_progress::ReplicaProgress;
 use crate::run::cluster::setup::RunContext;
@@ -14,7 +16,6 @@ use crate::run::cluster::startup::LiveCluster;
 use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::recorder::Recorder;
 use crate::run::observe::recovery_failure::RecoveryFailure;
-use crate::run::observe::replica_trail::Divergence;
 use crate::verdict::CheckOutcome;
 
 const PERIOD: Duration = Duration::from_millis(100);
@@ -24,6 +25,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 const ADVANCING_FACTOR: u32 = 3;
 /// The limit once the run is invalid anyway.
 const GRACE: Duration = Duration::from_secs(3);
+/// How long nodes may take to reach the same position once all have caught up.
+const SAME_POSITION_LIMIT: Duration = Duration::from_secs(10);
 /// Between the two looks that must both find contents to differ.
 const SECOND_LOOK: Duration = Duration::from_secs(1);
 
@@ -57,7 +60,7 @@ pub(crate) async fn follow_checksums(
     {
         loop {
             sleep(PAUSE_MAX).await;
-            live.status.checksums(|| live.recorder.now()).await;
+            live.status.checksums(&live.recorder).await;
         }
     }
 }
@@ -69,84 +72,61 @@ async fn note_checksums(
     progress: &mut ReplicaProgress,
 ) -> Option<()> {
     let asked = recorder.now();
-    for (node, sum) in status.checksums(|| recorder.now()).await.into_iter().enumerate() {
+    for (node, sum) in status.checksums(recorder).await.into_iter().enumerate() {
         progress.note(node, sum.transpose()?.map(|sum| sum.position), false, asked);
     }
     Some(())
 }
 
-/// Records which replicas stay behind, and whether all agree. `is_invalid` says that a violation is certain already.
+/// Notes which replicas stay behind, and records the states of all. `is_alarmed` says that the history has a violation.
 pub(crate) async fn inspect(
     run: &RunContext<'_>,
     live: &LiveCluster,
     followed: Option<ReplicaProgress>,
-    is_invalid: bool,
+    is_alarmed: bool,
     observed: &mut Observations,
 ) {
-    let is_invalid = is_invalid || !observed.not_recovered.is_empty();
-    let limit = if is_invalid {
+    let (plan, exits) = (run.plan, live.faults.cluster.unexpected_exits());
+    let crashed = BTreeSet::from_iter(exits.into_iter().map(|it| it.node));
+    let is_invalid = is_alarmed || !crashed.is_empty() || !observed.not_recovered.is_empty();
+    // The crash may be suppressed, and must then not hide that another node is stuck. But a crash ends changes of members halfway.
+    let has_survivors = (1..plan.nodes.len().div_ceil(2)).contains(&crashed.len())
+        && plan.without_majorities().is_none()
+        && !plan.changes_members();
+    let is_hurried = is_invalid && !has_survivors;
+    let limit = if is_hurried {
         GRACE
     } else {
         run.target.facts().recovery_limit
     };
-    let (behind, is_stuck) = wait(run, live, followed, limit).await;
-    if !run.plan.placement.is_attached() {
-        let limit = if behind.is_empty() {
+    let (behind, is_stuck) = wait(run, live, followed, &crashed, limit).await;
+    if has_survivors && is_stuck {
+        observed.circumstances.lagging_survivors = behind.iter().flat_map(|it| it.nodes.clone()).collect();
+    }
+    let mut is_compared = false;
+    if !plan.placement.is_attached() {
+        let limit = if behind.is_empty() && crashed.is_empty() {
             SAME_POSITION_LIMIT
         } else {
             Duration::ZERO
         };
-        let (names, deadline) = (&run.plan.nodes, Instant::now() + limit);
-        let earlier = live.status.trail().comparisons;
-        let by_sums = match compare(live, names, deadline).await {
-            Some(CheckOutcome::Held(held)) if run.target.facts().has_atomic_checksums => Some(
-                held.with_note(Some(format!(
-                    "Before that, {} of checksums agreed",
-                    counted(earlier, "pair")
-                )))
-                .into(),
-            ),
-            other => other,
-        };
-        let by_sums = match by_sums {
-            // What the checksums of a built-in target stand for is known.
-            Some(CheckOutcome::Held(held)) if run.target.facts().definition.is_some() => {
-                Some(held.skipping(live.status.gap_of_checksums()).into())
-            }
-            other => other,
-        };
+        let deadline = Instant::now() + limit;
+        is_compared |= record_checksums(live, &plan.nodes, deadline).await.is_some();
         let deadline = if is_invalid { Instant::now() } else { deadline };
-        let by_contents = compare_contents(live, names, deadline, &mut observed.divergence).await;
-        observed.replicas = replica_agreement::together(by_sums, by_contents);
-        if matches!(observed.replicas, Some(CheckOutcome::Invalid(_))) && observed.divergence.is_none() {
-            let by_operations = live.status.divergence().map(|(_, it)| it);
-            observed.divergence = by_operations.or_else(|| live.status.trail().divergence());
-        }
+        is_compared |= record_contents(live, &plan.nodes, deadline).await.is_some();
     }
-    if let Some(first) = observed
+    if let Some(first) = live
         .first_members
         .as_ref()
         .filter(|_| behind.is_empty() && !is_invalid)
     {
-        // A list may follow the log with a delay, or spread by gossip.
-        let began = Instant::now();
-        let has_settled = |last: &Option<_>| {
-            last.as_ref()
-                .is_some_and(|last| member_agreement::agree(first, last))
-        };
-        loop {
-            observed.last_members = live.status.member_lists().or(observed.last_members.take());
-            if has_settled(&observed.last_members) || began.elapsed() >= limit {
-                break;
-            }
-            sleep(PERIOD).await;
-        }
+        record_members(live, &plan.nodes, first, limit).await;
     }
-    if observed.replicas.is_none() {
+    if !is_compared {
         observed.without_position = live.status.progress().without_position();
     }
     // After a short wait, a replica that is behind proves nothing, but may be why the cluster does not serve.
-    match is_stuck && (!is_invalid || !observed.not_recovered.is_empty()) {
+    match is_stuck && (!is_hurried || !observed.not_recovered.is_empty()) {
         true => {
             let named = Vec::from_iter(observed.not_recovered.iter().map(|it| it.nodes.clone()));
             observed
@@ -157,11 +137,12 @@ pub(crate) async fn inspect(
     }
 }
 
-/// Returns the replicas that are still behind, and whether they have not moved for as long as `limit`.
+/// Returns the replicas that are still behind and have not `crashed`, and whether they have not moved for as long as `limit`.
 async fn wait(
     run: &RunContext<'_>,
     live: &LiveCluster,
     followed: Option<ReplicaProgress>,
+    crashed: &BTreeSet<String>,
     limit: Duration,
 ) -> (Vec<RecoveryFailure>, bool) {
     let began = live.recorder.now();
@@ -184,11 +165,9 @@ async fn wait(
             *goal = now.map_or(*goal, |now| now.min(*goal));
         }
         let behind = |progress: &ReplicaProgress, goal| {
-            if goal == u64::MAX {
-                Vec::new()
-            } else {
-                progress.behind(goal)
-            }
+            let mut late = progress.behind(goal);
+            late.retain(|(it, _)| goal != u64::MAX && !it.nodes.iter().any(|node| crashed.contains(node)));
+            late
         };
         // The status comes first: it was followed all along, so it knows since when.
         let mut late = behind(&by_status, goals[0]);
@@ -210,57 +189,66 @@ async fn wait(
     }
 }
 
-/// Compares all nodes once they are at the same position; `None` if the target has no checksums.
-async fn compare(live: &LiveCluster, names: &[String], deadline: Instant) -> Option<CheckOutcome> {
-    let status = &live.status;
-    let kind = status.observer.checksum_kind();
+/// Waits until the checksums can be compared; `None` if the target has none.
+async fn record_checksums(live: &LiveCluster, names: &[String], deadline: Instant) -> Option<()> {
     loop {
-        let sums = status
-            .checksums(|| live.recorder.now())
-            .await
-            .into_iter()
-            .map(Result::transpose);
-        let sums: Vec<_> = sums.collect::<Option<_>>()?;
-        let result = status.divergence().map_or_else(
-            || replica_agreement::compare(names, &sums, kind),
-            |(what, _)| CheckOutcome::Invalid(what),
+        let sums = live.status.checksums(&live.recorder).await;
+        let sums = Option::<Vec<_>>::from_iter(sums.into_iter().map(Result::transpose))?;
+        let is_open = matches!(
+            replica_agreement::compare(names, &sums, ""),
+            CheckOutcome::Undecided(_)
         );
-        if !matches!(result, CheckOutcome::Undecided(_)) || Instant::now() >= deadline {
-            return Some(result);
+        if !is_open || Instant::now() >= deadline {
+            live.recorder
+                .each_node(names, sums.into_iter().map(Event::LastChecksum));
+            return Some(());
         }
         sleep(PERIOD).await;
     }
 }
 
-/// The same by their contents. A position and the contents are not always read in one step: PostgreSQL's primary shows a commit
-/// a moment after its log has it. So a difference counts only if it is seen twice.
-async fn compare_contents(
-    live: &LiveCluster,
-    names: &[String],
-    deadline: Instant,
-    divergence: &mut Option<Divergence>,
-) -> Option<CheckOutcome> {
-    let mut seen_once = None;
+/// The same for their contents, with a second look if they differ.
+async fn record_contents(live: &LiveCluster, names: &[String], deadline: Instant) -> Option<()> {
+    let mut is_second = false;
     loop {
-        let contents = live.status.observer.contents().await?;
-        match (replica_agreement::compare_contents(names, &contents), &seen_once) {
-            (CheckOutcome::Invalid(difference), None) => {
-                seen_once = Some(difference);
-                sleep(SECOND_LOOK).await;
-            }
-            (CheckOutcome::Undecided(_), _) if Instant::now() < deadline => sleep(PERIOD).await,
-            (CheckOutcome::Undecided(why), Some(difference)) => {
-                return Some(CheckOutcome::Unknown(format!(
-                    "{difference}. But at a second look {why}"
-                )));
-            }
-            (result, _) => {
-                if matches!(result, CheckOutcome::Invalid(_)) {
-                    let (trail, now) = (live.status.trail(), live.recorder.now());
-                    *divergence = replica_agreement::differing_item(names, &contents, &trail, now);
-                }
-                return Some(result);
-            }
+        let Contents {
+            item,
+            replicas,
+            left_out,
+        } = live.status.observer.contents().await?;
+        let look = Look {
+            item: item.into(),
+            replicas,
+            left_out,
+        };
+        let outcome = replica_agreement::compare_contents(names, &look);
+        if matches!(outcome, CheckOutcome::Undecided(_)) && Instant::now() < deadline {
+            sleep(PERIOD).await;
+            continue;
         }
+        let event = |replica| Event::Contents {
+            item: item.into(),
+            left_out,
+            replica,
+        };
+        live.recorder
+            .each_node(names, look.replicas.into_iter().map(event));
+        if is_second || !matches!(outcome, CheckOutcome::Invalid(_)) {
+            return Some(());
+        }
+        is_second = true;
+        sleep(SECOND_LOOK).await;
     }
+}
+
+/// A list may follow the log with a delay, or spread by gossip, so the lists get until `limit` to agree.
+async fn record_members(live: &LiveCluster, names: &[String], first: &[Vec<String>], limit: Duration) {
+    let (began, mut last) = (Instant::now(), live.status.member_lists());
+    let are_apart = |last: &Vec<_>| matches!(members::compare(names, first, last), CheckOutcome::Invalid(_));
+    while last.as_ref().is_none_or(are_apart) && began.elapsed() < limit {
+        sleep(PERIOD).await;
+        last = live.status.member_lists().or(last);
+    }
+    live.recorder
+        .each_node(names, last.into_iter().flatten().map(Event::LastMembers));
 }

@@ -55,7 +55,7 @@ impl Signature {
             return Signature::sql();
         }
         let kind = CheckKind::of(check);
-        if ![CheckKind::Linearizability, CheckKind::Other].contains(&kind) {
+        if !kind.is_of_history() {
             return Signature {
                 check: check.checker.clone(),
                 ..Signature::default()

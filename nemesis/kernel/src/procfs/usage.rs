@@ -15,6 +15,8 @@ pub struct Usage {
     pub descriptors: u64,
     /// Each thread, with how long it has waited for a processor; zero if the kernel does not say.
     pub waits: Vec<(i32, Duration)>,
+    /// How long all of those threads have run.
+    pub ran: Duration,
 }
 
 /// What the [`family`] of a process uses now.
@@ -32,7 +34,9 @@ pub fn usage(leader: i32) -> Usage {
         usage.descriptors += entries("fd").count() as u64;
         usage.waits.extend(entries("task").filter_map(|task| {
             // Documentation/scheduler/sched-stats.rst
-            let waited = number(fs::read_to_string(task.path().join("schedstat")).ok(), 1);
+            let times = fs::read_to_string(task.path().join("schedstat")).ok();
+            usage.ran += Duration::from_nanos(number(times.clone(), 0).unwrap_or(0));
+            let waited = number(times, 1);
             Some((
                 task.file_name().to_str()?.parse().ok()?,
                 Duration::from_nanos(waited.unwrap_or(0)),

@@ -80,6 +80,9 @@ impl Source<'_> {
                 "say where the response names the leader: leads = \"/role = leader\", or leader = \"/leader\"",
             ));
         }
+        if status.election_log.is_some() && !status.one_leader_a_term {
+            return Err(self.wrong(table.span(), "`election_log` needs one_leader_a_term = true"));
+        }
         if status.one_leader_a_term && status.term.is_none() {
             return Err(self.wrong(
                 table.span(),
@@ -129,6 +132,7 @@ impl Source<'_> {
             term: self.optional_pattern(&status.term, words, Pointer::parse)?,
             position: self.optional_pattern(&status.position, words, Pointer::parse)?,
             one_leader_a_term: status.one_leader_a_term,
+            election_log: self.optional(&status.election_log, election_pattern)?,
             members: self.optional_pattern(&status.members, words, Pointer::parse)?,
             learners: self.optional_pattern(&status.learners, words, Pointer::parse)?,
             members_from: members_from.transpose()?,
@@ -244,4 +248,11 @@ false => Ok(sum),
             is_atomic: sum.atomic,
         })
     }
+}
+
+fn election_pattern(text: &str) -> Result<String, String> {
+    if regex::bytes::Regex::new(text).is_ok_and(|it| it.captures_len() != 2) {
+        return Err(r"it needs one group, which is the term, as in 'won term (\d+)'".into());
+    }
+    super::log_pattern(text)
 }

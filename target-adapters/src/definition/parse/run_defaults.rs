@@ -31,6 +31,7 @@ impl Source<'_> {
         defaults.rate = self.positive(table.rate.as_ref())?;
         defaults.operation_timeout = time(&table.operation_timeout)?;
         defaults.time_limit = time(&table.time_limit)?;
+        defaults.cold_keys = table.cold_keys;
         defaults.max_outage = time(&table.max_outage)?;
         defaults.nemesis_interval = time(&table.nemesis_interval)?;
         defaults.consistency = table.consistency.clone().map(|level| &*level.leak());

@@ -105,38 +105,3 @@ fn installed_snapshots_are_counted_across_restarts() {
     tell(1, None);
     assert_eq!(poller.snapshots_installed(), Some(3 + 1 + 5));
 }
-
-#[test]
-fn two_leaders_of_one_term_are_seen_where_there_may_be_one() {
-    let seen = |target: &str, given: &[(&str, &str, u64)]| {
-        let target = partita_targets::find(target).unwrap();
-        let poller = StatusPoller::new(Box::new(Nobody), Arc::new(cluster()), target);
-        for &(node, role, term) in given {
-            let status = Status {
-                role: role.into(),
-                term,
-                ..Status::default()
-            };
-            for _ in 0..2 {
-                poller.note(cluster().iter().position(|it| it.name == node).unwrap(), &status);
-            }
-        }
-        match poller.check_leaders(|_| None).unwrap() {
-            Some(CheckOutcome::Invalid(why)) => Some(why),
-            _ => None,
-        }
-    };
-    let fine = [
-        ("n1", "leader", 1),
-        ("n2", "follower", 1),
-        ("n2", "leader", 2),
-        ("n1", "leader", 1),
-    ];
-    assert_eq!(seen("raft", &fine), None);
-    let apart = [("n1", "leader", 3), ("n2", "leader", 3)];
-    assert_eq!(
-        seen("raft", &apart).as_deref(),
-        Some("n1 and n2 both reported being the leader of term 3")
-    );
-    assert_eq!(seen("multi-paxos", &apart), None, "rounds are no ballots");
-}

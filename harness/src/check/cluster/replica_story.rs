@@ -3,7 +3,7 @@
 use partita_history::{History, Operation, Outcome, Value, clock, object, printable};
 use partita_reports::crash_between::crash_between;
 
-use crate::run::observe::replica_trail::{Compared, Divergence, Variant};
+use super::replica_trail::{Compared, Divergence, Variant};
 
 /// So many characters of an error are shown.
 const ERROR_MAX: usize = 100;

@@ -2,16 +2,12 @@
 //! same position must have the same state.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use partita_history::{counted, printable};
-use partita_targets::{Checksum, Contents, Replica, ReplicaItem};
+use partita_targets::{Checksum, Replica, ReplicaItem};
 
-use crate::run::observe::replica_trail::{Divergence, ReplicaTrail, Variant};
+use super::replica_trail::{Divergence, ReplicaTrail, Variant};
 use crate::verdict::{CheckOutcome, Held};
-
-/// How long nodes may take to reach the same position once all have caught up.
-pub(crate) const SAME_POSITION_LIMIT: Duration = Duration::from_secs(10);
 
 /// So many characters of a checksum are shown.
 const SUM_MAX: usize = 64;
@@ -30,26 +26,24 @@ pub(crate) struct AppliedBlocks {
 }
 
 impl AppliedBlocks {
-    /// Records a node's checksums of some blocks.
-    pub(crate) fn note(&mut self, node: &str, sums: Vec<Checksum>, seen: u64) {
-        for Checksum { position, sum } in sums {
-            match self.blocks.get(&position) {
-                None => drop(self.blocks.insert(position, (sum, node.to_owned()))),
-                Some((first, by)) if *first != sum && self.divergence.is_none() => {
-                    let who = match by == node {
-                        true => format!("{node} applied different operations at different times"),
-                        false => format!("{by} and {node} applied different operations"),
-                    };
-                    let what = format!("{who}, at position {position} or just before it");
-                    let after = self
-                        .blocks
-                        .range(..position)
-                        .next_back()
-                        .map_or(0, |(last, _)| *last);
-                    self.divergence = Some((what, Divergence::Applied { after, seen }));
-                }
-                Some(_) => {}
+    /// Records a node's checksum of a block.
+    pub(crate) fn note(&mut self, node: &str, Checksum { position, sum }: Checksum, seen: u64) {
+        match self.blocks.get(&position) {
+            None => drop(self.blocks.insert(position, (sum, node.to_owned()))),
+            Some((first, by)) if *first != sum && self.divergence.is_none() => {
+                let who = match by == node {
+                    true => format!("{node} applied different operations at different times"),
+                    false => format!("{by} and {node} applied different operations"),
+                };
+                let what = format!("{who}, at position {position} or just before it");
+                let after = self
+                    .blocks
+                    .range(..position)
+                    .next_back()
+                    .map_or(0, |(last, _)| *last);
+                self.divergence = Some((what, Divergence::Applied { after, seen }));
             }
+            Some(_) => {}
         }
         while self.blocks.len() > REMEMBERED {
             self.blocks.pop_first();
@@ -126,9 +120,17 @@ pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>], kind:
     ))
 }
 
+/// The [contents](partita_targets::Contents) of all nodes at one time.
+#[derive(Debug, Default)]
+pub(crate) struct Look {
+    pub(crate) item: String,
+    pub(crate) replicas: Vec<Result<Replica, String>>,
+    pub(crate) left_out: u64,
+}
+
 /// Compares the items of the nodes that could be read.
-pub(crate) fn compare_contents(names: &[String], contents: &Contents) -> CheckOutcome {
-    let Contents {
+pub(crate) fn compare_contents(names: &[String], contents: &Look) -> CheckOutcome {
+    let Look {
         item,
         replicas,
         left_out,
@@ -171,10 +173,7 @@ fn same_state(nodes: usize, position: u64) -> String {
     }
 }
 
-fn by_position<'a>(
-    names: &'a [String],
-    contents: &'a Contents,
-) -> BTreeMap<u64, Vec<(&'a str, &'a Replica)>> {
+fn by_position<'a>(names: &'a [String], contents: &'a Look) -> BTreeMap<u64, Vec<(&'a str, &'a Replica)>> {
     let mut positions: BTreeMap<u64, Vec<_>> = BTreeMap::new();
     for (node, replica) in names.iter().zip(&contents.replicas) {
         if let Ok(replica) = replica {
@@ -242,7 +241,7 @@ impl<'a> Difference<'a> {
 /// The item that [`compare_contents`] names, as data. The contents were read by the time `seen`.
 pub(crate) fn differing_item(
     names: &[String],
-    contents: &Contents,
+    contents: &Look,
     trail: &ReplicaTrail,
     seen: u64,
 ) -> Option<Divergence> {
@@ -322,8 +321,8 @@ mod tests {
                 Ok(replica)
             }
         };
-        let contents = Contents {
-            item: "message",
+        let contents = Look {
+            item: "message".into(),
             replicas: nodes.map(replica).into(),
             left_out: 0,
         };
@@ -384,7 +383,7 @@ mod tests {
                 position,
                 sum: sum.into(),
             });
-            applied.note(node, sums.collect(), 5);
+            sums.for_each(|it| applied.note(node, it, 5));
             applied.divergence.clone()
         };
         assert_eq!(tell("n1", &[(64, "a"), (128, "b")]), None);

@@ -6,13 +6,12 @@ use std::hash::{DefaultHasher, Hasher as _};
 
 use partita_history::Value;
 use partita_targets::Checksum;
-use serde::{Deserialize, Serialize};
 
 /// How many checksums of each node are remembered: those of its highest positions.
 const REMEMBERED: usize = 10_000;
 
 /// How and when replicas were found to differ.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Divergence {
     /// The first item that differs. It was read at `seen`.
     Item {
@@ -33,7 +32,7 @@ pub(crate) enum Divergence {
 }
 
 /// What some of the nodes have for an item.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Variant {
     pub(crate) nodes: Vec<String>,
     /// A key and a value in it that other nodes lack there.
@@ -43,7 +42,7 @@ pub(crate) struct Variant {
 }
 
 /// A position, and when each of two nodes gave its checksum for it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Compared {
     pub(crate) position: u64,
     pub(crate) times: [u64; 2],

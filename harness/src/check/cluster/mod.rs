@@ -1,0 +1,36 @@
+//! The checks of [`leaders`], [`members`] and [`replicas`]. Each is a function of the [record of the nodes](NodeRecord), so a run and
+//! `partita check` ([`again`]) come to the same result.
+
+pub(super) mod again;
+mod leaders;
+pub(crate) mod members;
+pub(crate) mod replica_agreement;
+mod replica_story;
+mod replica_trail;
+mod replicas;
+
+use partita_history::History;
+
+use super::node_record::NodeRecord;
+use crate::verdict::CheckOutcome;
+
+/// A check has no result if it does not apply.
+#[derive(Debug, Default)]
+pub(crate) struct ClusterChecks {
+    pub(crate) leaders: Option<CheckOutcome>,
+    pub(crate) members: Option<CheckOutcome>,
+    pub(crate) replicas: Option<CheckOutcome>,
+    pub(crate) replicas_differ_since: Option<u64>,
+}
+
+impl ClusterChecks {
+    pub(crate) fn of(record: &NodeRecord, history: &History) -> ClusterChecks {
+        let (replicas, replicas_differ_since) = replicas::check(record, history);
+        ClusterChecks {
+            leaders: leaders::check(record),
+            members: members::check(record),
+            replicas,
+            replicas_differ_since,
+        }
+    }
+}

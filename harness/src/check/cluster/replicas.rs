@@ -1,0 +1,162 @@
+//! Joins all that the record shows of whether the replicas agree: during the load, and in the end.
+
+use partita_history::{History, counted};
+
+use super::replica_agreement::{self, AppliedBlocks, ChecksumChanges, Look};
+use super::replica_story;
+use super::replica_trail::{Divergence, ReplicaTrail};
+use crate::check::node_record::{Entry, Event, NodeRecord};
+use crate::verdict::CheckOutcome::{self, Held, Invalid, Undecided, Unknown};
+
+/// Also returns since when they differ, if they do.
+pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutcome>, Option<u64>) {
+    let header = &record.header;
+    let (mut trail, mut applied, mut changes) = <(ReplicaTrail, AppliedBlocks, ChecksumChanges)>::default();
+    for Entry { time, node, event } in &record.entries {
+        match event {
+            Event::Status(status) => trail.note_position(node, status.applied, *time),
+            Event::Applied(sum) => applied.note(node, sum.clone(), *time),
+            Event::Checksum(sum) => {
+                trail.note_sum(node, sum, *time);
+                changes.note(sum);
+            }
+            _ => {}
+        }
+    }
+    let by_atomic_sums = || trail.first_difference().filter(|_| header.has_atomic_checksums);
+    let (in_load, first) = applied.divergence.or_else(by_atomic_sums).unzip();
+    let last = record.of_each(|it| match it {
+        Event::LastChecksum(sum) => Some(sum.clone()),
+        _ => None,
+    });
+    let in_the_end =
+        last.map(
+            |sums| match replica_agreement::compare(&header.nodes, &sums, &header.checksum_kind) {
+                Held(held) => {
+                    let agreed = format!(
+                        "In all, {} of checksums agreed",
+                        counted(trail.comparisons, "pair")
+                    );
+                    // What the checksums of a built-in target stand for is known.
+                    let gap = changes.gap().filter(|_| header.has_definition);
+                    Held(
+                        held.with_note(header.has_atomic_checksums.then_some(agreed))
+                            .skipping(gap),
+                    )
+                }
+                other => other,
+            },
+        );
+    let (by_contents, item) = by_contents(record, &trail).unzip();
+    let outcome = replica_agreement::together(in_load.map(Invalid).or(in_the_end), by_contents);
+    let divergence = item.flatten().or(first).or_else(|| trail.divergence());
+    let (Some(Invalid(what)), Some(divergence)) = (&outcome, divergence) else {
+        return (outcome, None);
+    };
+    let advice = match divergence {
+        Divergence::Sums { same: None, .. } if header.has_definition => {
+            ". Some of them were never seen to agree, so check that `sum` under [checksum] points to a sum of the data alone"
+        }
+        _ => "",
+    };
+    let story = format!("{what}{advice}. {}", replica_story::told(&divergence, history));
+    (
+        Some(Invalid(story)),
+        Some(replica_story::since(&divergence, history)),
+    )
+}
+
+/// A position and the contents are not always read in one step: PostgreSQL's primary shows a commit a moment after its log has it.
+/// So a difference counts only if it is seen twice.
+fn by_contents(record: &NodeRecord, trail: &ReplicaTrail) -> Option<(CheckOutcome, Option<Divergence>)> {
+    let names = &record.header.nodes;
+    let first = replica_agreement::compare_contents(names, &look(record, 0)?.0);
+    let Invalid(difference) = first else {
+        return Some((first, None));
+    };
+    let Some((second, seen)) = look(record, 1) else {
+        return Some((
+            Unknown(format!("{difference}. But there was no second look")),
+            None,
+        ));
+    };
+    Some(match replica_agreement::compare_contents(names, &second) {
+        Undecided(why) => (Unknown(format!("{difference}. But at a second look {why}")), None),
+        outcome => (
+            outcome,
+            replica_agreement::differing_item(names, &second, trail, seen),
+        ),
+    })
+}
+
+/// The contents of all nodes, with the time by which they were read.
+fn look(record: &NodeRecord, number: usize) -> Option<(Look, u64)> {
+    let (mut look, mut seen) = (Look::default(), None);
+    for node in &record.header.nodes {
+        let mut own = record.of_node(node).filter_map(|it| match &it.event {
+            Event::Contents {
+                item,
+                left_out,
+                replica,
+            } => Some((it.time, item, *left_out, replica)),
+            _ => None,
+        });
+        let (time, item, left_out, replica) = own.nth(number)?;
+        (seen, look.item, look.left_out) = (Some(time), item.clone(), left_out);
+        look.replicas.push(replica.clone());
+    }
+    Some((look, seen?))
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_checker::Verdict;
+    use partita_targets::{Checksum, Replica, ReplicaItem};
+
+    use super::*;
+    use crate::check::node_record::Header;
+
+    /// Each round has an event of each node.
+    fn verdict(has_atomic_checksums: bool, rounds: Vec<[Event; 3]>) -> Verdict {
+        let header = Header {
+            has_atomic_checksums,
+            ..Header::default()
+        };
+        let record = NodeRecord::of_events(header, rounds.into_iter().flat_map(|it| (1..).zip(it)));
+        check(&record, &History::default()).0.unwrap().judged().unwrap().0
+    }
+
+    #[test]
+    fn checksums_that_differed_for_a_while_convict_only_if_they_are_atomic() {
+        let at = |position, sum: &str| Checksum {
+            position,
+            sum: sum.into(),
+        };
+        let rounds = vec![
+            ["a", "b", "a"].map(|it| Event::Checksum(at(5, it))),
+            ["c"; 3].map(|it| Event::LastChecksum(Ok(at(9, it)))),
+        ];
+        assert_eq!(verdict(false, rounds.clone()), Verdict::Valid);
+        assert_eq!(verdict(true, rounds), Verdict::Invalid);
+    }
+
+    #[test]
+    fn contents_must_differ_twice() {
+        let contents = |content: &str| {
+            let items = vec![ReplicaItem {
+                content: content.into(),
+                ..ReplicaItem::default()
+            }];
+            Event::Contents {
+                item: "row".into(),
+                left_out: 0,
+                replica: Ok(Replica { position: 9, items }),
+            }
+        };
+        let of = |looks: &[[&str; 3]]| verdict(false, looks.iter().map(|it| it.map(contents)).collect());
+        let (same, apart) = (["a"; 3], ["a", "a", "b"]);
+        assert_eq!(of(&[apart, same]), Verdict::Valid);
+        assert_eq!(of(&[apart]), Verdict::Unknown);
+        assert_eq!(of(&[apart, apart]), Verdict::Invalid);
+    }
+}

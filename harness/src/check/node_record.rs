@@ -1,0 +1,199 @@
+//! `nodes.jsonl`: all that a run has learnt from its nodes, without any judgement. Times are on the run's clock.
+
+use std::path::Path;
+
+use anyhow::ensure;
+use partita_reports::run::{FORMAT, Metric, NODES_FILE};
+use partita_targets::{Checksum, Replica};
+use serde::{Deserialize, Serialize};
+
+/// The first line: which nodes there are, and what the target says of them.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Header {
+    pub(crate) format: u32,
+    pub(crate) nodes: Vec<String>,
+    pub(crate) has_definition: bool,
+    pub(crate) is_attached: bool,
+    pub(crate) changes_members: bool,
+    /// Whether a term has at most one leader by the nodes' statuses, and by their logs.
+    pub(crate) one_leader_by_status: bool,
+    pub(crate) one_leader_by_logs: bool,
+    pub(crate) has_atomic_checksums: bool,
+    /// What the checksums stand for, such as "counts and sizes".
+    pub(crate) checksum_kind: String,
+}
+
+/// Any other line.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    pub(crate) time: u64,
+    pub(crate) node: String,
+    pub(crate) event: Event,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Event {
+    Started {},
+    /// Its data was deleted.
+    Wiped {},
+    Status(Sample),
+    /// It gave no status.
+    Silent {
+        error: String,
+    },
+    /// That of its state.
+    Checksum(Checksum),
+    /// That of a block of operations, which ends at this position.
+    Applied(Checksum),
+    /// A write of Partita's own, which was sent to this node, has ended.
+    Probe {
+        began: u64,
+        outcome: ProbeOutcome,
+    },
+    /// Its log says that it has won this term. The time is when that was read.
+    Elected {
+        term: u64,
+        line: String,
+        is_guess: bool,
+    },
+    /// Its members before the load.
+    FirstMembers(Vec<String>),
+    /// The next three are from after the load, when the nodes have had time to agree.
+    LastMembers(Vec<String>),
+    LastChecksum(Result<Checksum, String>),
+    /// It is read a second time if the nodes differ.
+    Contents {
+        item: String,
+        left_out: u64,
+        replica: Result<Replica, String>,
+    },
+}
+
+/// A status. A number that the system does not have is 0.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Sample {
+    pub(crate) role: String,
+    pub(crate) term: u64,
+    pub(crate) leader: Option<String>,
+    pub(crate) commit: u64,
+    pub(crate) applied: u64,
+    pub(crate) members: Option<Vec<String>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ProbeOutcome {
+    Ok {},
+    Fail { error: String },
+    Info { error: String },
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct NodeRecord {
+    pub(crate) header: Header,
+    /// In the order of their times.
+    pub(crate) entries: Vec<Entry>,
+}
+
+/// Both kinds of lines, so that the file is parsed once.
+#[derive(Deserialize)]
+struct Line {
+    cluster: Option<Header>,
+    time: Option<u64>,
+    node: Option<String>,
+    event: Option<Event>,
+}
+
+impl NodeRecord {
+    /// Of a run of an earlier release, it has only the statuses in `metrics.jsonl`, and an empty header.
+    ///
+    /// # Errors
+    /// When it can't be read whole. The unfinished last line of a killed run is left out.
+    pub(crate) fn read(run: &Path) -> anyhow::Result<NodeRecord> {
+        let mut flaws = Vec::new();
+        let mut lines: Vec<Line> = partita_reports::read_records(&run.join(NODES_FILE), &mut flaws)?;
+        let header = lines.first_mut().and_then(|it| it.cluster.take());
+        let format = header.as_ref().map_or(FORMAT, |it| it.format);
+        ensure!(
+            format <= FORMAT,
+            "`{NODES_FILE}` has format {format}, which needs a newer Partita"
+        );
+        ensure!(
+            flaws.is_empty() && (header.is_some() || lines.is_empty()),
+            "`{}` is damaged. To check only the history, name its file. {}",
+            run.join(NODES_FILE).display(),
+            flaws.join(" ")
+        );
+        let entry = |it: Line| {
+            Some(Entry {
+                time: it.time?,
+                node: it.node?,
+                event: it.event?,
+            })
+        };
+        let mut entries = Vec::from_iter(lines.into_iter().filter_map(entry));
+        if header.is_none() {
+            let metrics: Vec<Metric> = partita_reports::read_records(&run.join("metrics.jsonl"), &mut flaws)?;
+            entries.extend(metrics.into_iter().map(Entry::from));
+        }
+        entries.sort_by_key(|it| it.time);
+        Ok(NodeRecord {
+            header: header.unwrap_or_default(),
+            entries,
+        })
+    }
+
+    pub(crate) fn of_node<'a>(&'a self, node: &'a str) -> impl DoubleEndedIterator<Item = &'a Entry> {
+        self.entries.iter().filter(move |it| it.node == node)
+    }
+
+    /// For each node, what `pick` takes from the first event that it wants; `None` unless every node has one.
+    pub(crate) fn of_each<'a, T>(&'a self, pick: impl Fn(&'a Event) -> Option<T>) -> Option<Vec<T>> {
+        self.header.nodes.first()?;
+        let first = |node: &'a String| self.of_node(node).find_map(|it| pick(&it.event));
+        self.header.nodes.iter().map(first).collect()
+    }
+}
+
+impl From<Metric> for Entry {
+    fn from(it: Metric) -> Entry {
+        let event = match it.up {
+            true => Event::Status(Sample {
+                role: it.role.unwrap_or_default(),
+                term: it.term.unwrap_or(0),
+                leader: it.leader,
+                commit: it.commit.unwrap_or(0),
+                applied: it.applied.unwrap_or(0),
+                members: None,
+            }),
+            false => Event::Silent { error: String::new() },
+        };
+        Entry {
+            time: it.time,
+            node: it.node,
+            event,
+        }
+    }
+}
+
+#[cfg(test)]
+impl NodeRecord {
+    /// A record of n1, n2 and n3. Each event has the number of its node, and comes 200 ms after the one before.
+    pub(crate) fn of_events(header: Header, events: impl IntoIterator<Item = (u8, Event)>) -> NodeRecord {
+        let entry = |(at, (node, event)): (u64, _)| Entry {
+            time: at * 200_000_000,
+            node: format!("n{node}"),
+            event,
+        };
+        NodeRecord {
+            header: Header {
+                nodes: crate::plan::node_names(3),
+                ..header
+            },
+            entries: (0..).zip(events).map(entry).collect(),
+        }
+    }
+}

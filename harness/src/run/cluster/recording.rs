@@ -1,0 +1,72 @@
+//! What goes into the [record of the nodes](crate::check::node_record) before the load, and when all is over.
+
+use std::fs::File;
+use std::io::BufReader;
+
+use anyhow::Context;
+use partita_nemesis::NodeChange;
+use regex::bytes::Regex;
+
+use super::setup::RunContext;
+use super::startup::LiveCluster;
+use crate::check::node_record::{Event, Header};
+use crate::run::observe::logged_elections;
+
+pub(crate) fn begin(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<()> {
+    let (plan, facts) = (run.plan, live.launcher.target.facts());
+    let has_logs = (0..plan.nodes.len()).any(|node| run.deployment.log(&live.faults.cluster, node).is_some());
+    let header = Header {
+        format: partita_reports::run::FORMAT,
+        nodes: plan.nodes.clone(),
+        has_definition: facts.definition.is_some(),
+        is_attached: plan.placement.is_attached(),
+        changes_members: plan.changes_members(),
+        one_leader_by_status: facts.has_one_leader_a_term,
+        one_leader_by_logs: facts.logs_one_leader_a_term() && (has_logs || plan.placement.is_attached()),
+        has_atomic_checksums: facts.has_atomic_checksums,
+        checksum_kind: live.status.observer.checksum_kind().into(),
+    };
+    live.recorder.cluster(&header);
+    live.recorder.each_node(
+        &plan.nodes,
+        live.first_members
+            .iter()
+            .flatten()
+            .cloned()
+            .map(Event::FirstMembers),
+    );
+    written(live)
+}
+
+/// # Errors
+/// When a log can't be read, or a part of the record could not be written.
+pub(crate) fn finish(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<()> {
+    let (cluster, facts) = (&live.faults.cluster, run.target.facts());
+    for (at, node, change) in cluster.node_changes() {
+        let event = match change {
+            NodeChange::Started => Event::Started {},
+            NodeChange::Wiped => Event::Wiped {},
+        };
+        let time = at.saturating_duration_since(live.recorder.moment(0)).as_nanos();
+        live.recorder.node_at(time.try_into()?, cluster.name(node), event);
+    }
+    let pattern = facts.election_log.map(Regex::new).transpose()?;
+    for node in (0..cluster.len()).filter(|_| facts.logs_one_leader_a_term()) {
+        // A node that was never started has none.
+        let Some(log) = run.deployment.log(cluster, node).filter(|it| it.exists()) else {
+            continue;
+        };
+        let read =
+            File::open(&log).and_then(|it| logged_elections::read(BufReader::new(it), pattern.as_ref()));
+        for event in read.with_context(|| format!("can't read {}", log.display()))? {
+            live.recorder.node(cluster.name(node), event);
+        }
+    }
+    written(live)
+}
+
+fn written(live: &LiveCluster) -> anyhow::Result<()> {
+    live.recorder.broken().map_or(Ok(()), |error| {
+        Err(anyhow::anyhow!("can't record the run: {error}"))
+    })
+}
