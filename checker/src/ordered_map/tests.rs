@@ -161,7 +161,7 @@ fn only(history: &History, calls: &[usize]) -> History {
 
 #[test]
 fn it_agrees_with_an_oracle_that_tries_every_order() {
-    let count = histories();
+    let count = histories().max(1_500);
     let (mut tally, mut names) = (BTreeMap::new(), BTreeMap::new());
     for seed in 0..count {
         let history = random_history(seed);

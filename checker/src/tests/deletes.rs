@@ -230,9 +230,9 @@ fn deletes_that_time_out_are_counted() {
     for (reads, expected) in [(3, Verdict::Valid), (4, Verdict::Invalid)] {
         let mut calls =
             Vec::from_iter((0..3).map(|it| Call::new(it, it..it + 1, "write", Value::Null).unknown()));
-        for number in 1..=400 {
+        for number in 1..=2_000 {
             calls.push(Call::new(5, 10 * number..10 * number + 1, "write", number as i64));
-            let is_gone = number % 100 == 0 && number / 100 <= reads;
+            let is_gone = number % 500 == 0 && number / 500 <= reads;
             let found = if is_gone {
                 Value::Null
             } else {

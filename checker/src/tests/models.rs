@@ -161,7 +161,7 @@ fn any_value(rng: &mut ChaCha8Rng, depth: usize) -> Value {
 fn no_value_makes_a_model_panic() {
     for model in ALL.iter().filter(|model| model.has_specification()) {
         let (mut understood, mut refused) = (0, 0);
-        for seed in 0..partita_skip::sample_size(3_000) {
+        for seed in 0..3_000 {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let options = Options {
                 initial: [Value::Null, any_value(&mut rng, 3)][rng.random_range(0..2)].clone(),

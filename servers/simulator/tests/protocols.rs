@@ -73,6 +73,7 @@ fn seeds(normally: u64) -> std::ops::Range<u64> {
 fn nothing_is_violated(protocol: ProtocolKind) {
     let (name, facts) = (protocol.name(), protocol.facts());
     let mut total = Counts::default();
+    // Fewer seeds may have no change of members.
     let seeds = seeds(sample_size(150).max(30));
     for seed in seeds.clone() {
         let Report {
@@ -111,7 +112,11 @@ fn nothing_is_violated(protocol: ProtocolKind) {
         ]);
     }
     for (what, count, of_150) in minimums {
-        let at_least = of_150 * (seeds.end - seeds.start) / 150;
+        // In a small sample, rare events are far from their rate.
+        let at_least = match seeds.end - seeds.start {
+            ..150 => 1,
+            sample => of_150 * sample / 150,
+        };
         assert!(
             count >= at_least,
             "{name}: {count} {what}, not {at_least}: {total:?}"
@@ -159,7 +164,7 @@ fn guided_runs_find_nothing(protocol: ProtocolKind) {
     let name = protocol.name();
     let simulator = Simulator::by_name(name).expect("it can be simulated");
     let mut total = Counts::default();
-    let seeds = seeds(sample_size(200));
+    let seeds = seeds(sample_size(200).max(40));
     for seed in seeds.clone() {
         let report = (simulator.simulate)(seed, &Options::default().guided(seed));
         assert_eq!(report.violation, None, "{name}, seed {seed}");
