@@ -144,3 +144,32 @@ fn failing_final_reads_do_not_delay_a_certain_violation() {
         assert!(checks.contains(part), "{checks}");
     }
 }
+
+#[test]
+fn a_short_cut_does_not_wait_for_the_probe_of_a_long_delay() {
+    if skip_without("network namespaces", crate::support::has_netns()) {
+        return;
+    }
+    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let schedule = "[[schedule]]\nfaults = ['delay:n1>n2']\nat_ms = 200\nfor_ms = 5000\n\
+                    settings = { delay_ms = 5000, jitter_ms = 0, counts_from = 'start' }\n\
+                    [[schedule]]\nfaults = ['partition:n3']\nat_ms = 600\nfor_ms = 300\nsettings = { counts_from = 'start' }";
+    fs::write(home.path().join("faults.toml"), schedule).unwrap();
+    let words = "run --json --nodes 3 --rate 30 --time-limit 6s --schedule faults.toml";
+    let output = partita(&Vec::from_iter(words.split(' ')))
+        .current_dir(&home)
+        .output()
+        .unwrap();
+    crate::support::assert_survived(&output, "delay,partition");
+    let faults = fs::read_to_string(home.path().join("runs/latest/faults.jsonl")).unwrap();
+    let events = faults
+        .lines()
+        .map(|it| serde_json::from_str::<serde_json::Value>(it).unwrap());
+    // An injection is recorded at the end of its probe.
+    let order = Vec::from_iter(
+        events
+            .filter(|it| it["value"]["phase"] != "planned")
+            .map(|it| it["f"].clone()),
+    );
+    assert_eq!(order, ["partition", "partition", "delay", "delay"], "{faults}");
+}

@@ -5,12 +5,11 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use partita_generator::faults::PlannedFault;
+use partita_generator::possible_fault::FROM_START;
 use partita_generator::settings::Settings;
 use tokio::time::Instant;
 
-use super::{
-    Administrator, BoxFuture, Capability, Context, Fault, Healed, Injected, LEADER, counts_from_start,
-};
+use super::{Administrator, BoxFuture, Capability, Context, Fault, Healed, Injected, LEADER};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
 use crate::network::Link;
@@ -20,6 +19,11 @@ use crate::shape::{
 
 /// How long to wait for a leader if a shape needs one.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Whether the length of a fault counts from its start, and not from the end of its probe.
+pub(crate) fn counts_from_start(planned: &PlannedFault) -> bool {
+    planned.settings.text(FROM_START.0) == Some(FROM_START.1)
+}
 
 /// A fault that was injected, or the reason why it was skipped.
 pub(super) type Injection = Result<Injected, String>;

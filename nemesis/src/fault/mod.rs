@@ -86,6 +86,7 @@ pub use partita_target::{BoxFuture, Capability, Changed, Maintenance, Status};
 
 pub use self::admin_interface::Administrator;
 pub use self::facts::FaultFacts;
+pub(crate) use self::injection_context::counts_from_start;
 pub use self::injection_result::{Healed, Injected};
 #[doc(hidden)]
 pub use self::membership::further_shapes;
@@ -96,7 +97,6 @@ pub use self::power_cut::loss;
 pub use self::registry::{add, all, find, find_with};
 #[doc(hidden)]
 pub use self::roles::{is_built_in, possible, roles};
-pub(crate) use self::settings::counts_from_start;
 pub use self::settings::{Allowed, Setting, check};
 use crate::cluster::Cluster;
 use crate::containers::Access;

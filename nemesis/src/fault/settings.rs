@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use partita_generator::faults::PlannedFault;
 use partita_generator::milestone::Milestone;
 use partita_generator::possible_fault::{FROM_START, FUNCTIONS, FaultRole};
 use partita_generator::settings::{Settings, Value};
@@ -86,11 +85,6 @@ const COUNTS_FROM: Setting = Setting {
     summary: "from when its length counts",
     allowed: Allowed::Word(&["probe", FROM_START.1]),
 };
-
-/// Whether the length of a fault counts from its start, and not from the end of its probe.
-pub(crate) fn counts_from_start(planned: &PlannedFault) -> bool {
-    planned.settings.text(FROM_START.0) == Some(FROM_START.1)
-}
 
 /// Checks settings for a fault. The error says what is wrong, and what is allowed.
 ///

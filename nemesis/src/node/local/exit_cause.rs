@@ -17,18 +17,33 @@ pub(super) fn last_words(output: &str, lines: usize) -> String {
     trace.unwrap_or_else(|| {
         let end = &output[output.ceil_char_boundary(output.len().saturating_sub(LONGEST as usize))..];
         let all = Vec::from_iter(end.lines());
-        let said = &all[..before_flush(&all).map_or(all.len(), |at| at + 1)];
-        said[said.len().saturating_sub(lines)..].join("\n")
+        before_flush(&all).map_or_else(
+            || all[all.len().saturating_sub(lines)..].join("\n"),
+            str::to_owned,
+        )
     })
 }
 
-/// The position of a fatal error that only routine output has followed.
-fn before_flush(lines: &[&str]) -> Option<usize> {
+/// A fatal error that only routine output has followed.
+fn before_flush<'a>(lines: &[&'a str]) -> Option<&'a str> {
     let form = |line: &str| line.replace(|it: char| it.is_ascii_digit(), "");
-    let last = form(lines.last()?);
-    lines.iter().filter(|it| form(it) == last).nth(ROUTINE - 1)?;
-    let at = lines.iter().rposition(|it| stack_trace::is_fatal(it))?;
-    (lines[at + 1..].iter().map(|it| it.len()).sum::<usize>() <= BUFFERED).then_some(at)
+    let routine = form(lines.last().filter(|it| !stack_trace::is_fatal(it))?);
+    lines.iter().filter(|it| form(it) == routine).nth(ROUTINE - 1)?;
+    let mut flushed = 0;
+    let recent = lines.windows(2).rev().take_while(|it| {
+        flushed += it[1].len();
+        flushed <= BUFFERED
+    });
+    // A full buffer is written wherever it ends, so the error may stand in the middle of a routine line.
+    let mut whole = recent.map(|it| {
+        let beginning = routine.strip_suffix(&form(it[1])).unwrap_or_default();
+        let skip = |rest: &'a str, sign: char| {
+            rest.trim_start_matches(|it: char| it.is_ascii_digit())
+                .strip_prefix(sign)
+        };
+        beginning.chars().try_fold(it[0], skip).unwrap_or(it[0])
+    });
+    whole.find(|it| stack_trace::is_fatal(it))
 }
 
 /// Go and the JVM catch the signal, name it, and then end in another way.
@@ -52,6 +67,8 @@ mod tests {
         assert_eq!(said(served(90)), "fatal: the log has a gap");
         assert_eq!(said(served(900)), "served request 899", "it has survived that");
         assert_eq!(said(served(9) + "the disk is gone"), "the disk is gone");
+        let torn = format!("served refatal: the log has a gap\nquest 7\n{}", served(9));
+        assert_eq!(last_words(&torn, 1), "fatal: the log has a gap");
     }
 
     #[test]
