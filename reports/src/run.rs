@@ -240,11 +240,11 @@ impl Summary {
         let tested = self.tested.as_ref().filter(|tested| tested.weakly)?;
         (self.verdict == Verdict::Valid).then(|| {
             // The remedies are options of a run's load. `check` has none, and none helps a system that could serve and does not.
-            if tested.asked_ms == 0 || self.facts.contains_key(LONG_OUTAGE) {
-                return tested.why.join("; ");
+            let may_help = tested.asked_ms > 0 && !self.facts.contains_key(LONG_OUTAGE);
+            match weak_pass_advice::remedy(self, tested).filter(|_| may_help) {
+                Some(remedy) => format!("{}. To test more, {remedy}", tested.why.join(", ")),
+                None => tested.why.join("; "),
             }
-            let remedy = weak_pass_advice::remedy(self, tested);
-            format!("{}. To test more, {remedy}", tested.why.join(", "))
         })
     }
 }

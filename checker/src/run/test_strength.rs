@@ -74,7 +74,14 @@ impl Effort {
 
     /// What to change so that a weak run tests more, given the share of its time in outages and its [`Strength::rate_share`].
     pub fn remedy(&self, outage_share: f64, rate_share: Option<f64>) -> String {
-        if outage_share > OUTAGE_SHARE_MAX && self.injected_faults > 0 {
+        self.remedy_of_load(outage_share, rate_share)
+            .unwrap_or_else(|| "see in the report what the probes of the faults found".into())
+    }
+
+    /// The same, if the load or the number of faults has made it weak.
+    #[doc(hidden)]
+    pub fn remedy_of_load(&self, outage_share: f64, rate_share: Option<f64>) -> Option<String> {
+        Some(if outage_share > OUTAGE_SHARE_MAX && self.injected_faults > 0 {
             "give the system more time between faults: a longer --time-limit, a longer --nemesis-interval, or fewer faults \
              in the schedule"
                 .into()
@@ -87,8 +94,8 @@ impl Effort {
             "see in the report why faults were skipped; if they met each other, raise --nemesis-interval"
                 .into()
         } else {
-            "see in the report what the probes of the faults found".into()
-        }
+            return None;
+        })
     }
 }
 

@@ -21,6 +21,8 @@ pub(crate) struct Interpretation {
     pub(crate) model: &'static Model,
     /// The other checks of the run that recorded it.
     pub(crate) extra_checks: Vec<&'static Model>,
+    /// Whether all checks of that run are wanted, and not one model.
+    pub(crate) has_all_checks: bool,
     pub(crate) options: Options,
     pub(crate) nothing_succeeded_under_faults: bool,
     /// How the history was interpreted, one sentence each.
@@ -87,6 +89,7 @@ impl Interpretation {
             history,
             model,
             extra_checks: Vec::new(),
+            has_all_checks: false,
             nothing_succeeded_under_faults: false,
             options,
             notes: Vec::new(),

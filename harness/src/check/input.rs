@@ -161,7 +161,8 @@ impl InputOptions {
                 options,
             )?,
         };
-        if model.is_none() {
+        input.has_all_checks = model.is_none();
+        if input.has_all_checks {
             for name in settings.checks.iter().filter(|name| *name != input.model.name) {
                 match Model::by_name(name) {
                     Some(extra) => input.extra_checks.push(extra),

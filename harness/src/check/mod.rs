@@ -180,7 +180,8 @@ pub(crate) fn check<'a>(
         }
         other_checks.push(other);
     }
-    let of_nodes = cluster::again::check(file, history, &mut notes).map_err(Failure::Usage)?;
+    let of_nodes =
+        cluster::again::check(file, history, input.has_all_checks, &mut notes).map_err(Failure::Usage)?;
     for mut other in of_nodes.checks {
         if other.verdict > analysis.verdict {
             std::mem::swap(&mut other, &mut analysis);

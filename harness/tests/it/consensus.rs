@@ -85,12 +85,11 @@ fn lacks_etcd() -> bool {
 
 #[test]
 fn only_cold_keys_show_that_old_data_is_lost() {
+    let told = run_store(1, "", "--variable flaw=forgets --on-violation stop", "kill:n2");
+    assert_has(told.clone(), "lost write");
+    assert_has(told, "`cold_keys = 0`");
     assert_has(
-        run_store(1, "", "--variable flaw=forgets --on-violation stop", "kill:n2"),
-        "lost write",
-    );
-    assert_has(
-        run_store(0, "", "--variable flaw=forgets --cold-keys 0", "kill:n2"),
+        run_store(0, ":expiring", "--variable flaw=forgets", "kill:n2"),
         "on 5 keys",
     );
 }
@@ -114,7 +113,7 @@ fn a_difference_of_atomic_checksums_counts_although_it_does_not_last() {
 #[test]
 fn a_member_that_counts_itself_twice_is_a_violation() {
     assert_has(
-        run_store(1, "", "--variable flaw=counts-itself", "membership:n2"),
+        run_store(1, ":impatient", "--variable flaw=counts-itself", "membership:n2"),
         "n1, n3 list [n1, n2, n3]; n2 lists [n1, n2, n2, n3]",
     );
 }

@@ -86,6 +86,18 @@ fn check(column: usize, mode: &str, code: i32) -> Option<serde_json::Value> {
             "{name}: {result:#}"
         );
     }
+    if code <= 1 {
+        let again = partita(&["check", result["run_dir"].as_str().unwrap()])
+            .output()
+            .unwrap();
+        let told = printed(&again);
+        assert_eq!(again.status.code(), Some(code), "{told}");
+        let taken_over = told.lines().find(|it| it.contains("are the run's own")).unwrap();
+        assert!(
+            taken_over.contains("processes") && !taken_over.contains("leaders"),
+            "{told}"
+        );
+    }
     Some(result)
 }
 

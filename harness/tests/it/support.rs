@@ -183,7 +183,7 @@ pub(crate) fn assert_run_documented(told: &serde_json::Value) {
     }
     let plan: toml::Value = toml::from_str(&read("plan.toml")).unwrap();
     assert_documented("plan.toml", &serde_json::to_value(plan).unwrap());
-    for name in ["history.jsonl", "faults.jsonl", "metrics.jsonl"] {
+    for name in ["history.jsonl", "faults.jsonl", "metrics.jsonl", "nodes.jsonl"] {
         let text = if directory.join(name).exists() {
             read(name)
         } else {

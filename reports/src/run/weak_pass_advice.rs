@@ -33,13 +33,13 @@ impl From<Strength> for Tested {
     }
 }
 
-/// What to change so that a weak run tests more.
-pub(crate) fn remedy(summary: &Summary, tested: &Tested) -> String {
+/// What to change so that a weak run tests more. There is nothing if only a check of the nodes has made it weak.
+pub(crate) fn remedy(summary: &Summary, tested: &Tested) -> Option<String> {
     let outages_ms = tested
         .without_success_ms
         .max(tested.without_write_ms.unwrap_or(0));
     let outage_share = outages_ms as f64 / tested.asked_ms.max(1) as f64;
-    summary.effort().remedy(outage_share, tested.rate_share)
+    summary.effort().remedy_of_load(outage_share, tested.rate_share)
 }
 
 #[cfg(test)]

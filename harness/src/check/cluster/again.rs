@@ -12,32 +12,24 @@ use crate::check::node_record::NodeRecord;
 use crate::os::files;
 use crate::verdict::{CheckKind, CheckResults};
 
-/// Returns the results, and adds to the `notes`. There are none unless `run` is the directory of a run.
-pub(crate) fn check(run: &Path, history: &History, notes: &mut Vec<String>) -> anyhow::Result<CheckResults> {
+/// Returns the results, and adds to the `notes`. There are none unless `run` is the directory of a run. Promises of liveness are
+/// checked even if not `all` is wanted.
+pub(crate) fn check(
+    run: &Path,
+    history: &History,
+    all: bool,
+    notes: &mut Vec<String>,
+) -> anyhow::Result<CheckResults> {
     let mut results = CheckResults::default();
     if !run.is_dir() {
         return Ok(results);
     }
     let record = NodeRecord::read(run)?;
-    let ClusterChecks {
-        leaders,
-        members,
-        replicas,
-        ..
-    } = ClusterChecks::of(&record, history);
-    for (kind, outcome) in [
-        (CheckKind::Replicas, replicas),
-        (CheckKind::Members, members),
-        (CheckKind::Leaders, leaders),
-    ] {
-        outcome.into_iter().for_each(|it| results.add(kind, it));
-    }
     if let Some(stored) = Stored::read(run)? {
         let liveness = Liveness::measure(stored.conditions, history, &record);
-        liveness
-            .checks()
-            .into_iter()
-            .for_each(|(kind, it)| results.add(kind, it));
+        for (kind, outcome) in liveness.checks() {
+            results.add(kind, outcome);
+        }
         notes.extend(
             liveness
                 .facts()
@@ -45,27 +37,53 @@ pub(crate) fn check(run: &Path, history: &History, notes: &mut Vec<String>) -> a
                 .map(|(name, text)| format!("{name}: {text}")),
         );
     }
+    if all {
+        add_others(run, ClusterChecks::of(&record, history), &mut results, notes);
+    }
     notes.extend(results.gaps.iter().map(|it| format!("not checked: {}", it.what)));
+    Ok(results)
+}
+
+fn add_others(run: &Path, cluster: ClusterChecks, results: &mut CheckResults, notes: &mut Vec<String>) {
+    use CheckKind::{Leaders, Members, Outage, ReplicaProgress, Replicas, StableLeader};
+    let of_liveness = results.checks.len();
+    for (kind, outcome) in [
+        (Replicas, cluster.replicas),
+        (Members, cluster.members),
+        (Leaders, cluster.leaders),
+    ] {
+        outcome.into_iter().for_each(|it| results.add(kind, it));
+    }
     // A killed run has no verdict.
-    let stored = files::read_json::<Summary>(&run.join("verdict.json")).unwrap_or_default();
-    let gaps = Vec::from_iter(results.gaps.iter().map(|it| it.kind));
-    let stored = stored.checks.into_iter().filter(|it| {
-        let kind = CheckKind::of(it);
-        !kind.is_of_history() && !gaps.contains(&kind)
+    let mut stored = files::read_json::<Summary>(&run.join("verdict.json"))
+        .unwrap_or_default()
+        .checks;
+    stored.retain(|it| match CheckKind::of(it) {
+        // Earlier versions convicted where this one has no result.
+        Outage | ReplicaProgress | StableLeader => {
+            it.verdict != Verdict::Invalid && it.verdict != Verdict::Valid
+        }
+        kind => !kind.is_of_history(),
     });
-    let taken = take_over(&mut results.checks, stored);
-    if !taken.is_empty() {
-        notes.push(format!(
-            "these results are the run's own, since it did not store all that they rest on: {}",
-            taken.join(", ")
-        ));
+    let taken = take_over(&mut results.checks, stored.into_iter());
+    let passed = results
+        .checks
+        .extract_if(of_liveness.., |it| it.verdict == Verdict::Valid);
+    let passed = Vec::from_iter(passed.map(|it| it.checker));
+    for (what, names) in [
+        ("checks of the nodes that passed", passed),
+        (
+            "these results are the run's own, since it did not store all that they rest on",
+            taken,
+        ),
+    ] {
+        notes.extend((!names.is_empty()).then(|| format!("{what}: {}", names.join(", "))));
     }
     // The history of a run that did too little, or was killed, can be judged all the same.
     let undecided = results.checks.extract_if(.., |it| {
         ![Verdict::Valid, Verdict::Invalid, Verdict::Unknown].contains(&it.verdict)
     });
     notes.extend(undecided.map(|it| format!("no result of `{}`: {}", it.checker, it.reason)));
-    Ok(results)
 }
 
 /// Adds the stored results that were not repeated, and keeps the run's doubts about a violation. Returns the names of both.

@@ -207,8 +207,8 @@ impl<'a> Leaders<'a> {
         // A follower may log who has won, and a node may host several groups, each with its own terms.
         match PATTERNS.iter().find(|it| is_guess && line.contains(it.0)) {
             Some((_, pattern)) => self.doubt.get_or_insert(format!(
-                "term {term} may have had two leaders: {quotes}. Under [status], give a pattern that only the winner's own line \
-                 matches, as in election_log = '{pattern}'"
+                "term {term} may have had two leaders: {quotes}. If only the winner logs that, and there is one group, write \
+                 election_log = '{pattern}' under [status], and otherwise a narrower pattern"
             )),
             None => self.conflict.get_or_insert(format!("{first} and {node} both reported being the leader of term {term}: {quotes}")),
         };

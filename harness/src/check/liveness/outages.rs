@@ -174,12 +174,14 @@ impl<'a> Writes<'a> {
         })
     }
 
-    /// When the log grew, perhaps by a write that was given up at a healthy node. Then the system may be slow, but serve.
+    /// When the log grew, perhaps by a write that was given up at a healthy node or a leader. Then the system may be slow, but serve.
     fn unacknowledged_commits(&self, outage: &Period, writes: &[Write], statuses: &Statuses<'_>) -> Vec<u64> {
-        let is_at_healthy = |it: &Write| it.last_node.is_none_or(|node| outage.nodes.contains(&node));
+        let may_serve =
+            |node: &usize| outage.nodes.contains(node) || statuses.may_have_led(*node, &outage.during);
+        let serving = Vec::from_iter((0..self.conditions.nodes.len()).filter(may_serve));
         let mut given_up = writes
             .iter()
-            .filter(|it| it.is_given_up && is_at_healthy(it))
+            .filter(|it| it.is_given_up && it.last_node.is_none_or(|node| serving.contains(&node)))
             .peekable();
         let (mut commits, mut until) = (statuses.commits(outage), 0);
         commits.retain(|&time| {

@@ -107,6 +107,11 @@ impl<'a> Statuses<'a> {
             .map_or(u64::MAX, |it| it.time)
     }
 
+    /// Whether the node answered in a time, and not only as a follower.
+    pub(super) fn may_have_led(&self, node: usize, time: &Range<u64>) -> bool {
+        self.of(node, time).len() > self.following(node, time).count()
+    }
+
     /// When in a time the node was seen not to lead.
     pub(super) fn following(&self, node: usize, time: &Range<u64>) -> impl Iterator<Item = u64> {
         self.of(node, time)

@@ -120,7 +120,7 @@ impl Case {
 #[test]
 fn an_outage_names_the_healthy_nodes_and_the_fault_and_fails_only_if_promised() {
     let mut liveness = Case::hung_leader().measure();
-    let told = "for 10.9 s no write succeeded, although n2 and n3 were healthy and connected. That was from 3.0 s to 13.9 s; n1 was blocked by \
+    let told = "for 11.0 s no write succeeded, although n2 and n3 were healthy and connected. That was from 3.0 s to 14.0 s; n1 was blocked by \
                 its disk (`stuck-fsync`); n1 stayed leader";
     assert_eq!(
         liveness.checks()[0].1,
@@ -128,7 +128,7 @@ fn an_outage_names_the_healthy_nodes_and_the_fault_and_fails_only_if_promised() 
     );
     assert_eq!(
         liveness.stored().by_fault,
-        [("stuck-fsync".to_owned(), 10_901 * MS)].into()
+        [("stuck-fsync".to_owned(), 11_001 * MS)].into()
     );
     (liveness.conditions.max_outage, liveness.conditions.stable_leader) = (None, false);
     assert_eq!(liveness.checks(), []);
@@ -193,7 +193,7 @@ fn an_outage_with_another_explanation_is_no_violation() {
         starved: Some(5_000..5_500),
         ..case()
     };
-    assert_eq!(hiccup.measure().longest_outage().unwrap().length, 10_401 * MS);
+    assert_eq!(hiccup.measure().longest_outage().unwrap().length, 10_501 * MS);
 }
 
 #[test]

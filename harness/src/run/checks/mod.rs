@@ -4,6 +4,7 @@
 //! nodes, have their results among the observations. The [`online_checker`] follows the history while it grows.
 
 mod crash_states;
+mod expiring_keys;
 mod failed_assertions;
 mod fallbacks;
 pub(super) mod liveness;
@@ -185,7 +186,14 @@ pub(super) fn judge(
             .insert("replicas differ since".to_owned(), clock(since, 3));
     }
     verdict::decide(summary, history, results);
-    node_diagnostics::record(summary, &observed.remarks);
+    let mut remarks = observed.remarks.clone();
+    remarks.extend(
+        summary
+            .checks
+            .first()
+            .and_then(|it| expiring_keys::hint(plan, history, it)),
+    );
+    node_diagnostics::record(summary, &remarks);
 }
 
 #[cfg(test)]

@@ -135,6 +135,10 @@ pub(crate) async fn inspect(
         }
         false => observed.recovery_unproven.extend(behind),
     }
+    // That a crashed node is not ready is no news.
+    observed
+        .not_recovered
+        .sort_by_key(|it| it.nodes.iter().any(|node| crashed.contains(node)));
 }
 
 /// Returns the replicas that are still behind and have not `crashed`, and whether they have not moved for as long as `limit`.
