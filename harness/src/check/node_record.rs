@@ -1,8 +1,12 @@
 //! `nodes.jsonl`: all that a run has learnt from its nodes, without any judgement. Times are on the run's clock.
 
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
+use partita_history::format;
+use partita_reports::compression;
 use partita_reports::run::{FORMAT, Metric, NODES_FILE};
 use partita_targets::{Checksum, Replica};
 use serde::{Deserialize, Serialize};
@@ -98,13 +102,9 @@ pub(crate) struct NodeRecord {
     pub(crate) entries: Vec<Entry>,
 }
 
-/// Both kinds of lines, so that the file is parsed once.
 #[derive(Deserialize)]
-struct Line {
-    cluster: Option<Header>,
-    time: Option<u64>,
-    node: Option<String>,
-    event: Option<Event>,
+struct FirstLine {
+    cluster: Header,
 }
 
 impl NodeRecord {
@@ -113,37 +113,49 @@ impl NodeRecord {
     /// # Errors
     /// When it can't be read whole. The unfinished last line of a killed run is left out.
     pub(crate) fn read(run: &Path) -> anyhow::Result<NodeRecord> {
-        let mut flaws = Vec::new();
-        let mut lines: Vec<Line> = partita_reports::read_records(&run.join(NODES_FILE), &mut flaws)?;
-        let header = lines.first_mut().and_then(|it| it.cluster.take());
-        let format = header.as_ref().map_or(FORMAT, |it| it.format);
-        ensure!(
-            format <= FORMAT,
-            "`{NODES_FILE}` has format {format}, which needs a newer Partita"
-        );
-        ensure!(
-            flaws.is_empty() && (header.is_some() || lines.is_empty()),
-            "`{}` is damaged. To check only the history, name its file. {}",
-            run.join(NODES_FILE).display(),
-            flaws.join(" ")
-        );
-        let entry = |it: Line| {
-            Some(Entry {
-                time: it.time?,
-                node: it.node?,
-                event: it.event?,
-            })
+        let mut record = match compression::find(&run.join(NODES_FILE)) {
+            Some(path) => {
+                let read = || NodeRecord::parse(format::decompressed(BufReader::new(File::open(&path)?))?);
+                read().with_context(|| {
+                    format!(
+                        "can't read `{}`; to check only the history, name its file",
+                        path.display()
+                    )
+                })?
+            }
+            None => {
+                let metrics: Vec<Metric> =
+                    partita_reports::read_records(&run.join("metrics.jsonl"), &mut Vec::new())?;
+                NodeRecord {
+                    entries: metrics.into_iter().map(Entry::from).collect(),
+                    ..NodeRecord::default()
+                }
+            }
         };
-        let mut entries = Vec::from_iter(lines.into_iter().filter_map(entry));
-        if header.is_none() {
-            let metrics: Vec<Metric> = partita_reports::read_records(&run.join("metrics.jsonl"), &mut flaws)?;
-            entries.extend(metrics.into_iter().map(Entry::from));
+        record.entries.sort_by_key(|it| it.time);
+        Ok(record)
+    }
+
+    fn parse(mut text: impl BufRead) -> anyhow::Result<NodeRecord> {
+        let (mut record, mut line) = (NodeRecord::default(), Vec::new());
+        for number in 1_u64.. {
+            line.clear();
+            text.read_until(b'\n', &mut line)?;
+            let place = || format!("line {number}");
+            if !line.ends_with(b"\n") {
+                break;
+            } else if number == 1 {
+                record.header = serde_json::from_slice::<FirstLine>(&line)
+                    .with_context(place)?
+                    .cluster;
+                ensure!(record.header.format <= FORMAT, "its format needs a newer Partita");
+            } else {
+                record
+                    .entries
+                    .push(serde_json::from_slice(&line).with_context(place)?);
+            }
         }
-        entries.sort_by_key(|it| it.time);
-        Ok(NodeRecord {
-            header: header.unwrap_or_default(),
-            entries,
-        })
+        Ok(record)
     }
 
     pub(crate) fn of_node<'a>(&'a self, node: &'a str) -> impl DoubleEndedIterator<Item = &'a Entry> {
@@ -195,5 +207,43 @@ impl NodeRecord {
             },
             entries: (0..).zip(events).map(entry).collect(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unfinished_last_line_is_left_out() {
+        let start = r#"{"time":0,"node":"n1","event":{"started":{}}}"#;
+        let read = |format, rest| {
+            let text = format!("{{\"cluster\":{{\"format\":{format}}}}}\n{start}\n{rest}");
+            NodeRecord::parse(text.as_bytes())
+                .map(|it| it.entries.len())
+                .map_err(|it| it.to_string())
+        };
+        assert_eq!(read(1, "{\"ti"), Ok(1));
+        assert_eq!(read(1, "{\"ti\n"), Err("line 3".into()));
+        assert_eq!(read(2, ""), Err("its format needs a newer Partita".into()));
+    }
+
+    #[test]
+    fn an_older_run_has_its_statuses_in_the_metrics() {
+        let run = tempfile::tempdir().unwrap();
+        std::fs::write(
+            run.path().join("metrics.jsonl"),
+            "{\"time\":5,\"node\":\"n2\",\"up\":true,\"term\":3}\n",
+        )
+        .unwrap();
+        let entries = NodeRecord::read(run.path()).unwrap().entries;
+        assert!(matches!(
+            entries[..],
+            [Entry {
+                time: 5,
+                event: Event::Status(Sample { term: 3, .. }),
+                ..
+            }]
+        ));
     }
 }

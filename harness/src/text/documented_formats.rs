@@ -189,7 +189,7 @@ impl Tables {
                     return items.iter().for_each(|item| self.check(at, "value", item, wrong));
                 }
                 Value::Object(_) => return self.check(at, "object of value", value, wrong),
-                other => other.is_null() || other.is_string() || other.is_i64(),
+                other => other.is_null() || other.is_boolean() || other.is_string() || other.is_i64(),
             },
             literals if literals.starts_with('`') => value.as_str().is_some_and(|text| {
                 let mut literals = literals.split(", ").map(|literal| literal.trim_matches('`'));

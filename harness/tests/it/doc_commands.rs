@@ -12,7 +12,7 @@ use crate::support::{has_netns, partita, printed, root, skip_optional, skip_with
 const NOT_RUN: &[(&str, &str)] = &[
     ("cargo test --workspace", "it runs this test"),
     ("cargo install", "`ci/install-test` installs"),
-    (".ci/run", "it runs this test"),
+    (".ci/run", "it builds the workspace and runs its tests"),
     ("ci/all", "it runs this test"),
     ("ci/quick", "it builds the workspace and runs its tests"),
     ("docker ", "it builds and runs an image on the machine"),

@@ -10,6 +10,7 @@ use super::ClusterChecks;
 use crate::check::liveness::{Liveness, Stored};
 use crate::check::node_record::NodeRecord;
 use crate::os::files;
+use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, CheckResults};
 
 /// Returns the results, and adds to the `notes`. There are none unless `run` is the directory of a run. Promises of liveness are
@@ -41,6 +42,10 @@ pub(crate) fn check(
         add_others(run, ClusterChecks::of(&record, history), &mut results, notes);
     }
     notes.extend(results.gaps.iter().map(|it| format!("not checked: {}", it.what)));
+    let secrets = Secrets::given(run);
+    secrets.hide_in(&mut results.checks);
+    secrets.hide_in(&mut results.weaknesses);
+    secrets.hide_in(notes);
     Ok(results)
 }
 

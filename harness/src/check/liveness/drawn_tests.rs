@@ -30,6 +30,8 @@ struct Drawn {
     latency: u64,
     forwards: bool,
     logs_reads: bool,
+    /// Whether the status of n2 times out for a while, although it works.
+    has_slow_status: bool,
     clients: u64,
     /// Between the operations of a client.
     rest: u64,
@@ -45,6 +47,7 @@ impl Drawn {
             latency: *[1, 30, 600].choose(rng).unwrap(),
             forwards: rng.random(),
             logs_reads: rng.random(),
+            has_slow_status: bug.is_none() && rng.random(),
             clients: *[1, 2, 5, 30].choose(rng).unwrap(),
             rest: *[200, 1_000, 10_000].choose(rng).unwrap(),
             timeout: *[300, 1_000, 5_000, 15_000].choose(rng).unwrap(),
@@ -127,7 +130,8 @@ impl Drawn {
                 note(
                     now,
                     node,
-                    match self.hangs(node, now) {
+                    match self.hangs(node, now) || node == 1 && self.has_slow_status && TROUBLE.contains(&now)
+                    {
                         true => Event::Silent { error: String::new() },
                         false => Event::Status(Sample {
                             role,
@@ -164,6 +168,10 @@ impl Drawn {
 
     /// The results of `max-outage` and `replica-progress`.
     fn judged(&self, has_probes: bool) -> [String; 2] {
+        self.judged_with(&self.record(has_probes))
+    }
+
+    fn judged_with(&self, record: &NodeRecord) -> [String; 2] {
         let conditions = Conditions {
             nodes: crate::plan::node_names(3),
             homes: (0..3).cycle().take(self.clients as usize).collect(),
@@ -177,7 +185,7 @@ impl Drawn {
             max_outage: Some(LIMIT * MS),
             ..Conditions::default()
         };
-        let checks = Liveness::measure(conditions, &self.history(), &self.record(has_probes)).checks();
+        let checks = Liveness::measure(conditions, &self.history(), record).checks();
         [CheckKind::Outage, CheckKind::ReplicaProgress]
             .map(|kind| checks.iter().find(|it| it.0 == kind).unwrap().1.told())
     }
@@ -212,4 +220,22 @@ fn no_broken_cluster_passes_plainly_whatever_its_clients_do() {
         };
         assert!(told.starts_with(expected), "{cluster:?}: {told}");
     }
+}
+
+#[test]
+fn probes_that_are_served_do_not_hide_an_outage_of_the_workload() {
+    let cluster = |bug| Drawn {
+        latency: 1,
+        forwards: true,
+        has_slow_status: false,
+        clients: 5,
+        rest: 200,
+        ..Drawn::new(1, bug)
+    };
+    let refused = Drawn {
+        timeout: 300,
+        ..cluster(Some(Bug::RefusesWrites))
+    };
+    let [outage, _] = refused.judged_with(&cluster(None).record(true));
+    assert!(outage.starts_with("weak: probes were served, but"), "{outage}");
 }

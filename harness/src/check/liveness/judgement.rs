@@ -58,13 +58,22 @@ impl Liveness {
                 clock(starved, 1)
             )
         });
+        let of_workload = self.outage_of_workload.as_ref().filter(|it| it.certain > limit);
+        let of_workload = of_workload.map(|it| {
+            format!(
+                "probes were served, but in the workload, {}",
+                conditions.outage(it)
+            )
+        });
         match self.longest_outage().filter(|it| it.length > limit) {
             Some(it) => Weak(format!(
                 "an outage of {} may have broken the promise, but {}",
                 clock(it.length, 1),
                 match it.may_be_slowness {
                     true => "the log grew while writes timed out, so they may only have been slow",
-                    false => "the healthy nodes are not known to have been asked throughout",
+                    false if self.has_probes => "the healthy nodes were not asked in vain for quite so long",
+                    false =>
+                        "the healthy nodes were asked too rarely. Keep --operation-timeout below half the promise",
                 }
             )),
             None if self.writes == 0 => Skipped(
@@ -76,6 +85,7 @@ impl Liveness {
                 self.writes,
                 "write",
             )
+            .weakly(of_workload)
             .skipping(starved)
             .skipping((!self.has_probes).then(|| UNPROBED.to_owned()))
             .into(),

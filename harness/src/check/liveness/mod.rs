@@ -87,6 +87,8 @@ impl Stored {
 pub(crate) struct Liveness {
     conditions: Conditions,
     outages: Vec<Outage>,
+    /// The worst that the history alone shows, if there are probes. Their key may work while those of the workload don't.
+    outage_of_workload: Option<Outage>,
     depositions: Option<Depositions>,
     standstill: Option<Standstill>,
     /// How much of each kind of evidence there was while some majority was healthy.
@@ -133,11 +135,14 @@ impl Liveness {
         let healthy = majorities::union(&periods);
         let count =
             |is_such: fn(&Status<'_>) -> bool| healthy.iter().map(|time| statuses.count(time, is_such)).sum();
+        let outages =
+            |writes: &Writes<'_>| Vec::from_iter(periods.iter().flat_map(|it| writes.outages(it, &statuses)));
+        let of_workload = writes
+            .has_probes
+            .then(|| outages(&Writes::new(&conditions, history, &NodeRecord::default())));
         Liveness {
-            outages: periods
-                .iter()
-                .flat_map(|it| writes.outages(it, &statuses))
-                .collect(),
+            outages: outages(&writes),
+            outage_of_workload: of_workload.into_iter().flatten().max_by_key(|it| it.certain),
             depositions: periods
                 .iter()
                 .filter_map(|it| statuses.depositions(it))

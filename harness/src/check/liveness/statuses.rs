@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::{AFTERMATH, Conditions, Period, within};
-use crate::check::node_record::{Entry, Event, NodeRecord};
+use crate::check::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Status<'a> {
@@ -47,7 +47,7 @@ pub(super) fn leads(status: &Status<'_>) -> bool {
 pub(super) struct Statuses<'a> {
     conditions: &'a Conditions,
     by_node: Vec<Vec<Status<'a>>>,
-    /// The same, and the times at which it was asked in vain.
+    /// The same, and the times at which it answered neither polls nor probes.
     polls: Vec<Vec<Status<'a>>>,
     has_leaders: bool,
 }
@@ -55,7 +55,7 @@ pub(super) struct Statuses<'a> {
 impl<'a> Statuses<'a> {
     pub(super) fn new(conditions: &'a Conditions, record: &'a NodeRecord) -> Statuses<'a> {
         let of_node = |name: &'a String| {
-            let mut last = Status::default();
+            let (mut last, mut leaves_probes_open) = (Status::default(), false);
             Vec::from_iter(record.of_node(name).filter_map(|Entry { time, event, .. }| {
                 last = match event {
                     Event::Status(it) => Status {
@@ -66,7 +66,12 @@ impl<'a> Statuses<'a> {
                         applied: it.applied,
                         is_silent: false,
                     },
-                    Event::Silent { .. } => Status {
+                    Event::Probe { outcome, .. } => {
+                        leaves_probes_open = matches!(outcome, ProbeOutcome::Info { .. });
+                        return None;
+                    }
+                    // Otherwise only its status may be slow, as if it waits for a peer.
+                    Event::Silent { .. } if leaves_probes_open => Status {
                         time: *time,
                         is_silent: true,
                         ..last

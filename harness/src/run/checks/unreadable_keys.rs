@@ -32,7 +32,7 @@ pub(super) fn find(history: &History, since: u64) -> Option<String> {
         let (key, error) = errors.nth(FAILURES - 1)?;
         Some(
             printable(&format!(
-                "in the end {node} served other reads, but none of key {key}: {error:.200}"
+                "in the end {node} served other reads, but none of key {key}: {error}"
             ))
             .into_owned(),
         )

@@ -93,12 +93,12 @@ pub(crate) fn record_exits(
     let excused = cluster.excused_exits();
     observed.excused_exits = excused.len() as u64;
     observed.list("ended because of a fault", &excused);
-    let mut shown = Vec::from_iter(
-        excused
-            .iter()
-            .take(EXCUSED_MAX)
-            .map(|it| printable(it).into_owned()),
-    );
+    let mut shown = Vec::from_iter(excused.iter().take(EXCUSED_MAX).map(|it| {
+        format!(
+            "{:.QUOTE_WIDTH$}",
+            printable(&Secrets::given(&run.directory).hide(it))
+        )
+    }));
     shown.extend(
         (excused.len() > EXCUSED_MAX)
             .then(|| format!("and {} more, in the report", excused.len() - EXCUSED_MAX)),

@@ -7,6 +7,8 @@ use crate::text::log_templates::error_template;
 /// One function may be a helper that many bugs share. With more, one bug would have a signature for each of its callers.
 pub(super) const FUNCTIONS: usize = 2;
 const TRACE_LINES: usize = 300;
+/// The errors that Rust and Tokio give to whoever joins a thread or task that has panicked, or takes its lock.
+const ECHOES: [&str; 3] = ["Any { .. }", "JoinError::Panic", "PoisonError"];
 /// How the functions of runtimes and of loggers begin.
 const NOT_OWN: &str = "runtime. runtime/ internal/ log. log/slog. go.uber.org/zap github.com/sirupsen/logrus github.com/rs/zerolog \
     k8s.io/klog github.com/golang/glog github.com/coreos/pkg/capnslog core:: std:: alloc:: __rust rust_begin_unwind log:: slog:: \
@@ -14,7 +16,7 @@ const NOT_OWN: &str = "runtime. runtime/ internal/ log. log/slog. go.uber.org/za
 
 /// The stack trace in a log that these last words of a node quote last. The node may have crashed again since, in a similar way.
 ///
-/// In Rust it is the first of them: a thread that joins a failed one, or finds its lock poisoned, only panics in turn.
+/// A panic of Rust that only passes on that of another thread counts only if there is no other.
 pub(crate) fn trace(log: &str, last_words: &str) -> Option<String> {
     let lines = Vec::from_iter(log.lines());
     let from = |at: usize, count| lines[at..lines.len().min(at + count)].join("\n");
@@ -24,15 +26,10 @@ pub(crate) fn trace(log: &str, last_words: &str) -> Option<String> {
             || gist(&from(at, 2)).is_some() && gist(&from(at + 1, 1)).is_none()
     };
     let traces = (0..lines.len()).filter(begins).map(|at| from(at, TRACE_LINES));
-    let mut quoted = Vec::from_iter(
-        traces.filter_map(|it| Some((last_words.rfind(&recovered(&it).or_else(|| gist(&it))?)?, it))),
-    );
-    let is_rust = |trace: &str| trace.starts_with("thread '");
-    if quoted.iter().all(|it| is_rust(&it.1)) {
-        let first = quoted.iter().map(|it| it.0).min()?;
-        quoted.retain(|it| it.0 == first);
-    }
-    quoted.into_iter().max_by_key(|it| it.0).map(|it| it.1)
+    let quoted =
+        traces.filter_map(|it| Some((last_words.rfind(&recovered(&it).or_else(|| gist(&it))?)?, it)));
+    let is_echo = |trace: &str| gist(trace).is_some_and(|gist| ECHOES.iter().any(|it| gist.contains(it)));
+    quoted.max_by_key(|it| (!is_echo(&it.1), it.0)).map(|it| it.1)
 }
 
 /// The message of a trace, without what varies, and its top functions, without those of the runtime and the logger.

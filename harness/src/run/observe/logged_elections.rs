@@ -8,7 +8,8 @@ use regex::bytes::Regex;
 
 use crate::check::node_record::Event;
 
-const LINE_MAX: usize = 300;
+/// Generous, since a secret that is cut in two can't be hidden any more.
+const LINE_MAX: usize = 2_000;
 
 /// The first line for each term. The first group of the target's `pattern` is the term. Without a pattern, the lines are guessed.
 pub(crate) fn read(log: impl BufRead, pattern: Option<&Regex>) -> io::Result<Vec<Event>> {

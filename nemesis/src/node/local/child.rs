@@ -31,7 +31,7 @@ use crate::procfs;
 /// How many lines of its log are kept with an unexpected exit.
 const LAST_LINES: usize = 3;
 /// How many characters of its last line are kept with an exit that a fault explains.
-const QUOTE_WIDTH: usize = 300;
+const QUOTE_WIDTH: usize = 2_000;
 
 /// Takes the standard input and output of each process of a node.
 pub(crate) struct Pipes(pub(crate) Box<dyn Fn(ChildStdin, ChildStdout) + Send + Sync>);
