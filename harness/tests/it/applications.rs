@@ -228,6 +228,7 @@ fn queue(flaw: &str, cluster: &str, code: i32, part: &str) {
 const SETTLE: &str = "recovery_limit = '3s'\nsettle = [{ get = '/backlog', until = '/jobs = 0' }]";
 
 #[test]
+#[ignore = "second tier: the first has this rule on stored data"]
 fn late_work_is_no_violation_and_lost_work_is() {
     queue("slow", SETTLE, 0, "The work was late by ");
     queue("slow", "", 2, "the reads came too early");

@@ -136,6 +136,7 @@ fn test(expected: i32, runs: &Path, target: &[&str], more: &[String]) -> (Option
 }
 
 #[test]
+#[ignore = "second tier: several long runs"]
 fn an_attached_cluster_is_tested_repeatedly_with_only_its_own_fault_commands() {
     let _turn = turn();
     let Some(mut etcd) = Etcd::start() else { return };

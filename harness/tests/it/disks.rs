@@ -95,6 +95,7 @@ fn a_node_may_have_more_files_than_we_have_descriptors() {
 }
 
 #[test]
+#[ignore = "second tier: the first has this rule on stored data"]
 fn calls_that_the_disk_refuses_are_named_and_not_held_against_the_node() {
     let Some((code, text)) = mapped(0, "tries-xattr") else {
         return;

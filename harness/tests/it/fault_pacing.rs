@@ -89,6 +89,7 @@ fn planned(run: &Path) -> toml::Value {
 }
 
 #[test]
+#[ignore = "second tier: the first has this rule on stored data"]
 fn faults_outlast_a_slow_election_and_the_run_keeps_their_times() {
     let _turn = turn();
     let home = tempfile::tempdir().unwrap();

@@ -125,6 +125,7 @@ while True:
 "#;
 
 #[test]
+#[ignore = "second tier: the first has this rule on stored data"]
 fn a_run_and_its_check_blame_nobody_for_a_kill_at_a_slow_stop() {
     if lacks_python()
         || skip_without(

@@ -113,6 +113,7 @@ fn history(run: &Path) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "second tier: several long runs"]
 fn our_raft_repeats_under_faults_of_links_processes_threads_and_clocks() {
     let Some(home) = Home::new() else { return };
     let options = "raft --nodes 3 --rate 30 --time-limit 24s --seed 1";

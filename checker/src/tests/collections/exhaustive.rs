@@ -150,16 +150,19 @@ fn compare(kind: Kind) {
 // One test for each, so that all cores work.
 
 #[test]
+#[ignore = "second tier: the first draws such histories"]
 fn all_small_histories_of_queues_are_judged_as_by_the_oracle() {
     compare(QUEUE);
 }
 
 #[test]
+#[ignore = "second tier: the first draws such histories"]
 fn all_small_histories_of_stacks_are_judged_as_by_the_oracle() {
     compare(STACK);
 }
 
 #[test]
+#[ignore = "second tier: the first draws such histories"]
 fn all_small_histories_of_priority_queues_are_judged_as_by_the_oracle() {
     compare(PRIORITY_QUEUE);
 }
