@@ -359,3 +359,9 @@ fn the_commands_in_the_reports_of_findings_give_plans() {
         }
     }
 }
+
+/// Whether a test must skip because it plans faults of disks for this machine.
+pub(crate) fn lacks_disks() -> bool {
+    let cut = partita_nemesis::fault::find("strict-power-cut").unwrap();
+    partita_skip::skip_optional("root and /dev/fuse", cut.impossible().is_none())
+}

@@ -117,7 +117,7 @@ const IMPURE: &[&str] = &[
 
 /// Every crate of the workspace: its folder, and the crates that its code (not its tests) uses.
 fn crates() -> BTreeMap<String, (String, BTreeSet<String>)> {
-    let output = Command::new(env!("CARGO"))
+    let output = Command::new(std::env::var_os("CARGO").unwrap_or(env!("CARGO").into()))
         .args(["metadata", "--no-deps", "--format-version", "1", "--offline"])
         .current_dir(root())
         .output()

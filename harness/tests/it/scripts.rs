@@ -79,43 +79,51 @@ fn a_model_that_breaks_only_in_states_that_never_were_keeps_its_verdict() {
 }
 
 #[test]
-fn the_samples_pass_one_history_and_explain_the_other() {
-    for (language, program, extension) in [("python", "python3", "py"), ("go", "go", "go")] {
-        if lacks(program) {
-            continue;
-        }
-        for (part, story) in [
-            ("model", "the model says: 1 are in stock"),
-            ("check", "two decisions: Request r1"),
-        ] {
-            let home = tempfile::tempdir().unwrap();
-            let home = home.path();
-            expect(
-                home,
-                &format!("new it --with {part} --language {language}"),
-                0,
-                "",
-            );
-            let model = format!("--model it/{part}.{extension}");
-            expect(home, &format!("check it/valid.jsonl {model}"), 0, "valid");
-            expect(
-                home,
-                &format!("check it/invalid.jsonl {model} --html r.html"),
-                1,
-                story,
-            );
-            assert!(
-                fs::read_to_string(home.join("r.html"))
-                    .unwrap()
-                    .contains(story.rsplit(": ").next().unwrap())
-            );
-            expect(
-                home,
-                &format!("shrink it/invalid.jsonl {model}"),
-                1,
-                "small-history.jsonl",
-            );
-        }
+fn the_samples_in_python_pass_one_history_and_explain_the_other() {
+    try_samples("python", "python3", "py");
+}
+
+#[test]
+#[ignore = "second tier: the same in another language"]
+fn the_samples_in_go_pass_one_history_and_explain_the_other() {
+    try_samples("go", "go", "go");
+}
+
+fn try_samples(language: &str, program: &str, extension: &str) {
+    if lacks(program) {
+        return;
+    }
+    for (part, story) in [
+        ("model", "the model says: 1 are in stock"),
+        ("check", "two decisions: Request r1"),
+    ] {
+        let home = tempfile::tempdir().unwrap();
+        let home = home.path();
+        expect(
+            home,
+            &format!("new it --with {part} --language {language}"),
+            0,
+            "",
+        );
+        let model = format!("--model it/{part}.{extension}");
+        expect(home, &format!("check it/valid.jsonl {model}"), 0, "valid");
+        expect(
+            home,
+            &format!("check it/invalid.jsonl {model} --html r.html"),
+            1,
+            story,
+        );
+        assert!(
+            fs::read_to_string(home.join("r.html"))
+                .unwrap()
+                .contains(story.rsplit(": ").next().unwrap())
+        );
+        expect(
+            home,
+            &format!("shrink it/invalid.jsonl {model}"),
+            1,
+            "small-history.jsonl",
+        );
     }
 }
 

@@ -99,17 +99,37 @@ const ALONE: &[(&str, Test)] = &[
 ];
 
 const AT_A_TIME: usize = 8;
+/// The options of the test runner that take the next word.
+const WITH_VALUE: [&str; 6] = [
+    "--color",
+    "--format",
+    "--logfile",
+    "--skip",
+    "--test-threads",
+    "-Z",
+];
 
 /// The prefix of a reason to skip that no package can remedy.
 const KERNEL: &str = "this kernel does not allow it: ";
 
 /// Runs the tests that the command line asks for, which is that of Rust's own test runner.
 pub(crate) fn run() {
-    let mut arguments = Arguments::from_args();
+    // The library takes only one filter, and cargo passes the same words to all programs.
+    let (mut options, mut filters) = (Vec::<String>::new(), Vec::new());
+    for word in std::env::args() {
+        match word.starts_with('-') || options.last().is_none_or(|it| WITH_VALUE.contains(&it.as_str())) {
+            true => options.push(word),
+            false => filters.push(word),
+        }
+    }
+    let mut arguments = Arguments::from_iter(options);
     arguments.test_threads.get_or_insert(AT_A_TIME);
     let together = TESTS.iter().map(|test| trial(test, File::lock_shared));
     let alone = ALONE.iter().map(|test| trial(test, File::lock));
-    libtest_mimic::run(&arguments, together.chain(alone).collect()).exit()
+    let matches = |name: &str, filter: &str| name == filter || !arguments.exact && name.contains(filter);
+    let is_wanted =
+        |it: &Trial| filters.is_empty() || filters.iter().any(|filter| matches(it.name(), filter));
+    libtest_mimic::run(&arguments, together.chain(alone).filter(is_wanted).collect()).exit()
 }
 
 fn trial(&(name, test): &(&'static str, Test), lock: fn(&File) -> io::Result<()>) -> Trial {

@@ -14,6 +14,9 @@ fn ask(target: &str, nemesis: &[&str], obstacle: Obstacle) -> anyhow::Result<Pla
 
 #[test]
 fn what_a_short_run_leaves_no_time_for_is_known_beforehand() {
+    if crate::plan::tests::lacks_disks() {
+        return;
+    }
     let no_time = |nemesis: &str, seconds| {
         let plan = asked(&format!("--nemesis {nemesis} --time-limit {seconds}s"));
         plan.unwrap().no_time()

@@ -9,6 +9,7 @@ use super::life_reductions::{steps, writes};
 use super::search::Search;
 use super::sighting::Sighting;
 use super::trials::{Purpose, Runner, Tally, Trials, Tried};
+use crate::plan::tests::lacks_disks;
 use crate::plan::{Plan, RunRequest, Step};
 use crate::reproduce::{small_run, starts};
 use crate::verdict::groups::signature::Signature;
@@ -60,11 +61,6 @@ fn shrunk(steps: &str, modes: &str, runs_max: u64, fails: &dyn Fn(&Plan) -> bool
     let runs = trials.totals.tally.runs;
     assert!(runs <= runs_max, "{runs} runs");
     trials.best().plan.clone()
-}
-
-fn lacks_disks() -> bool {
-    let cut = partita_nemesis::fault::find("strict-power-cut").unwrap();
-    partita_skip::skip_optional("root and /dev/fuse", cut.impossible().is_none())
 }
 
 fn puts(values: std::ops::Range<u32>) -> String {

@@ -150,6 +150,9 @@ mod tests {
 
     #[test]
     fn beside_a_known_window_a_single_node_crashes_only_at_failpoints() {
+        if crate::plan::tests::lacks_disks() {
+            return;
+        }
         let faults = |nodes: usize| {
             let asked = asked(&format!(
                 "raft --nodes {nodes} --nemesis restart-storm,power-cut,pause --time-limit 200s"

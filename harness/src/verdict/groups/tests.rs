@@ -214,3 +214,13 @@ fn a_later_night_keeps_the_name_and_the_trigger_of_a_finding() {
     again.add_to(&mut cases);
     assert_eq!((cases[0].headline(), cases[0].count), (first, 2));
 }
+
+#[test]
+fn a_suppression_of_a_crash_matches_only_its_top_functions() {
+    let marks = read("[[known]]\nfunctions = ['commit']").unwrap();
+    for (functions, is_known) in [(["commit", "step"], true), (["step", "commit"], false)] {
+        let mut crash = Case::default();
+        crash.signature.functions = functions.map(String::from).into();
+        assert_eq!(known::note(&marks, &crash).is_some(), is_known, "{functions:?}");
+    }
+}

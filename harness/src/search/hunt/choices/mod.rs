@@ -194,6 +194,9 @@ mod tests {
 
     #[test]
     fn the_stored_plan_of_an_episode_keeps_its_faults_whatever_its_seed_would_draw() {
+        if crate::plan::tests::lacks_disks() {
+            return;
+        }
         let folder = tempfile::tempdir().unwrap();
         let plan = asked("etcd --nemesis all --time-limit 10s --seed 1").unwrap();
         let hunt = Hunt::begin(
