@@ -559,6 +559,7 @@ fn the_doctor() -> Result<(), String> {
         );
     }
     need_user_namespaces(RunAs::Self_)?;
+    disks::can_fail()?;
     let mut doctor = test_dir.begin(RunAs::Self_, "doctor", &["doctor"], None);
     doctor.succeed();
     let output = doctor.output();

@@ -81,7 +81,7 @@ pub(super) fn a_killed_controller_leaves_none() -> Result<(), String> {
     Ok(())
 }
 
-fn can_fail() -> Result<(), String> {
+pub(super) fn can_fail() -> Result<(), String> {
     match std::fs::File::options().read(true).write(true).open("/dev/fuse") {
         Ok(_) => Ok(()),
         Err(error) => Err(format!("{KERNEL}/dev/fuse: {error}")),
