@@ -166,7 +166,9 @@ jobs:
       - name: The hunt
         env:
           WORKLOAD: ${{ matrix.workload }}
-        run: target/release/partita hunt etcd --workload "$WORKLOAD" --binary ./etcd --dir hunt --time-budget 20m
+        run: |
+          cp ci/etcd-3.7.known.toml etcd.known.toml
+          target/release/partita hunt etcd --keep-going --workload "$WORKLOAD" --binary ./etcd --dir hunt --time-budget 20m
       - name: Reports and logs
         if: failure()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0

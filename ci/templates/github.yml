@@ -68,7 +68,7 @@ jobs:
           key: partita-hunt-${{ env.DEFINITION }}-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: partita-hunt-${{ env.DEFINITION }}-
       - name: Hunt
-        run: .partita/bin/partita hunt "$DEFINITION" --keep-going --time-budget "$BUDGET" --dir .partita/hunt
+        run: exec .partita/bin/partita hunt "$DEFINITION" --keep-going --time-budget "$BUDGET" --dir .partita/hunt
       - if: always() && hashFiles('.partita/hunt/corpus.json') != ''
         uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:

@@ -150,12 +150,16 @@ fn defined(definition: &Path) -> Result<&'static definition::DefinedTarget, Stri
 
 /// Whether this is the path of a definition file, perhaps with a variant, and not the name of a target.
 pub fn is_definition(named: &str) -> bool {
-    named.ends_with(".toml") || path_and_variant(named).is_some()
+    is_toml(named) || path_and_variant(named).is_some()
+}
+
+fn is_toml(path: &str) -> bool {
+    path.to_ascii_lowercase().ends_with(".toml")
 }
 
 fn path_and_variant(named: &str) -> Option<(&str, &str)> {
     let parts = named.rsplit_once(':');
-    parts.filter(|(path, variant)| path.ends_with(".toml") && !variant.contains(['/', '.']))
+    parts.filter(|(path, variant)| is_toml(path) && !variant.contains(['/', '.']))
 }
 
 /// Whether a user's definition or target may have the name of this built-in one, which is newer than they may be.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use partita_history::{History, Outcome, Value};
+use partita_history::{History, OpId, Outcome, Value};
 
 /// A history that somebody wrote by hand may well be all concurrent, or have only reads of nothing.
 const BY_HAND_MAX: usize = 40;
@@ -56,6 +56,18 @@ pub(crate) fn only_echoes(history: &History) -> Option<String> {
     })
 }
 
+/// A hint, if an operation that shows a violation looks like a timeout. Some recorders let those return nothing, after all others.
+pub(super) fn timeout_as_success(history: &History, culprit: OpId) -> Option<String> {
+    let it = history
+        .get(culprit)
+        .filter(|it| it.outcome == Outcome::Ok && it.output.is_null())?;
+    let (began, ended) = (it.invoked.time, it.completed?.time);
+    let last_start = history.rows().map(|row| row.invoked().time).max()?;
+    (began < last_start && ended.saturating_sub(last_start) > last_start - began).then(|| {
+        format!("a `{}` has no output, and returns long after the last call began; if it timed out, record its outcome as unknown", it.f)
+    })
+}
+
 fn is_nothing(read: Option<&Value>) -> bool {
     read.is_none_or(|read| read.is_null() || *read == Value::List(Vec::new()))
 }
@@ -98,6 +110,23 @@ mod tests {
                 .starts_with("none of 60 reads")
         );
         assert_eq!(only_echoes(&found(58.into())), None);
+    }
+
+    #[test]
+    fn a_read_of_nothing_that_outlasts_all_others_may_be_a_timeout() {
+        let calls = history(|at| {
+            Call::new(
+                at,
+                at * 10..if at == 3 { 9_000 } else { at * 10 + 5 },
+                "read",
+                Value::Null,
+            )
+            .returned(Value::Null)
+        });
+        assert_eq!(
+            [3, 4, 59].map(|it| timeout_as_success(&calls, it).is_some()),
+            [true, false, false]
+        );
     }
 
     #[test]

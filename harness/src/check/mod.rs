@@ -145,6 +145,12 @@ pub(crate) fn check<'a>(
     let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
         notes.extend(valid_if);
+        notes.extend(
+            analysis
+                .anomalies
+                .iter()
+                .find_map(|it| likely_slips::timeout_as_success(history, it.culprit)),
+        );
         if let Some(weaker) = model.at(ObjectLevel::Eventual).filter(|it| it.name != model.name)
             && partita_checker::check(history, weaker, options, &stop)
                 .is_ok_and(|it| it.verdict == Verdict::Valid)

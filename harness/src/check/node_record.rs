@@ -1,7 +1,7 @@
 //! `nodes.jsonl`: all that a run has learnt from its nodes, without any judgement. Times are on the run's clock.
 
 use std::fs::File;
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 
 use anyhow::{Context, ensure};
@@ -19,6 +19,8 @@ pub(crate) struct Header {
     pub(crate) nodes: Vec<String>,
     pub(crate) has_definition: bool,
     pub(crate) is_attached: bool,
+    /// `None` if the record has no exits.
+    pub(crate) sees_exits: Option<bool>,
     pub(crate) changes_members: bool,
     /// Whether a term has at most one leader by the nodes' statuses, and by their logs.
     pub(crate) one_leader_by_status: bool,
@@ -42,6 +44,19 @@ pub(crate) enum Event {
     Started {},
     /// Its data was deleted.
     Wiped {},
+    /// It has ended by itself. Faults before `data_since` have hit other data.
+    Exited {
+        how: String,
+        data_since: u64,
+    },
+    /// It has ended because of a fault. As for the next, the time is the end of the load.
+    Excused {
+        how: String,
+    },
+    /// It has never ended, but its log says that a signal has killed one of its processes.
+    ChildCrashed {
+        line: String,
+    },
     Status(Sample),
     /// It gave no status.
     Silent {
@@ -134,6 +149,21 @@ impl NodeRecord {
         };
         record.entries.sort_by_key(|it| it.time);
         Ok(record)
+    }
+
+    /// Adds to the record of a run whose recorder is done.
+    pub(crate) fn append(run: &Path, entries: &[Entry]) -> anyhow::Result<()> {
+        let write = |it| {
+            let line = serde_json::to_string(it)? + "\n";
+            File::options()
+                .append(true)
+                .open(run.join(NODES_FILE))?
+                .write_all(line.as_bytes())
+        };
+        entries
+            .iter()
+            .try_for_each(write)
+            .with_context(|| format!("can't write `{NODES_FILE}`"))
     }
 
     fn parse(mut text: impl BufRead) -> anyhow::Result<NodeRecord> {

@@ -24,10 +24,21 @@ pub(super) fn main(system: &Arguments) -> Result<Verdict, Failure> {
         &check.seen,
         &check.possible,
     ));
+    let passed = check.passed.iter().map(|it| format!("  passed with {it}\n"));
+    let open = check
+        .open
+        .iter()
+        .map(|it| format!("  NO RESULT with {}\n", partita_history::printable(it)));
+    let trials = String::from_iter(passed.chain(open));
+    if !trials.is_empty() {
+        print(&format!(
+            "\nthe workload, with one client that asks each node\n{trials}"
+        ));
+    }
     let verdict = check.verdict()?;
     if verdict == Verdict::Valid {
         print(
-            "\nThe nodes start, and the calls above work. No fault and no change of the cluster was tried: `partita run` does that.\n",
+            "\nThe nodes start, and the calls above work. `partita run` adds concurrent clients and faults.\n",
         );
     }
     Ok(verdict)

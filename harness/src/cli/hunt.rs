@@ -290,7 +290,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
     };
     log(&output::start(&hunt, time));
-    let control = control::run(&hunt.plan, &hunt.dir.path, &|| progress.is_interrupted());
+    let control = control::NO_FAULT.failure(&hunt.plan, &hunt.dir.path, &|| progress.is_interrupted());
     if let Some(failed) = &control {
         log(&format!("with one client and no fault: {}", failed.shown));
     }
@@ -316,6 +316,19 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
             on_save(&hunt);
         })?
     };
+    if let Some(it) = found
+        .as_ref()
+        .filter(|_| hunt.session.control.is_none() && arguments.shard.is_none())
+    {
+        let failed = control::explain(
+            &it.plan,
+            &Vec::from_iter(it.outcome.failed()),
+            &hunt.dir.path,
+            &|| progress.is_interrupted(),
+        );
+        // The first control has read what it wrote.
+        hunt.session.control = failed.filter(|it| !it.is_never_right);
+    }
     let found = found.map(|finding| {
         if arguments.shard.is_some() {
             // It is reported at once: the machine may be taken away.

@@ -46,7 +46,7 @@ impl Plan {
     }
 
     pub(crate) fn makes_call(&self, f: &str) -> bool {
-        self.without_calls.iter().all(|name| name != called(f))
+        self.without_calls.iter().all(|name| name != called(f)) && !(f == REOPEN && self.is_unpromised(STOP))
     }
 
     /// Whether no life, and no other test of an ordered map, can do without this function.

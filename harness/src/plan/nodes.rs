@@ -136,10 +136,7 @@ impl Plan {
     /// The indexes of the nodes that clients are dealt to.
     pub(crate) fn homes(&self) -> Vec<usize> {
         let serves = |&node: &usize| self.target.facts().role(node).serves_clients;
-        (0..self.nodes.len())
-            .filter(serves)
-            .take(if self.is_control { 1 } else { usize::MAX })
-            .collect()
+        (0..self.nodes.len()).filter(serves).collect()
     }
 
     pub(crate) fn home_names(&self) -> Vec<String> {

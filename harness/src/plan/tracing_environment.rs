@@ -7,8 +7,8 @@ use partita_nemesis::fault;
 use super::Plan;
 
 /// Go's collector stops all threads until a held one goes on, and a held thread keeps one of Go's processors. Either would turn a
-/// stall into a pause. So the collector runs seldom, within a bound on memory, and there are processors to spare.
-const GO: [(&str, &str); 3] = [("GOGC", "2000"), ("GOMEMLIMIT", "1GiB"), ("GOMAXPROCS", "6")];
+/// stall into a pause. So the collector runs a third as often, which at most doubles the heap, and there are processors to spare.
+const GO: [(&str, &str); 2] = [("GOGC", "300"), ("GOMAXPROCS", "6")];
 /// The leak checker of AddressSanitizer needs to be the tracer, and fails the program at its exit if it can't be.
 const LEAKS: (&str, &str) = ("LSAN_OPTIONS", "detect_leaks=0");
 

@@ -10,6 +10,7 @@
 //! - [`bug_report`] packs a page for a tracker, and an archive that repeats the run elsewhere.
 
 pub(crate) mod bug_report;
+pub(crate) mod confirmation;
 pub(crate) mod exact_replay;
 pub(crate) mod fix;
 pub(crate) mod on_ext4;

@@ -1,18 +1,23 @@
-//! The control of a definition: its workload with one client and no fault, where every answer is known. What fails even then may be
-//! a mistake in the definition.
+//! The control of a definition: its workload with one client that goes from node to node, so that every answer is known. It runs
+//! without a fault, and then with each thing that an operator does to a healthy cluster. What fails even then may be a mistake in the
+//! definition. `check-target` makes all these trials, and a violation gets those that can explain it.
 
 use std::path::Path;
 use std::time::Duration;
 
+use anyhow::Context;
 use partita_checker::Verdict;
 use partita_checker::findings::Fate;
-use partita_history::{History, Outcome, Value, object, printable};
+use partita_history::{FaultPhase, History, Outcome, Value, object, printable};
+use partita_reports::run::FaultCount;
 use partita_reports::{Report, Run};
 
 use super::clients::{CALLS, Calls};
 use super::subprocess;
 use crate::os::files;
 use crate::plan::{Load, OnViolation, Plan};
+use crate::verdict::groups::need::{Need, STOP, with_milder};
+use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, Doubt};
 
 /// The folder of a control that has failed, in that of its run or hunt.
@@ -23,9 +28,54 @@ const RATE: f64 = 300.0;
 /// A call is never right only if it was wrong so often.
 const CALLS_MIN: u64 = 10;
 
+/// When the fault of a trial comes, and how long it lasts.
+const FAULT_AT_MS: u64 = 600;
+const FAULT_MS: u64 = 100;
+
+/// One run of a control.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Trial {
+    /// Its name and its shapes, of which the first possible one is used.
+    fault: Option<(&'static str, &'static [&'static str])>,
+    /// It follows "with one client and".
+    pub(crate) what: &'static str,
+    /// The part of the definition that it tries.
+    tries: &'static str,
+}
+
+pub(crate) const NO_FAULT: Trial = Trial {
+    fault: None,
+    what: "no fault",
+    tries: "a call, a node or its status",
+};
+const TRIALS: [Trial; 5] = [
+    NO_FAULT,
+    Trial {
+        fault: Some((STOP, &["all", "one"])),
+        what: "a clean restart",
+        tries: "a node's start or its status",
+    },
+    Trial {
+        fault: Some(("snapshot", &["all", "one"])),
+        what: "a snapshot",
+        tries: "that change",
+    },
+    Trial {
+        fault: Some(("transfer", &["any"])),
+        what: "a transfer of the leadership",
+        tries: "that change",
+    },
+    Trial {
+        fault: Some(("membership", &["follower", "one"])),
+        what: "a replaced member",
+        tries: "that change or the joining node",
+    },
+];
+
 /// What went wrong in a control.
 #[derive(Clone, Debug)]
 pub(crate) struct Failed {
+    pub(crate) trial: Trial,
     checks: Vec<CheckKind>,
     /// Its violation, and the last request and response of each call.
     pub(crate) shown: String,
@@ -33,73 +83,181 @@ pub(crate) struct Failed {
     pub(crate) is_never_right: bool,
 }
 
-/// Whether the way in which a definition describes its calls can make this check fail.
-pub(crate) fn may_explain(check: CheckKind) -> bool {
+/// How a trial has ended.
+pub(crate) enum Ending {
+    Passed,
+    Failed(Failed),
+    /// It has shown nothing, for this reason.
+    Open(String),
+}
+
+/// Whether a mistake in a definition can make this check fail.
+fn may_explain(check: CheckKind) -> bool {
+    use CheckKind::*;
     matches!(
         check,
-        CheckKind::Linearizability | CheckKind::Other | CheckKind::Replicas
+        Linearizability | Other | Replicas | Members | Leaders | Processes | Recovery | Logs
     )
 }
 
+/// Whether a wrongly described call can.
+fn is_of_data(check: CheckKind) -> bool {
+    check.is_of_history() || check == CheckKind::Replicas
+}
+
 /// Lives have one client anyway, and SQL has known answers of its own.
-pub(crate) fn applies(plan: &Plan) -> bool {
+fn applies(plan: &Plan) -> bool {
     partita_targets::is_definition(plan.target_as_named())
         && plan.placement.is_local()
         && plan.load() == Load::Clients
 }
 
-/// Runs the control of a plan in this directory. Returns `None` if it passed, came to no result, or the plan has none.
-pub(crate) fn run(plan: &Plan, directory: &Path, is_cancelled: &dyn Fn() -> bool) -> Option<Failed> {
-    if !applies(plan) || is_cancelled() {
-        return None;
-    }
-    let folder = directory.join(FOLDER);
-    let _ = files::remove(&folder);
-    // It only ever adds a doubt, so whatever keeps it from running leaves the verdict as it is.
-    let failed = attempt(plan, &folder, is_cancelled).ok().flatten();
-    if failed.is_none() {
-        let _ = files::remove(&folder);
-    }
-    failed
+/// The trials that the system promises to survive, and that its definition has the means for.
+pub(crate) fn trials(plan: &Plan) -> impl Iterator<Item = Trial> {
+    TRIALS
+        .into_iter()
+        .filter(|it| applies(plan) && it.plan(plan).is_some())
 }
 
-fn attempt(plan: &Plan, folder: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<Option<Failed>> {
-    let control = plan.varied(|it| {
-        (it.nemesis, it.faults, it.schedule, it.schedule_file, it.left_out) = Default::default();
-        (
-            it.nemesis_flip_flop,
-            it.nemesis_interval_ms,
-            it.virtual_time,
-            it.requests,
-            it.cold_keys,
-        ) = Default::default();
-        (it.concurrency, it.rate, it.time_limit_ms) = (Some(1), Some(RATE), Some(LOAD_MS));
-        it.on_violation = OnViolation::default();
-    })?;
-    let facts = plan.target.facts();
-    let time = (facts.start_limit + facts.recovery_limit).saturating_add(Duration::from_millis(LOAD_MS));
-    let outcome = subprocess::run(&control, folder, &["--control"], time, is_cancelled)?;
-    let checks = Vec::from_iter(outcome.failed().filter(|&it| may_explain(it)));
-    if outcome.verdict != Verdict::Invalid || checks.is_empty() {
-        return Ok(None);
+/// Whether a mistake in the definition could explain that these checks have failed.
+pub(crate) fn is_wanted(plan: &Plan, checks: &[CheckKind]) -> bool {
+    applies(plan) && checks.iter().any(|&it| may_explain(it))
+}
+
+/// Makes the trials that are milder forms of this plan, until one fails as these checks did.
+pub(crate) fn explain(
+    plan: &Plan,
+    checks: &[CheckKind],
+    directory: &Path,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Option<Failed> {
+    if !is_wanted(plan, checks) {
+        return None;
     }
-    let run = partita_reports::load(&outcome.run_dir)?;
-    let calls: Calls = files::read_json(&outcome.run_dir.join(CALLS))?;
-    let calls = calls
-        .iter()
-        .map(|(f, (sent, answered))| format!(" The last `{f}` sent `{sent:.200}` and got `{answered}`."));
-    let story = outcome.anomalies.first().map_or(&outcome.reason, |it| &it.story);
-    let shown = format!(
-        "{:.400}.{}",
-        story.trim_end_matches('.'),
-        String::from_iter(calls)
-    );
-    Ok(Some(Failed {
-        checks,
-        shown: crate::verdict::secrets::Secrets::of(&run).hide(&printable(&shown)),
-        is_never_right: has_lost_all(&run)
-            || object::find(plan.workload.object()).is_some() && reads(&run.history) == Some(false),
-    }))
+    let had = with_milder(&plan.needs());
+    trials(plan)
+        .filter(|it| {
+            it.fault
+                .is_none_or(|(name, _)| had.contains(&Need::Fault(name.into())))
+        })
+        .find_map(|it| it.failure(plan, directory, is_cancelled))
+        .filter(|failed| failed.checks.iter().any(|it| checks.contains(it)))
+}
+
+impl Trial {
+    /// Returns `None` if it passed, came to no result, or does not apply.
+    pub(crate) fn failure(
+        self,
+        plan: &Plan,
+        directory: &Path,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Option<Failed> {
+        match (applies(plan) && !is_cancelled()).then(|| self.run(plan, directory, is_cancelled))? {
+            Ending::Failed(failed) => Some(failed),
+            // A control only ever adds a doubt, so whatever keeps it from running leaves the verdict as it is.
+            Ending::Passed | Ending::Open(_) => None,
+        }
+    }
+
+    pub(crate) fn run(self, plan: &Plan, directory: &Path, is_cancelled: &dyn Fn() -> bool) -> Ending {
+        let folder = directory.join(FOLDER);
+        let _ = files::remove(&folder);
+        let ending = self
+            .attempt(plan, &folder, is_cancelled)
+            .unwrap_or_else(|it| Ending::Open(format!("{it:#}")));
+        if !matches!(ending, Ending::Failed(_)) {
+            let _ = files::remove(&folder);
+        }
+        ending
+    }
+
+    fn plan(self, plan: &Plan) -> Option<Plan> {
+        let calm = plan.varied(|it| {
+            (it.nemesis, it.faults, it.schedule, it.schedule_file, it.left_out) = Default::default();
+            (
+                it.nemesis_flip_flop,
+                it.nemesis_interval_ms,
+                it.virtual_time,
+                it.requests,
+            ) = Default::default();
+            (it.concurrency, it.rate, it.time_limit_ms) = (Some(1), Some(RATE), Some(LOAD_MS));
+            // Other keys would be overwritten before anybody sees that they were lost.
+            it.cold_keys *= u32::from(self.fault.is_some());
+            it.on_violation = OnViolation::default();
+        });
+        let calm = calm.ok()?;
+        let Some((name, shapes)) = self.fault else {
+            return Some(calm);
+        };
+        let may_lose_all = plan.is_unpromised("kill") || !plan.target.facts().is_durable;
+        if plan.is_unpromised(name) || name == STOP && may_lose_all {
+            return None;
+        }
+        shapes.iter().find_map(|shape| {
+            let table = format!("faults = ['{name}:{shape}']\nat_ms = {FAULT_AT_MS}\nfor_ms = {FAULT_MS}");
+            let table = toml::from_str(&table).ok()?;
+            calm.varied(|it| it.schedule = vec![table]).ok()
+        })
+    }
+
+    fn attempt(self, plan: &Plan, folder: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<Ending> {
+        let (control, facts) = (
+            self.plan(plan).context("it can't be planned")?,
+            plan.target.facts(),
+        );
+        // A cluster that does not recover is given its time more than once.
+        let time = facts.start_limit + 4 * facts.recovery_limit + Duration::from_millis(LOAD_MS);
+        let outcome = subprocess::run(&control, folder, &["--control"], time, is_cancelled)?;
+        let checks = Vec::from_iter(outcome.failed().filter(|&it| may_explain(it)));
+        if outcome.verdict == Verdict::HarnessFailure {
+            return Ok(Ending::Open(outcome.reason));
+        }
+        if checks.is_empty() {
+            let took = |name| {
+                outcome
+                    .faults
+                    .get(name)
+                    .is_some_and(|it: &FaultCount| it.took > 0)
+            };
+            return Ok(match self.fault.is_none_or(|it| took(it.0)) {
+                true => Ending::Passed,
+                false => Ending::Open(why_no_effect(&outcome.run_dir).unwrap_or(outcome.reason)),
+            });
+        }
+        let run = partita_reports::load(&outcome.run_dir)?;
+        let mut calls: Calls = files::read_json(&outcome.run_dir.join(CALLS))?;
+        let is_of_calls = self.fault.is_none() && checks.iter().any(|&it| is_of_data(it));
+        calls.retain(|_, _| is_of_calls);
+        let calls = calls
+            .iter()
+            .map(|(f, (sent, answered))| format!(" The last `{f}` sent `{sent:.200}` and got `{answered}`."));
+        let story = outcome.anomalies.first().map_or(&outcome.reason, |it| &it.story);
+        let shown = format!(
+            "{:.400}.{}",
+            story.trim_end_matches('.').replace('\n', " "),
+            String::from_iter(calls)
+        );
+        let has_read_nothing =
+            object::find(plan.workload.object()).is_some() && reads(&run.history) == Some(false);
+        Ok(Ending::Failed(Failed {
+            trial: self,
+            checks,
+            shown: Secrets::of(&run).hide(&printable(&shown)),
+            is_never_right: is_of_calls && (has_lost_all(&run) || has_read_nothing),
+        }))
+    }
+}
+
+fn why_no_effect(run: &Path) -> Option<String> {
+    let mut faults = partita_reports::history(run).ok()??.faults.into_iter();
+    let evidence = faults
+        .find(|it| it.value.phase == FaultPhase::Injected)?
+        .value
+        .evidence;
+    Some(format!(
+        "it had no effect: {:.400}",
+        Secrets::given(run).hide(&evidence)
+    ))
 }
 
 /// Whether as many items are lost as some function has written, and none was found.
@@ -126,12 +284,27 @@ fn reads(history: &History) -> Option<bool> {
 }
 
 impl Failed {
+    /// It follows "it fails".
+    pub(crate) fn suspects(&self) -> String {
+        let Trial { what, tries, .. } = self.trial;
+        format!(
+            "with one client and {what}, so either the definition describes {tries} wrongly, or the system is wrong even then"
+        )
+    }
+
     /// What it means for the violation of the run in this directory.
     pub(crate) fn doubt(self, run: &Path) -> Doubt {
         let has_read = || matches!(partita_reports::history(run), Ok(Some(it)) if reads(&it) == Some(true));
         match self.is_never_right && !has_read() {
-            true => Doubt::NeverRight(self.checks, self.shown),
-            false => Doubt::FailsAlone(self.checks, self.shown),
+            true => Doubt::NeverRight(
+                Vec::from_iter(self.checks.into_iter().filter(|&it| is_of_data(it))),
+                self.shown,
+            ),
+            false => Doubt::FailsAlone {
+                suspects: self.suspects(),
+                checks: self.checks,
+                shown: self.shown,
+            },
         }
     }
 }

@@ -210,7 +210,7 @@ impl Checked {
                 printable(f)
             );
         }
-        let reason = match (self.reason.is_empty(), self.verdict) {
+        let mut reason = match (self.reason.is_empty(), self.verdict) {
             (false, _) => self.reason,
             (true, Verdict::Invalid) => {
                 let names = Vec::from_iter(kinds.keys().take(explained_max).map(String::as_str));
@@ -226,6 +226,7 @@ impl Checked {
             ),
             (true, _) => "The check could not decide, and did not say why.".to_owned(),
         };
+        reason.extend(failed_at_end(history).filter(|_| self.verdict == Verdict::Valid));
         self.findings.kinds = Vec::from_iter(kinds.into_iter().map(|(name, mut kind)| {
             kind.name = name;
             kind
@@ -243,6 +244,21 @@ fn unanswered_at_end(history: &History) -> Option<&str> {
     from_first
         .all(|it| it.f == last && it.outcome != Outcome::Ok)
         .then_some(last)
+}
+
+/// A sentence, if the history ends with a call that was repeated in vain. Partita can't know whether the check needs its answer.
+fn failed_at_end(history: &History) -> Option<String> {
+    let last = history.operation(history.len().checked_sub(1)?).f;
+    let from_end = (0..history.len()).rev().map(|id| history.operation(id));
+    let count = from_end
+        .take_while(|it| it.f == last && it.outcome != Outcome::Ok)
+        .count();
+    (count > 1).then(|| {
+        format!(
+            " None of the last {count} calls of `{}` succeeded, so the check has not seen the final state.",
+            printable(last)
+        )
+    })
 }
 
 /// The processes of a model during one check: one for each thread that asks.

@@ -8,12 +8,15 @@ use partita_reports::run::{CONTROL, Summary};
 use super::CheckKind;
 
 pub(crate) const NEVER_RIGHT: &str = "even with one client and no fault, nothing that was written was read back, so the definition probably describes a call wrongly";
-pub(crate) const SUSPECTS: &str = "either the definition describes a call wrongly, or the system is wrong even when calls come one at a time";
 
 #[derive(Clone, Debug)]
 pub(crate) enum Doubt {
-    /// These checks fail in the control too, which shows this.
-    FailsAlone(Vec<CheckKind>, String),
+    /// These checks fail in the control too.
+    FailsAlone {
+        checks: Vec<CheckKind>,
+        suspects: String,
+        shown: String,
+    },
     /// The same, and no read there was ever right.
     NeverRight(Vec<CheckKind>, String),
     /// Virtual time has refused or faked these calls, and no run in real time has had the violation.
@@ -37,7 +40,7 @@ impl Doubt {
     fn concerns(&self, check: CheckKind) -> bool {
         use CheckKind::{Members, Processes, Recovery, Settle};
         match self {
-            Doubt::FailsAlone(checks, _) | Doubt::NeverRight(checks, _) => checks.contains(&check),
+            Doubt::FailsAlone { checks, .. } | Doubt::NeverRight(checks, _) => checks.contains(&check),
             Doubt::UnlikeLinux(_) => true,
             // No disturbance makes a correct system give a wrong answer.
             Doubt::Disturbed(_) => !check.is_of_history(),
@@ -52,13 +55,7 @@ impl Doubt {
     fn weaken(&self, check: &mut Analysis) {
         let reason = &check.reason;
         (check.verdict, check.reason) = match self {
-            Doubt::FailsAlone(..) => (
-                Verdict::Invalid,
-                format!(
-                    "{}. It also fails with one client and no fault.",
-                    reason.trim_end_matches('.')
-                ),
-            ),
+            Doubt::FailsAlone { .. } => return,
             Doubt::NeverRight(..) => (Verdict::NotExercised, NEVER_RIGHT.into()),
             // It keeps its anomalies, so that the user can still look for the cause.
             Doubt::UnlikeLinux(calls) => (
@@ -110,15 +107,9 @@ impl Doubt {
         {
             self.weaken(check);
             let note = match self {
-                // Such a check has its reason as the headline, which says the rest.
-                Doubt::FailsAlone(_, shown)
-                    if CheckKind::of(check) != CheckKind::Linearizability && check.isolation.is_none() =>
-                {
-                    format!("{SUSPECTS}. With one client and no fault: {shown}")
+                Doubt::FailsAlone { suspects, shown, .. } => {
+                    format!("it also fails {suspects}. That control showed: {shown}")
                 }
-                Doubt::FailsAlone(_, shown) => format!(
-                    "it also fails with one client and no fault, so {SUSPECTS}. That control showed: {shown}"
-                ),
                 Doubt::NeverRight(_, shown) => format!("with one client and no fault: {shown}"),
                 _ => continue,
             };
@@ -138,7 +129,11 @@ mod tests {
         use Verdict::{Invalid, NotExercised, Unknown};
         for (doubt, expected) in [
             (
-                Doubt::FailsAlone(vec![Linearizability], String::new()),
+                Doubt::FailsAlone {
+                    checks: vec![Linearizability],
+                    suspects: String::new(),
+                    shown: String::new(),
+                },
                 [Invalid; 3],
             ),
             (

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{self, BufReader};
+use std::io::{self, BufReader, Write};
 use std::path::Path;
 
 use partita_history::{History, Value, format, jsonl};
@@ -79,6 +79,31 @@ impl Secrets {
             plan: fs::read_to_string(directory.join("plan.toml")).ok(),
             ..Run::default()
         })
+    }
+
+    /// Overwrites them in the nodes' logs, since a later report may be made without the environment that has them. Each byte keeps its
+    /// place, because other files give times to offsets.
+    pub(crate) fn blank_in_logs(&self, run: &Run) -> io::Result<()> {
+        let is_set =
+            |secret: &&String| std::env::vars_os().any(|it| it.1.to_string_lossy().contains(*secret));
+        for secret in self.values.iter().filter(is_set) {
+            let logs = run
+                .summary
+                .nodes
+                .iter()
+                .map(|it| run.directory.join("nodes").join(it).join("node.log"));
+            for log in logs.filter(|it| it.symlink_metadata().is_ok_and(|it| it.is_file())) {
+                let mut bytes = fs::read(&log)?;
+                let places = Vec::from_iter(memchr::memmem::find_iter(&bytes, secret));
+                places
+                    .iter()
+                    .for_each(|&at| bytes[at..at + secret.len()].fill(b'*'));
+                if !places.is_empty() {
+                    File::options().write(true).open(log)?.write_all(&bytes)?;
+                }
+            }
+        }
+        Ok(())
     }
 
     fn is_in(&self, text: &str) -> bool {
@@ -280,6 +305,10 @@ mod tests {
         .unwrap();
         let lines = [
             ("argv: db MadeUp1", "argv: db ***"),
+            (
+                "db --user root:Made2Up2 -encrypt=Made3Up3",
+                "db --user root:*** -encrypt=***",
+            ),
             ("postgres has started", "postgres has started"),
             ("at postgres://app:postgres@db", "at postgres://app:***@db"),
             (
@@ -303,6 +332,6 @@ mod tests {
             (&*run.summary.reason, run.history.get(0).unwrap().error),
             ("it said ***", Some("no ***"))
         );
-        assert_eq!(mask(lines[4].0), lines[4].0);
+        assert_eq!(mask(lines[5].0), lines[5].0);
     }
 }

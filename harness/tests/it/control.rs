@@ -63,3 +63,17 @@ fn a_violation_that_the_control_has_too_stands_and_names_both_suspects() {
         &["also fails with one client and no fault", "either the definition"],
     );
 }
+
+#[test]
+fn a_command_that_wipes_its_data_fails_the_clean_restart() {
+    let wipes = ("python3", "sh -c 'rm -f {shared}/*; exec python3 $*' sh");
+    says(
+        wipes,
+        "check-target kv.toml",
+        3,
+        &[
+            "passed with no fault",
+            "fails with one client and a clean restart",
+        ],
+    );
+}

@@ -182,3 +182,38 @@ fn what_cannot_be_judged_is_refused() {
         assert!(error.contains(why), "{error}");
     }
 }
+
+#[test]
+fn a_database_that_drops_updates_or_nulls_does_not_pass() {
+    for (statement, shown) in [
+        (
+            "statement + ' AND 0' * statement.startswith('UPDATE')",
+            "UPDATE t SET v = 3",
+        ),
+        ("statement.replace(', NULL', ', 0')", "3, 3, 0, 3"),
+    ] {
+        let (_turn, folder) = (small_turn(), with_sample());
+        let server = folder.path().join("server.py");
+        let wrong = format!("cursor = connection.execute({statement})");
+        fs::write(
+            &server,
+            fs::read_to_string(&server)
+                .unwrap()
+                .replace("cursor = connection.execute(statement)", &wrong),
+        )
+        .unwrap();
+        let line = [
+            "run",
+            "definition.toml",
+            "--nemesis=none",
+            "--time-limit=1s",
+            "--json",
+        ];
+        let output = partita(&line).current_dir(&folder).output().unwrap();
+        assert!(
+            !output.status.success() && printed(&output).contains(shown),
+            "{}",
+            printed(&output)
+        );
+    }
+}

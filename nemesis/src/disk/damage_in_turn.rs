@@ -61,7 +61,7 @@ impl DamageTurns {
         matching: Option<&FilePattern>,
         seed: u64,
     ) -> io::Result<Option<Damage>> {
-        let (mut rng, earlier) = (random(seed, "rot"), std::mem::take(&mut self.earlier));
+        let mut rng = random(seed, "rot");
         let mut by_kind = BTreeMap::<String, Vec<PathBuf>>::new();
         for (file, _) in self.candidates(folder, matching)? {
             by_kind.entry(file_kind(&file)).or_default().push(file);
@@ -72,7 +72,7 @@ impl DamageTurns {
         for (name, mut files) in by_kind {
             files.shuffle(&mut rng);
             for file in files {
-                let earlier = earlier.get(&file).map(Vec::as_slice);
+                let earlier = self.earlier.get(&file).map(Vec::as_slice);
                 if let Some(damage) = damage(folder, &file, kind, earlier, &mut rng)? {
                     *self.hits.entry(name).or_default() += 1;
                     return Ok(Some(damage));
@@ -127,6 +127,7 @@ mod tests {
         let damage = roll_back().unwrap();
         assert!(fs::read(&pages).unwrap() == content(2));
         assert!(damage.restore(folder.path()).unwrap() && fs::read(&pages).unwrap() == content(9));
-        assert_eq!(roll_back(), None, "nothing earlier is known any more");
+        assert!(roll_back().is_some(), "one fault may roll back several blocks");
+        assert_eq!(roll_back(), None, "no other block has changed");
     }
 }

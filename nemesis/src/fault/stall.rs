@@ -85,8 +85,16 @@ fn gap(functions: &str, records: &[StallRecord]) -> Option<String> {
         )),
         None => None,
     });
-    let is_unused = functions != ALL_FUNCTIONS && records.iter().all(|it| it.count == 0);
-    unfit.or_else(|| is_unused.then(|| format!("no thread was held in `{:.100}`", printable(functions))))
+    let is_unused = records.iter().all(|it| it.count == 0);
+    unfit.or_else(|| {
+        is_unused.then(|| match functions {
+            ALL_FUNCTIONS => {
+                "a stall held no thread in any function; if a launcher starts the server, let it use `exec`"
+                    .into()
+            }
+            _ => format!("no thread was held in `{:.100}`", printable(functions)),
+        })
+    })
 }
 
 async fn inject(mut hit: Hit<'_>) -> Injection {

@@ -50,19 +50,32 @@ pub(crate) fn check(
 }
 
 fn add_others(run: &Path, cluster: ClusterChecks, results: &mut CheckResults, notes: &mut Vec<String>) {
-    use CheckKind::{Leaders, Members, Outage, ReplicaProgress, Replicas, StableLeader};
+    use CheckKind::{Leaders, Members, Outage, Processes, ReplicaProgress, Replicas, StableLeader};
     let of_liveness = results.checks.len();
+    // A killed run has no verdict, and has not recorded its exits.
+    let mut stored = files::read_json::<Summary>(&run.join("verdict.json"))
+        .unwrap_or_default()
+        .checks;
     for (kind, outcome) in [
+        (Processes, cluster.exits.filter(|_| !stored.is_empty())),
         (Replicas, cluster.replicas),
         (Members, cluster.members),
         (Leaders, cluster.leaders),
     ] {
         outcome.into_iter().for_each(|it| results.add(kind, it));
     }
-    // A killed run has no verdict.
-    let mut stored = files::read_json::<Summary>(&run.join("verdict.json"))
-        .unwrap_or_default()
-        .checks;
+    for old in stored.iter().filter(|it| it.verdict == Verdict::Invalid) {
+        let stands = results
+            .checks
+            .iter()
+            .any(|it| it.checker == old.checker && it.verdict == old.verdict);
+        if !stands && [Outage, ReplicaProgress, StableLeader].contains(&CheckKind::of(old)) {
+            notes.push(format!(
+                "the run failed `{}`, but what it stored does not prove that: {}",
+                old.checker, old.reason
+            ));
+        }
+    }
     stored.retain(|it| match CheckKind::of(it) {
         // Earlier versions convicted where this one has no result.
         Outage | ReplicaProgress | StableLeader => {

@@ -1,9 +1,13 @@
-//! The checks of [`leaders`], [`members`] and [`replicas`]. Each is a function of the [record of the nodes](NodeRecord), so a run and
+//! The checks of [`exits`], [`leaders`], [`members`] and [`replicas`]. Each is a function of the [record of the nodes](NodeRecord), so a run and
 //! `partita check` ([`again`]) come to the same result.
 
 pub(super) mod again;
+#[cfg(test)]
+mod drawn_tests;
+mod exits;
 mod leaders;
 pub(crate) mod members;
+pub(crate) mod recovery_failure;
 pub(crate) mod replica_agreement;
 mod replica_story;
 mod replica_trail;
@@ -17,6 +21,7 @@ use crate::verdict::CheckOutcome;
 /// A check has no result if it does not apply.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterChecks {
+    pub(crate) exits: Option<CheckOutcome>,
     pub(crate) leaders: Option<CheckOutcome>,
     pub(crate) members: Option<CheckOutcome>,
     pub(crate) replicas: Option<CheckOutcome>,
@@ -27,6 +32,7 @@ impl ClusterChecks {
     pub(crate) fn of(record: &NodeRecord, history: &History) -> ClusterChecks {
         let (replicas, replicas_differ_since) = replicas::check(record, history);
         ClusterChecks {
+            exits: exits::check(record, history),
             leaders: leaders::check(record),
             members: members::check(record),
             replicas,

@@ -12,45 +12,6 @@ use crate::verdict::{CheckOutcome, Held};
 /// So many characters of a checksum are shown.
 const SUM_MAX: usize = 64;
 
-/// How many blocks of operations are remembered: the newest.
-const REMEMBERED: usize = 10_000;
-
-/// Checksums of the operations that nodes applied during the run. A restart may undo a difference before the final states are
-/// compared.
-#[derive(Debug, Default)]
-pub(crate) struct AppliedBlocks {
-    /// The checksum of each block by its last position, and the first node that reported it.
-    blocks: BTreeMap<u64, (String, String)>,
-    /// Describes the first difference.
-    pub(crate) divergence: Option<(String, Divergence)>,
-}
-
-impl AppliedBlocks {
-    /// Records a node's checksum of a block.
-    pub(crate) fn note(&mut self, node: &str, Checksum { position, sum }: Checksum, seen: u64) {
-        match self.blocks.get(&position) {
-            None => drop(self.blocks.insert(position, (sum, node.to_owned()))),
-            Some((first, by)) if *first != sum && self.divergence.is_none() => {
-                let who = match by == node {
-                    true => format!("{node} applied different operations at different times"),
-                    false => format!("{by} and {node} applied different operations"),
-                };
-                let what = format!("{who}, at position {position} or just before it");
-                let after = self
-                    .blocks
-                    .range(..position)
-                    .next_back()
-                    .map_or(0, |(last, _)| *last);
-                self.divergence = Some((what, Divergence::Applied { after, seen }));
-            }
-            Some(_) => {}
-        }
-        while self.blocks.len() > REMEMBERED {
-            self.blocks.pop_first();
-        }
-    }
-}
-
 /// Whether the checksums of a run have followed the data. A pointer may lead to a constant, or to the position.
 #[derive(Debug, Default)]
 pub(crate) struct ChecksumChanges {
@@ -373,27 +334,6 @@ mod tests {
             }
             assert_eq!(changes.gap().is_some(), is_gap, "{sums:?}");
         }
-    }
-
-    #[test]
-    fn operations_are_compared_while_nodes_work() {
-        let mut applied = AppliedBlocks::default();
-        let mut tell = |node: &str, sums: &[(u64, &str)]| {
-            let sums = sums.iter().map(|&(position, sum)| Checksum {
-                position,
-                sum: sum.into(),
-            });
-            sums.for_each(|it| applied.note(node, it, 5));
-            applied.divergence.clone()
-        };
-        assert_eq!(tell("n1", &[(64, "a"), (128, "b")]), None);
-        assert_eq!(tell("n2", &[(64, "a")]), None);
-        let apart = Some((
-            "n1 and n2 applied different operations, at position 128 or just before it".to_owned(),
-            Divergence::Applied { after: 64, seen: 5 },
-        ));
-        assert_eq!(tell("n2", &[(128, "c")]), apart);
-        assert_eq!(tell("n3", &[(64, "z")]), apart, "the first is told");
     }
 
     #[test]

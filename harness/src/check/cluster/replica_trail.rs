@@ -71,9 +71,18 @@ pub(crate) struct ReplicaTrail {
     first: Option<([String; 2], Compared)>,
     /// How often the checksums of two nodes were of the same position.
     pub(crate) comparisons: u64,
+    /// Whether the sums are of blocks of operations, which a node must also repeat when it replays its log.
+    is_of_blocks: bool,
 }
 
 impl ReplicaTrail {
+    pub(crate) fn of_blocks() -> Self {
+        ReplicaTrail {
+            is_of_blocks: true,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn note_position(&mut self, node: &str, position: u64, now: u64) {
         let positions = self.positions.entry(node.to_owned()).or_default();
         // A node that falls back may get other entries.
@@ -90,7 +99,11 @@ impl ReplicaTrail {
         let mut hasher = DefaultHasher::new();
         hasher.write(checksum.sum.as_bytes());
         let (position, sum) = (checksum.position, hasher.finish());
-        for (other, sums) in self.sums.iter().filter(|(other, _)| *other != node) {
+        for (other, sums) in self
+            .sums
+            .iter()
+            .filter(|(other, _)| self.is_of_blocks || *other != node)
+        {
             let Some(&(its, then)) = sums.get(&position) else {
                 continue;
             };
@@ -124,6 +137,22 @@ impl ReplicaTrail {
     /// The first two nodes that ever differed, in words and as data.
     pub(crate) fn first_difference(&self) -> Option<(String, Divergence)> {
         let ([one, other], different) = self.first.as_ref()?;
+        if self.is_of_blocks {
+            let (position, seen) = (different.position, different.known());
+            let who = match one == other {
+                true => format!("{one} applied different operations at different times"),
+                false => format!("{one} and {other} applied different operations"),
+            };
+            let before = self
+                .sums
+                .values()
+                .filter_map(|it| it.range(..position).next_back());
+            let after = before.map(|it| *it.0).max().unwrap_or(0);
+            return Some((
+                format!("{who}, at position {position} or just before it"),
+                Divergence::Applied { after, seen },
+            ));
+        }
         let what = format!(
             "nodes at the same position {} had different states: {one} and {other}",
             different.position
@@ -183,6 +212,32 @@ mod tests {
             },
         };
         assert_eq!(trail.divergence(), Some(expected));
+    }
+
+    #[test]
+    fn the_first_block_that_differs_is_told() {
+        let mut trail = ReplicaTrail::of_blocks();
+        for (node, position, sum) in [
+            ("n1", 64, "a"),
+            ("n1", 128, "b"),
+            ("n2", 64, "a"),
+            ("n1", 128, "c"),
+            ("n3", 64, "z"),
+        ] {
+            trail.note_sum(
+                node,
+                &Checksum {
+                    position,
+                    sum: sum.into(),
+                },
+                5,
+            );
+        }
+        let what = "n1 applied different operations at different times, at position 128 or just before it";
+        assert_eq!(
+            trail.first_difference(),
+            Some((what.into(), Divergence::Applied { after: 64, seen: 5 }))
+        );
     }
 
     #[test]

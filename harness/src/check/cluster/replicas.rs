@@ -2,7 +2,7 @@
 
 use partita_history::{History, counted};
 
-use super::replica_agreement::{self, AppliedBlocks, ChecksumChanges, Look};
+use super::replica_agreement::{self, ChecksumChanges, Look};
 use super::replica_story;
 use super::replica_trail::{Divergence, ReplicaTrail};
 use crate::check::node_record::{Entry, Event, NodeRecord};
@@ -11,11 +11,15 @@ use crate::verdict::CheckOutcome::{self, Held, Invalid, Undecided, Unknown};
 /// Also returns since when they differ, if they do.
 pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutcome>, Option<u64>) {
     let header = &record.header;
-    let (mut trail, mut applied, mut changes) = <(ReplicaTrail, AppliedBlocks, ChecksumChanges)>::default();
+    let (mut trail, mut applied, mut changes) = (
+        ReplicaTrail::default(),
+        ReplicaTrail::of_blocks(),
+        ChecksumChanges::default(),
+    );
     for Entry { time, node, event } in &record.entries {
         match event {
             Event::Status(status) => trail.note_position(node, status.applied, *time),
-            Event::Applied(sum) => applied.note(node, sum.clone(), *time),
+            Event::Applied(sum) => applied.note_sum(node, sum, *time),
             Event::Checksum(sum) => {
                 trail.note_sum(node, sum, *time);
                 changes.note(sum);
@@ -24,7 +28,7 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutc
         }
     }
     let by_atomic_sums = || trail.first_difference().filter(|_| header.has_atomic_checksums);
-    let (in_load, first) = applied.divergence.or_else(by_atomic_sums).unzip();
+    let (in_load, first) = applied.first_difference().or_else(by_atomic_sums).unzip();
     let last = record.of_each(|it| match it {
         Event::LastChecksum(sum) => Some(sum.clone()),
         _ => None,

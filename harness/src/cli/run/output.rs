@@ -13,14 +13,15 @@ use super::super::{print, print_painted, say, terminal, units};
 use crate::maelstrom::store::{self, Store};
 use crate::os::files;
 use crate::os::own_executable::quoted;
+use crate::reproduce::confirmation::Confirmation;
 use crate::reproduce::{exact_replay, on_ext4};
 use crate::run::cluster::setup::RunContext;
+use crate::run::directory;
 use crate::run::finish::after_verdict;
 use crate::run::finish::explanation::PendingExplanation;
 use crate::run::observe::{broken_clients, node_diagnostics};
 use crate::run::progress::OnInterrupt;
 use crate::run::virtual_time::departures::{self, Departures};
-use crate::run::{control, directory};
 use crate::verdict;
 use crate::verdict::secrets::{Secrets, load_hidden};
 
@@ -79,28 +80,15 @@ impl Output<'_> {
                     .map(|text| (departures::FACT.to_owned(), text)),
             );
         }
-        let is_doubted = summary.verdict == Verdict::Invalid && departures.cast_doubt() && !self.is_confirmed;
+        let doubts = Confirmation {
+            run,
+            has_control: !self.once,
+            departures: Some(departures).filter(|_| !self.is_confirmed),
+        };
         let explained = ran.map_err(|error| departures.add_to(error)).and_then(|pending| {
-            let Some(pending) = pending else { return Ok(None) };
-            let doubt = self.control(&summary)?;
-            let weigh = |summary: &mut Summary| {
-                if doubt.is_some() {
-                    verdict::weigh(summary, doubt.as_slice())
-                }
-            };
-            if !is_doubted {
-                // The explanation will replace the results of the history's checks.
-                let mut early = summary.clone();
-                weigh(&mut early);
-                self.print_verdict(&early)?;
-            }
-            let explained = run.runtime.block_on(pending.wait(&mut summary))?;
-            weigh(&mut summary);
-            if is_doubted {
-                self.settle_doubt(&mut summary, departures);
-                self.print_verdict(&summary)?;
-            }
-            Ok(Some(explained))
+            pending
+                .map(|it| doubts.settle(&mut summary, it, |it| self.print_verdict(it)))
+                .transpose()
         });
         if run.plan.virtual_time && !self.once && explained.is_ok() && summary.verdict == Verdict::Invalid {
             let _lap = run.times.lap(exact_replay::FACT);
@@ -145,42 +133,6 @@ impl Output<'_> {
                 let _ = self.report(summary, None);
                 Err(error)
             }
-        }
-    }
-
-    /// Runs the control, if a mistake in the definition could explain a violation.
-    fn control(&self, summary: &Summary) -> anyhow::Result<Option<verdict::Doubt>> {
-        let (run, mut failed) = (
-            self.run,
-            summary.checks.iter().filter(|it| it.verdict == Verdict::Invalid),
-        );
-        if self.once
-            || !control::applies(run.plan)
-            || !failed.any(|it| control::may_explain(verdict::CheckKind::of(it)))
-        {
-            return Ok(None);
-        }
-        let _lap = run.times.lap("control");
-        // The violation is on record, whatever happens now.
-        verdict::write(&run.directory, summary)?;
-        run.progress.phase("trying the same with one client and no fault");
-        Ok(
-            control::run(run.plan, &run.directory, &|| run.progress.is_interrupted())
-                .map(|it| it.doubt(&run.directory)),
-        )
-    }
-
-    /// Lets a violation stand only if real time shows it too.
-    fn settle_doubt(&self, summary: &mut Summary, departures: &Departures) {
-        let run = self.run;
-        let _lap = run.times.lap(exact_replay::REAL_TIME);
-        run.progress.phase("trying the same in real time");
-        let (text, is_confirmed) = exact_replay::run_in_real_time(&run.directory, summary, run.plan, &|| {
-            run.progress.is_interrupted()
-        });
-        summary.facts.insert(exact_replay::REAL_TIME.to_owned(), text);
-        if !is_confirmed {
-            verdict::weigh(summary, &[departures.doubt()]);
         }
     }
 

@@ -16,10 +16,10 @@ use self::try_each_function::SmokeTest;
 use crate::plan::{AttachedNode, Placement, Plan, RunRequest, node_names, option_values};
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;
+use crate::run::control::{self, Ending};
 use crate::run::directory::Location;
 use crate::run::observe::broken_clients;
 use crate::run::progress::OnInterrupt;
-use crate::verdict::doubt::SUSPECTS;
 use crate::verdict::failure::{Failure, usage};
 use partita_nemesis::sandbox;
 
@@ -57,6 +57,9 @@ pub(crate) struct System {
 pub(crate) struct TargetCheck {
     pub(crate) version: String,
     pub(crate) seen: SmokeTest,
+    /// The trials of the control that have passed, and those that have shown nothing. A correct system may turn a change down.
+    pub(crate) passed: Vec<&'static str>,
+    pub(crate) open: Vec<String>,
     /// A plan with every fault that is possible.
     pub(crate) possible: Plan,
     client_errors: String,
@@ -104,16 +107,25 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
     })?;
     let mut seen = run.runtime.block_on(try_each_function::attempt(&run));
+    let (mut passed, mut open) = (Vec::new(), Vec::new());
     if let Ok(seen) = &mut seen
         && seen.tried.iter().all(|it| it.expected.is_none())
     {
-        let failed = super::control::run(&plan, &run.directory, &|| run.progress.is_interrupted());
-        seen.unconfirmed.extend(failed.map(|it| {
-            format!(
-                "the workload fails with one client and no fault, so {SUSPECTS}: {}",
-                it.shown
-            )
-        }));
+        for trial in control::trials(&plan) {
+            match trial.run(&plan, &run.directory, &|| run.progress.is_interrupted()) {
+                Ending::Passed => passed.push(trial.what),
+                Ending::Open(why) => open.push(format!("{}: {why}", trial.what)),
+                Ending::Failed(it) => {
+                    seen.unconfirmed
+                        .push(format!("the workload fails {}: {}", it.suspects(), it.shown));
+                    break;
+                }
+            }
+            if run.progress.is_interrupted() {
+                seen.unconfirmed.push("the control was interrupted".into());
+                break;
+            }
+        }
     }
     let client_errors = client_errors(&run.directory);
     // What can't be removed is in nobody's way.
@@ -122,6 +134,8 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     Ok(TargetCheck {
         version,
         seen: seen?,
+        passed,
+        open,
         possible,
         client_errors,
     })

@@ -16,7 +16,6 @@ mod ran_as_planned;
 mod recovery;
 mod thresholds;
 mod unconfirmed_healing;
-mod unexpected_exits;
 mod unfit_pointers;
 mod unparsed_read_responses;
 pub(super) mod unpromised_kill;
@@ -51,7 +50,7 @@ const CHECKS: [(CheckKind, Check); 29] = [
     (CheckKind::Assertions, failed_assertions::check),
     // Before the exits, since a sanitizer says why it has ended a node.
     (CheckKind::Logs, logged_errors::check),
-    (CheckKind::Processes, unexpected_exits::check),
+    (CheckKind::Processes, |run| run.observed.cluster.exits.clone()),
     (CheckKind::Recovery, recovery::check),
     // After the recovery, which answers that were not understood excuse, and a pointer of `[status]` does not.
     (CheckKind::Answers, unfit_pointers::check),

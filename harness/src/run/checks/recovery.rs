@@ -3,7 +3,7 @@
 use partita_history::{FaultPhase, Outcome};
 
 use super::{Evidence, unparsed_read_responses, unreadable_keys};
-use crate::run::observe::recovery_failure::RecoveryFailure;
+use crate::check::cluster::recovery_failure::RecoveryFailure;
 use crate::run::observe::{broken_clients, node_diagnostics};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided};
 use crate::verdict::{CheckKind, EndReason, Held};

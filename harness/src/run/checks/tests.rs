@@ -7,9 +7,9 @@ use partita_generator::faults::PlannedFault;
 use partita_history::{Event, FaultEvent, FaultOutcome, FaultPhase, FaultValue};
 
 use super::*;
+use crate::check::cluster::recovery_failure::RecoveryFailure;
 use crate::plan::tests::plan;
 use crate::run::observe::failed_final_reads::FailedReads;
-use crate::run::observe::recovery_failure::RecoveryFailure;
 
 fn rich_history() -> History {
     use partita_history::{EventType, OpEvent, Value};
@@ -32,6 +32,33 @@ fn rich_history() -> History {
         }
     }
     history
+}
+
+/// The nodes of these numbers have exited at one time.
+fn with_exits(exits: &[(u8, &str)], time: u64, history: &History) -> Observations {
+    use crate::check::node_record::{Event, Header, NodeRecord};
+    let events = exits.iter().map(|&(node, how)| {
+        (
+            node,
+            Event::Exited {
+                how: how.into(),
+                data_since: 0,
+            },
+        )
+    });
+    let mut record = NodeRecord::of_events(
+        Header {
+            sees_exits: Some(true),
+            ..Header::default()
+        },
+        events,
+    );
+    record.entries.iter_mut().for_each(|it| it.time = time);
+    Observations {
+        cluster: crate::check::cluster::ClusterChecks::of(&record, history),
+        first_exit: Some(time),
+        ..Observations::default()
+    }
 }
 
 fn verdict(plan: &Plan, history: &History, observed: &Observations, check: Verdict) -> (Verdict, String) {
@@ -203,19 +230,13 @@ fn findings_outrank_a_poor_run_and_name_themselves() {
     };
     let (judged, why) = verdict(&plan("kill"), &History::default(), &observed, Verdict::Invalid);
     assert_eq!((judged, why.as_str()), (Verdict::Invalid, "so said the checker"));
-    let crashed = Observations {
-        unexpected_exits: Some(vec!["n1: exit 101".into()]),
-        ..Observations::default()
-    };
+    let crashed = with_exits(&[(1, "exit 101")], 0, &rich_history());
     let (judged, why) = verdict(&plan("none"), &rich_history(), &crashed, Verdict::Valid);
     assert_eq!(
         (judged, why.as_str()),
         (Verdict::Invalid, "a node ended by itself: n1: exit 101")
     );
-    let twice = Observations {
-        unexpected_exits: Some(vec!["n1: exit 101".into(), "n2: signal 11".into()]),
-        ..Observations::default()
-    };
+    let twice = with_exits(&[(1, "exit 101"), (2, "signal 11")], 0, &rich_history());
     let (_, why) = verdict(&plan("none"), &rich_history(), &twice, Verdict::Valid);
     let expected = "nodes ended by themselves, 2 times: n1: exit 101; and n2: signal 11";
     assert_eq!(why, expected, "none is only counted");
@@ -232,11 +253,7 @@ fn findings_outrank_a_poor_run_and_name_themselves() {
         let read = partita_history::jsonl::read(fault.to_string().as_bytes(), false);
         history.faults.extend(read.unwrap().faults);
     }
-    let again = Observations {
-        unexpected_exits: Some(vec!["n1: exit 1".into(); 2]),
-        first_exit: Some(("n1".into(), 3_000_000_000)),
-        ..Observations::default()
-    };
+    let again = with_exits(&[(1, "exit 1"); 2], 3_000_000_000, &history);
     assert_eq!(
         verdict(&plan("none"), &history, &again, Verdict::Valid).1,
         "nodes ended by themselves, 2 times: n1: exit 1; before that, n1 was killed (before fsync 1 of log) at 2.000 s"
@@ -349,11 +366,7 @@ fn thresholds_judge_the_nodes_and_never_pass_without_their_figure() {
 fn an_unpromised_kill_excuses_only_a_later_exit() {
     let plan = crate::plan::tests::plan("kill");
     for (time, expected) in [(4, Verdict::Unknown), (6, Verdict::Invalid)] {
-        let mut observed = Observations {
-            unexpected_exits: Some(vec!["n1: exit status: 1".into()]),
-            first_exit: Some(("n1".into(), 5)),
-            ..Observations::default()
-        };
+        let mut observed = with_exits(&[(1, "exit status: 1")], 5, &rich_history());
         let node = "n1".into();
         observed.circumstances.unpromised_kill =
             Some(crate::check::circumstances::UnpromisedKill { node, time });

@@ -33,7 +33,7 @@ pub(super) fn doubt(observed: &Observations) -> Option<Doubt> {
     let known = &observed.circumstances;
     let kill = known.unpromised_kill.as_ref()?;
     let times = [
-        (CheckKind::Processes, observed.first_exit.as_ref().map(|it| it.1)),
+        (CheckKind::Processes, observed.first_exit),
         (CheckKind::Assertions, observed.assertion_failed_ns),
         (
             CheckKind::Logs,

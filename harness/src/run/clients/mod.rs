@@ -211,7 +211,13 @@ async fn worker(
             completion.error.is_some(),
         );
         // In the final reads, the last client with something to read must not keep asking a node that serves nobody.
-        let moves_on = !answered && !stays && operations.are_final();
+        // The only client of a control tries each node in turn.
+        let moves_on = !stays
+            && if operations.are_final() {
+                !answered
+            } else {
+                clients.calls.is_some()
+            };
         let recorded = operations.complete(process, op, node, completion);
         recorded.context(CANNOT_RECORD)?;
         // After an unknown outcome the operation may still take effect, so its process must not perform another.

@@ -18,10 +18,10 @@ use tokio::task::JoinHandle;
 
 use super::line_counter::LineCounter;
 use super::replica_progress::ReplicaProgress;
+use crate::check::cluster::recovery_failure::RecoveryFailure;
 use crate::check::node_record::{Event, Sample};
 use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
-use crate::run::observe::recovery_failure::RecoveryFailure;
 
 /// How often nodes are asked: several times within an election timeout.
 const PERIOD: Duration = Duration::from_millis(200);

@@ -20,6 +20,7 @@ pub(crate) fn begin(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<
         nodes: plan.nodes.clone(),
         has_definition: facts.definition.is_some(),
         is_attached: plan.placement.is_attached(),
+        sees_exits: Some(run.deployment.sees_processes()),
         changes_members: plan.changes_members(),
         one_leader_by_status: facts.has_one_leader_a_term,
         one_leader_by_logs: facts.logs_one_leader_a_term() && (has_logs || plan.placement.is_attached()),

@@ -18,6 +18,7 @@ use crate::run::directory;
 use crate::run::directory::free_preallocated_space;
 use crate::run::observe::phase_timings::PhaseTimer;
 use crate::verdict;
+use crate::verdict::secrets::Secrets;
 
 /// Prints a warning, if there is an error.
 pub(crate) type Warn<'a> = &'a dyn Fn(anyhow::Result<()>);
@@ -66,6 +67,14 @@ pub(crate) fn write(
             tidy_up(&run.directory, keep_data || !is_plain_pass(&run.summary))
         });
         if !is_plain_pass(&run.summary) {
+            // A repeat in virtual time is compared with these logs.
+            if !context.plan.virtual_time {
+                warn(
+                    Secrets::given(&run.directory)
+                        .blank_in_logs(run)
+                        .context("can't hide secrets in the logs"),
+                );
+            }
             warn(used_files::record(context).context("can't record the checksums of the programs"));
         }
         warn(verdict::write_reports(run, || times.lap("packing")).map(drop));

@@ -12,6 +12,7 @@ use partita_reports::run::{CRASH, EXCUSED_EXITS};
 use partita_target::stack_trace::{gist, is_fatal};
 
 use crate::check::circumstances::{Crash, LoggedError};
+use crate::check::node_record::{Entry, Event, NodeRecord};
 use crate::os::files;
 use crate::run::checks::unused_disks;
 use crate::run::cluster::setup::RunContext;
@@ -48,15 +49,11 @@ pub(crate) fn record_exits(
     cluster: &Cluster,
     observed: &mut Observations,
 ) -> anyhow::Result<()> {
-    observed.unexpected_exits = run
-        .deployment
-        .sees_processes()
-        .then(|| node_diagnostics::unexpected_exits(cluster));
     let first = cluster.unexpected_exits().into_iter().min_by_key(|exit| exit.at);
-    observed.first_exit = first.clone().zip(observed.began).and_then(|(exit, began)| {
-        let time = exit.at.saturating_duration_since(began);
-        Some((exit.node, time.as_nanos().try_into().ok()?))
-    });
+    observed.first_exit = first.as_ref().and_then(|it| since(observed.began, it.at));
+    if observed.time_zero_us.is_some() {
+        NodeRecord::append(&run.directory, &exit_entries(run, cluster, observed))?;
+    }
     let crashes = crashes(run, cluster, observed.began);
     if first.is_some() {
         observed.fact(
@@ -91,7 +88,6 @@ pub(crate) fn record_exits(
     observed.has_no_data = run.plan.placement.is_local() && (0..cluster.len()).all(is_empty);
     observed.facts.extend(cluster.facts().clone());
     let excused = cluster.excused_exits();
-    observed.excused_exits = excused.len() as u64;
     observed.list("ended because of a fault", &excused);
     let mut shown = Vec::from_iter(excused.iter().take(EXCUSED_MAX).map(|it| {
         format!(
@@ -121,6 +117,59 @@ pub(crate) fn record_exits(
         Some(why) => bail!("{why}"),
         None => Ok(()),
     }
+}
+
+fn since(began: Option<Instant>, at: Instant) -> Option<u64> {
+    at.saturating_duration_since(began?).as_nanos().try_into().ok()
+}
+
+fn exit_entries(run: &RunContext<'_>, cluster: &Cluster, observed: &Observations) -> Vec<Entry> {
+    let secrets = LazyCell::new(|| Secrets::given(&run.directory));
+    let mut entries = Vec::from_iter(cluster.unexpected_exits().into_iter().map(|exit| Entry {
+        time: since(observed.began, exit.at).unwrap_or(0),
+        event: Event::Exited {
+            how: secrets.hide(&node_diagnostics::how_it_ended(&exit)),
+            data_since: observed.data_since,
+        },
+        node: exit.node,
+    }));
+    let time = (observed.load_seconds * 1e9) as u64;
+    for node in 0..cluster.len() {
+        let name = cluster.name(node);
+        let entry = |event| Entry {
+            time,
+            node: name.into(),
+            event,
+        };
+        let excused = cluster.excused_exits_of(node).into_iter();
+        entries.extend(excused.map(|it| {
+            entry(Event::Excused {
+                how: secrets.hide(&it),
+            })
+        }));
+        if run.plan.placement.is_local() && entries.iter().all(|it| it.node != name) {
+            let line = crash_of_child(&end_of_log(cluster, node)).map(|it| secrets.hide(it));
+            entries.extend(line.map(|it| {
+                entry(Event::ChildCrashed {
+                    line: format!("{it:.QUOTE_WIDTH$}"),
+                })
+            }));
+        }
+    }
+    entries
+}
+
+/// Shells and supervisors name the signal that has killed their child as `strsignal` does.
+fn crash_of_child(log: &str) -> Option<&str> {
+    let names = [
+        "Segmentation fault",
+        "Illegal instruction",
+        "Floating point exception",
+    ];
+    let at = names
+        .iter()
+        .find_map(|it| memchr::memmem::find(log.as_bytes(), it.as_bytes()))?;
+    log[log[..at].rfind('\n').map_or(0, |it| it + 1)..].lines().next()
 }
 
 /// Records the reports of sanitizers and the forbidden lines, before diagnostics add to the logs.
@@ -227,7 +276,7 @@ fn crash_of(run: &RunContext<'_>, cluster: &Cluster, exit: &UnexpectedExit, bega
         });
     Crash {
         node: exit.node.clone(),
-        time: began.and_then(|it| exit.at.saturating_duration_since(it).as_nanos().try_into().ok()),
+        time: since(began, exit.at),
         last_words,
         is_reported: false,
         message,

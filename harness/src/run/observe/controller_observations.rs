@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::failed_final_reads::FailedReads;
 use super::gossip_stats::Figures;
-use super::recovery_failure::RecoveryFailure;
 use super::work_in_flight::Settling;
 use crate::check::circumstances::Circumstances;
 use crate::check::cluster::ClusterChecks;
+use crate::check::cluster::recovery_failure::RecoveryFailure;
 use crate::check::liveness::Liveness;
 use crate::plan::Step;
 use crate::run::progress::Counts;
@@ -58,12 +58,8 @@ pub(crate) struct Observations {
     /// What became of the nodes' messages, if Partita carried them.
     #[serde(skip)]
     pub(crate) messages: Option<MessageStats>,
-    /// The exits that no fault caused; `None` if the nodes' processes can't be seen.
-    pub(crate) unexpected_exits: Option<Vec<String>>,
-    /// How many other exits a fault explains.
-    pub(crate) excused_exits: u64,
-    /// The node that had the first of them, and when on the run's clock.
-    pub(crate) first_exit: Option<(String, u64)>,
+    /// When a node first ended by itself, on the run's clock.
+    pub(crate) first_exit: Option<u64>,
     pub(crate) circumstances: Circumstances,
     /// What has kept nodes from working, and was no fault of the test.
     pub(crate) disturbance: Option<String>,

@@ -151,13 +151,15 @@ pub(crate) fn shown(summary: &Summary) -> impl Iterator<Item = (&'static str, &S
 
 /// Describes the exits that no fault caused, each with the last lines of its log.
 pub(crate) fn unexpected_exits(cluster: &Cluster) -> Vec<String> {
-    let describe = |exit: &UnexpectedExit| {
-        let program = match exit.is_other {
-            true => ", and it ran the other program (--binary-b)",
-            false => "",
-        };
-        let log = Vec::from_iter(exit.last_words.lines().map(readable)).join(" | ");
-        format!("{}: {}{program}; its log ends: {log}", exit.node, exit.exit)
-    };
+    let describe = |exit: &UnexpectedExit| format!("{}: {}", exit.node, how_it_ended(exit));
     cluster.unexpected_exits().iter().map(describe).collect()
+}
+
+pub(crate) fn how_it_ended(exit: &UnexpectedExit) -> String {
+    let program = match exit.is_other {
+        true => ", and it ran the other program (--binary-b)",
+        false => "",
+    };
+    let log = Vec::from_iter(exit.last_words.lines().map(readable)).join(" | ");
+    format!("{}{program}; its log ends: {log}", exit.exit)
 }

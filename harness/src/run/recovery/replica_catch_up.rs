@@ -7,6 +7,7 @@ use partita_targets::Contents;
 use tokio::time::{Instant, sleep};
 
 use crate::check::cluster::members;
+use crate::check::cluster::recovery_failure::RecoveryFailure;
 use crate::check::cluster::replica_agreement::{self, Look};
 use crate::check::node_record::Event;
 use crate::run::cluster::node_status::StatusPoller;
@@ -15,7 +16,6 @@ use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::recorder::Recorder;
-use crate::run::observe::recovery_failure::RecoveryFailure;
 use crate::verdict::CheckOutcome;
 
 const PERIOD: Duration = Duration::from_millis(100);

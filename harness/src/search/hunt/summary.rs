@@ -14,7 +14,7 @@ use crate::os::own_executable::command;
 use crate::plan::Plan;
 use crate::search::tally::{Summary, Tally};
 use crate::text::units::counted;
-use crate::verdict::doubt::{NEVER_RIGHT, SUSPECTS};
+use crate::verdict::doubt::NEVER_RIGHT;
 use crate::verdict::groups::Case;
 use crate::verdict::groups::known::{self, Mark};
 use crate::verdict::groups::show::Listing;
@@ -176,11 +176,12 @@ impl<'a> HuntSummary<'a> {
     pub(crate) fn reason(&self) -> String {
         match (&self.session.control, self.reason_of_episodes()) {
             (Some(control), _) if control.is_never_right => format!("{NEVER_RIGHT}: {}", control.shown),
-            (Some(_), reason) => format!(
-                "{}. It also fails with one client and no fault, so {SUSPECTS}",
-                reason.trim_end_matches('.')
+            (Some(control), reason) if self.verdict() != Verdict::Valid => format!(
+                "{}. It also fails {}",
+                reason.trim_end_matches('.'),
+                control.suspects()
             ),
-            (None, reason) => reason,
+            (_, reason) => reason,
         }
     }
 

@@ -222,6 +222,12 @@ fn shaped(word: &[u8], after: &[u8]) -> Option<(usize, usize)> {
                 .any(|it| after[length..].starts_with(it))
                 .then_some((0, length))
         }
+        // As curl and etcdctl take a login, and Consul its key.
+        (b"--user", [b' ' | b'=', rest @ ..]) => {
+            let name = rest[..bare(rest)].iter().position(|&byte| byte == b':')? + 1;
+            Some((1 + name, bare(rest) - name))
+        }
+        (b"-encrypt" | b"--encrypt", [b'=', rest @ ..]) => Some((1, bare(rest))),
         (b"PRIVATE", _) if after.starts_with(b" KEY-----") => Some((9, after.len() - 9)),
         (b"PLAIN" | b"AMQPLAIN", [b'\\' | 0, ..]) => Some((0, line(after))),
         (b"AUTH" | b"PASS" | b"SETUSER" | b"setuser", [b' ', rest @ ..]) => Some((1, line(rest))),

@@ -44,8 +44,8 @@ struct File {
 
 /// The file with the marks of a target, as that is named on a command line. Its variants share it.
 pub(crate) fn file(target: &str) -> PathBuf {
-    let stem = match target.rsplit_once(".toml") {
-        Some((path, _)) => path,
+    let stem = match target.to_ascii_lowercase().rfind(".toml") {
+        Some(end) => &target[..end],
         None => target.split(':').next().unwrap_or(target),
     };
     format!("{stem}.known.toml").into()
@@ -149,7 +149,9 @@ impl Mark {
                 .all(|it| *it == any_form)
                 && case.needs.difference(own).all(may_be_more)
         };
-        let is_named = self.object == case.object && case.is_sql()
+        // One bug of SQL has many names, so its trigger tells it, if there is one.
+        let goes_by_trigger = self.unrepeated || self.all_needs().next().is_some();
+        let is_named = self.object == case.object && case.is_sql() && goes_by_trigger
             || case.anomalies.iter().any(|it| self.anomalies.contains(it));
         texts
             .iter()
@@ -186,7 +188,7 @@ impl Mark {
         if !self.functions.is_empty()
             || !self.anomalies.is_empty()
             || self.unrepeated
-            || self.all_needs().any(|it| !it.is_empty())
+            || self.all_needs().flatten().any(|it| !matches!(it, Need::Call(_)))
         {
             return None;
         }
@@ -202,7 +204,22 @@ impl Mark {
             _ => return None,
         };
         let object = (!self.object.is_empty()).then(|| format!(" on `{}`", self.object));
-        Some(printable(&format!("every {class}{}", object.unwrap_or_default())).into_owned())
+        // Each run of some workload has these calls.
+        let calls = self.all_needs().filter(|it| !it.is_empty());
+        let calls = Vec::from_iter(calls.map(|it| {
+            format!(
+                " with {}",
+                Vec::from_iter(it.iter().map(Need::to_string)).join(" and ")
+            )
+        }));
+        Some(
+            printable(&format!(
+                "every {class}{}{}",
+                object.unwrap_or_default(),
+                calls.join(" or")
+            ))
+            .into_owned(),
+        )
     }
 
     /// A misspelling that keeps it from matching.

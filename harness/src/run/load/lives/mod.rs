@@ -32,6 +32,7 @@ pub(super) use self::faults::Running;
 use self::life::{Life, Trouble};
 use self::search::Search;
 use super::{Applied, RunLoad};
+use crate::check::cluster::recovery_failure::RecoveryFailure;
 use crate::os::files;
 use crate::plan::{Plan, RunRequest};
 use crate::run::checks::unused_disks;
@@ -39,7 +40,6 @@ use crate::run::checks::watchers::Watchers;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::observe::controller_observations::Observations;
-use crate::run::observe::recovery_failure::RecoveryFailure;
 use crate::verdict::{self, EndReason};
 
 /// The fact that says how many lives there were.

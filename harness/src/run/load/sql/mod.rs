@@ -15,13 +15,13 @@ use futures_util::future::LocalBoxFuture;
 
 use self::lanes::Lanes;
 use super::{Applied, RunLoad};
+use crate::check::cluster::recovery_failure::RecoveryFailure;
 use crate::plan::Plan;
 use crate::run::checks::watchers::Watchers;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::lock;
 use crate::run::observe::controller_observations::Observations;
-use crate::run::observe::recovery_failure::RecoveryFailure;
 use crate::run::progress::Counts;
 use crate::verdict::{self, EndReason};
 

@@ -1,0 +1,139 @@
+//! Correct and broken clusters, drawn as records. Liveness has tests of this kind, too.
+
+use partita_targets::Checksum;
+use rand::RngExt;
+
+use super::*;
+use crate::check::node_record::{Event, Header, Sample};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Bug {
+    TwoLeaders,
+    Diverges,
+    KeepsOldMember,
+    Crashes,
+}
+
+/// The results of all checks of a cluster that has three terms. Its bug is on n3.
+fn judged(seed: u64, bug: Option<Bug>) -> Vec<String> {
+    let rng = &mut partita_generator::random(seed, "cluster");
+    let [is_atomic, logs_others_wins, has_wrapper_script, has_disk_errors] = rng.random();
+    let has = |it, node| bug == Some(it) && node == 3;
+    let sum = |node, position: u64, state: u64| Checksum {
+        position,
+        sum: format!("{state} {}", has(Bug::Diverges, node) && state > 20),
+    };
+    let names = crate::plan::node_names(3);
+    let mut events = Vec::from_iter((1..=3).map(|node| (node, Event::FirstMembers(names.clone()))));
+    let (mut position, mut old_leader) = (5, 0);
+    for term in 1..=3 {
+        let leader = rng.random_range(1..=2);
+        for node in (1..=3).filter(|&it| it == leader || logs_others_wins) {
+            let line = format!("n{leader} became leader at term {term}");
+            events.push((
+                node,
+                Event::Elected {
+                    term,
+                    line,
+                    is_guess: true,
+                },
+            ));
+        }
+        let stale_roles = rng.random_range(0..5);
+        for round in 0..rng.random_range(15..30) {
+            position += rng.random_range(1..4);
+            for node in 1..=3 {
+                let leads = node == leader
+                    || node == old_leader && round < stale_roles
+                    || has(Bug::TwoLeaders, node) && term == 2;
+                let (role, applied) = (
+                    if leads { "leader" } else { "follower" }.into(),
+                    position - rng.random_range(0..2),
+                );
+                events.push((
+                    node,
+                    Event::Status(Sample {
+                        role,
+                        term,
+                        applied,
+                        ..Sample::default()
+                    }),
+                ));
+                events.push((
+                    node,
+                    Event::Checksum(sum(
+                        node,
+                        applied,
+                        applied + u64::from(!is_atomic && rng.random()),
+                    )),
+                ));
+            }
+        }
+        old_leader = leader;
+    }
+    if has_disk_errors {
+        events.extend(
+            [
+                Event::Excused {
+                    how: "exit status: 1".into(),
+                },
+                Event::Started {},
+            ]
+            .map(|it| (2, it)),
+        );
+    }
+    events.extend(has(Bug::Crashes, 3).then(|| match has_wrapper_script {
+        true => (
+            3,
+            Event::ChildCrashed {
+                line: "Segmentation fault".into(),
+            },
+        ),
+        false => (
+            3,
+            Event::Exited {
+                how: "signal: 11".into(),
+                data_since: 0,
+            },
+        ),
+    }));
+    for node in 1..=3 {
+        let members = names
+            .iter()
+            .cloned()
+            .chain(has(Bug::KeepsOldMember, node).then(|| "old".into()));
+        events.push((node, Event::LastMembers(members.collect())));
+        events.push((node, Event::LastChecksum(Ok(sum(node, position, position)))));
+    }
+    let header = Header {
+        sees_exits: Some(true),
+        changes_members: true,
+        one_leader_by_status: true,
+        has_atomic_checksums: is_atomic,
+        ..Header::default()
+    };
+    let checks = ClusterChecks::of(&NodeRecord::of_events(header, events), &History::default());
+    [checks.leaders, checks.replicas, checks.members, checks.exits]
+        .map(|it| it.unwrap().told())
+        .into()
+}
+
+#[test]
+fn no_correct_cluster_is_convicted_and_each_bug_is_told_by_its_own_check() {
+    let bugs = [Bug::TwoLeaders, Bug::Diverges, Bug::KeepsOldMember, Bug::Crashes];
+    for seed in 0..100 {
+        for told in judged(seed, None) {
+            assert!(
+                told.starts_with("valid") || told.starts_with("weak: term 1 may"),
+                "{seed}: {told}"
+            );
+        }
+        for (check, bug) in bugs.into_iter().enumerate() {
+            let told = &judged(seed, Some(bug))[check];
+            assert!(
+                told.starts_with("invalid") || told.starts_with("weak: n3 went on"),
+                "{seed}, {bug:?}: {told}"
+            );
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Checks that no node exited by itself.
+
+use std::ops::RangeInclusive;
+
+use partita_history::{FaultOutcome, FaultPhase, History, clock, counted, printable};
+
+use super::recovery_failure::last_losses;
+use crate::check::node_record::{Entry, Event, NodeRecord};
+use crate::verdict::{CheckOutcome, Held};
+
+pub(super) fn check(record: &NodeRecord, history: &History) -> Option<CheckOutcome> {
+    if !record.header.sees_exits? {
+        let why = "nobody watched whether nodes exited, since Partita can't see their processes";
+        return Some(CheckOutcome::Skipped(why.into()));
+    }
+    let (mut count, mut excused, mut distinct, mut cause, mut hidden) = (0, 0, Vec::new(), None, None);
+    for Entry { time, node, event } in &record.entries {
+        match event {
+            Event::Exited { how, data_since } => {
+                count += 1;
+                cause.get_or_insert_with(|| last_fault(history, node, *data_since..=*time));
+                // A node that can't start says the same each time.
+                let said = format!("{node}: {how}");
+                if !distinct.contains(&said) {
+                    distinct.push(said);
+                }
+            }
+            Event::Excused { .. } => excused += 1,
+            Event::ChildCrashed { line } => {
+                hidden.get_or_insert(format!(
+                    "{node} went on, but one of its processes seems to have crashed: `{}`. If a script restarts your server, leave that to Partita",
+                    printable(line)
+                ));
+            }
+            _ => {}
+        }
+    }
+    let (said, cause) = (distinct.join("; and "), cause.flatten().unwrap_or_default());
+    Some(match count {
+        0 => Held::new(
+            "no node ended by itself",
+            "among",
+            record.header.nodes.len() as u64,
+            "watched node",
+        )
+        .with_note((excused > 0).then(|| format!("Faults explain {}", counted(excused, "exit"))))
+        .weakly(hidden)
+        .into(),
+        1 => CheckOutcome::Invalid(format!("a node ended by itself: {said}{cause}")),
+        _ => CheckOutcome::Invalid(format!("nodes ended by themselves, {count} times: {said}{cause}")),
+    })
+}
+
+/// What was last done to a node in this time. For a crash, that names the crash point.
+fn last_fault(history: &History, node: &String, during: RangeInclusive<u64>) -> Option<String> {
+    let faults = history.faults.iter().rev();
+    let mut earlier = faults.filter(|it| it.value.phase == FaultPhase::Injected && during.contains(&it.time));
+    let (fault, were) = earlier.find_map(|fault| {
+        let were = &fault.value.effect.as_ref()?.nodes_were;
+        (fault.value.nodes.contains(node) && !were.is_empty()).then_some((fault, were))
+    })?;
+    // A restart that failed may have been crashed again, and only its record says where.
+    let mut own = history.faults.iter().filter(|it| it.value.id == fault.value.id);
+    let healed =
+        own.find(|it| it.value.phase == FaultPhase::Healed && it.value.outcome != Some(FaultOutcome::Took));
+    let then = healed.map_or(String::new(), |it| {
+        format!(", and then: {}", printable(&it.value.evidence))
+    });
+    let lost = last_losses(history, std::slice::from_ref(node), *during.end(), Some(fault));
+    Some(format!(
+        "; before that, {node} was {were} at {}{lost}{then}",
+        clock(fault.time, 3)
+    ))
+}
