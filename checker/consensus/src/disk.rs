@@ -1,0 +1,131 @@
+//! What one node has stored.
+
+use crate::event::{Event, Kind, Last, Name, Position, Protocol};
+
+/// Consecutive entries of one term.
+#[derive(Clone, Copy, Debug)]
+struct Run {
+    first: u64,
+    last: u64,
+    term: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Disk {
+    pub(crate) term: u64,
+    pub(crate) vote: Option<(u64, Name)>,
+    pub(crate) snapshot: Position,
+    /// The entries after the snapshot, in order. There may be gaps.
+    runs: Vec<Run>,
+    /// The lines that last changed the term or the vote, and the log.
+    pub(crate) term_line: u64,
+    pub(crate) log_line: u64,
+}
+
+impl Disk {
+    /// The disk after a `start` or `stored`.
+    pub(crate) fn after(mut self, event: &Event, protocol: Protocol) -> Disk {
+        if event.term.is_some() || event.vote.is_some() {
+            (self.term, self.term_line) = (event.term.unwrap_or(self.term), event.line);
+            self.vote = event.vote.clone().or(self.vote);
+        }
+        if event.changes_log() || event.kind == Kind::Start {
+            self.log_line = event.line;
+        }
+        let is_raft = protocol == Protocol::Raft;
+        if let Some(snapshot) = event.snapshot.filter(|it| it.index > self.snapshot.index) {
+            // Entries that don't continue a snapshot are void (Raft, figure 13).
+            let is_void = is_raft && !self.holds(snapshot.into());
+            self.delete(0, if is_void { u64::MAX } else { snapshot.index });
+            self.snapshot = snapshot;
+        }
+        if let Some((first, last)) = event.delete.filter(|it| it.0 <= it.1) {
+            self.delete(first, last);
+        }
+        if let Some(first) = event.entries().first().filter(|_| is_raft) {
+            self.delete(first.index, u64::MAX);
+        }
+        for entry in event.entries() {
+            self.put(entry.position());
+        }
+        self
+    }
+
+    fn put(&mut self, Position { index, term }: Position) {
+        if index <= self.snapshot.index {
+            return;
+        }
+        self.delete(index, index);
+        let at = self.runs.partition_point(|it| it.last < index);
+        match self.runs[..at].last_mut() {
+            Some(run) if run.term == term && run.last == index - 1 => run.last = index,
+            _ => self.runs.insert(
+                at,
+                Run {
+                    first: index,
+                    last: index,
+                    term,
+                },
+            ),
+        }
+    }
+
+    fn delete(&mut self, first: u64, last: u64) {
+        if first > self.last().index {
+            return;
+        }
+        let rests = self.runs.iter().flat_map(|&it| {
+            let before = (it.first < first).then(|| Run {
+                last: it.last.min(first - 1),
+                ..it
+            });
+            before.into_iter().chain((it.last > last).then(|| Run {
+                first: it.first.max(last + 1),
+                ..it
+            }))
+        });
+        self.runs = rests.collect();
+    }
+
+    pub(crate) fn last(&self) -> Position {
+        self.runs.last().map_or(self.snapshot, |it| Position {
+            index: it.last,
+            term: it.term,
+        })
+    }
+
+    fn run_at(&self, index: u64) -> Option<&Run> {
+        self.runs
+            .get(self.runs.partition_point(|it| it.last < index))
+            .filter(|it| it.first <= index)
+    }
+
+    pub(crate) fn at(&self, index: u64) -> Option<Position> {
+        let in_log = self.run_at(index).map(|it| Position { index, term: it.term });
+        in_log.or(Some(self.snapshot).filter(|it| it.index == index))
+    }
+
+    pub(crate) fn holds(&self, entry: Last) -> bool {
+        entry.index <= self.snapshot.index
+            || self
+                .run_at(entry.index)
+                .is_some_and(|run| entry.term.is_none_or(|it| it == run.term))
+    }
+
+    /// The first index in this range that has no entry with a fitting term.
+    pub(crate) fn first_missing(&self, first: u64, last: u64, fits: impl Fn(u64) -> bool) -> Option<u64> {
+        let mut index = first.max(self.snapshot.index.checked_add(1)?);
+        while let Some(run) = self.run_at(index).filter(|it| index <= last && fits(it.term)) {
+            index = run.last.checked_add(1)?;
+        }
+        (index <= last).then_some(index)
+    }
+
+    /// The first entry that a later disk lacks. In Paxos, a slot may get another ballot.
+    pub(crate) fn first_lost(&self, later: &Disk, protocol: Protocol) -> Option<Position> {
+        self.runs.iter().find_map(|&Run { first, last, term }| {
+            let index = later.first_missing(first, last, |it| it == term || protocol != Protocol::Raft)?;
+            Some(Position { index, term })
+        })
+    }
+}

@@ -1,0 +1,342 @@
+//! One line of a trace, as `docs/traces.md` describes it.
+
+use std::fmt;
+use std::hash::{DefaultHasher, Hasher as _};
+
+use serde::de::{self, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+
+const VERSION: u32 = 1;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Kind {
+    Start,
+    Stored,
+    Ask,
+    Grant,
+    Propose,
+    Ack,
+    Commit,
+    Apply,
+    Capture,
+    Members,
+    /// Partita is about to start a process.
+    Launch,
+    /// Partita has deleted or damaged a node's data.
+    Wipe,
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Protocol {
+    #[default]
+    Raft,
+    MultiPaxos,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(expecting = "an object")]
+pub(crate) struct Event {
+    #[serde(skip)]
+    pub(crate) line: u64,
+    #[serde(rename = "e")]
+    pub(crate) kind: Kind,
+    #[serde(default, rename = "n")]
+    pub(crate) by: Name,
+    pub(crate) node: Option<String>,
+    version: Option<u32>,
+    pub(crate) protocol: Option<Protocol>,
+    #[serde(default)]
+    pub(crate) wiped: bool,
+    pub(crate) term: Option<u64>,
+    pub(crate) vote: Option<(u64, Name)>,
+    pub(crate) to: Option<Name>,
+    pub(crate) first: Option<u64>,
+    pub(crate) last: Option<Last>,
+    pub(crate) prev: Option<Position>,
+    pub(crate) entries: Option<Vec<Entry>>,
+    pub(crate) entry: Option<Entry>,
+    pub(crate) delete: Option<(u64, u64)>,
+    pub(crate) snapshot: Option<Position>,
+    pub(crate) voters: Option<Voters>,
+    pub(crate) commit: Option<u64>,
+    pub(crate) after: Option<u64>,
+    pub(crate) index: Option<u64>,
+    pub(crate) state: Option<Name>,
+}
+
+#[derive(Deserialize)]
+struct OnlyKind {
+    e: Kind,
+}
+
+impl Event {
+    /// The error says what is wrong with the line, and what to do.
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Event, String> {
+        let text = str::from_utf8(bytes).map_err(|_| "it is not UTF-8; save the trace in that encoding")?;
+        let event: Event = match serde_json::from_str(text) {
+            Ok(event) => event,
+            // The user's own kinds may give other meanings to our members.
+            Err(_) if matches!(serde_json::from_str(text), Ok(OnlyKind { e: Kind::Other })) => {
+                return Ok(Event::default());
+            }
+            Err(error) => {
+                let cure = match error.is_data() {
+                    true => "see docs/traces.md for the members of each event",
+                    false => {
+                        "write each line as one JSON object, with one call, to a file that is open for appending"
+                    }
+                };
+                return Err(format!(
+                    "{}; {cure}",
+                    error.to_string().replace("line 1 column", "column")
+                ));
+            }
+        };
+        if event.kind == Kind::Start && event.version > Some(VERSION) {
+            return Err(format!(
+                "this Partita knows only version {VERSION} of the format; install a newer one"
+            ));
+        }
+        match event.lacks() {
+            Some(member) => Err(format!(
+                "an event of this kind needs {member}; add it, as docs/traces.md shows"
+            )),
+            None => Ok(event),
+        }
+    }
+
+    fn lacks(&self) -> Option<&'static str> {
+        use Kind::*;
+        let is_ascending = self.entries().is_sorted_by(|a, b| a.index < b.index);
+        let stores = self.term.is_some() || self.vote.is_some() || self.changes_log();
+        Some(match self.kind {
+            Other => return None,
+            Launch | Wipe => return self.node.is_none().then_some("`node`"),
+            _ if self.by.is_nobody() => "`n`",
+            _ if !is_ascending => "`entries` with rising indexes",
+            Start | Ask | Grant | Propose | Ack if self.term.is_none() => "`term`",
+            Stored if !stores => "one of `term`, `vote`, `snapshot`, `delete` and `entries`",
+            Grant if self.to.is_none() => "`to`",
+            Ack | Commit | Members if self.last.is_none() => "`last`",
+            Members if self.voters.is_none() => "`voters`",
+            Apply if self.entry.is_none() => "`entry`",
+            Capture if self.index.is_none() => "`index`",
+            _ => return None,
+        })
+    }
+
+    pub(crate) fn entries(&self) -> &[Entry] {
+        self.entries.as_deref().unwrap_or(self.entry.as_slice())
+    }
+
+    pub(crate) fn changes_log(&self) -> bool {
+        self.entries.is_some() || self.delete.is_some() || self.snapshot.is_some()
+    }
+
+    /// The term of an event of this kind.
+    pub(crate) fn term_of(&self, kind: Kind) -> Option<u64> {
+        self.term.filter(|_| self.kind == kind)
+    }
+
+    /// The vote that it shows. A candidate's request shows none, since it may leave before the candidate's own vote is stored.
+    pub(crate) fn cast_vote(&self) -> Option<(u64, &Name)> {
+        match self.kind {
+            Kind::Grant => self.term.zip(self.to.as_ref()),
+            Kind::Stored => self
+                .vote
+                .as_ref()
+                .filter(|it| !it.1.is_nobody())
+                .map(|it| (it.0, &it.1)),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(expecting = "[index, term]")]
+pub(crate) struct Position {
+    pub(crate) index: u64,
+    pub(crate) term: u64,
+}
+
+impl Position {
+    /// The greater one ends the log that is more up to date.
+    pub(crate) fn recency(self) -> (u64, u64) {
+        (self.term, self.index)
+    }
+
+    pub(crate) fn is_just_before(self, index: u64) -> bool {
+        index.checked_sub(1) == Some(self.index)
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "entry {} of term {}", self.index, self.term)
+    }
+}
+
+/// A position whose term may be left out.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Last {
+    pub(crate) index: u64,
+    pub(crate) term: Option<u64>,
+}
+
+impl Last {
+    pub(crate) fn position(self) -> Option<Position> {
+        Some(Position {
+            index: self.index,
+            term: self.term?,
+        })
+    }
+}
+
+impl From<Position> for Last {
+    fn from(it: Position) -> Last {
+        Last {
+            index: it.index,
+            term: Some(it.term),
+        }
+    }
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(expecting = "[index, term, content]")]
+pub(crate) struct Entry {
+    pub(crate) index: u64,
+    pub(crate) term: u64,
+    pub(crate) content: Content,
+}
+
+impl Entry {
+    pub(crate) fn position(&self) -> Position {
+        Position {
+            index: self.index,
+            term: self.term,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Content {
+    Nothing,
+    Command(u64),
+    /// Empty if they are known only when the entry is applied.
+    Voters(Voters),
+}
+
+/// A number and its text are the same name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Name(pub(crate) String);
+
+impl Name {
+    pub(crate) fn is_nobody(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+/// The groups of which each must have a majority, sorted.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(from = "ListedVoters")]
+pub(crate) struct Voters(pub(crate) Vec<Vec<Name>>);
+
+#[derive(Deserialize)]
+#[serde(
+    untagged,
+    expecting = "voters must be a list of nodes, or a list of two such lists"
+)]
+enum ListedVoters {
+    Plain(Vec<Name>),
+    Joint(Vec<Vec<Name>>),
+}
+
+impl From<ListedVoters> for Voters {
+    fn from(listed: ListedVoters) -> Voters {
+        fn sort<T: Ord>(list: &mut Vec<T>) {
+            list.sort();
+            list.dedup();
+        }
+        let mut groups = match listed {
+            ListedVoters::Plain(group) => vec![group],
+            ListedVoters::Joint(groups) => groups,
+        };
+        groups.retain(|it| !it.is_empty());
+        groups.iter_mut().for_each(sort);
+        sort(&mut groups);
+        Voters(groups)
+    }
+}
+
+impl Voters {
+    pub(crate) fn are_known(&self) -> bool {
+        !self.0.is_empty()
+    }
+
+    pub(crate) fn each(&self) -> impl Iterator<Item = &Name> {
+        self.0.iter().flatten()
+    }
+
+    pub(crate) fn have_quorum(&self, agrees: impl Fn(&Name) -> bool) -> bool {
+        self.0
+            .iter()
+            .all(|group| 2 * group.iter().filter(|it| agrees(it)).count() > group.len())
+    }
+}
+
+/// Reads a type that JSON has in several forms. An untagged enum would buffer each value first.
+macro_rules! in_forms {
+    ($type:ty, $expected:literal, $($visit:ident($($value:ident: $form:ty)?) => $result:expr,)+ $([$list:ident] => $of_list:expr,)?) => {
+        impl<'de> Deserialize<'de> for $type {
+            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                struct Forms;
+                impl<'de> Visitor<'de> for Forms {
+                    type Value = $type;
+
+                    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                        f.write_str($expected)
+                    }
+
+                    $(fn $visit<E: de::Error>(self $(, $value: $form)?) -> Result<$type, E> {
+                        Ok($result)
+                    })+
+
+                    $(fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<$type, A::Error> {
+                        let $list = de::value::SeqAccessDeserializer::new(list);
+                        $of_list
+                    })?
+                }
+                deserializer.deserialize_any(Forms)
+            }
+        }
+    };
+}
+
+in_forms!(Name, "a text or a whole number",
+    visit_str(text: &str) => Name(text.into()),
+    visit_u64(number: u64) => Name(number.to_string()),
+    visit_i64(number: i64) => Name(number.to_string()),
+    visit_unit() => Name::default(),
+);
+in_forms!(Last, "[index, term], or an index",
+    visit_u64(index: u64) => Last { index, term: None },
+    [list] => Position::deserialize(list).map(Last::from),
+);
+in_forms!(Content, "a hash of at most 64 bits or as a text, a list of voters, or null",
+    visit_u64(hash: u64) => Content::Command(hash),
+    visit_i64(hash: i64) => Content::Command(hash.cast_unsigned()),
+    visit_str(text: &str) => Content::Command(hash(text)),
+    visit_unit() => Content::Nothing,
+    [list] => Voters::deserialize(list).map(Content::Voters),
+);
+
+fn hash(text: &str) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(text.as_bytes());
+    hasher.finish()
+}

@@ -1,0 +1,79 @@
+//! The kinds of evidence that a trace can have. That an event is missing means something only if its kind is reported at all.
+
+use crate::event::{Content, Event, Kind};
+
+/// A set of the flags below.
+pub(crate) type Evidence = u16;
+
+pub(crate) const START: Evidence = 1;
+pub(crate) const TERMS: Evidence = 1 << 1;
+pub(crate) const VOTES: Evidence = 1 << 2;
+pub(crate) const LOG: Evidence = 1 << 3;
+pub(crate) const ASK: Evidence = 1 << 4;
+pub(crate) const GRANT: Evidence = 1 << 5;
+pub(crate) const PROPOSE: Evidence = 1 << 6;
+pub(crate) const ACK: Evidence = 1 << 7;
+pub(crate) const COMMIT: Evidence = 1 << 8;
+pub(crate) const APPLY: Evidence = 1 << 9;
+pub(crate) const CAPTURE: Evidence = 1 << 10;
+pub(crate) const MEMBERS: Evidence = 1 << 11;
+pub(crate) const VOTERS: Evidence = 1 << 12;
+pub(crate) const SNAPSHOT: Evidence = 1 << 13;
+pub(crate) const AFTER: Evidence = 1 << 14;
+pub(crate) const STATE: Evidence = 1 << 15;
+
+const NAMES: [(Evidence, &str); 16] = [
+    (START, "`start`"),
+    (TERMS, "a stored `term`"),
+    (VOTES, "a stored `vote`"),
+    (LOG, "stored `entries`"),
+    (ASK, "`ask`"),
+    (GRANT, "`grant`"),
+    (PROPOSE, "`propose`"),
+    (ACK, "`ack`"),
+    (COMMIT, "`commit`"),
+    (APPLY, "`apply`"),
+    (CAPTURE, "`capture`"),
+    (MEMBERS, "`members`"),
+    (VOTERS, "`voters`"),
+    (SNAPSHOT, "a stored `snapshot`"),
+    (AFTER, "`apply` with `after`"),
+    (STATE, "`state`"),
+];
+
+pub(crate) fn of(event: &Event) -> Evidence {
+    let given = |is_so: bool, evidence| if is_so { evidence } else { 0 };
+    let has_voters = event.voters.as_ref().is_some_and(|it| it.are_known())
+        || event
+            .entries()
+            .iter()
+            .any(|it| matches!(&it.content, Content::Voters(it) if it.are_known()));
+    given(has_voters, VOTERS)
+        | given(event.state.is_some(), STATE)
+        | match event.kind {
+            Kind::Start => START,
+            Kind::Stored => {
+                given(event.term.is_some(), TERMS)
+                    | given(event.vote.is_some(), VOTES)
+                    | given(event.entries.is_some(), LOG)
+                    | given(event.snapshot.is_some(), SNAPSHOT)
+            }
+            Kind::Ask => ASK,
+            Kind::Grant => GRANT,
+            Kind::Propose => PROPOSE,
+            Kind::Ack => ACK,
+            Kind::Commit => COMMIT,
+            Kind::Apply => APPLY | given(event.after.is_some(), AFTER),
+            Kind::Capture => CAPTURE,
+            Kind::Members => MEMBERS,
+            Kind::Launch | Kind::Wipe | Kind::Other => 0,
+        }
+}
+
+pub(crate) fn names(evidence: Evidence) -> Vec<&'static str> {
+    NAMES
+        .iter()
+        .filter(|it| evidence & it.0 != 0)
+        .map(|it| it.1)
+        .collect()
+}

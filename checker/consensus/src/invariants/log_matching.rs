@@ -1,0 +1,62 @@
+//! An index and a term identify one entry, and in Raft also all entries before it (Raft, section 5.3).
+
+use super::{Breach, Invariant, Step};
+use crate::event::{Entry, Kind, Position};
+use crate::evidence::{LOG, PROPOSE};
+
+pub(crate) const INVARIANT: Invariant = Invariant {
+    name: "log-matching",
+    needs: &[LOG, PROPOSE],
+    is_only_raft: false,
+    start: || Box::new(check),
+};
+
+fn check(step: &Step<'_>) -> Option<Breach> {
+    step.effect
+        .links(step.event)
+        .find_map(|(before, entry)| check_entry(step, before, entry))
+}
+
+fn check_entry(
+    &Step { cluster, event, .. }: &Step<'_>,
+    before: Option<Position>,
+    entry: &Entry,
+) -> Option<Breach> {
+    let at = entry.position();
+    let did = match event.kind {
+        Kind::Start => "restarted with",
+        Kind::Stored => "stored",
+        Kind::Propose => "sent",
+        _ => return None,
+    };
+    if let Some((_, line)) = cluster
+        .entries
+        .contents
+        .get(&at)
+        .filter(|it| it.0 != entry.content)
+    {
+        return Some(Breach::new(
+            format!("{did} an {at} that differs from an earlier one"),
+            [*line],
+        ));
+    }
+    let before = before.filter(|_| cluster.is_raft())?;
+    if before.term > at.term {
+        return Some(Breach::new(
+            format!(
+                "{did} {at} right after an entry of the later term {}",
+                before.term
+            ),
+            [],
+        ));
+    }
+    let known = cluster.entries.at(at, before.index).filter(|it| *it != before)?;
+    let line = cluster.entries.contents.get(&at).map(|it| it.1);
+    Some(Breach::new(
+        format!(
+            "{did} {at} after {before}, but elsewhere it follows one of term {}",
+            known.term
+        ),
+        line,
+    ))
+}

@@ -1,0 +1,101 @@
+//! The invariants. Each is a function of one event and of all that came before it.
+
+mod applied_in_order;
+mod commit_needs_quorum;
+mod durable_first;
+mod leader_completeness;
+mod leader_needs_quorum;
+mod log_matching;
+mod one_change_at_a_time;
+mod one_leader;
+mod one_vote;
+mod promise_kept;
+pub(crate) mod rising_commits;
+pub(crate) mod rising_terms;
+mod same_entries;
+mod same_members;
+mod same_state;
+mod vote_up_to_date;
+
+use crate::cluster::{Cluster, Effect, Node, Term};
+use crate::event::{Event, Kind};
+use crate::evidence::Evidence;
+
+/// If one event breaks several, the earlier one here is told first.
+pub(crate) const ALL: &[Invariant] = &[
+    one_leader::INVARIANT,
+    one_vote::INVARIANT,
+    rising_terms::INVARIANT,
+    rising_commits::INVARIANT,
+    durable_first::INVARIANT,
+    promise_kept::INVARIANT,
+    vote_up_to_date::INVARIANT,
+    leader_needs_quorum::INVARIANT,
+    leader_completeness::INVARIANT,
+    log_matching::INVARIANT,
+    commit_needs_quorum::INVARIANT,
+    one_change_at_a_time::INVARIANT,
+    same_entries::INVARIANT,
+    applied_in_order::INVARIANT,
+    same_state::INVARIANT,
+    same_members::INVARIANT,
+];
+
+pub(crate) struct Invariant {
+    pub(crate) name: &'static str,
+    /// It can find something if the trace has any one of these sets.
+    pub(crate) needs: &'static [Evidence],
+    is_only_raft: bool,
+    pub(crate) start: fn() -> Check,
+}
+
+impl Invariant {
+    pub(crate) fn applies(&self, cluster: &Cluster) -> bool {
+        cluster.is_raft() || !self.is_only_raft
+    }
+}
+
+pub(crate) type Check = Box<dyn FnMut(&Step<'_>) -> Option<Breach> + Send>;
+
+pub(crate) struct Step<'a> {
+    pub(crate) cluster: &'a Cluster,
+    /// The event's node, as it was before.
+    pub(crate) node: &'a Node,
+    pub(crate) event: &'a Event,
+    pub(crate) effect: &'a Effect,
+}
+
+impl Step<'_> {
+    /// The term whose first message as a leader this is.
+    fn won_term(&self) -> Option<(u64, &Term)> {
+        let number = self.event.term_of(Kind::Propose)?;
+        let term = self.cluster.terms.get(&number)?;
+        (term.leader.as_ref()?.1 == self.event.line).then_some((number, term))
+    }
+}
+
+pub(crate) struct Breach {
+    /// What the event's node did. Its name goes before this.
+    pub(crate) what: String,
+    /// The earlier lines that show it.
+    pub(crate) lines: Vec<u64>,
+    /// The kinds of which an event could have excused it.
+    pub(crate) needs: Evidence,
+}
+
+impl Breach {
+    fn new(what: String, lines: impl IntoIterator<Item = u64>) -> Breach {
+        Breach {
+            what,
+            lines: lines.into_iter().collect(),
+            needs: 0,
+        }
+    }
+
+    fn needing(self, evidence: Evidence) -> Breach {
+        Breach {
+            needs: self.needs | evidence,
+            ..self
+        }
+    }
+}

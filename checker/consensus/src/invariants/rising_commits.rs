@@ -1,0 +1,22 @@
+//! The commit index of a process never falls (Raft, figure 2).
+
+use super::{Breach, Invariant, Step};
+use crate::event::Kind;
+use crate::evidence::{COMMIT, START};
+
+pub(crate) const INVARIANT: Invariant = Invariant {
+    name: "rising-commits",
+    needs: &[START | COMMIT],
+    is_only_raft: false,
+    start: || Box::new(check),
+};
+
+fn check(
+    &Step {
+        node, event, effect, ..
+    }: &Step<'_>,
+) -> Option<Breach> {
+    let ((from, line), to) = (node.commit, effect.commit);
+    (event.kind == Kind::Commit && to < from)
+        .then(|| Breach::new(format!("lowered its commit index from {from} to {to}"), [line]).needing(START))
+}

@@ -1,0 +1,56 @@
+//! All nodes commit and apply the same entry at an index, also by way of snapshots (state machine safety; Raft, section 5.4.3).
+
+use super::{Breach, Invariant, Step};
+use crate::evidence::{APPLY, PROPOSE};
+
+pub(crate) const INVARIANT: Invariant = Invariant {
+    name: "same-entries",
+    needs: &[APPLY, PROPOSE],
+    is_only_raft: false,
+    start: || Box::new(check),
+};
+
+fn check(
+    &Step {
+        cluster,
+        event,
+        effect,
+        ..
+    }: &Step<'_>,
+) -> Option<Breach> {
+    if let Some(entry) = &event.entry {
+        let applied = cluster
+            .applied
+            .get(&entry.index)
+            .map(|it| (&it.content, it.line, "applied"));
+        let logged = || {
+            cluster
+                .entries
+                .contents
+                .get(&entry.position())
+                .filter(|_| cluster.is_raft())
+                .map(|it| (&it.0, it.1, "logged"))
+        };
+        if let Some((_, line, how)) = applied.or_else(logged).filter(|it| *it.0 != entry.content) {
+            return Some(Breach::new(
+                format!(
+                    "applied another entry {} than the one that was {how} before",
+                    entry.index
+                ),
+                [line],
+            ));
+        }
+    }
+    let (own, (known, line)) = (effect.committed?, cluster.committed_by(u64::MAX)?);
+    let index = own.index.min(known.index);
+    let (own, known) = (cluster.entries.at(own, index)?, cluster.entries.at(known, index)?);
+    (own != known).then(|| {
+        Breach::new(
+            format!(
+                "took {own} for committed, although the committed one is of term {}",
+                known.term
+            ),
+            [line],
+        )
+    })
+}

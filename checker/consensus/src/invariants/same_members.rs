@@ -1,0 +1,43 @@
+//! The voters that a node uses, or that a snapshot names, are those of the log at that entry (Raft, sections 6 and 7).
+
+use super::{Breach, Invariant, Step};
+use crate::event::Kind;
+use crate::evidence::{MEMBERS, SNAPSHOT, VOTERS};
+
+pub(crate) const INVARIANT: Invariant = Invariant {
+    name: "same-members",
+    needs: &[MEMBERS, SNAPSHOT | VOTERS],
+    is_only_raft: false,
+    start: || Box::new(check),
+};
+
+fn check(&Step { cluster, event, .. }: &Step<'_>) -> Option<Breach> {
+    let own = event.voters.as_ref().filter(|it| it.are_known())?;
+    // A node that joins may begin with any list.
+    let at = event
+        .last
+        .or(event.snapshot.map(Into::into))
+        .filter(|it| it.index > 0)?;
+    let (known, line) = match cluster.is_raft() {
+        true => cluster
+            .entries
+            .change_at(at.position()?)
+            .map(|it| (&it.voters, it.line)),
+        false => cluster.slot_voters.get(&at.index).map(|it| (&it.0, it.1)),
+    }?;
+    (known != own).then(|| {
+        let did = if event.kind == Kind::Members {
+            "used"
+        } else {
+            "had a snapshot with"
+        };
+        let [own, known] = [own, known].map(|it| cluster.listed(it));
+        Breach::new(
+            format!(
+                "{did} the voters {own} at entry {}, where they were {known} before",
+                at.index
+            ),
+            [line],
+        )
+    })
+}

@@ -1,0 +1,174 @@
+//! Checks the invariants of consensus on what the nodes of any implementation report. It is internal to Partita.
+//!
+//! A [`Checker`] reads a trace (`docs/traces.md`) in one pass, with bounded memory. [`samples`] does what is possible without one.
+//!
+//! | module | job |
+//! |---|---|
+//! | `event`, `evidence` | parse a line, and say what kind of evidence it is |
+//! | `cluster`, `disk`, `entries`, `window` | remember what the lines have shown |
+//! | `quorum` | finds out who had to agree |
+//! | `invariants` | judge, one in each file |
+
+mod cluster;
+mod disk;
+mod entries;
+mod event;
+mod evidence;
+mod invariants;
+mod quorum;
+pub mod samples;
+#[cfg(test)]
+mod tests;
+mod window;
+
+use std::collections::BTreeSet;
+
+use self::cluster::Cluster;
+use self::event::{Event, Kind};
+use self::evidence::Evidence;
+use self::invariants::{Check, Step};
+
+/// A broken invariant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Violation {
+    /// The invariant's name.
+    pub invariant: &'static str,
+    /// A sentence without its full stop. The names in it are the trace's own text.
+    pub what: String,
+    /// The lines that show it, in order and counted from 1.
+    pub lines: Vec<u64>,
+}
+
+/// The result of a check.
+#[derive(Clone, Debug, Default)]
+pub struct Report {
+    /// How many events of nodes were checked.
+    pub events: u64,
+    /// The first of each invariant, in the order of the trace.
+    pub violations: Vec<Violation>,
+    /// The invariants that had their evidence.
+    pub checked: Vec<&'static str>,
+    /// The others, each with the least that would enable it.
+    pub unchecked: Vec<(&'static str, Vec<&'static str>)>,
+    /// The voters and candidates that wrote no event. They were taken to agree to everything.
+    pub untraced: Vec<String>,
+    /// The line at which the check ended, what is wrong with it, and the cure.
+    pub malformed: Option<(u64, String)>,
+}
+
+/// Checks a trace, line by line.
+pub struct Checker {
+    cluster: Cluster,
+    checks: Vec<Check>,
+    /// Each counts once the trace has shown that it reports this evidence, which may be later.
+    suspected: Vec<(Violation, Evidence)>,
+    lines: u64,
+    events: u64,
+    malformed: Option<(u64, String)>,
+}
+
+impl Default for Checker {
+    fn default() -> Checker {
+        Checker {
+            cluster: Cluster::default(),
+            checks: invariants::ALL.iter().map(|it| (it.start)()).collect(),
+            suspected: Vec::new(),
+            lines: 0,
+            events: 0,
+            malformed: None,
+        }
+    }
+}
+
+impl Checker {
+    /// Takes the next line, with its line break. A last line that lacks one may be torn. After any other line that can't be read,
+    /// nothing more is checked, since the lost event could explain what follows.
+    pub fn line(&mut self, line: &[u8]) {
+        self.lines += 1;
+        let text = line
+            .strip_prefix("\u{feff}".as_bytes())
+            .unwrap_or(line)
+            .trim_ascii();
+        if self.malformed.is_some() || text.is_empty() {
+            return;
+        }
+        match Event::parse(text) {
+            Ok(mut event) => {
+                event.line = self.lines;
+                match event.kind {
+                    Kind::Other => {}
+                    Kind::Launch | Kind::Wipe => self.cluster.restart(&event),
+                    _ => self.check(event),
+                }
+            }
+            Err(_) if !line.ends_with(b"\n") && !text.ends_with(b"}") => {}
+            Err(why) => self.malformed = Some((self.lines, why)),
+        }
+    }
+
+    fn check(&mut self, event: Event) {
+        self.events += 1;
+        let effect = self.cluster.learn(&event);
+        let cluster = &self.cluster;
+        let step = Step {
+            cluster,
+            node: &cluster.nodes[&event.by],
+            event: &event,
+            effect: &effect,
+        };
+        for (invariant, check) in invariants::ALL.iter().zip(&mut self.checks) {
+            let own = || {
+                self.suspected
+                    .iter()
+                    .filter(|it| it.0.invariant == invariant.name)
+            };
+            if invariant.applies(cluster)
+                && !own().any(|it| cluster.has(it.1))
+                && let Some(breach) = check(&step)
+                && !own().any(|it| it.1 == breach.needs)
+            {
+                let lines = BTreeSet::from_iter(breach.lines.into_iter().chain([event.line]));
+                let violation = Violation {
+                    invariant: invariant.name,
+                    what: format!("{} {}", cluster.label(&event.by), breach.what),
+                    lines: lines.into_iter().filter(|&it| it > 0).collect(),
+                };
+                self.suspected.push((violation, breach.needs));
+            }
+        }
+        self.cluster.finish(event, effect);
+    }
+
+    /// The result so far.
+    pub fn report(&self) -> Report {
+        let (cluster, mut broken) = (&self.cluster, BTreeSet::new());
+        let violations = self
+            .suspected
+            .iter()
+            .filter(|it| cluster.has(it.1) && broken.insert(it.0.invariant));
+        let mut report = Report {
+            events: self.events,
+            violations: violations.map(|it| it.0.clone()).collect(),
+            untraced: cluster
+                .named
+                .iter()
+                .filter(|it| cluster.is_untraced(it))
+                .map(|it| it.0.clone())
+                .collect(),
+            malformed: self.malformed.clone(),
+            ..Report::default()
+        };
+        for invariant in invariants::ALL.iter().filter(|it| it.applies(cluster)) {
+            match invariant
+                .needs
+                .iter()
+                .map(|it| it & !cluster.evidence)
+                .min_by_key(|it| it.count_ones())
+            {
+                Some(missing @ 1..) => report.unchecked.push((invariant.name, evidence::names(missing))),
+                _ => report.checked.push(invariant.name),
+            }
+        }
+        report
+    }
+}

@@ -1,0 +1,18 @@
+//! How much the checker remembers, so that its memory does not grow with the trace. What it has forgotten convicts nobody.
+
+use std::collections::BTreeMap;
+
+pub(crate) const ENTRIES: usize = 50_000;
+pub(crate) const TERMS: usize = 10_000;
+
+/// Keeps the highest keys.
+pub(crate) fn trim<K: Ord, V>(map: &mut BTreeMap<K, V>, size: usize) {
+    while map.len() > size {
+        map.pop_first();
+    }
+}
+
+/// Whether this key may have been trimmed.
+pub(crate) fn has_forgotten<K: Ord, V>(map: &BTreeMap<K, V>, size: usize, key: &K) -> bool {
+    map.len() >= size && map.first_key_value().is_some_and(|it| key <= it.0)
+}
