@@ -1,0 +1,74 @@
+// Package trace writes the format of docs/traces.md for the wrappers of Raft libraries.
+package trace
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"math"
+	"os"
+)
+
+// File is one node's handle on the trace. Several goroutines may use it at once.
+type File struct {
+	file   *os.File
+	prefix string
+}
+
+// Open opens the trace for the node that its peers know by this text or number. It returns nil if no trace is wanted.
+func Open(node any) *File {
+	path := os.Getenv("PARTITA_TRACE")
+	if path == "" {
+		return nil
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o666)
+	Check(err)
+	return &File{file, `{"n":` + string(encode(node)) + `,"e":"`}
+}
+
+// Check ends the process on an error, since a missing line could convict a correct node. A panic would not do, as it can be recovered.
+func Check(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "partita: this node exits because it cannot write its trace:", err)
+		os.Exit(1)
+	}
+}
+
+// Line begins an event of this kind.
+func (f *File) Line(kind string) *Line {
+	line := spareLines.Get().(*Line)
+	line.file, line.text = f.file, line.text[:0]
+	return line.raw(f.prefix).raw(kind).raw(`"`)
+}
+
+// Start begins the first event of a process.
+func (f *File) Start() *Line {
+	line := f.Line("start").Number("version", 1)
+	if name := os.Getenv("PARTITA_NODE"); name != "" {
+		line.Value("node", name)
+	}
+	return line
+}
+
+// Earlier returns the events of this kind that the node has written so far, also in earlier processes.
+func Earlier[Event any](f *File, kind string) (events []Event) {
+	file, err := os.Open(f.file.Name())
+	Check(err)
+	defer file.Close()
+	prefix := []byte(f.prefix + kind + `"`)
+	lines := bufio.NewScanner(file)
+	lines.Buffer(make([]byte, 1<<16), math.MaxInt)
+	for lines.Scan() {
+		if !bytes.HasPrefix(lines.Bytes(), prefix) {
+			continue
+		}
+		// A line that a kill has cut short announced something that never happened.
+		var event Event
+		if json.Unmarshal(lines.Bytes(), &event) == nil {
+			events = append(events, event)
+		}
+	}
+	Check(lines.Err())
+	return events
+}
