@@ -1,0 +1,105 @@
+package rafttrace
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"partita/internal/trace"
+)
+
+// The library does not export these keys, but they are part of its format on disk.
+const (
+	termKey      = "CurrentTerm"
+	voteTermKey  = "LastVoteTerm"
+	candidateKey = "LastVoteCand"
+)
+
+type stableStore struct {
+	raft.StableStore
+	file *trace.File
+	// The library stores a vote as an address, while the trace needs an id. This maps the one to the other.
+	ids sync.Map
+	// Heartbeats store terms from other goroutines, and the lines must have the order of the writes.
+	storingTerm sync.Mutex
+	// Only the library's main goroutine votes, so this needs no lock.
+	voteTerm uint64
+}
+
+// candidate is an event that only this wrapper reads. After a restart, no stored configuration need have the address of the stored vote.
+type candidate struct {
+	Address []byte
+	ID      string
+}
+
+func newStableStore(file *trace.File, store raft.StableStore) *stableStore {
+	s := &stableStore{StableStore: store, file: file}
+	for _, known := range trace.Earlier[candidate](file, "candidate") {
+		s.ids.Store(string(known.Address), known.ID)
+	}
+	return s
+}
+
+// meet notes the id of a node before it can get a vote.
+func (s *stableStore) meet(address []byte, id string) {
+	if id != "" && id != s.idAt(address) {
+		s.file.Line("candidate").Value("address", address).Value("id", id).Write()
+		s.ids.Store(string(address), id)
+	}
+}
+
+func (s *stableStore) idAt(address []byte) string {
+	if id, ok := s.ids.Load(string(address)); ok {
+		return id.(string)
+	}
+	return string(address)
+}
+
+func (s *stableStore) SetUint64(key []byte, value uint64) error {
+	if string(key) == termKey {
+		s.storingTerm.Lock()
+		defer s.storingTerm.Unlock()
+	}
+	if err := s.StableStore.SetUint64(key, value); err != nil {
+		return err
+	}
+	switch string(key) {
+	case termKey:
+		s.file.Line("stored").Number("term", value).Write()
+	case voteTermKey:
+		// The candidate follows in a second write. A line now would look like a vote for the previous one.
+		s.voteTerm = value
+	}
+	return nil
+}
+
+func (s *stableStore) Set(key, value []byte) error {
+	err := s.StableStore.Set(key, value)
+	if string(key) != candidateKey {
+		return err
+	}
+	vote := []any{s.voteTerm, s.idAt(value)}
+	if err != nil {
+		// The vote's term is stored already, and the library will honour it with whichever candidate the store has now.
+		var readErr error
+		vote, readErr = s.readVote()
+		trace.Check(readErr)
+	}
+	s.file.Line("stored").Value("vote", vote).Write()
+	return err
+}
+
+func (s *stableStore) readVote() ([]any, error) {
+	term, termErr := s.GetUint64([]byte(voteTermKey))
+	address, addressErr := s.Get([]byte(candidateKey))
+	return []any{term, s.idAt(address)}, errors.Join(unlessMissing(termErr), unlessMissing(addressErr))
+}
+
+// unlessMissing knows a missing key by the error's text, as the library does.
+func unlessMissing(err error) error {
+	if err != nil && err.Error() == "not found" {
+		return nil
+	}
+	return err
+}
