@@ -1,0 +1,12 @@
+module partita/trace/etcd-raft
+
+go 1.26
+
+require (
+	go.etcd.io/raft/v3 v3.7.0
+	partita v0.0.0
+)
+
+require google.golang.org/protobuf v1.36.11 // indirect
+
+replace partita => ../../go

@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// The library does not say when a proposal is lost, so every request has a limit.
+const requestTimeout = 2 * time.Second
+
+var errRefused = errors.New("refused")
+
+func (n *node) routes() http.Handler {
+	routes := http.NewServeMux()
+	routes.Handle("GET /lists/{key}", handler(n.list))
+	routes.Handle("POST /lists/{key}", handler(n.list))
+	routes.Handle("GET /status", handler(n.status))
+	routes.Handle("POST /cluster/snapshot", handler(n.snapshot))
+	routes.Handle("POST /cluster/{action}", handler(n.change))
+	return routes
+}
+
+type handler func(*http.Request) (any, error)
+
+func (h handler) ServeHTTP(response http.ResponseWriter, request *http.Request) {
+	ctx, cancel := context.WithTimeout(request.Context(), requestTimeout)
+	defer cancel()
+	switch result, err := h(request.WithContext(ctx)); {
+	case err == nil:
+		json.NewEncoder(response).Encode(result)
+	case errors.Is(err, raft.ErrProposalDropped), errors.Is(err, errRefused):
+		// This status promises that nothing happened.
+		http.Error(response, err.Error(), http.StatusMisdirectedRequest)
+	default:
+		http.Error(response, err.Error(), http.StatusInternalServerError)
+	}
+}
+
+func (n *node) list(request *http.Request) (any, error) {
+	call := command{Key: request.PathValue("key")}
+	if request.Method == http.MethodPost {
+		if err := json.NewDecoder(request.Body).Decode(&call.Value); err != nil {
+			return nil, err
+		}
+	}
+	return n.execute(request.Context(), call)
+}
+
+func (n *node) execute(ctx context.Context, call command) (result any, err error) {
+	call.ID = rand.Uint64()
+	results := make(chan any, 1)
+	n.waiting.Store(call.ID, results)
+	defer n.waiting.Delete(call.ID)
+	n.do(func() { err = n.raft.Propose(must(json.Marshal(call))) })
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case result = <-results:
+		return result, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (n *node) snapshot(*http.Request) (any, error) {
+	n.do(n.takeSnapshot)
+	return nil, nil
+}
+
+func (n *node) change(request *http.Request) (any, error) {
+	number, err := strconv.ParseUint(request.FormValue("number"), 10, 64)
+	if err != nil || n.outboxes[number] == nil {
+		return nil, fmt.Errorf("%w: there is no such node", errRefused)
+	}
+	id := publishedID(number)
+	switch request.PathValue("action") {
+	case "voter":
+		return nil, n.changeMembers(request.Context(), raftpb.ConfChangeAddNode, id)
+	case "learner":
+		return nil, n.changeMembers(request.Context(), raftpb.ConfChangeAddLearnerNode, id)
+	case "remove":
+		return nil, n.changeMembers(request.Context(), raftpb.ConfChangeRemoveNode, id)
+	case "transfer":
+		n.do(func() {
+			if n.raft.BasicStatus().RaftState == raft.StateLeader {
+				n.raft.TransferLeader(id)
+			} else {
+				err = fmt.Errorf("%w: this node does not lead", errRefused)
+			}
+		})
+		return nil, err
+	}
+	return nil, fmt.Errorf("%w: there is no such action", errRefused)
+}
+
+func (n *node) status(*http.Request) (any, error) {
+	var status map[string]any
+	n.do(func() {
+		current := n.raft.BasicStatus()
+		status = map[string]any{
+			"leader": nil, "term": current.GetTerm(), "applied": n.applied, "checksum": n.state.Checksum, "snapshot": n.snapshotIndex,
+			"members": numbersOf(n.allMembers()), "learners": numbersOf(n.members.GetLearners()),
+		}
+		if current.Lead != raft.None {
+			status["leader"] = numberOf(current.Lead)
+		}
+	})
+	return status, nil
+}

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"encoding/json"
+	"hash/crc32"
+)
+
+// command appends its value to a list, or reads the list if it has none. Reads go through the log to be linearizable.
+type command struct {
+	ID    uint64
+	Key   string
+	Value json.RawMessage `json:",omitempty"`
+}
+
+type state struct {
+	Lists    map[string][]json.RawMessage
+	Checksum uint32
+	// These ids were removed, and must never be members again.
+	Retired []uint64
+}
+
+func newState() *state {
+	return &state{Lists: map[string][]json.RawMessage{}}
+}
+
+func (s *state) apply(encoded []byte) (id uint64, result any) {
+	var call command
+	check(json.Unmarshal(encoded, &call))
+	s.Checksum = crc32.Update(s.Checksum, crc32.IEEETable, encoded)
+	if call.Value == nil {
+		return call.ID, append([]json.RawMessage{}, s.Lists[call.Key]...)
+	}
+	s.Lists[call.Key] = append(s.Lists[call.Key], call.Value)
+	return call.ID, nil
+}
+
+func (s *state) encode() []byte {
+	return must(json.Marshal(s))
+}
