@@ -10,10 +10,11 @@ use flate2::write::GzEncoder;
 use partita_history::format::decompressed;
 
 /// The files that are compressed: no other grows as fast.
-const PACKED: [&str; 4] = [
+const PACKED: [&str; 5] = [
     "history.jsonl",
     "metrics.jsonl",
     crate::run::NODES_FILE,
+    crate::run::TRACE_FILE,
     "resources.jsonl",
 ];
 /// Gives 12.5 % of the size on our histories, at 17 MB/s. Higher levels take over twice as long for little gain.

@@ -49,6 +49,9 @@ pub const SHRUNK_STEPS: &str = "shrunk steps";
 /// The record of the nodes.
 #[doc(hidden)]
 pub const NODES_FILE: &str = "nodes.jsonl";
+/// The events that the nodes themselves have reported.
+#[doc(hidden)]
+pub const TRACE_FILE: &str = "trace.jsonl";
 /// The file of the check of liveness.
 #[doc(hidden)]
 pub const LIVENESS_FILE: &str = "liveness.json";

@@ -124,6 +124,7 @@ impl Target for Etcd {
         objects: if self.is_leased { &[REGISTER] } else { &[REGISTER, MULTI_REGISTER, MULTI_LIST, ACCOUNTS, MVCC] },
         // Its status does not show that: a new leader first reports an old term.
         logs_one_leader_a_term: Some(true),
+        has_monotonic_status: true,
         election_log: Some(r" became leader at term ([0-9]+)"),
         // The lease has the same id in every run.
         can_be_attached: !self.is_leased,

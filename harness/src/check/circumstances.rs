@@ -26,6 +26,8 @@ pub(crate) struct Circumstances {
     /// The first of each signature, in the order of time.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) logged_errors: Vec<LoggedError>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) broken_invariants: Vec<BrokenInvariant>,
     /// Whether the cluster has not recovered only because a replica stays behind.
     pub(crate) is_replica_behind: bool,
     /// The nodes that stayed behind, although only a minority of others had crashed.
@@ -45,6 +47,12 @@ pub(crate) struct Crash {
     pub(crate) is_reported: bool,
     pub(crate) message: String,
     pub(crate) functions: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct BrokenInvariant {
+    pub(crate) name: String,
+    pub(crate) story: String,
 }
 
 /// A sanitizer's report, or a forbidden line.

@@ -84,6 +84,11 @@ impl InputOptions {
             .map_err(Failure::Usage)
     }
 
+    /// Whether the file is a trace, and no option says that it is a history.
+    pub(crate) fn is_trace(&self, path: &Path) -> bool {
+        self.format == "auto" && self.columns.is_empty() && super::trace_file::Trace::is_in(path)
+    }
+
     /// Reads a history, and interprets it. `say` gets notes on how it was found.
     pub(crate) fn load(&self, path: &Path, say: fn(&str)) -> Result<Interpretation, Failure> {
         // Mistakes in the options are reported before the file is read.

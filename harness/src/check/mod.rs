@@ -23,6 +23,7 @@ pub(crate) mod liveness;
 pub(crate) mod node_record;
 mod restore_maelstrom_polls;
 mod run_settings;
+pub(crate) mod trace_file;
 mod unread_columns;
 
 use std::path::Path;
@@ -36,6 +37,7 @@ use crate::os::checker_budget::CheckerBudget;
 use crate::script;
 use crate::text::units;
 use crate::verdict::failure::Failure;
+use crate::verdict::{CheckKind, CheckResults};
 use choose_model::Interpretation;
 use circumstances::Circumstances;
 use late_work::Correction;
@@ -186,8 +188,8 @@ pub(crate) fn check<'a>(
         }
         other_checks.push(other);
     }
-    let of_nodes =
-        cluster::again::check(file, history, input.has_all_checks, &mut notes).map_err(Failure::Usage)?;
+    let of_nodes = cluster::again::check(file, history, &analysis, input.has_all_checks, &mut notes)
+        .map_err(Failure::Usage)?;
     for mut other in of_nodes.checks {
         if other.verdict > analysis.verdict {
             std::mem::swap(&mut other, &mut analysis);
@@ -220,4 +222,33 @@ pub(crate) fn check<'a>(
         weaknesses,
     };
     Ok((checked, witnesses))
+}
+
+/// Checks a trace that has no run around it.
+pub(crate) fn check_trace(file: &Path) -> Result<CheckedFile<'_>, Failure> {
+    let trace = trace_file::Trace::read(file).map_err(Failure::Usage)?;
+    let (outcome, _) = cluster::consensus::check(&Default::default(), Some(&trace), &[]);
+    let mut results = CheckResults::default();
+    outcome
+        .into_iter()
+        .for_each(|it| results.add(CheckKind::Consensus, it));
+    let analysis = results.checks.pop().unwrap_or_default();
+    if trace.report.malformed.is_some() && analysis.verdict != Verdict::Invalid {
+        return Err(Failure::Usage(anyhow::Error::msg(analysis.reason)));
+    }
+    Ok(CheckedFile {
+        file,
+        operations: 0,
+        analysis,
+        other_checks: Vec::new(),
+        lints: Vec::new(),
+        findings: Vec::new(),
+        notes: results
+            .gaps
+            .iter()
+            .map(|it| format!("not checked: {}", it.what))
+            .collect(),
+        not_read: Vec::new(),
+        weaknesses: results.weaknesses,
+    })
 }

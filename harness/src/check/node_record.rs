@@ -25,6 +25,11 @@ pub(crate) struct Header {
     /// Whether a term has at most one leader by the nodes' statuses, and by their logs.
     pub(crate) one_leader_by_status: bool,
     pub(crate) one_leader_by_logs: bool,
+    /// Whether terms and positions are those of a consensus, and all restarts are known.
+    pub(crate) follows_statuses: bool,
+    pub(crate) has_monotonic_status: bool,
+    pub(crate) has_durable_term: bool,
+    pub(crate) writes_trace: bool,
     pub(crate) has_atomic_checksums: bool,
     /// What the checksums stand for, such as "counts and sizes".
     pub(crate) checksum_kind: String,
@@ -42,7 +47,7 @@ pub(crate) struct Entry {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Event {
     Started {},
-    /// Its data was deleted.
+    /// Its data was deleted or damaged.
     Wiped {},
     /// It has ended by itself. Faults before `data_since` have hit other data.
     Exited {

@@ -1,7 +1,7 @@
 //! `partita check FILE...`: checks recorded histories, and reports weaknesses of the tests that recorded them.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use partita_checker::linter;
 use partita_checker::{DescribedStep, Finding, Model, Severity, Verdict, Witness};
@@ -11,16 +11,17 @@ use partita_reports::run::Tested;
 use super::terminal::{BOLD, WEAK, fitted, is_verbose, painted};
 use super::{Failure, print, print_json, print_painted, say, units};
 use crate::check::input::InputOptions;
-use crate::check::{CheckedFile, Limits, check};
+use crate::check::{CheckedFile, Limits, check, check_trace};
 use crate::os::files;
 use crate::os::own_executable;
 use crate::text::console::json_result;
+use crate::verdict::CheckKind;
 use crate::verdict::failure::usage;
 
 /// Arguments of `check`.
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// Histories in any known format (see `partita list formats`), also compressed with gzip or zstd; run directories; `-`
+    /// Histories in any known format (see `partita list formats`), also compressed with gzip or zstd; traces; run directories; `-`
     /// is standard input
     #[arg(required = true)]
     files: Vec<PathBuf>,
@@ -51,6 +52,12 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     }
     let (mut verdict, mut checked) = (Verdict::Valid, Vec::new());
     for file in &arguments.files {
+        if arguments.input.is_trace(file) {
+            let result = of_trace(&arguments, file)?;
+            verdict = verdict.join(result.analysis.verdict);
+            checked.push(result);
+            continue;
+        }
         let mut input = arguments.input.load(file, say)?;
         let (mut result, witnesses) = check(file, &mut input, &arguments.limits, arguments.html.is_some())?;
         if let (Some(path), Verdict::Valid) = (&arguments.witness, result.analysis.verdict) {
@@ -98,6 +105,20 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     Ok(verdict)
 }
 
+fn of_trace<'a>(arguments: &Arguments, file: &'a Path) -> Result<CheckedFile<'a>, Failure> {
+    if arguments.witness.is_some() || arguments.order || arguments.html.is_some() {
+        return Err(usage!(
+            "`{}` is a trace: leave out --witness, --order and --html",
+            file.display()
+        ));
+    }
+    let result = check_trace(file)?;
+    if !arguments.json {
+        print_painted(&fitted(&result.line(true)));
+    }
+    Ok(result)
+}
+
 /// A verdict in its color, and for a pass whether it is weak.
 fn headline(verdict: Verdict, is_weak: bool) -> String {
     match verdict {
@@ -124,7 +145,18 @@ impl CheckedFile<'_> {
             weaknesses,
             ..
         } = self;
-        let mut counts = units::counted(*operations as u64, "operation");
+        let is_of_trace = CheckKind::of(analysis) == CheckKind::Consensus;
+        let mut counts = match operations {
+            0 if is_of_trace => "a trace".into(),
+            _ => units::counted(*operations as u64, "operation"),
+        };
+        // The quoted lines of a trace keep their breaks.
+        let reason = Vec::from_iter(
+            analysis
+                .reason
+                .split(|it| is_of_trace && it == '\n')
+                .map(printable),
+        );
         // Transactions have their keys inside, and are judged together; so is all that a user's own check sees.
         if analysis.isolation.is_none()
             && Model::by_name(&analysis.model)
@@ -141,7 +173,7 @@ impl CheckedFile<'_> {
             "{}: {} ({counts}): {}\n",
             printable(&file.to_string_lossy()),
             headline(analysis.verdict, self.is_weak()),
-            printable(&analysis.reason)
+            reason.join("\n  ")
         );
         for why in weaknesses {
             put(&mut text, &format!("  the pass is weak: {why}"));

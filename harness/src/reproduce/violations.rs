@@ -159,6 +159,13 @@ fn of_nodes(
             it.name = with(what, &check.reason);
             it.signature.message = printable(&error_template(&check.reason).unwrap_or_default()).into();
         }
+        CheckKind::Consensus => {
+            for broken in known.broken_invariants.iter().cloned() {
+                it.name = format!("{what}: {}", broken.name);
+                (it.signature.family, it.story) = (broken.name, broken.story);
+                several.push(it.clone());
+            }
+        }
         CheckKind::Replicas => it.time = known.replicas_differ_since,
         _ => {}
     }

@@ -29,8 +29,8 @@ const RATE: f64 = 300.0;
 const CALLS_MIN: u64 = 10;
 
 /// When the fault of a trial comes, and how long it lasts.
-const FAULT_AT_MS: u64 = 600;
-const FAULT_MS: u64 = 100;
+const FAULT_AT_MS: u64 = 1_000;
+const FAULT_MS: u64 = 500;
 
 /// One run of a control.
 #[derive(Clone, Copy, Debug)]
@@ -48,11 +48,16 @@ pub(crate) const NO_FAULT: Trial = Trial {
     what: "no fault",
     tries: "a call, a node or its status",
 };
-const TRIALS: [Trial; 5] = [
+const TRIALS: [Trial; 6] = [
     NO_FAULT,
     Trial {
         fault: Some((STOP, &["all", "one"])),
         what: "a clean restart",
+        tries: "a node's start or its status",
+    },
+    Trial {
+        fault: Some((STOP, &["follower"])),
+        what: "a clean restart of a follower",
         tries: "a node's start or its status",
     },
     Trial {
@@ -85,7 +90,8 @@ pub(crate) struct Failed {
 
 /// How a trial has ended.
 pub(crate) enum Ending {
-    Passed,
+    /// With what the check of the trace has said, if there is one.
+    Passed(Option<String>),
     Failed(Failed),
     /// It has shown nothing, for this reason.
     Open(String),
@@ -96,7 +102,7 @@ fn may_explain(check: CheckKind) -> bool {
     use CheckKind::*;
     matches!(
         check,
-        Linearizability | Other | Replicas | Members | Leaders | Processes | Recovery | Logs
+        Linearizability | Other | Consensus | Replicas | Members | Leaders | Processes | Recovery | Logs
     )
 }
 
@@ -155,7 +161,7 @@ impl Trial {
         match (applies(plan) && !is_cancelled()).then(|| self.run(plan, directory, is_cancelled))? {
             Ending::Failed(failed) => Some(failed),
             // A control only ever adds a doubt, so whatever keeps it from running leaves the verdict as it is.
-            Ending::Passed | Ending::Open(_) => None,
+            Ending::Passed(_) | Ending::Open(_) => None,
         }
     }
 
@@ -196,7 +202,8 @@ impl Trial {
         shapes.iter().find_map(|shape| {
             let table = format!("faults = ['{name}:{shape}']\nat_ms = {FAULT_AT_MS}\nfor_ms = {FAULT_MS}");
             let table = toml::from_str(&table).ok()?;
-            calm.varied(|it| it.schedule = vec![table]).ok()
+            calm.varied(|it| (it.schedule, it.time_limit_ms) = (vec![table], Some(FAULT_AT_MS + LOAD_MS)))
+                .ok()
         })
     }
 
@@ -212,6 +219,19 @@ impl Trial {
         if outcome.verdict == Verdict::HarnessFailure {
             return Ok(Ending::Open(outcome.reason));
         }
+        let of_trace = outcome
+            .checks
+            .iter()
+            .find(|it| facts.writes_trace && it.checker == CheckKind::Consensus);
+        if let Some(unread) = of_trace.filter(|it| it.verdict == Verdict::NotExercised) {
+            let (checks, shown) = (vec![CheckKind::Consensus], unread.reason.clone());
+            return Ok(Ending::Failed(Failed {
+                trial: self,
+                checks,
+                shown,
+                is_never_right: false,
+            }));
+        }
         if checks.is_empty() {
             let took = |name| {
                 outcome
@@ -220,7 +240,7 @@ impl Trial {
                     .is_some_and(|it: &FaultCount| it.took > 0)
             };
             return Ok(match self.fault.is_none_or(|it| took(it.0)) {
-                true => Ending::Passed,
+                true => Ending::Passed(of_trace.map(|it| it.reason.clone())),
                 false => Ending::Open(why_no_effect(&outcome.run_dir).unwrap_or(outcome.reason)),
             });
         }
@@ -287,9 +307,11 @@ impl Failed {
     /// It follows "it fails".
     pub(crate) fn suspects(&self) -> String {
         let Trial { what, tries, .. } = self.trial;
-        format!(
-            "with one client and {what}, so either the definition describes {tries} wrongly, or the system is wrong even then"
-        )
+        let suspect = match self.checks[..] {
+            [CheckKind::Consensus] => "the nodes report their steps".into(),
+            _ => format!("the definition describes {tries}"),
+        };
+        format!("with one client and {what}, so either {suspect} wrongly, or the system is wrong even then")
     }
 
     /// What it means for the violation of the run in this directory.

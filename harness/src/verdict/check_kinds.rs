@@ -66,6 +66,8 @@ pub(crate) enum CheckKind {
     Values,
     /// Every step of our own servers kept the invariants of their protocol.
     Invariants,
+    /// The trace and the statuses of any system kept the invariants of consensus.
+    Consensus,
     /// No assertion in the code of a node failed.
     Assertions,
     /// No log has a sanitizer's report, or a line that the definition forbids.
@@ -106,11 +108,12 @@ pub(crate) enum CheckKind {
 }
 
 impl CheckKind {
-    const ALL: [Self; 27] = [
+    const ALL: [Self; 28] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,
         Self::Invariants,
+        Self::Consensus,
         Self::Assertions,
         Self::Logs,
         Self::Processes,
@@ -143,6 +146,7 @@ impl CheckKind {
             Self::Answers => "answers",
             Self::Values => "values",
             Self::Invariants => "invariants",
+            Self::Consensus => "consensus",
             Self::Assertions => "assertions",
             Self::Logs => "logs",
             Self::Processes => "processes",
@@ -190,7 +194,7 @@ impl CheckKind {
             Self::Members => Some("member lists disagree"),
             Self::Leaders => Some("two leaders in one term"),
             Self::Values => Some("large value mishandled"),
-            Self::Invariants => Some("broken invariant"),
+            Self::Invariants | Self::Consensus => Some("broken invariant"),
             Self::Assertions => Some("failed assertion"),
             Self::Logs => Some("error in a log"),
             Self::Outage => Some("outage of a healthy majority"),
@@ -221,7 +225,7 @@ mod tests {
     fn the_stored_names_stay_and_are_read_back() {
         let ends = ["time limit", "interrupted", "violation", "all was done"];
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
-        let checks = "linearizability answers values invariants assertions logs processes recovery settle replicas members leaders \
+        let checks = "linearizability answers values invariants consensus assertions logs processes recovery settle replicas members leaders \
                       max-outage replica-progress stable-leader availability \
                       max-msgs-per-op max-median-latency max-stable-latency crash-states disks exercised faults rate functions snapshots \
                       breakpoints";

@@ -12,6 +12,7 @@ use crate::support::{partita, root};
 const CRATES: &[(&str, &str, &[&str])] = &[
     ("partita-skip", "harness/tests/skip", &[]),
     ("own-store", "harness/examples/own-store", &["partita"]),
+    ("partita-consensus", "checker/consensus", &[]),
     ("partita-delta-debug", "checker/delta-debug", &[]),
     ("partita-history", "checker/history", &[]),
     (
@@ -90,6 +91,7 @@ const CRATES: &[(&str, &str, &[&str])] = &[
 
 /// Crates without async runtime, operating system, clock, or randomness of their own.
 const PURE: &[&str] = &[
+    "partita-consensus",
     "partita-delta-debug",
     "partita-history",
     "partita-generator",

@@ -150,6 +150,11 @@ fn a_wrapper_with_the_older_methods_has_the_targets_facts() {
         (expected.url, expected.least_nodes) = (None, 1);
         (expected.has_client_program, expected.election_log) = (false, None);
         (
+            expected.has_monotonic_status,
+            expected.has_durable_term,
+            expected.writes_trace,
+        ) = Default::default();
+        (
             expected.has_majorities,
             expected.has_stable_leader,
             expected.unstable_with,

@@ -85,6 +85,7 @@ mod sql;
 mod sql_logins;
 mod storage_engines;
 mod support;
+mod traces;
 mod transactions;
 mod twins;
 mod unclear_answers;

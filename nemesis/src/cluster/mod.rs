@@ -114,6 +114,7 @@ pub struct Cluster {
     pub(crate) corrupted: CorruptedNodes,
     /// The nodes that stay down after an exit with 0.
     may_finish: Mutex<BTreeSet<usize>>,
+    trace: std::sync::OnceLock<std::fs::File>,
     changes: Mutex<Vec<(Instant, usize, NodeChange)>>,
     slow_exits: Mutex<slow_exits::SlowExits>,
     /// The nodes that the latest fault hit.
@@ -211,6 +212,7 @@ impl Cluster {
             commands: InForce::default(),
             corrupted: CorruptedNodes::default(),
             may_finish: Mutex::default(),
+            trace: Default::default(),
             changes: Mutex::default(),
             slow_exits: Mutex::default(),
             last_hit: Mutex::default(),

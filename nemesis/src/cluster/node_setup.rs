@@ -143,9 +143,7 @@ impl Cluster {
     /// Empties a node's data directory durably: a power cut does not bring its content back. Returns how many files it had.
     pub async fn wipe(&self, node: usize, timeout: Duration) -> io::Result<usize> {
         let files = self.nodes[node].delete_data()?;
-        self.changes
-            .lock()
-            .push((tokio::time::Instant::now(), node, super::NodeChange::Wiped));
+        self.note_wipe(node)?;
         let synced = self
             .on_each(&[node], move |_, node| node.sync_data(timeout))
             .await;

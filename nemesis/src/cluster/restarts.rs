@@ -1,6 +1,8 @@
 //! Which nodes are started again after an exit, and where in a node's log its latest start begins.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::Path;
 
 use partita_target::LOG_START_FILE;
 use tokio::time::Instant;
@@ -21,6 +23,29 @@ impl Cluster {
     #[doc(hidden)]
     pub fn node_changes(&self) -> Vec<(Instant, usize, NodeChange)> {
         self.changes.lock().clone()
+    }
+
+    /// Creates the nodes' trace, which then also gets each start and wipe.
+    #[doc(hidden)]
+    pub fn begin_trace(&self, path: &Path) -> io::Result<()> {
+        let file = File::options().create(true).append(true).open(path)?;
+        self.trace.get_or_init(|| file);
+        Ok(())
+    }
+
+    fn trace(&self, node: usize, event: &str) -> io::Result<()> {
+        let Some(mut file) = self.trace.get() else {
+            return Ok(());
+        };
+        file.write_all(format!("{}\n", serde_json::json!({"e": event, "node": self.name(node)})).as_bytes())
+    }
+
+    /// Notes that a node need not remember anything, since its data was deleted or damaged.
+    pub(crate) fn note_wipe(&self, node: usize) -> io::Result<()> {
+        self.changes
+            .lock()
+            .push((Instant::now(), node, NodeChange::Wiped));
+        self.trace(node, "wipe")
     }
 
     /// Declares that a node is done when it exits with 0. Healing then does not start it again.
@@ -59,6 +84,9 @@ impl Cluster {
     ) -> Result<Option<i32>, OsError> {
         let folder = self.folder(node);
         let length = fs::metadata(folder.join("node.log")).map_or(0, |it| it.len());
+        if self.trace.get().is_some() && self.status(node).pid().is_none() {
+            self.trace(node, "launch")?;
+        }
         let (at, started) = (Instant::now(), start()?);
         self.changes
             .lock()

@@ -134,6 +134,7 @@ async fn inject(hit: Hit<'_>, drawn: &[Kind]) -> Injection {
             damaged.extend(damage.map(|damage| (node, damage)));
         }
     }
+    note_damage(cluster, &damaged, &mut evidence);
     for error in victims.iter().filter_map(|&node| cluster.restart(node).err()) {
         evidence.doubt(error.to_string());
     }
@@ -152,6 +153,12 @@ async fn inject(hit: Hit<'_>, drawn: &[Kind]) -> Injection {
         heal(context, id, nodes, damaged)
     });
     Ok(injected.detailed(&format!("{done}{}", FilePattern::suffix(files.as_ref()))))
+}
+
+fn note_damage(cluster: &crate::Cluster, damaged: &[(usize, Damage)], evidence: &mut Evidence) {
+    if let Err(error) = damaged.iter().try_for_each(|it| cluster.note_wipe(it.0)) {
+        evidence.doubt(format!("can't write the trace: {error}"));
+    }
 }
 
 fn not_kept_down(hit: &Hit<'_>, mut victims: Vec<usize>) -> Result<Vec<usize>, String> {
@@ -206,6 +213,7 @@ async fn heal(context: Context, id: u64, mut victims: Vec<usize>, damaged: Vec<(
     let (cluster, mut evidence) = (&context.cluster, Evidence::default());
     kill::leave_out_kept_down(cluster, &mut victims, &mut evidence);
     evidence.require(Killed::all(cluster, &victims).wait(cluster).await.is_certain());
+    note_damage(cluster, &damaged, &mut evidence);
     // The latest first: it may be in the same file as an earlier one.
     let (mut lasting, mut undone) = (BTreeSet::new(), BTreeSet::new());
     for (node, damage) in damaged.into_iter().rev() {

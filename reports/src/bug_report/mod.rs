@@ -219,7 +219,7 @@ fn promise(check: &Analysis) -> String {
         "replicas" => "Nodes at the same position of the log have the same data.",
         name if Model::is_sql(name) => &check.reason,
         "leaders" => "No term has two leaders.",
-        "invariants" => "Every step of a node keeps the invariants of its protocol.",
+        "invariants" | "consensus" => "Every step of a node keeps the invariants of its protocol.",
         _ => match Model::by_name(&check.model).and_then(Model::level) {
             Some(level) => level.gloss(),
             None => return name,

@@ -37,6 +37,12 @@ pub struct TargetFacts<'a> {
     /// A regular expression for the line that a node logs when it has itself won an election. Its first group is the term. Without it,
     /// such lines are guessed, and can only make a pass weak.
     pub election_log: Option<&'a str>,
+    /// Whether the term and the position in a node's status never fall while its process runs.
+    pub has_monotonic_status: bool,
+    /// Whether that term does not fall across a restart.
+    pub has_durable_term: bool,
+    /// Whether the nodes append a trace to the file that `PARTITA_TRACE` names.
+    pub writes_trace: bool,
     /// Whether the nodes serve all types of objects that the target offers. If not, only the user knows which they serve, and
     /// Partita tries no other.
     pub serves_all_objects: bool,
@@ -261,6 +267,9 @@ impl Default for TargetFacts<'_> {
             has_one_leader_a_term: false,
             logs_one_leader_a_term: None,
             election_log: None,
+            has_monotonic_status: false,
+            has_durable_term: false,
+            writes_trace: false,
             serves_all_objects: true,
             reads_locally: false,
             isolations: &[],

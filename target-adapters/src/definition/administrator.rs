@@ -79,7 +79,9 @@ impl DefinedAdministrator {
                     at = after(at);
                 }
                 changed => {
-                    self.first.store(at, Relaxed);
+                    // A leader that has removed itself may answer with an error for ever.
+                    self.first
+                        .store(if changed == Changed::Done { at } else { after(at) }, Relaxed);
                     break changed;
                 }
             }

@@ -182,6 +182,7 @@ impl Source<'_> {
             variants: variants.all,
             variables,
             requirements: self.requirements(&tables.requires)?,
+            writes_trace: node.trace,
             needs_own_addresses: node.own_address || is_shared || !placeholders.ports.is_empty(),
             placeholders,
             attached,

@@ -152,6 +152,7 @@ pub(super) struct Node {
     pub(super) peers: Option<Text>,
     pub(super) separator: Option<String>,
     pub(super) own_address: bool,
+    pub(super) trace: bool,
     pub(super) ports: Vec<Spanned<String>>,
     pub(super) version: Option<Command>,
     pub(super) diagnostics: Option<Command>,
@@ -282,6 +283,10 @@ pub(super) struct Status {
     #[serde(default)]
     pub(super) one_leader_a_term: bool,
     pub(super) election_log: Option<Text>,
+    #[serde(default)]
+    pub(super) monotonic: bool,
+    #[serde(default)]
+    pub(super) durable_term: bool,
     pub(super) members: Option<Spanned<String>>,
     pub(super) learners: Option<Spanned<String>>,
     pub(super) members_from: Option<Spanned<MembersFrom>>,

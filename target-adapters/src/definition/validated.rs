@@ -85,6 +85,7 @@ pub(super) struct Definition {
     pub(super) maintenance: &'static [&'static str],
     pub(super) reads_locally: bool,
     pub(super) needs_own_addresses: bool,
+    pub(super) writes_trace: bool,
     pub(super) status: Option<StatusSpec>,
     pub(super) sum: Option<ChecksumSpec>,
     pub(super) changes: Changes,
@@ -219,6 +220,8 @@ pub(super) struct StatusSpec {
     /// Whether two leaders in one term are a violation.
     pub(super) one_leader_a_term: bool,
     pub(super) election_log: Option<String>,
+    pub(super) monotonic: bool,
+    pub(super) durable_term: bool,
     pub(super) members: Option<Pointer>,
     /// Those without a vote, whether or not they are among the `members`.
     pub(super) learners: Option<Pointer>,

@@ -18,6 +18,7 @@ use crate::verdict::{CheckKind, CheckResults};
 pub(crate) fn check(
     run: &Path,
     history: &History,
+    of_history: &Analysis,
     all: bool,
     notes: &mut Vec<String>,
 ) -> anyhow::Result<CheckResults> {
@@ -39,7 +40,12 @@ pub(crate) fn check(
         );
     }
     if all {
-        add_others(run, ClusterChecks::of(&record, history), &mut results, notes);
+        add_others(
+            run,
+            ClusterChecks::of_run(run, &record, history, std::slice::from_ref(of_history))?,
+            &mut results,
+            notes,
+        );
     }
     notes.extend(results.gaps.iter().map(|it| format!("not checked: {}", it.what)));
     let secrets = Secrets::given(run);
@@ -57,6 +63,7 @@ fn add_others(run: &Path, cluster: ClusterChecks, results: &mut CheckResults, no
         .unwrap_or_default()
         .checks;
     for (kind, outcome) in [
+        (CheckKind::Consensus, cluster.consensus),
         (Processes, cluster.exits.filter(|_| !stored.is_empty())),
         (Replicas, cluster.replicas),
         (Members, cluster.members),

@@ -6,15 +6,14 @@
 
 use std::collections::BTreeMap;
 
-use partita_history::{clock, printable};
+use partita_history::printable;
 
+use super::consensus;
 use crate::check::node_record::{Entry, Event, NodeRecord, Sample};
 use crate::verdict::{CheckOutcome, Held};
 
 /// This many statuses in a row, two seconds' worth, can't be a change in progress.
 const LASTING: u32 = 10;
-/// A status may have been given so many nanoseconds before its answer was recorded.
-const ANSWER_DELAY: u64 = 1_000_000_000;
 /// For each form of line that is guessed: a part of it, and the pattern that would declare it.
 const PATTERNS: [(&str, &str); 3] = [
     ("election won", r"election won.*term\W+(\d+)"),
@@ -93,28 +92,22 @@ pub(super) fn check(record: &NodeRecord) -> Option<CheckOutcome> {
 
 /// What suggests that the terms of a node are no terms, so that two leaders would not be seen.
 fn odd_terms(record: &NodeRecord, node: &str) -> Option<String> {
-    let (mut before, mut started) = (None::<&Sample>, 0);
+    let mut falls = consensus::falls(record).filter(|it| it.0 == node).map(|it| it.1);
+    if let Some(it) = falls.find(|it| it.number == "term" && !it.is_across_restart) {
+        return Some(format!(
+            "the term of {node} fell from {} to {} without a restart, so it may be no term",
+            it.from, it.to
+        ));
+    }
     // How often a leader's next status has had the same term, and another.
-    let (mut kept, mut changed) = (0, 0);
-    for Entry { time, event, .. } in record.of_node(node) {
-        match event {
-            Event::Started {} => (before, started) = (None, *time),
-            Event::Silent { .. } => before = None,
-            Event::Status(now) if now.term > 0 && *time >= started.saturating_add(ANSWER_DELAY) => {
-                match before.replace(now) {
-                    Some(old) if now.term < old.term && !record.header.is_attached => {
-                        let (from, to, time) = (old.term, now.term, clock(*time, 1));
-                        return Some(format!(
-                            "at {time} the term of {node} fell from {from} to {to}, although Partita had not restarted it"
-                        ));
-                    }
-                    Some(old) if old.role == "leader" && now.role == "leader" => match old.term == now.term {
-                        true => kept += 1,
-                        false => changed += 1,
-                    },
-                    _ => {}
-                }
-            }
+    let (mut before, mut kept, mut changed) = (None, 0, 0);
+    for entry in record.of_node(node) {
+        match &entry.event {
+            Event::Status(now) if now.term > 0 && now.role == "leader" => match before.replace(now.term) {
+                Some(old) if old == now.term => kept += 1,
+                old => changed += u32::from(old.is_some()),
+            },
+            Event::Started {} | Event::Silent { .. } | Event::Status(_) => before = None,
             _ => {}
         }
     }
@@ -293,6 +286,7 @@ mod tests {
     fn told(events: impl IntoIterator<Item = (u8, Event)>) -> String {
         let header = Header {
             one_leader_by_status: true,
+            follows_statuses: true,
             ..Header::default()
         };
         check(&NodeRecord::of_events(header, events)).unwrap().told()
@@ -343,7 +337,7 @@ mod tests {
     fn a_term_that_falls_or_always_rises_makes_the_pass_weak() {
         let of_n1 = |parts: &[Vec<Event>]| told(parts.concat().into_iter().map(|it| (1, it)));
         let steady = |term| vec![leads(term); 12];
-        assert!(of_n1(&[steady(7), steady(2)]).starts_with("weak: at 2.4 s the term of n1 fell from 7 to 2"));
+        assert!(of_n1(&[steady(7), steady(2)]).starts_with("weak: the term of n1 fell from 7 to 2"));
         assert!(of_n1(&[steady(7), vec![Event::Started {}], steady(2)]).starts_with("valid"));
         assert!(of_n1(&[steady(1), (2..30).map(leads).collect()]).contains("check that `term`"));
     }

@@ -58,7 +58,7 @@ pub(crate) struct TargetCheck {
     pub(crate) version: String,
     pub(crate) seen: SmokeTest,
     /// The trials of the control that have passed, and those that have shown nothing. A correct system may turn a change down.
-    pub(crate) passed: Vec<&'static str>,
+    pub(crate) passed: Vec<String>,
     pub(crate) open: Vec<String>,
     /// A plan with every fault that is possible.
     pub(crate) possible: Plan,
@@ -113,7 +113,10 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     {
         for trial in control::trials(&plan) {
             match trial.run(&plan, &run.directory, &|| run.progress.is_interrupted()) {
-                Ending::Passed => passed.push(trial.what),
+                Ending::Passed(of_trace) => {
+                    let of_trace = of_trace.filter(|_| passed.is_empty()).map(|it| format!("; {it}"));
+                    passed.push(format!("{}{}", trial.what, of_trace.unwrap_or_default()));
+                }
                 Ending::Open(why) => open.push(format!("{}: {why}", trial.what)),
                 Ending::Failed(it) => {
                     seen.unconfirmed

@@ -15,6 +15,7 @@ pub(super) mod protocol_invariants;
 mod ran_as_planned;
 mod recovery;
 mod thresholds;
+pub(super) mod trace;
 mod unconfirmed_healing;
 mod unfit_pointers;
 mod unparsed_read_responses;
@@ -40,13 +41,14 @@ use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, Doubt, EndReas
 type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
-const CHECKS: [(CheckKind, Check); 29] = [
+const CHECKS: [(CheckKind, Check); 30] = [
     (CheckKind::Answers, unparsed_read_responses::check),
     (CheckKind::Answers, |run| {
         run.observed.sql_control.clone().map(CheckOutcome::Undecided)
     }),
     (CheckKind::Values, large_values),
     (CheckKind::Invariants, |run| run.observed.invariants.clone()),
+    (CheckKind::Consensus, |run| run.observed.cluster.consensus.clone()),
     (CheckKind::Assertions, failed_assertions::check),
     // Before the exits, since a sanitizer says why it has ended a node.
     (CheckKind::Logs, logged_errors::check),

@@ -41,6 +41,7 @@ pub(crate) struct Launcher {
     /// The run directory.
     pub(crate) directory: PathBuf,
     pub(crate) collects_assertions: bool,
+    pub(super) trace: Option<PathBuf>,
     pub(super) tracing_environment: Vec<(&'static str, &'static str)>,
     /// Whether a node's data is copied before its first start, for later lives.
     pub(crate) keeps_first_data: bool,
@@ -103,6 +104,14 @@ impl Launcher {
                 .environment
                 .entry(name.into())
                 .or_insert_with(|| std::env::var(name).unwrap_or(value.into()));
+        }
+        if let Some(path) = &self.trace {
+            surroundings
+                .environment
+                .insert("PARTITA_TRACE".into(), path.display().to_string());
+            surroundings
+                .environment
+                .insert("PARTITA_NODE".into(), nodes[node].name.clone());
         }
         if self.collects_assertions {
             assertions::add_variable(&mut surroundings.environment, &self.directory, &nodes[node].name);

@@ -24,6 +24,12 @@ pub(crate) fn begin(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<
         changes_members: plan.changes_members(),
         one_leader_by_status: facts.has_one_leader_a_term,
         one_leader_by_logs: facts.logs_one_leader_a_term() && (has_logs || plan.placement.is_attached()),
+        follows_statuses: (facts.has_majorities && !facts.is_ours || facts.definition.is_some())
+            && !plan.placement.is_attached()
+            && plan.load() == crate::plan::Load::Clients,
+        has_monotonic_status: facts.has_monotonic_status,
+        has_durable_term: facts.has_durable_term,
+        writes_trace: facts.writes_trace,
         has_atomic_checksums: facts.has_atomic_checksums,
         checksum_kind: live.status.observer.checksum_kind().into(),
     };

@@ -22,6 +22,7 @@ use super::setup::RunContext;
 use super::supervision::Restarter;
 use super::{fresh_start, padding_trial, supervision};
 use crate::run::checks::online_checker::Tap;
+use crate::run::checks::trace;
 use crate::run::clients::operation_dispatch::Operations;
 use crate::run::clients::restarts::Restarts;
 use crate::run::clients::{ClientFactory, Clients};
@@ -78,6 +79,7 @@ pub(crate) fn prepare_hosts(
 ) -> anyhow::Result<()> {
     let plan = run.plan;
     super::host_versions::record(run, cluster, observed);
+    trace::begin(plan, &run.directory, cluster)?;
     let for_healing = Arc::downgrade(cluster);
     run.progress.before_exit(move || {
         if let Some(cluster) = for_healing.upgrade() {
@@ -158,6 +160,7 @@ pub(crate) async fn start_nodes(
         nodes: Arc::new(nodes(run, cluster)),
         current_nodes: nodes(run, cluster).into(),
         directory: run.directory.clone(),
+        trace: trace::path(run.plan, &run.directory),
         collects_assertions: assertions::are_collected(run.plan),
         tracing_environment: run.plan.tracing_environment(),
     };

@@ -57,7 +57,7 @@ pub(crate) async fn judge(
         summary.facts.extend(figures.facts());
     }
     let record = NodeRecord::read(&run.directory)?;
-    observed.cluster = ClusterChecks::of(&record, &offline.history);
+    observed.cluster = ClusterChecks::of_run(&run.directory, &record, &offline.history, &offline.analyses)?;
     observed.liveness = checks::liveness::measure(
         run.plan,
         &run.directory,
@@ -77,7 +77,11 @@ pub(crate) async fn judge(
         .extend(resources::leaks(&samples, &offline.history.faults).map(|it| (LEAK.into(), it)));
     let known = &mut observed.circumstances;
     known.replicas_differ_since = observed.cluster.replicas_differ_since;
+    known
+        .broken_invariants
+        .clone_from(&observed.cluster.broken_invariants);
     if known.replicas_differ_since.is_some()
+        || !known.broken_invariants.is_empty()
         || known.is_replica_behind
         || !known.crashes.is_empty()
         || !known.logged_errors.is_empty()

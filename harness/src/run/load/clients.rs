@@ -16,6 +16,7 @@ use crate::os::files;
 use crate::plan::{OnViolation, Plan};
 use crate::run::checks::online_checker::Alarm;
 use crate::run::checks::protocol_invariants::InvariantChecker;
+use crate::run::checks::trace;
 use crate::run::checks::watchers::Watchers;
 use crate::run::clients::{maintenance, probes};
 use crate::run::cluster::setup::RunContext;
@@ -91,6 +92,7 @@ async fn work_under_faults(
     let mut driver = FaultDriver::start(run, live, nemesis(run, live));
     let stops = run.plan.on_violation == OnViolation::Stop;
     let broken = OptionFuture::from(watchers.invariants.as_ref().map(InvariantChecker::broken));
+    let traced = OptionFuture::from(trace::path(run.plan, &run.directory).map(trace::broken));
     // In virtual time each look at the nodes is a part of the run, which must be the same whether or not it would stop.
     let exited = async {
         all_exited(&live.faults.cluster).await;
@@ -113,6 +115,7 @@ async fn work_under_faults(
         }
         () = run.progress.interrupted() => EndReason::Interrupted,
         Some(()) = broken, if stops => EndReason::Violation,
+        Some(Ok(())) = traced, if stops && !run.plan.virtual_time => EndReason::Violation,
         () = run.clock.hear(watchers.assertions.failed()), if stops => EndReason::Violation,
         () = exited, if stops || run.plan.virtual_time => EndReason::Violation,
         alarm = online.alarm(), if stops => {

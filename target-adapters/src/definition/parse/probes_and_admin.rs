@@ -80,6 +80,12 @@ impl Source<'_> {
                 "say where the response names the leader: leads = \"/role = leader\", or leader = \"/leader\"",
             ));
         }
+        if status.term.is_none() && (status.durable_term || status.monotonic && status.position.is_none()) {
+            return Err(self.wrong(
+                table.span(),
+                "`durable_term` needs `term`, and `monotonic` needs `term` or `position`",
+            ));
+        }
         if status.election_log.is_some() && !status.one_leader_a_term {
             return Err(self.wrong(table.span(), "`election_log` needs one_leader_a_term = true"));
         }
@@ -132,6 +138,8 @@ impl Source<'_> {
             term: self.optional_pattern(&status.term, words, Pointer::parse)?,
             position: self.optional_pattern(&status.position, words, Pointer::parse)?,
             one_leader_a_term: status.one_leader_a_term,
+            monotonic: status.monotonic,
+            durable_term: status.durable_term,
             election_log: self.optional(&status.election_log, election_pattern)?,
             members: self.optional_pattern(&status.members, words, Pointer::parse)?,
             learners: self.optional_pattern(&status.learners, words, Pointer::parse)?,

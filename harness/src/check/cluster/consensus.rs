@@ -1,0 +1,235 @@
+//! Turns what the invariants of consensus have found, in a trace and in the statuses, into the result of a check.
+
+use partita_checker::{Analysis, Verdict};
+use partita_consensus::Violation;
+use partita_consensus::samples::{self, Fall, Seen};
+use partita_history::{clock, printable};
+
+use crate::check::circumstances::BrokenInvariant;
+use crate::check::node_record::{Event, NodeRecord};
+use crate::check::trace_file::Trace;
+use crate::verdict::{CheckOutcome, Held};
+
+/// So many characters of a line are quoted.
+const QUOTE_WIDTH: usize = 200;
+const NO_TRACE: &str =
+    "the trace, which needs a plain load of clients, and all nodes as processes on this machine";
+
+/// Also returns each broken invariant. `of_history` are the results of what clients saw, if there were any.
+pub(crate) fn check(
+    record: &NodeRecord,
+    trace: Option<&Trace>,
+    of_history: &[Analysis],
+) -> (Option<CheckOutcome>, Vec<BrokenInvariant>) {
+    let harm = match of_history {
+        all if all.iter().any(|it| it.verdict == Verdict::Invalid) => " Clients saw a violation, too.",
+        all @ [_, ..] if all.iter().all(|it| it.verdict == Verdict::Valid) => {
+            " No client saw harm in this run."
+        }
+        _ => "",
+    };
+    let mut broken = Vec::from_iter(
+        trace
+            .iter()
+            .flat_map(|trace| trace.report.violations.iter().map(|it| told(trace, it, harm))),
+    );
+    let (header, mut note) = (&record.header, None);
+    for (node, fall) in falls(record) {
+        let Fall {
+            invariant,
+            number,
+            from,
+            to,
+            time,
+            ..
+        } = fall;
+        let (is_promised, key, when) = match fall.is_across_restart {
+            true => (header.has_durable_term, "durable_term", "across a restart"),
+            false => (
+                header.has_monotonic_status,
+                "monotonic",
+                "although Partita had not restarted it",
+            ),
+        };
+        let what = format!(
+            "at {} the {number} of {node} fell from {from} to {to}, {when}",
+            clock(time, 1)
+        );
+        if is_promised {
+            broken.push(BrokenInvariant {
+                name: invariant.into(),
+                story: format!("the invariant `{invariant}` is broken: {what}.{harm}"),
+            });
+        } else {
+            let cure = if header.has_definition {
+                format!("; {key} = true under [status] forbids that")
+            } else {
+                String::new()
+            };
+            note.get_or_insert(format!("whether a status may go back: {what}{cure}"));
+        }
+    }
+    let gaps = Vec::from_iter(
+        note.into_iter()
+            .chain((header.writes_trace && trace.is_none()).then(|| NO_TRACE.into())),
+    );
+    let outcome = match (broken.split_first(), trace) {
+        (Some((first, others)), _) => {
+            let others = others
+                .iter()
+                .filter(|it| it.name != first.name)
+                .map(|it| format!("\nLater, `{}` was broken too.", it.name));
+            Some(CheckOutcome::Invalid(
+                first.story.clone() + &String::from_iter(others),
+            ))
+        }
+        (None, Some(trace)) => Some(without_violation(trace, gaps)),
+        (None, None)
+            if header.follows_statuses && (header.has_monotonic_status || header.has_durable_term) =>
+        {
+            let statuses = record
+                .entries
+                .iter()
+                .filter(|it| matches!(it.event, Event::Status(_)))
+                .count() as u64;
+            let held = Held::new(
+                "no status went back against its promise",
+                "in",
+                statuses,
+                "sample",
+            );
+            Some(
+                held.skipping(gaps)
+                    .with_note(Some("The other invariants need a trace".into()))
+                    .into(),
+            )
+        }
+        (None, None) => (!gaps.is_empty()).then(|| CheckOutcome::Skipped(gaps.join("; "))),
+    };
+    (outcome, broken)
+}
+
+pub(super) fn falls(record: &NodeRecord) -> impl Iterator<Item = (&String, Fall)> {
+    record
+        .header
+        .nodes
+        .iter()
+        .filter(|_| record.header.follows_statuses)
+        .flat_map(|node| {
+            let seen = Vec::from_iter(record.of_node(node).filter_map(|it| match &it.event {
+                Event::Started {} => Some((it.time, Seen::Start)),
+                Event::Wiped {} => Some((it.time, Seen::Wipe)),
+                Event::Status(status) => Some((
+                    it.time,
+                    Seen::Status {
+                        term: status.term,
+                        position: status.applied,
+                    },
+                )),
+                _ => None,
+            }));
+            Vec::from_iter(samples::falls(&seen).map(|it| (node, it)))
+        })
+}
+
+fn told(
+    trace: &Trace,
+    Violation {
+        invariant,
+        what,
+        lines,
+    }: &Violation,
+    harm: &str,
+) -> BrokenInvariant {
+    let quotes = lines.iter().filter_map(|it| {
+        Some(format!(
+            "\n{it}: {:.QUOTE_WIDTH$}",
+            printable(trace.quotes.get(it)?)
+        ))
+    });
+    let story = format!(
+        "the invariant `{invariant}` is broken: {}.{harm}\nThese lines of `{}` show it, unless the code that writes them is wrong:{}",
+        printable(what),
+        printable(&trace.name),
+        String::from_iter(quotes)
+    );
+    BrokenInvariant {
+        name: (*invariant).into(),
+        story,
+    }
+}
+
+fn without_violation(Trace { name, report, .. }: &Trace, mut gaps: Vec<String>) -> CheckOutcome {
+    if let Some((line, why)) = &report.malformed {
+        return CheckOutcome::Undecided(
+            printable(&format!("line {line} of `{name}` can't be read: {why}")).into(),
+        );
+    }
+    let unchecked = report
+        .unchecked
+        .iter()
+        .map(|(name, needs)| format!("`{name}` needs {}", needs.join(" and ")));
+    let unchecked = Vec::from_iter(unchecked).join("; ");
+    if report.events == 0 {
+        return CheckOutcome::Undecided(
+            "no node wrote to the trace; let each append to the file in PARTITA_TRACE (docs/invariants.md)"
+                .into(),
+        );
+    } else if report.checked.is_empty() {
+        return CheckOutcome::Undecided(format!(
+            "the trace has too few kinds of events for any invariant: {unchecked}"
+        ));
+    }
+    gaps.extend(
+        (!unchecked.is_empty()).then(|| format!("the invariants whose events the trace lacks: {unchecked}")),
+    );
+    let untraced = report.untraced.first().map(|it| {
+        format!(
+            "no line of the trace has `{}` as its `n`, so that node was taken to agree to everything",
+            printable(it)
+        )
+    });
+    Held::new(
+        format!("these invariants held: {}", report.checked.join(", ")),
+        "in",
+        report.events,
+        "event",
+    )
+    .skipping(gaps)
+    .weakly(untraced)
+    .into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::node_record::{Header, Sample};
+
+    #[test]
+    fn a_position_that_falls_is_a_note_until_the_definition_makes_the_promise() {
+        let outcome = |has_monotonic_status| {
+            let header = Header {
+                has_definition: true,
+                follows_statuses: true,
+                has_monotonic_status,
+                ..Header::default()
+            };
+            let events = [50, 10, 11].map(|applied| {
+                (
+                    2,
+                    Event::Status(Sample {
+                        applied,
+                        ..Sample::default()
+                    }),
+                )
+            });
+            check(&NodeRecord::of_events(header, events), None, &[])
+                .0
+                .unwrap()
+        };
+        assert!(matches!(outcome(false), CheckOutcome::Skipped(it) if it.contains("monotonic = true")));
+        assert!(outcome(true).told().starts_with(
+            "invalid: the invariant `rising-commits` is broken: at 0.2 s the position of n2 fell from 50"
+        ));
+    }
+}

@@ -1,0 +1,162 @@
+//! The invariants of consensus, on the traces of real processes and on files.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
+
+use serde_json::Value;
+
+use crate::longer_runs::{exited_with, until_enough};
+use crate::support::{has_netns, json, partita, printed, root, skip_optional, turn};
+
+fn output(home: &Path, line: &str) -> Output {
+    let mut command = partita(&Vec::from_iter(line.split(' ')));
+    let folder = Path::new(env!("CARGO_BIN_EXE_partita")).parent().unwrap();
+    let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
+    command.env("PATH", path).current_dir(home).output().unwrap()
+}
+
+/// A folder with the example for the built-in servers, whose command gets this prefix.
+fn with_definition(prefix: &str) -> tempfile::TempDir {
+    let home = tempfile::tempdir().unwrap();
+    let text = fs::read_to_string(root().join("harness/examples/traced-servers.toml")).unwrap();
+    fs::write(
+        home.path().join("kv.toml"),
+        text.replace("command = \"", &format!("command = \"{prefix}")),
+    )
+    .unwrap();
+    home
+}
+
+/// The verdict and the reason of the check `consensus`.
+fn consensus(run: &Output) -> String {
+    let told = json(run);
+    let check = told["checks"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|it| it["checker"] == "consensus");
+    check.map_or_else(
+        || printed(run),
+        |it| format!("{}: {}", it["verdict"].as_str().unwrap(), it["reason"]),
+    )
+}
+
+#[test]
+fn correct_servers_keep_the_invariants_through_kills() {
+    let (_turn, home) = (turn(), with_definition(""));
+    for protocol in ["raft", "multi-paxos"] {
+        let line = format!(
+            "run kv.toml --variable protocol={protocol} --nemesis kill:leader --time-limit 4s --json"
+        );
+        let told = consensus(&output(home.path(), &line));
+        assert!(
+            told.starts_with("valid") && told.contains("commit-needs-quorum"),
+            "{told}"
+        );
+    }
+}
+
+#[test]
+fn a_vote_that_is_not_stored_is_a_finding_by_its_invariant_and_check_repeats_it() {
+    let (_turn, home) = (turn(), with_definition(""));
+    let line = "hunt kv.toml --variable options=--defect=forgotten-votes --nemesis kill --jobs 1 --shrink-time 0s --time-budget 2m --dir h --json";
+    let hunt = output(home.path(), line);
+    let case = &json(&hunt)["groups"][0]["cases"][0];
+    assert_eq!(case["signature"]["check"], "consensus", "{}", printed(&hunt));
+    let invariant = case["signature"]["family"].as_str().unwrap();
+    assert!(["durable-first", "promise-kept"].contains(&invariant), "{case}");
+
+    let run = Path::new(json(&hunt)["groups"][0]["report"].as_str().unwrap()).with_file_name("");
+    let stored = |name| {
+        serde_json::from_slice::<Value>(&fs::read(home.path().join(&run).join(name)).unwrap()).unwrap()
+    };
+    assert_eq!(stored("verdict.json")["ended"], "violation");
+    crate::formats::assert_documented("circumstances.json", &stored("circumstances.json"));
+    for file in ["", "trace.jsonl.gz"] {
+        let again = output(home.path(), &format!("check {}", run.join(file).display()));
+        assert!(
+            again.status.code() == Some(1) && printed(&again).contains(invariant),
+            "{}",
+            printed(&again)
+        );
+    }
+}
+
+#[test]
+fn check_target_refuses_a_trace_that_stays_empty() {
+    let (_turn, home) = (turn(), with_definition("env -u PARTITA_TRACE "));
+    until_enough(|_| {
+        let told = printed(&exited_with(3, output(home.path(), "check-target kv.toml"))?);
+        told.contains("no node wrote to the trace")
+            .then_some(())
+            .ok_or(told)
+    });
+}
+
+#[test]
+fn a_file_gets_its_violation_or_its_gaps_or_its_malformed_line() {
+    let home = tempfile::tempdir().unwrap();
+    for (second, code, phrase) in [
+        (r#"{"n":"b\u001b","e":"propose","term":2}"#, 1, "`one-leader`"),
+        (
+            r#"{"n":"b","e":"propose","term":3}"#,
+            0,
+            "`one-vote` needs `grant`",
+        ),
+        (r#"{"n":"b","e":"propose"}"#, 254, "line 2 of `t.jsonl`"),
+    ] {
+        let first = r#"{"n":"a","e":"propose","term":2}"#;
+        fs::write(
+            home.path().join("t.jsonl"),
+            format!("\u{feff}{first}\r\n{second}\r\n"),
+        )
+        .unwrap();
+        let checked = output(home.path(), "check t.jsonl");
+        let told = Vec::from_iter(printed(&checked).split_whitespace()).join(" ");
+        assert!(
+            checked.status.code() == Some(code) && told.contains(phrase) && !told.contains('\u{1b}'),
+            "{told}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "second tier: it downloads and builds three libraries"]
+fn the_examples_keep_the_invariants_while_members_are_replaced() {
+    if skip_optional("network namespaces", has_netns()) {
+        return;
+    }
+    for (name, tool, options) in [
+        ("hashicorp-raft", "go", " --variable fast=0"),
+        ("etcd-raft", "go", ""),
+        ("raft-rs", "cargo", ""),
+    ] {
+        if skip_optional(tool, Command::new(tool).arg("version").output().is_ok()) {
+            continue;
+        }
+        let example = root().join("harness/examples").join(name);
+        for (verb, folder) in [
+            ("test", &root().join("harness/bindings/trace").join(name)),
+            ("build", &example),
+        ] {
+            let done = Command::new(tool)
+                .arg(verb)
+                .env_remove("CARGO_TARGET_DIR")
+                .current_dir(folder)
+                .output()
+                .unwrap();
+            assert!(done.status.success(), "{name}: {}", printed(&done));
+        }
+        let (_turn, runs) = (turn(), tempfile::tempdir().unwrap());
+        let line = format!(
+            "run cluster.toml --nemesis membership:follower,kill --time-limit 10s --json --runs-dir {}{options}",
+            runs.path().display()
+        );
+        let told = consensus(&output(&example, &line));
+        assert!(
+            told.starts_with("valid") && told.contains("durable-first"),
+            "{name}: {told}"
+        );
+    }
+}
