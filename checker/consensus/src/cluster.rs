@@ -9,7 +9,7 @@ use crate::disk::Disk;
 use crate::entries::Entries;
 use crate::event::{Content, Entry, Event, Kind, Last, Name, Position, Protocol, Voters};
 use crate::evidence::{self, Evidence};
-use crate::window::{self, ENTRIES, TERMS};
+use crate::window::{self, ENTRIES, TERMS, VOTER_SETS};
 
 /// A value, and the line that has shown it.
 pub(crate) type Shown<T> = (T, u64);
@@ -21,7 +21,7 @@ pub(crate) struct Node {
     pub(crate) disk: Option<Disk>,
     /// A process may die between a write and its line, so the disk is known again only at the next `start`.
     is_restarting: bool,
-    /// The highest term in which it has granted or acknowledged anything.
+    /// The highest term in which it has granted a vote, or in Raft acknowledged anything.
     pub(crate) promised: Shown<u64>,
     /// Its candidate in each term.
     pub(crate) votes: BTreeMap<u64, Shown<Name>>,
@@ -33,6 +33,8 @@ pub(crate) struct Node {
     pub(crate) voters: Option<(Voters, u64)>,
     /// Those that it used before, each with the highest index that existed then.
     pub(crate) earlier_voters: Vec<(Voters, u64)>,
+    /// That index, for the last of them that is forgotten.
+    pub(crate) forgotten_voters: Option<u64>,
 }
 
 impl Node {
@@ -44,6 +46,9 @@ impl Node {
         if let Some((old, _)) = std::mem::replace(&mut self.voters, new) {
             self.earlier_voters.retain(|it| it.0 != old);
             self.earlier_voters.push((old, highest));
+            if self.earlier_voters.len() > VOTER_SETS {
+                self.forgotten_voters = Some(self.earlier_voters.remove(0).1);
+            }
         }
     }
 
@@ -53,11 +58,13 @@ impl Node {
         let Node {
             label,
             earlier_voters,
+            forgotten_voters,
             ..
         } = std::mem::take(self);
         *self = Node {
             label,
             earlier_voters,
+            forgotten_voters,
             ..Node::default()
         };
     }
@@ -138,6 +145,8 @@ pub(crate) struct Cluster {
     /// The highest index that anybody has taken for committed.
     pub(crate) commit: u64,
     pub(crate) applied: BTreeMap<u64, Applied>,
+    /// The highest snapshot that a node has started with. What led to it may be older than the trace.
+    pub(crate) inherited: u64,
     /// In Paxos, the voters of the slots after each index.
     pub(crate) slot_voters: BTreeMap<u64, Shown<Voters>>,
 }
@@ -203,7 +212,7 @@ impl Cluster {
             Kind::Stored => self.nodes[&event.by].present_disk().cloned(),
             _ => None,
         };
-        let disk = disk.map(|it| it.after(event, self.protocol));
+        let disk = disk.and_then(|it| it.after(event, self.protocol));
         let on_disk = || disk.as_ref()?.at(event.entries().first()?.index.checked_sub(1)?);
         let before = event.prev.or(event.snapshot).or_else(on_disk);
         let mut effect = Effect {
@@ -213,7 +222,9 @@ impl Cluster {
             committed: None,
         };
         self.learn_voters(event);
-        for (before, entry) in effect.links(event) {
+        // A learner of Paxos need not know in which ballot a value was chosen.
+        let has_terms = self.is_raft() || event.kind != Kind::Apply;
+        for (before, entry) in effect.links(event).filter(|_| has_terms) {
             self.entries
                 .add(before.filter(|_| self.is_raft()), entry, event.line);
             if let Content::Voters(voters) = &entry.content {
@@ -339,13 +350,15 @@ impl Cluster {
             window::trim(&mut node.votes, TERMS);
         }
         let (term, highest) = (event.term.unwrap_or(0), self.entries.highest);
-        if matches!(event.kind, Kind::Grant | Kind::Ack) {
+        // In Paxos, to accept a value for one slot promises nothing about the others.
+        if event.kind == Kind::Grant || event.kind == Kind::Ack && self.protocol == Protocol::Raft {
             node.promised = node.promised.max((term, line));
         }
         let voters = event.voters.filter(Voters::are_known);
         let snapshot = event.snapshot.unwrap_or_default().index;
         match (event.kind, event.last, event.entry) {
             (Kind::Start, ..) => {
+                self.inherited = self.inherited.max(snapshot);
                 (node.is_restarting, node.commit) = (false, (0, 0));
                 node.use_voters(voters.map(|it| (it, snapshot)), highest);
             }
@@ -371,7 +384,7 @@ impl Cluster {
             }
             _ => {}
         }
-        if effect.disk.is_some() {
+        if matches!(event.kind, Kind::Start | Kind::Stored) && !node.is_restarting {
             node.disk = effect.disk;
         }
     }

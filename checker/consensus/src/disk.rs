@@ -1,6 +1,7 @@
 //! What one node has stored.
 
 use crate::event::{Event, Kind, Last, Name, Position, Protocol};
+use crate::window::RUNS;
 
 /// Consecutive entries of one term.
 #[derive(Clone, Copy, Debug)]
@@ -23,8 +24,8 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// The disk after a `start` or `stored`.
-    pub(crate) fn after(mut self, event: &Event, protocol: Protocol) -> Disk {
+    /// The disk after a `start` or `stored`, unless it is in too many pieces to remember.
+    pub(crate) fn after(mut self, event: &Event, protocol: Protocol) -> Option<Disk> {
         if event.term.is_some() || event.vote.is_some() {
             (self.term, self.term_line) = (event.term.unwrap_or(self.term), event.line);
             self.vote = event.vote.clone().or(self.vote);
@@ -47,8 +48,11 @@ impl Disk {
         }
         for entry in event.entries() {
             self.put(entry.position());
+            if self.runs.len() > RUNS {
+                return None;
+            }
         }
-        self
+        (self.runs.len() <= RUNS).then_some(self)
     }
 
     fn put(&mut self, Position { index, term }: Position) {
@@ -67,6 +71,15 @@ impl Disk {
                     term,
                 },
             ),
+        }
+        // A slot that fills a gap joins the runs on both sides.
+        let at = self.runs.partition_point(|it| it.last < index);
+        if self
+            .runs
+            .get(at + 1)
+            .is_some_and(|it| it.term == term && it.first - 1 == index)
+        {
+            self.runs[at].last = self.runs.remove(at + 1).last;
         }
     }
 

@@ -78,7 +78,7 @@ impl Event {
     /// The error says what is wrong with the line, and what to do.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Event, String> {
         let text = str::from_utf8(bytes).map_err(|_| "it is not UTF-8; save the trace in that encoding")?;
-        let event: Event = match serde_json::from_str(text) {
+        let mut event: Event = match serde_json::from_str(text) {
             Ok(event) => event,
             // The user's own kinds may give other meanings to our members.
             Err(_) if matches!(serde_json::from_str(text), Ok(OnlyKind { e: Kind::Other })) => {
@@ -102,12 +102,31 @@ impl Event {
                 "this Partita knows only version {VERSION} of the format; install a newer one"
             ));
         }
+        event.drop_foreign_members();
         match event.lacks() {
             Some(member) => Err(format!(
                 "an event of this kind needs {member}; add it, as docs/traces.md shows"
             )),
             None => Ok(event),
         }
+    }
+
+    /// A member means something only in its own kinds. The `state` of a `start`, for example, may be a role.
+    fn drop_foreign_members(&mut self) {
+        use Kind::*;
+        let kind = self.kind;
+        if kind != Apply {
+            (self.entry, self.after) = (None, None);
+        }
+        if matches!(kind, Start | Stored | Propose) {
+            self.last = None;
+        } else {
+            (self.entries, self.snapshot) = (None, None);
+        }
+        self.state.take_if(|_| !matches!(kind, Apply | Capture));
+        self.prev.take_if(|_| kind != Propose);
+        self.voters
+            .take_if(|_| !matches!(kind, Start | Members) && self.snapshot.is_none());
     }
 
     fn lacks(&self) -> Option<&'static str> {

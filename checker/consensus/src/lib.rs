@@ -110,6 +110,14 @@ impl Checker {
         self.events += 1;
         let effect = self.cluster.learn(&event);
         let cluster = &self.cluster;
+        if cluster.nodes.len().max(cluster.named.len()) > window::NODES {
+            let why = format!(
+                "the trace names more than {} nodes; give each node one name",
+                window::NODES
+            );
+            self.malformed = Some((event.line, why));
+            return;
+        }
         let step = Step {
             cluster,
             node: &cluster.nodes[&event.by],
@@ -160,7 +168,7 @@ impl Checker {
         };
         for invariant in invariants::ALL.iter().filter(|it| it.applies(cluster)) {
             match invariant
-                .needs
+                .needs(cluster)
                 .iter()
                 .map(|it| it & !cluster.evidence)
                 .min_by_key(|it| it.count_ones())

@@ -14,6 +14,9 @@ pub(crate) fn possible_voters<'a>(
     let (entries, mut all) = (&cluster.entries, Vec::new());
     let node = node.and_then(|it| cluster.nodes.get(it));
     if entries.has_applied_changes || cluster.has(MEMBERS) {
+        if node?.forgotten_voters >= Some(since) {
+            return None;
+        }
         all.push(&node?.voters.as_ref()?.0);
         all.extend(
             node?
@@ -67,7 +70,7 @@ pub(crate) fn shortfall(cluster: &Cluster, event: &Event, index: u64) -> Option<
             .get(&event.term_of(Kind::Propose)?)
             .filter(|it| it.highest >= index)?;
     }
-    let mut latest = None;
+    let (mut latest, mut of_next_voters) = (None, 0);
     for (&number, term) in cluster.terms.iter().rev() {
         let (leader, branch) = (
             term.leader.as_ref().map(|it| &it.0),
@@ -96,6 +99,13 @@ pub(crate) fn shortfall(cluster: &Cluster, event: &Event, index: u64) -> Option<
             .any(|it| it.have_quorum(|it| has(it, needed)) || it.each().all(|it| has(it, index)))
         {
             return None;
+        }
+        // A leader uses new voters before it has stored them, which only `members` or its messages show. The next change may end joint
+        // consensus, or add or remove one voter, so that half of one group may be enough.
+        let has_half =
+            |group: &Vec<Name>| 2 * group.iter().filter(|it| has(it, needed)).count() >= group.len();
+        if !cluster.has(MEMBERS) && possible[0].0.iter().any(has_half) {
+            of_next_voters = PROPOSE;
         }
         latest.get_or_insert_with(|| {
             let mut holders = Vec::from_iter(
@@ -137,7 +147,7 @@ pub(crate) fn shortfall(cluster: &Cluster, event: &Event, index: u64) -> Option<
     Some(Shortfall {
         why,
         lines,
-        needs: needs | evidence_of_voters(cluster),
+        needs: needs | of_next_voters | evidence_of_voters(cluster),
     })
 }
 

@@ -89,6 +89,7 @@ so does one of a node with an unknown name: b wipe node='n2'; b start term=0 vot
 a commit index begins anew: a start term=2 entries=[[1,1,['a','b','c']],[2,2,20]]; a commit last=1
 a later leader replaces an entry: a stored entries=[[3,2,30]]; B_ASKS; c stored term=3 vote=[3,'b']; b propose term=3; a stored entries=[[3,3,null]]
 followers commit without the leader: c stored term=2 entries=[[2,2,20],[3,2,30]]; c ack term=2 last=3; b stored entries=[[3,2,30]]; b ack term=2 last=3; a commit last=3
+a member belongs to another kind: b start term=2 snapshot=[2,2] entries=[] state='follower'; b commit last=2 voters=['b'] entry=[2,2,0]
 another kind has other members: a status commit=[2,2]";
     for (what, rest) in cases.lines().filter_map(|it| it.split_once(": ")) {
         let report = report(&after_beginning(rest));
@@ -170,4 +171,89 @@ fn no_number_is_too_large_or_too_small() {
             assert!(report.events == 16 || report.malformed.is_some());
         }
     }
+}
+
+/// a leads ballot 11 with the promise of b. Slot 1 is chosen.
+const PAXOS: &str = "
+    a start protocol='multi-paxos' term=0 entries=[]; b start term=0 entries=[]; c start term=0 entries=[]
+    a members last=0 voters=['a','b','c']; a stored term=11 vote=[11,'a']; b stored term=11 vote=[11,'a']; b grant term=11 to='a'
+    a propose term=11 entries=[[1,11,10]]; a stored entries=[[1,11,10]]; b stored entries=[[1,11,10]]
+    b ack term=11 first=1 last=1; a apply entry=[1,11,10] after=0";
+const C_LEADS: &str = "c stored term=23 vote=[23,'c']; a stored term=23 vote=[23,'c']; a grant term=23 to='c'; c propose term=23";
+
+#[test]
+fn paxos_is_judged_by_its_own_rules() {
+    let cases = "\
+rising-terms: C_LEADS; a ack term=11 first=1 last=1
+durable-first: b stored entries=[[3,11,30]]; b ack term=11 first=1 last=3
+promise-kept: b start term=11 entries=[]
+leader-needs-quorum: c stored term=23 vote=[23,'c']; c propose term=23
+leader-completeness: C_LEADS; c propose term=23 entries=[[1,23,null]]
+log-matching: a propose term=11 entries=[[1,11,12]]
+commit-needs-quorum: a stored entries=[[2,11,20]]; C_LEADS; c stored entries=[[2,23,20]]; c apply entry=[2,23,20]
+commit-needs-quorum: a members last=1 voters=['a','c']; a stored entries=[[2,11,20]]; b stored entries=[[2,11,20]]; a apply entry=[2,11,20]
+same-entries: c apply entry=[1,0,null]
+slots come in any order: b stored entries=[[3,11,30]]; b stored entries=[[2,11,20]]; b ack term=11 first=1 last=3
+a chosen slot needs no write: C_LEADS; b ack term=23 first=1 last=1; b start term=11 entries=[[1,11,10]]; b ack term=11 first=1 last=1
+a slot was chosen before the trace: c start term=0 snapshot=[5,0] entries=[]; a apply entry=[2,3,20]
+a learner does not know the ballot: c apply entry=[1,5,10]; c stored entries=[[1,5,50]]";
+    for (name, rest) in cases.lines().filter_map(|it| it.split_once(": ")) {
+        let trace = lines(&format!("{PAXOS}; {}", rest.replace("C_LEADS", C_LEADS)));
+        let report = report(&trace);
+        let first = report
+            .violations
+            .first()
+            .map(|it| (it.invariant, it.lines.last().copied()));
+        // A case that is named by a sentence is correct.
+        let expected = (!name.contains(' ')).then_some((name, Some(trace.len() as u64)));
+        assert_eq!((first, report.malformed), (expected, None), "{rest}");
+    }
+}
+
+#[test]
+fn messages_alone_show_less_of_paxos() {
+    let trace = "a start protocol='multi-paxos' term=1 voters=['a','b']; a ask term=1; b grant term=1 to='a'; a propose term=1; b ack term=1 last=1";
+    assert_eq!(
+        report(&lines(trace)).checked,
+        [
+            "one-leader",
+            "one-vote",
+            "rising-terms",
+            "promise-kept",
+            "log-matching"
+        ]
+    );
+}
+
+#[test]
+fn what_a_trace_leaves_out_convicts_nobody() {
+    let cases = "\
+the log: b start term=2; a propose term=2; b ack term=2 last=5; b start term=2 snapshot=[3,2]
+the start: a apply protocol='multi-paxos' entry=[1,11,10]; a stored snapshot=[1,0]
+the end of joint consensus: a start term=1 voters=[['a'],['a','b']]; b start term=1; a stored vote=[1,'a'] entries=[[1,1,10]]; a commit last=1
+a removal: a start term=1 voters=['a','b']; b start term=1; a stored vote=[1,'a'] entries=[[1,1,10]]; a commit last=1
+the first voters: a start protocol='multi-paxos' term=1; c start term=0; a members last=9 voters=['c']; b grant term=1 to='a'; a propose term=1";
+    for (what, trace) in cases.lines().filter_map(|it| it.split_once(": ")) {
+        let report = report(&lines(trace));
+        assert_eq!((report.violations, report.malformed), (vec![], None), "{what}");
+    }
+}
+
+#[test]
+fn endless_gaps_voters_and_names_are_not_kept() {
+    let mut checker = Checker::default();
+    let gaps = (1..=window::RUNS + 9)
+        .map(|it| format!("b stored entries=[[{0},11,0]]; b ack term=11 last={0}", 2 * it));
+    let voters = (1..=window::NODES).map(|it| format!("b members last={it} voters=[{it}]"));
+    for line in [PAXOS.into()]
+        .into_iter()
+        .chain(gaps)
+        .chain(voters)
+        .flat_map(|it| lines(&it))
+    {
+        checker.line(line.as_bytes());
+    }
+    let (report, node) = (checker.report(), &checker.cluster.nodes[&event::Name("b".into())]);
+    assert!(node.disk.is_none() && node.earlier_voters.len() == window::VOTER_SETS);
+    assert!(report.violations.is_empty() && report.malformed.unwrap().1.contains("more than 1000 nodes"));
 }

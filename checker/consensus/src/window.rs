@@ -4,6 +4,12 @@ use std::collections::BTreeMap;
 
 pub(crate) const ENTRIES: usize = 50_000;
 pub(crate) const TERMS: usize = 10_000;
+/// The stretches of one term, without gaps, in one log.
+pub(crate) const RUNS: usize = 2_000;
+/// The sets of voters that one node has used.
+pub(crate) const VOTER_SETS: usize = 100;
+/// A node can't be forgotten, so more than these end the check.
+pub(crate) const NODES: usize = 1_000;
 
 /// Keeps the highest keys.
 pub(crate) fn trim<K: Ord, V>(map: &mut BTreeMap<K, V>, size: usize) {

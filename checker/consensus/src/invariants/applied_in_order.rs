@@ -1,13 +1,13 @@
 //! A state gets each command once, in the order of the log (Raft, section 5.3).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::Content;
 use crate::evidence::AFTER;
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "applied-in-order",
     needs: &[AFTER],
-    is_only_raft: false,
+    in_paxos: InPaxos::Same,
     start: || Box::new(check),
 };
 

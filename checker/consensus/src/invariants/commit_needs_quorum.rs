@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::{Kind, Name, Position};
 use crate::evidence::{ACK, APPLY, LOG, MEMBERS, PROPOSE, START, VOTERS, VOTES};
 use crate::quorum;
@@ -12,7 +12,7 @@ use crate::window::{self, ENTRIES};
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "commit-needs-quorum",
     needs: &[VOTERS | PROPOSE | ACK, VOTERS | START | LOG | APPLY | VOTES],
-    is_only_raft: false,
+    in_paxos: InPaxos::Needs(&[START | MEMBERS | VOTERS | LOG | APPLY]),
     start: || {
         let mut memory = Default::default();
         Box::new(move |step| check(&mut memory, step))
@@ -59,7 +59,7 @@ fn check_slot(acceptors: &mut Acceptors, &Step { cluster, event, .. }: &Step<'_>
     let entry = event
         .entry
         .as_ref()
-        .filter(|it| !cluster.applied.contains_key(&it.index))?;
+        .filter(|it| it.index > cluster.inherited && !cluster.applied.contains_key(&it.index))?;
     let [first, last] = [0, u64::MAX].map(|term| Position {
         index: entry.index,
         term,

@@ -1,15 +1,17 @@
 //! A node stores its term, its vote and its entries before it vouches for them (Raft, figure 2).
 //!
-//! A stored later term excuses it. One batch may pass through several terms, and stores only where it has ended.
+//! A stored later term excuses it. One batch may pass through several terms, and stores only where it has ended. In Paxos, an
+//! acceptor that knows a slot to be chosen has nothing to write, so an acknowledgement needs only the slot, in any ballot.
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
+use crate::disk::Disk;
 use crate::event::{Kind, Position};
 use crate::evidence::{ACK, GRANT, LOG, START, TERMS, VOTES};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "durable-first",
     needs: &[START | TERMS | VOTES | GRANT, START | TERMS | LOG | ACK],
-    is_only_raft: false,
+    in_paxos: InPaxos::Needs(&[START | TERMS | VOTES | GRANT, START | LOG | ACK]),
     start: || Box::new(check),
 };
 
@@ -18,6 +20,11 @@ fn check(step: &Step<'_>) -> Option<Breach> {
         cluster, node, event, ..
     } = step;
     let (term, disk) = (event.term?, node.present_disk()?);
+    if event.kind == Kind::Ack && !cluster.is_raft() {
+        let last = event.last?.index;
+        let missing = disk.first_missing(event.first.unwrap_or(last), last, |_| true)?;
+        return Some(not_stored(missing, term, disk));
+    }
     let did = match event.kind {
         Kind::Grant => "granted a vote",
         Kind::Ack => "acknowledged entries",
@@ -42,19 +49,17 @@ fn check(step: &Step<'_>) -> Option<Breach> {
         return (!is_stored).then(|| Breach::new(what(), [disk.term_line]).needing(TERMS | VOTES));
     }
     let last = event.last.filter(|_| event.kind == Kind::Ack)?;
-    let missing = match cluster.is_raft() {
-        true => {
-            let leaders_end = cluster.entries.branches.get(&term).map(|it| Position {
-                index: it.highest,
-                term,
-            });
-            let entry = last
-                .position()
-                .or_else(|| cluster.entries.at(leaders_end?, last.index));
-            (!disk.holds(entry.map_or(last, Into::into))).then_some(last.index)
-        }
-        false => disk.first_missing(event.first.unwrap_or(last.index), last.index, |_| true),
-    }?;
-    let what = format!("acknowledged entry {missing} in term {term}, but had not stored it");
-    Some(Breach::new(what, [disk.log_line]).needing(TERMS | LOG))
+    let leaders_end = cluster.entries.branches.get(&term).map(|it| Position {
+        index: it.highest,
+        term,
+    });
+    let entry = last
+        .position()
+        .or_else(|| cluster.entries.at(leaders_end?, last.index));
+    (!disk.holds(entry.map_or(last, Into::into))).then(|| not_stored(last.index, term, disk).needing(TERMS))
+}
+
+fn not_stored(index: u64, term: u64, disk: &Disk) -> Breach {
+    let what = format!("acknowledged entry {index} in term {term}, but had not stored it");
+    Breach::new(what, [disk.log_line]).needing(LOG)
 }

@@ -1,14 +1,14 @@
 //! A leader has every entry that was committed in an earlier term (Raft, section 5.4). In Paxos it may fetch them later, but
 //! proposes no other value for their slots (Paxos Made Simple, P2b).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::Kind;
-use crate::evidence::{ASK, PROPOSE};
+use crate::evidence::{APPLY, ASK, PROPOSE};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "leader-completeness",
     needs: &[ASK | PROPOSE],
-    is_only_raft: false,
+    in_paxos: InPaxos::Needs(&[PROPOSE | APPLY]),
     start: || Box::new(check),
 };
 

@@ -1,6 +1,6 @@
 //! A leader has the votes of a majority of the voters, and in joint consensus of both groups (Raft, sections 5.2 and 6).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::Name;
 use crate::evidence::{ASK, GRANT, MEMBERS, PROPOSE, START, VOTERS};
 use crate::quorum;
@@ -8,7 +8,7 @@ use crate::quorum;
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "leader-needs-quorum",
     needs: &[ASK | GRANT | PROPOSE | VOTERS],
-    is_only_raft: false,
+    in_paxos: InPaxos::Needs(&[START | MEMBERS | VOTERS | GRANT | PROPOSE]),
     start: || Box::new(check),
 };
 
@@ -23,6 +23,8 @@ fn check(step: &Step<'_>) -> Option<Breach> {
                 quorum::evidence_of_voters(cluster),
             )
         }
+        // The voters of the next slot are unknown.
+        false if *cluster.slot_voters.first_key_value()?.0 > cluster.commit => return None,
         // A ballot is for all slots from some slot on, which the trace does not name.
         false => (
             cluster.slot_voters.values().rev().map(|it| &it.0).collect(),

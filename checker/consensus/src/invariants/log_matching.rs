@@ -1,13 +1,13 @@
 //! An index and a term identify one entry, and in Raft also all entries before it (Raft, section 5.3).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::{Entry, Kind, Position};
 use crate::evidence::{LOG, PROPOSE};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "log-matching",
     needs: &[LOG, PROPOSE],
-    is_only_raft: false,
+    in_paxos: InPaxos::Same,
     start: || Box::new(check),
 };
 

@@ -44,14 +44,30 @@ pub(crate) const ALL: &[Invariant] = &[
 pub(crate) struct Invariant {
     pub(crate) name: &'static str,
     /// It can find something if the trace has any one of these sets.
-    pub(crate) needs: &'static [Evidence],
-    is_only_raft: bool,
+    needs: &'static [Evidence],
+    in_paxos: InPaxos,
     pub(crate) start: fn() -> Check,
 }
 
+/// What becomes of an invariant in Multi-Paxos.
+enum InPaxos {
+    Same,
+    /// It rests on other evidence.
+    Needs(&'static [Evidence]),
+    /// It is no rule of that protocol.
+    Void,
+}
+
 impl Invariant {
+    pub(crate) fn needs(&self, cluster: &Cluster) -> &'static [Evidence] {
+        match self.in_paxos {
+            InPaxos::Needs(needs) if !cluster.is_raft() => needs,
+            _ => self.needs,
+        }
+    }
+
     pub(crate) fn applies(&self, cluster: &Cluster) -> bool {
-        cluster.is_raft() || !self.is_only_raft
+        cluster.is_raft() || !matches!(self.in_paxos, InPaxos::Void)
     }
 }
 

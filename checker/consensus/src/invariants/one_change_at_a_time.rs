@@ -1,6 +1,6 @@
 //! A leader appends a change of members only when the one before it is committed (Ongaro's thesis, section 4.1).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::{Content, Kind};
 use crate::evidence::{ACK, LOG, PROPOSE, START, VOTERS, VOTES};
 use crate::quorum;
@@ -8,7 +8,7 @@ use crate::quorum;
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "one-change-at-a-time",
     needs: &[VOTERS | PROPOSE | ACK, VOTERS | START | LOG | VOTES],
-    is_only_raft: true,
+    in_paxos: InPaxos::Void,
     start: || Box::new(check),
 };
 

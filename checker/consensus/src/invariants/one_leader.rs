@@ -1,13 +1,13 @@
 //! A term has at most one leader (Raft, section 5.2).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::Kind;
 use crate::evidence::PROPOSE;
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "one-leader",
     needs: &[PROPOSE],
-    is_only_raft: false,
+    in_paxos: InPaxos::Same,
     start: || Box::new(check),
 };
 

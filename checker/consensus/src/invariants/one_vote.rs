@@ -1,12 +1,12 @@
 //! A node votes for at most one candidate in a term (Raft, section 5.2).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::evidence::{GRANT, VOTES};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "one-vote",
     needs: &[GRANT, VOTES],
-    is_only_raft: false,
+    in_paxos: InPaxos::Same,
     start: || Box::new(check),
 };
 

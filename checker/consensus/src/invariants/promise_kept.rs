@@ -1,7 +1,7 @@
 //! What a node has stored or vouched for stays on its disk, also across a restart. Only a later leader may replace entries, and
 //! never those that were committed before it (Raft, sections 5.3 and 5.4).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::disk::Disk;
 use crate::event::Kind;
 use crate::evidence::{ACK, GRANT, LOG, PROPOSE, START, TERMS};
@@ -9,7 +9,7 @@ use crate::evidence::{ACK, GRANT, LOG, PROPOSE, START, TERMS};
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "promise-kept",
     needs: &[START | LOG, START | TERMS, START | ACK, START | GRANT],
-    is_only_raft: false,
+    in_paxos: InPaxos::Needs(&[START | LOG, START | TERMS, START | GRANT]),
     start: || Box::new(check),
 };
 
@@ -46,7 +46,9 @@ fn check(step: &Step<'_>) -> Option<Breach> {
         .changes_log()
         .then(|| lost_entry(step, before, now))??;
     breach.what = format!("{lost} {}", breach.what);
-    Some(breach.needing(if is_start { 0 } else { LOG }))
+    // A `start` may name its snapshot and leave out its log.
+    let shows_log = is_start && step.event.entries.is_some();
+    Some(breach.needing(if shows_log { 0 } else { LOG }))
 }
 
 fn lost_entry(

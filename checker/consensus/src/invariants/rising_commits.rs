@@ -1,13 +1,13 @@
 //! The commit index of a process never falls (Raft, figure 2).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::Kind;
 use crate::evidence::{COMMIT, START};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "rising-commits",
     needs: &[START | COMMIT],
-    is_only_raft: false,
+    in_paxos: InPaxos::Same,
     start: || Box::new(check),
 };
 

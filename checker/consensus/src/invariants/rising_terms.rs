@@ -2,14 +2,14 @@
 //!
 //! One batch may store a new term and then send the answers of the old one, so answers are compared only with answers.
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::Kind;
 use crate::evidence::{ACK, GRANT, START, TERMS};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "rising-terms",
     needs: &[START | TERMS, GRANT, ACK],
-    is_only_raft: false,
+    in_paxos: InPaxos::Needs(&[START | TERMS, GRANT]),
     start: || Box::new(check),
 };
 

@@ -1,12 +1,12 @@
 //! All nodes commit and apply the same entry at an index, also by way of snapshots (state machine safety; Raft, section 5.4.3).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::evidence::{APPLY, PROPOSE};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "same-entries",
     needs: &[APPLY, PROPOSE],
-    is_only_raft: false,
+    in_paxos: InPaxos::Needs(&[APPLY]),
     start: || Box::new(check),
 };
 

@@ -1,13 +1,13 @@
 //! The voters that a node uses, or that a snapshot names, are those of the log at that entry (Raft, sections 6 and 7).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::Kind;
 use crate::evidence::{MEMBERS, SNAPSHOT, VOTERS};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "same-members",
     needs: &[MEMBERS, SNAPSHOT | VOTERS],
-    is_only_raft: false,
+    in_paxos: InPaxos::Same,
     start: || Box::new(check),
 };
 

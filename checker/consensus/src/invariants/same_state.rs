@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::cluster::Shown;
 use crate::event::{Content, Kind, Name};
 use crate::evidence::{APPLY, CAPTURE, SNAPSHOT, STATE};
@@ -11,7 +11,7 @@ use crate::window::{self, ENTRIES};
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "same-state",
     needs: &[CAPTURE | SNAPSHOT | APPLY, STATE],
-    is_only_raft: false,
+    in_paxos: InPaxos::Same,
     start: || {
         let mut memory = Default::default();
         Box::new(move |step| check(&mut memory, step))

@@ -1,13 +1,13 @@
 //! A node votes only for a candidate whose log is at least as up to date as its own (Raft, section 5.4.1).
 
-use super::{Breach, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::Kind;
 use crate::evidence::{ASK, GRANT, LOG, PROPOSE, START};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "vote-up-to-date",
     needs: &[START | LOG | ASK | GRANT | PROPOSE],
-    is_only_raft: true,
+    in_paxos: InPaxos::Void,
     start: || Box::new(check),
 };
 
