@@ -11,6 +11,7 @@
 //! - [`registry`]: the list of protocols. [`facts`]: what each supports, such as leaders or leases.
 //! - [`invariant`]: properties that must hold after every step. Each protocol has its own, from its paper.
 //! - [`input_log`]: the recorded inputs of a core, from which its steps can be replayed.
+//! - `trace`: the steps of Raft and Multi-Paxos as lines of text, in the format that other implementations can write, too.
 //! - [`durable`]: actions that wait for the disk. [`snapshot_transfer`]: snapshots sent in chunks. `common`: quorums,
 //!   read rounds, snapshot bookkeeping and log compaction, which several protocols share.
 //! - [`raft`], [`multi_paxos`], [`viewstamped`], [`zab`]: the protocols with a log, one folder each. All serve the same
@@ -22,7 +23,7 @@
 //! - [`codec`]: the binary format of messages, records and commands, with limits on decoding. [`coded!`] implements it
 //!   for a struct or an enum.
 //!
-//! Two import cycles are deliberate. [`Protocol`] lists its [`Invariant`]s, which are generic over it. And a [`Config`]
+//! Two import cycles are deliberate. [`Protocol`] lists its [`Invariant`]s, which are generic over it, as is its tracer. And a [`Config`]
 //! names its [`Defect`], whose catalogue is collected from the store and the protocols, so that each bug is declared
 //! next to the code that it changes.
 
@@ -42,6 +43,8 @@ pub mod raft;
 pub mod registry;
 pub mod snapshot_transfer;
 pub mod store;
+#[doc(hidden)]
+pub mod trace;
 pub mod viewstamped;
 pub mod zab;
 

@@ -27,6 +27,7 @@ use crate::codec::{Decode, DecodeError, Encode};
 use crate::config::{Config, NodeId};
 use crate::facts::Facts;
 use crate::invariant::Invariant;
+use crate::trace::{self, Tracer};
 
 /// A client's command, opaque to the protocol. Shared, because a leader hands one to every peer.
 pub type Command = Arc<[u8]>;
@@ -303,6 +304,12 @@ pub trait Protocol: Sized {
     #[doc(hidden)]
     fn kind_of_message(message: &Self::Message) -> Option<&'static str> {
         message.coded_variant()
+    }
+
+    /// A tracer for one process, if the format of traces covers this protocol.
+    #[doc(hidden)]
+    fn tracer(_config: &Config) -> Option<Result<Tracer<Self>, trace::Error>> {
+        None
     }
 }
 

@@ -20,6 +20,7 @@ use crate::event::{ClientRequest, Event, Outcome, Request, RoleChange, SharedVie
 use crate::input_log;
 use crate::longest_heartbeat_gap::LeaderSilence;
 use crate::ticks::Ticks;
+use crate::trace::Trace;
 use crate::transport::Link;
 use crate::wal::{Wal, Write};
 
@@ -60,6 +61,7 @@ pub(crate) struct Driver<P: Protocol> {
     reads: Vec<Query>,
     ticks: Ticks,
     steps: Option<input_log::Writer<P::Message>>,
+    trace: Option<Trace<P>>,
 }
 
 impl<P: Protocol<Message: Send> + 'static> Driver<P> {
@@ -102,6 +104,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
             reads: Vec::new(),
             ticks: Ticks::new(false),
             steps: None,
+            trace: None,
         }
     }
 
@@ -116,6 +119,11 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
     /// Sets where its inputs are recorded.
     pub(crate) fn with_steps(self, steps: Option<input_log::Writer<P::Message>>) -> Self {
         Driver { steps, ..self }
+    }
+
+    /// Sets where its events are reported.
+    pub(crate) fn with_trace(self, trace: Option<Trace<P>>) -> Self {
+        Driver { trace, ..self }
     }
 
     pub(crate) fn view(&self) -> SharedView {
@@ -154,7 +162,10 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
         if let Some(steps) = &mut self.steps {
             steps.note(&input);
         }
-        self.core.step(input, &mut self.effects);
+        match &mut self.trace {
+            Some(trace) => trace.step(&mut self.core, input, &mut self.effects),
+            None => self.core.step(input, &mut self.effects),
+        }
     }
 
     fn take(&mut self, event: Event<P::Message>) -> anyhow::Result<()> {
@@ -252,6 +263,9 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
             steps
                 .flush(!self.effects.is_empty())
                 .context("failed to record steps")?;
+        }
+        if let Some(trace) = &self.trace {
+            trace.check()?;
         }
         let mut writes = Vec::new();
         let mut effects = std::mem::take(&mut self.effects);

@@ -7,13 +7,14 @@
 //! - `wal`: the write-ahead log and the snapshot, with checksums, group commit and recovery.
 //! - `recovery`: starts a core from the disk. [`offline`]: reads and writes the disk without a running node.
 //! - [`input_log`]: an optional recording of all inputs of the core, for checking invariants.
+//! - `trace`: an optional report of what the node stores, sends and applies.
 //! - `applied_checksums`, `longest_heartbeat_gap`: measurements that the API reports. [`fuzzing`]: entry points for fuzzers.
 //! - `transport`: framed TCP between peers.
 //! - `api`: HTTP and JSON for clients.
 //!
 //! **Invariant.** The driver never waits for a disk, a socket or a client. Each of these has a bounded queue. A full
-//! queue drops messages to peers (the protocol retransmits) and refuses clients. Only the input log is written
-//! synchronously, and it is never synced.
+//! queue drops messages to peers (the protocol retransmits) and refuses clients. Only the input log and the trace are written
+//! synchronously, and they are never synced.
 
 mod api;
 mod applied_checksums;
@@ -28,6 +29,7 @@ mod options;
 mod recovery;
 mod run;
 mod ticks;
+mod trace;
 mod transport;
 mod wal;
 

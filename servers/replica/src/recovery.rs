@@ -6,6 +6,7 @@ use anyhow::Context as _;
 use partita_protocols::input_log::Start;
 use partita_protocols::{Config, Effect, OnDisk, Protocol, Random, RecordSource as _, Records};
 
+use crate::trace::Trace;
 use crate::{input_log, wal};
 
 /// A recovered core, and its open log.
@@ -16,6 +17,7 @@ pub(crate) struct Recovered<P: Protocol> {
     pub(crate) log: wal::Opened,
     /// Where its steps are recorded, if they are.
     pub(crate) steps: Option<input_log::Writer<P::Message>>,
+    pub(crate) trace: Option<Trace<P>>,
 }
 
 /// Recovers from the log in this directory, and makes it if there is none.
@@ -38,15 +40,17 @@ pub(crate) fn recover<P: Protocol>(
         effects,
         log,
         steps: None,
+        trace: None,
     })
 }
 
-/// The same for a core whose steps are recorded in `file`. The first is this one, so all records are in memory at once.
+/// The same for a core whose steps are recorded in `file`, or traced. Both begin with the disk, so all records are in memory at once.
 pub(crate) fn recover_recorded<P: Protocol>(
     directory: &Path,
     config: Config,
     random: Random,
-    file: &Path,
+    file: Option<&Path>,
+    mut trace: Option<Trace<P>>,
 ) -> anyhow::Result<Recovered<P>> {
     let mut opening = wal::open(directory, wal::SEGMENT_BYTES)?;
     let mut source = &mut opening.records;
@@ -58,14 +62,19 @@ pub(crate) fn recover_recorded<P: Protocol>(
     };
     let log = opening.finish()?;
     let mut effects = Vec::new();
-    let disk = OnDisk::new(start.snapshot.as_deref(), &start.records);
-    let core = P::recover(config, disk, random, &mut effects)?;
-    let steps = input_log::Writer::open(file, start)
-        .with_context(|| format!("failed to write {}", file.display()))?;
+    let disk = || OnDisk::new(start.snapshot.as_deref(), &start.records);
+    let core = P::recover(config, disk(), random, &mut effects)?;
+    if let Some(trace) = &mut trace {
+        trace.start(disk(), &core, &effects);
+    }
+    let steps = file.map(|file| {
+        input_log::Writer::open(file, start).with_context(|| format!("failed to write {}", file.display()))
+    });
     Ok(Recovered {
         core,
         effects,
         log,
-        steps: Some(steps),
+        steps: steps.transpose()?,
+        trace,
     })
 }

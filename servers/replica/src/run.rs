@@ -19,6 +19,7 @@ use crate::driver::Driver;
 use crate::event::Event;
 use crate::options::NodeOptions;
 use crate::recovery::{Recovered, recover, recover_recorded};
+use crate::trace::Trace;
 use crate::transport::{self, Link};
 use crate::wal::{Wal, WalEvent};
 
@@ -90,9 +91,10 @@ where
     let (events, events_queue) = mpsc::channel(EVENTS_MAX);
     let directory = options.data.join("wal");
     let random = random();
+    let trace = Trace::<P>::from_environment(&config)?;
     let recovering = tokio::task::spawn_blocking(move || match options.steps {
-        None => recover::<P>(&directory, config, random),
-        Some(file) => recover_recorded(&directory, config, random, &file),
+        None if trace.is_none() => recover::<P>(&directory, config, random),
+        file => recover_recorded(&directory, config, random, file.as_deref(), trace),
     });
     let recovered = recovering
         .await?
@@ -102,6 +104,7 @@ where
         effects,
         log,
         steps,
+        trace,
     } = recovered;
     let status = core.status();
     info!(
@@ -141,7 +144,8 @@ where
     let store = Store::with_defect(options.defect);
     let driver = Driver::new(me, core, effects, store, wal, links, &events)
         .with_leases(options.lease_reads)
-        .with_steps(steps);
+        .with_steps(steps)
+        .with_trace(trace);
     let api = Api {
         me,
         defect: options.defect,

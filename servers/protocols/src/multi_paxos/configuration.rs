@@ -35,7 +35,7 @@ impl Configuration {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configurations {
     /// In order of their first slots; at least one, which is that of the first slot not known to be chosen.
-    list: Vec<Configuration>,
+    pub(super) list: Vec<Configuration>,
 }
 
 impl Configurations {

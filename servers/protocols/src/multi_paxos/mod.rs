@@ -28,6 +28,7 @@
 //! | `configuration.rs`, `membership_change.rs` | who the members are, slot by slot, and how they change | Lamport, end of section 3 |
 //! | `leader_transfer.rs` | the leader lets another node lead | |
 //! | `log.rs`, `wal_record.rs` | the slots, in memory and on disk | |
+//! | `trace.rs` | records and messages as the lines of a trace | |
 //! | `invariants/` | the properties of the papers, as checks that the simulator makes after every step | Lamport 2.2 |
 //!
 //! # Further details
@@ -60,6 +61,7 @@ mod read;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod trace;
 mod value;
 mod wal_record;
 

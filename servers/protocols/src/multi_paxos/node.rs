@@ -21,6 +21,7 @@ use crate::invariant::Invariant;
 use crate::protocol::{
     self, Administration, Effect, Input, OnDisk, Protocol, RecoverError, RequestId, Status, WriteId,
 };
+use crate::trace::{self, Tracer};
 
 pub(super) type Effects = Vec<Effect<Message>>;
 
@@ -182,6 +183,10 @@ impl Protocol for MultiPaxos {
 
     fn members(&self) -> Vec<NodeId> {
         self.configurations.current().members.clone()
+    }
+
+    fn tracer(config: &Config) -> Option<Result<Tracer<Self>, trace::Error>> {
+        Some(super::trace::tracer(config))
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {

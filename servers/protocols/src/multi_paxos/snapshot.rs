@@ -22,9 +22,9 @@ const RECORD_SLOTS_MAX: usize = 1024;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Contents {
     /// The last slot that was applied.
-    index: u64,
+    pub(super) index: u64,
     /// The configurations of later slots, including pending ones, since the slots that chose them are compacted.
-    configurations: Configurations,
+    pub(super) configurations: Configurations,
     /// The state of the store.
     state: Arc<[u8]>,
 }

@@ -84,7 +84,7 @@ impl Membership {
     }
 
     /// The groups that each need a majority: one, or two during a change.
-    fn groups(&self) -> impl Iterator<Item = &[NodeId]> {
+    pub(super) fn groups(&self) -> impl Iterator<Item = &[NodeId]> {
         let outgoing = self.is_joint().then_some(&self.outgoing[..]);
         [&self.voters[..]].into_iter().chain(outgoing)
     }

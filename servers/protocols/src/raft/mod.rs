@@ -27,6 +27,7 @@
 //! | `snapshot.rs` | cutting the log, and sending a snapshot to those who are behind | paper 7, thesis 5 |
 //! | `membership.rs`, `membership_change.rs` | changing the members: learners, joint consensus | paper 6, thesis 4.2, 4.3 |
 //! | `leader_transfer.rs` | transferring leadership | thesis 3.10 |
+//! | `trace.rs` | records and messages as the lines of a trace | |
 //! | `invariants/` | the properties that the paper proves, as checks that the simulator makes after every step | figure 3 |
 //!
 //! # Three rules that hold everywhere
@@ -63,6 +64,7 @@ mod read;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod trace;
 mod wal_record;
 
 pub use defects::DEFECTS;

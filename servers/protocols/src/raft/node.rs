@@ -18,6 +18,7 @@ use crate::protocol::{
     self, Administration, Effect, Input, OnDisk, Protocol, RecoverError, RequestId, Status, WriteId,
 };
 use crate::snapshot_transfer::Arriving;
+use crate::trace::{self, Tracer};
 
 use std::collections::BTreeSet;
 
@@ -161,6 +162,10 @@ impl Protocol for Raft {
 
     fn kind_of_message(message: &Message) -> Option<&'static str> {
         message.body.coded_variant()
+    }
+
+    fn tracer(config: &Config) -> Option<Result<Tracer<Self>, trace::Error>> {
+        Some(Ok(super::trace::tracer(config)))
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {
