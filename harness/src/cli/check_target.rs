@@ -36,7 +36,11 @@ pub(super) fn main(system: &Arguments) -> Result<Verdict, Failure> {
         ));
     }
     let verdict = check.verdict()?;
-    if verdict == Verdict::Valid {
+    if verdict == Verdict::Valid && !check.open.is_empty() {
+        print(
+            "\nThe nodes start, and the clients' calls work. But look at what had no result: its call may be wrong, or was turned down.\n",
+        );
+    } else if verdict == Verdict::Valid {
         print(
             "\nThe nodes start, and the calls above work. `partita run` adds concurrent clients and faults.\n",
         );

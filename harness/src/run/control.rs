@@ -146,8 +146,8 @@ pub(crate) fn explain(
             it.fault
                 .is_none_or(|(name, _)| had.contains(&Need::Fault(name.into())))
         })
-        .find_map(|it| it.failure(plan, directory, is_cancelled))
-        .filter(|failed| failed.checks.iter().any(|it| checks.contains(it)))
+        .filter_map(|it| it.failure(plan, directory, is_cancelled))
+        .find(|failed| failed.checks.iter().any(|it| checks.contains(it)))
 }
 
 impl Trial {
@@ -216,7 +216,7 @@ impl Trial {
         let time = facts.start_limit + 4 * facts.recovery_limit + Duration::from_millis(LOAD_MS);
         let outcome = subprocess::run(&control, folder, &["--control"], time, is_cancelled)?;
         let checks = Vec::from_iter(outcome.failed().filter(|&it| may_explain(it)));
-        if outcome.verdict == Verdict::HarnessFailure {
+        if [Verdict::HarnessFailure, Verdict::Unknown].contains(&outcome.verdict) {
             return Ok(Ending::Open(outcome.reason));
         }
         let of_trace = outcome
@@ -240,6 +240,7 @@ impl Trial {
                     .is_some_and(|it: &FaultCount| it.took > 0)
             };
             return Ok(match self.fault.is_none_or(|it| took(it.0)) {
+                true if outcome.ops.values().all(|it| it.ok == 0) => Ending::Open(outcome.reason.clone()),
                 true => Ending::Passed(of_trace.map(|it| it.reason.clone())),
                 false => Ending::Open(why_no_effect(&outcome.run_dir).unwrap_or(outcome.reason)),
             });
@@ -307,11 +308,20 @@ impl Failed {
     /// It follows "it fails".
     pub(crate) fn suspects(&self) -> String {
         let Trial { what, tries, .. } = self.trial;
+        let has_lost = self.trial.fault.is_some_and(|it| it.0 == STOP)
+            && self.checks.iter().any(|it| it.is_of_history());
+        let cure = if has_lost {
+            " (if it need not keep its data, write without_faults = [\"crashes\", \"stop\"] under [run])"
+        } else {
+            ""
+        };
         let suspect = match self.checks[..] {
             [CheckKind::Consensus] => "the nodes report their steps".into(),
             _ => format!("the definition describes {tries}"),
         };
-        format!("with one client and {what}, so either {suspect} wrongly, or the system is wrong even then")
+        format!(
+            "with one client and {what}, so either {suspect} wrongly, or the system is wrong even then{cure}"
+        )
     }
 
     /// What it means for the violation of the run in this directory.

@@ -46,17 +46,25 @@ impl Secrets {
         let given = BTreeSet::from_iter(lines)
             .into_iter()
             .flat_map(|it| found_secrets(&it));
+        let given = Vec::from_iter(given);
+        let placeholders = Vec::from_iter(
+            given
+                .iter()
+                .filter_map(|it| Some(it.strip_prefix('{')?.split('}').next()?.to_owned())),
+        );
         // Paths, pointers and placeholders only say where a secret is.
-        let given = given.filter(|it| !it.starts_with(['/', '.', '{', '[']));
+        let given = given
+            .into_iter()
+            .filter(|it| !it.starts_with(['/', '.', '{', '[']));
         let settings = definition
             .iter()
             .filter_map(|it| it.parse::<toml::Table>().ok())
             .flat_map(texts);
         let variables = std::env::vars_os()
             .map(|(name, value)| (name.display().to_string(), value.display().to_string()));
-        let whole = settings
-            .chain(variables)
-            .filter(|(name, value)| is_whole_secret(name, value));
+        let whole = settings.chain(variables).filter(|(name, value)| {
+            is_whole_secret(name, value) || placeholders.contains(name) && !value.starts_with(['/', '.', '{'])
+        });
         let given = given.chain(whole.map(|it| it.1));
         let is_word = |it: &String| {
             it.len() < LENGTH_MIN
@@ -282,10 +290,10 @@ mod tests {
     #[test]
     fn the_value_of_a_variable_is_hidden_whatever_signs_it_has() {
         let folder = tempfile::tempdir().unwrap();
-        let definition = "[node.environment]\nDB_PASSWORD = 'Xy7;made-up'\nRING_KEY = '/Made+Up3'\nTOKEN_FILE = '/etc/t'\nMODE = 'Fast2Go'";
+        let definition = "command = 'db --token {ring}'\nvariables.ring = 'Made4Up4'\n[node.environment]\nDB_PASSWORD = 'Xy7;made-up'\nRING_KEY = '/Made+Up3'\nTOKEN_FILE = '/etc/t'\nMODE = 'Fast2Go'";
         fs::write(folder.path().join("definition.toml"), definition).unwrap();
-        let hidden = Secrets::given(folder.path()).hide("Xy7;made-up /Made+Up3 /etc/t Fast2Go");
-        assert_eq!(hidden, "*** *** /etc/t Fast2Go");
+        let hidden = Secrets::given(folder.path()).hide("Made4Up4 Xy7;made-up /Made+Up3 /etc/t Fast2Go");
+        assert_eq!(hidden, "*** *** *** /etc/t Fast2Go");
     }
 
     #[test]

@@ -129,7 +129,7 @@ fn system(table: &str, workload: &str, mode: &str, calls: &str) -> tempfile::Tem
     let text = format!(
         "[node]\ncommand = 'python3 -S server.py {mode} {{address}} {{name}} {{shared}}'\nenvironment.TABLE = '{table}'\n\
          [cluster]\nrecovery_limit = '{patience}s'\n[client]\nfail = 503\n\
-         [run]\nworkload = '{workload}'\nnodes = {nodes}\nconcurrency = 3\nrate = 80\n{calls}"
+         [run]\nwithout_faults = ['crashes', 'stop']\nworkload = '{workload}'\nnodes = {nodes}\nconcurrency = 3\nrate = 80\n{calls}"
     );
     fs::write(home.path().join("toy.toml"), text).unwrap();
     fs::write(home.path().join("tally.py"), SCRIPT).unwrap();

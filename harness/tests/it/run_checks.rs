@@ -94,7 +94,9 @@ fn check(column: usize, mode: &str, code: i32) -> Option<serde_json::Value> {
         assert_eq!(again.status.code(), Some(code), "{told}");
         let taken_over = told.lines().find(|it| it.contains("are the run's own")).unwrap();
         assert!(
-            taken_over.contains("processes") && !taken_over.contains("leaders"),
+            taken_over.contains("recovery")
+                && !taken_over.contains("processes")
+                && !taken_over.contains("leaders"),
             "{told}"
         );
     }

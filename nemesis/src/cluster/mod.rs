@@ -447,17 +447,6 @@ impl Cluster {
         (0..self.len()).flat_map(of_node).collect()
     }
 
-    /// How a node has ended, each time that a fault explains it.
-    #[doc(hidden)]
-    pub fn excused_exits_of(&self, node: usize) -> Vec<String> {
-        self.nodes[node]
-            .exits()
-            .expected
-            .iter()
-            .map(ToString::to_string)
-            .collect()
-    }
-
     /// Begins to interfere with links on behalf of a fault; returns once it is in force. Each fault is undone by
     /// itself, whatever others do to the same links.
     pub async fn impose(

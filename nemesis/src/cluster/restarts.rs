@@ -68,6 +68,17 @@ impl Cluster {
         exits
     }
 
+    /// How a node has ended, each time that a fault explains it.
+    #[doc(hidden)]
+    pub fn excused_exits_of(&self, node: usize) -> Vec<String> {
+        self.nodes[node]
+            .exits()
+            .expected
+            .iter()
+            .map(ToString::to_string)
+            .collect()
+    }
+
     /// Restarts the nodes that exited because of a fault. That can still happen shortly after everything was healed.
     pub fn restart_excused(&self) -> Result<(), ClusterError> {
         let is_down =

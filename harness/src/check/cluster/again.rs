@@ -8,7 +8,7 @@ use partita_reports::run::Summary;
 
 use super::ClusterChecks;
 use crate::check::liveness::{Liveness, Stored};
-use crate::check::node_record::NodeRecord;
+use crate::check::node_record::{Event, NodeRecord};
 use crate::os::files;
 use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, CheckResults};
@@ -26,7 +26,12 @@ pub(crate) fn check(
     if !run.is_dir() {
         return Ok(results);
     }
-    let record = NodeRecord::read(run)?;
+    let mut record = NodeRecord::read(run)?;
+    // A killed run has not recorded its restarts.
+    record.header.follows_statuses &= record
+        .entries
+        .iter()
+        .any(|it| matches!(it.event, Event::Started {}));
     if let Some(stored) = Stored::read(run)? {
         let liveness = Liveness::measure(stored.conditions, history, &record);
         for (kind, outcome) in liveness.checks() {

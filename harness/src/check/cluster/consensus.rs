@@ -24,7 +24,7 @@ pub(crate) fn check(
     let harm = match of_history {
         all if all.iter().any(|it| it.verdict == Verdict::Invalid) => " Clients saw a violation, too.",
         all @ [_, ..] if all.iter().all(|it| it.verdict == Verdict::Valid) => {
-            " No client saw harm in this run."
+            " No client saw a wrong result."
         }
         _ => "",
     };

@@ -91,6 +91,8 @@ pub(crate) struct Clients {
     pub(super) operations: Operations,
     /// Only a control records them.
     pub(super) calls: Option<Mutex<Calls>>,
+    /// The client of a control rests while all nodes restart, so that it meets no half of a cluster.
+    pub(super) is_resting: watch::Sender<bool>,
 }
 
 impl Clients {
@@ -164,6 +166,9 @@ async fn worker(
                     due if due <= Instant::now() => tokio::task::yield_now().await,
                     begin => tokio::time::sleep_until(begin).await,
                 },
+            }
+            if clients.calls.is_some() {
+                drop(clients.is_resting.subscribe().wait_for(|&it| !it).await);
             }
         };
         tokio::select! {

@@ -459,6 +459,7 @@ impl LiveCluster {
             factory,
             concurrency: plan.concurrency,
             ready: ready.into(),
+            is_resting: Default::default(),
             calls: plan.is_control.then(Default::default),
             operations: Operations::new(
                 plan,

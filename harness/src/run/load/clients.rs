@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use futures_util::future::{LocalBoxFuture, OptionFuture};
-use partita_history::FaultPhase;
+use partita_history::{FaultOutcome, FaultPhase};
 use partita_nemesis::{Cluster, schedule};
 use tokio::sync::watch;
 
@@ -25,6 +25,7 @@ use crate::run::lock;
 use crate::run::observe::controller_observations::Observations;
 use crate::run::recovery::replica_catch_up;
 use crate::verdict::EndReason;
+use crate::verdict::groups::need::STOP;
 
 pub(super) struct Clients;
 
@@ -208,9 +209,20 @@ fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
     let clock = Arc::clone(&live.recorder);
     let clients = Arc::clone(&live.clients);
     let cluster = Arc::clone(&live.faults.cluster);
+    let restarts_all = run.plan.is_control
+        && run
+            .plan
+            .faults
+            .iter()
+            .any(|it| it.fault == STOP && it.shape == "all");
     schedule::Nemesis {
         context: live.faults.clone(),
         sink: Arc::new(move |fault, value| {
+            if restarts_all {
+                clients.is_resting.send_replace(
+                    value.phase != FaultPhase::Healed && value.outcome != Some(FaultOutcome::Skipped),
+                );
+            }
             progress.fault(recorder.now(), fault, &value);
             lock(&clients.operations.service).note_fault(&value, recorder.now());
             // They have restarted, or are about to catch up.

@@ -176,12 +176,12 @@ impl<'a> HuntSummary<'a> {
     pub(crate) fn reason(&self) -> String {
         match (&self.session.control, self.reason_of_episodes()) {
             (Some(control), _) if control.is_never_right => format!("{NEVER_RIGHT}: {}", control.shown),
-            (Some(control), reason) if self.verdict() != Verdict::Valid => format!(
-                "{}. It also fails {}",
+            (Some(control), reason) => format!(
+                "{}. The control fails {}",
                 reason.trim_end_matches('.'),
                 control.suspects()
             ),
-            (_, reason) => reason,
+            (None, reason) => reason,
         }
     }
 

@@ -150,7 +150,7 @@ impl Mark {
                 && case.needs.difference(own).all(may_be_more)
         };
         // One bug of SQL has many names, so its trigger tells it, if there is one.
-        let goes_by_trigger = self.unrepeated || self.all_needs().next().is_some();
+        let goes_by_trigger = self.unrepeated || self.unsettled || self.all_needs().next().is_some();
         let is_named = self.object == case.object && case.is_sql() && goes_by_trigger
             || case.anomalies.iter().any(|it| self.anomalies.contains(it));
         texts
