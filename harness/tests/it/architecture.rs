@@ -450,8 +450,8 @@ fn imports_point_to_lower_layers() {
 const CYCLES: &[(&str, &str, &str)] = &[
     (
         "servers/protocols",
-        "config defect facts invariant protocol registry store",
-        "a protocol lists invariants that are generic over it, and a defect is declared beside the code that it changes",
+        "config defect facts invariant protocol registry store trace",
+        "a protocol has invariants and a tracer that are generic over it, and a defect is declared beside the code that it changes",
     ),
     ("servers/protocols", "multi_paxos::*", ONE_STATE_MACHINE),
     ("servers/protocols", "paxos::*", ONE_STATE_MACHINE),

@@ -11,15 +11,15 @@ use crate::support::{has_netns, json, partita, printed, root, skip_optional, tur
 
 fn output(home: &Path, line: &str) -> Output {
     let mut command = partita(&Vec::from_iter(line.split(' ')));
-    let folder = Path::new(env!("CARGO_BIN_EXE_partita")).parent().unwrap();
-    let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
+    let folder = env!("CARGO_BIN_EXE_partita").rsplit_once('/').unwrap().0;
+    let path = format!("{folder}:{}", std::env::var("PATH").unwrap());
     command.env("PATH", path).current_dir(home).output().unwrap()
 }
 
 /// A folder with the example for the built-in servers, whose command gets this prefix.
 fn with_definition(prefix: &str) -> tempfile::TempDir {
     let home = tempfile::tempdir().unwrap();
-    let text = fs::read_to_string(root().join("harness/examples/traced-servers.toml")).unwrap();
+    let text = fs::read_to_string(root().join("harness/examples/built-in/cluster.toml")).unwrap();
     fs::write(
         home.path().join("kv.toml"),
         text.replace("command = \"", &format!("command = \"{prefix}")),
