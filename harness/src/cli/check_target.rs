@@ -38,7 +38,7 @@ pub(super) fn main(system: &Arguments) -> Result<Verdict, Failure> {
     let verdict = check.verdict()?;
     if verdict == Verdict::Valid && !check.open.is_empty() {
         print(
-            "\nThe nodes start, and the clients' calls work. But look at what had no result: its call may be wrong, or was turned down.\n",
+            "\nThe nodes start, and the clients' calls work. But not every trial above has passed, so read why.\n",
         );
     } else if verdict == Verdict::Valid {
         print(

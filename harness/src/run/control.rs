@@ -80,7 +80,7 @@ const TRIALS: [Trial; 6] = [
 /// What went wrong in a control.
 #[derive(Clone, Debug)]
 pub(crate) struct Failed {
-    pub(crate) trial: Trial,
+    trial: Trial,
     checks: Vec<CheckKind>,
     /// Its violation, and the last request and response of each call.
     pub(crate) shown: String,
@@ -216,7 +216,9 @@ impl Trial {
         let time = facts.start_limit + 4 * facts.recovery_limit + Duration::from_millis(LOAD_MS);
         let outcome = subprocess::run(&control, folder, &["--control"], time, is_cancelled)?;
         let checks = Vec::from_iter(outcome.failed().filter(|&it| may_explain(it)));
-        if [Verdict::HarnessFailure, Verdict::Unknown].contains(&outcome.verdict) {
+        // A failed assertion, for example, casts no doubt on the definition, but is no pass either.
+        let has_other_violation = outcome.verdict == Verdict::Invalid && checks.is_empty();
+        if has_other_violation || [Verdict::HarnessFailure, Verdict::Unknown].contains(&outcome.verdict) {
             return Ok(Ending::Open(outcome.reason));
         }
         let of_trace = outcome

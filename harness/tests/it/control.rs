@@ -77,3 +77,24 @@ fn a_command_that_wipes_its_data_fails_the_clean_restart() {
         ],
     );
 }
+
+#[test]
+fn a_trial_with_a_failed_assertion_has_not_passed() {
+    let folder = tempfile::tempdir().unwrap();
+    let failed = folder.path().join("failed.jsonl");
+    let assertion = serde_json::json!({"antithesis_assert": {
+        "assert_type": "always", "display_type": "Always", "id": "sums fit", "message": "sums fit",
+        "hit": true, "must_hit": true, "condition": false,
+    }});
+    std::fs::write(&failed, format!("{assertion}\n")).unwrap();
+    let command = format!(
+        "sh -c 'cat {} >>$ANTITHESIS_SDK_LOCAL_OUTPUT; exec python3 $*' sh",
+        failed.display()
+    );
+    says(
+        ("python3", &command),
+        "check-target kv.toml",
+        0,
+        &["NO RESULT with no fault", "sums fit"],
+    );
+}
