@@ -170,7 +170,8 @@ pub(crate) fn leadership(run: &Run, samples: &RoleSamples<'_>, until: u64) -> Op
         if let Some(before) = gap {
             leaders.gaps.push(before.gap(reign.from, Some(reign)));
         }
-        let is_another = |before: &Reign| before.node != reign.node || !reign.resumed;
+        // Without terms, nothing tells a node that was elected again from one that always leads.
+        let is_another = |before: &Reign| before.node != reign.node || !reign.resumed && reign.term > Some(0);
         if leader.is_some_and(is_another) {
             leaders.changes.push(Change {
                 node: reign.node.clone(),

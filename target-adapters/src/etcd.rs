@@ -27,7 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use partita_history::object::{ACCOUNTS, MULTI_LIST, MULTI_REGISTER, MVCC, REGISTER};
-use partita_target::{ClusterOptions, MemberFacts, SnapshotEvidence, Url};
+use partita_target::{ClusterOptions, EventLogs, MemberFacts, SnapshotEvidence, Url};
 use serde::Deserialize;
 
 use tokio::time::Instant;
@@ -126,6 +126,11 @@ impl Target for Etcd {
         logs_one_leader_a_term: Some(true),
         has_monotonic_status: true,
         election_log: Some(r" became leader at term ([0-9]+)"),
+        event_logs: EventLogs {
+            candidate: Some(" became candidate at term ([0-9]+)"),
+            vote: Some(" cast MsgVote for "),
+            truncation: Some("found conflict at index "),
+        },
         // The lease has the same id in every run.
         can_be_attached: !self.is_leased,
         reads_locally: true,

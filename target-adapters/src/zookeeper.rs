@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use client::ZooKeeperClient;
 use partita_history::object::REGISTER;
+use partita_target::{EventLogs, SnapshotEvidence};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::client_skeleton::{Driver, within};
@@ -45,6 +46,13 @@ impl Target for ZooKeeper {
         reads_locally: true,
         // Leaders are elected over a port of their own.
         needs_own_addresses: true,
+        snapshot_evidence: Some(SnapshotEvidence::Log("Getting a snapshot from leader")),
+        // Its elections have no candidates. A follower promises a leader something twice: when it accepts the epoch, and the history.
+        event_logs: EventLogs {
+            candidate: None,
+            vote: Some("Peer state changed: following - synchronization$"),
+            truncation: Some("Truncating log to get in sync with the leader"),
+        },
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {

@@ -7,6 +7,7 @@
 //! | `event`, `evidence` | parse a line, and say what kind of evidence it is |
 //! | `cluster`, `disk`, `entries`, `window` | remember what the lines have shown |
 //! | `quorum` | finds out who had to agree |
+//! | `transition` | tells what a node has just done, for faults to aim at |
 //! | `invariants` | judge, one in each file |
 
 mod cluster;
@@ -19,14 +20,16 @@ mod quorum;
 pub mod samples;
 #[cfg(test)]
 mod tests;
+mod transition;
 mod window;
 
 use std::collections::BTreeSet;
 
 use self::cluster::Cluster;
-use self::event::{Event, Kind};
+use self::event::{Event, Kind, Name};
 use self::evidence::Evidence;
 use self::invariants::{Check, Step};
+pub use self::transition::Transition;
 
 /// A broken invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +68,8 @@ pub struct Checker {
     lines: u64,
     events: u64,
     malformed: Option<(u64, String)>,
+    /// That of the last line.
+    transition: Option<(Name, Transition)>,
 }
 
 impl Default for Checker {
@@ -76,6 +81,7 @@ impl Default for Checker {
             lines: 0,
             events: 0,
             malformed: None,
+            transition: None,
         }
     }
 }
@@ -85,6 +91,7 @@ impl Checker {
     /// nothing more is checked, since the lost event could explain what follows.
     pub fn line(&mut self, line: &[u8]) {
         self.lines += 1;
+        self.transition = None;
         let text = line
             .strip_prefix("\u{feff}".as_bytes())
             .unwrap_or(line)
@@ -118,6 +125,7 @@ impl Checker {
             self.malformed = Some((event.line, why));
             return;
         }
+        self.transition = transition::of(cluster, &event, &effect).map(|it| (event.by.clone(), it));
         let step = Step {
             cluster,
             node: &cluster.nodes[&event.by],
@@ -145,6 +153,22 @@ impl Checker {
             }
         }
         self.cluster.finish(event, effect);
+    }
+
+    /// What the last line has shown a node to do, with Partita's name for that node if the trace gives it.
+    pub fn transition(&self) -> Option<(&str, Transition)> {
+        let (name, transition) = self.transition.as_ref()?;
+        Some((self.cluster.label(name), *transition))
+    }
+
+    /// Whether the trace has what it takes to tell [`Transition::Truncated`].
+    pub fn shows_truncations(&self) -> bool {
+        self.cluster.is_raft() && self.cluster.has(evidence::START | evidence::LOG)
+    }
+
+    /// Whether the [report](Checker::report) has a violation.
+    pub fn is_broken(&self) -> bool {
+        self.suspected.iter().any(|it| self.cluster.has(it.1))
     }
 
     /// The result so far.

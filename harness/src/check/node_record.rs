@@ -82,6 +82,14 @@ pub(crate) enum Event {
         line: String,
         is_guess: bool,
     },
+    /// The next three are from its trace or its log. The time is when that was read, and 0 if it was written before the load.
+    Candidate {
+        term: u64,
+    },
+    Voted {},
+    Truncated {},
+    /// Its truncations during the load would have been seen.
+    ShowsTruncations {},
     /// Its members before the load.
     FirstMembers(Vec<String>),
     /// The next three are from after the load, when the nodes have had time to agree.

@@ -4,10 +4,11 @@ mod for_ci;
 mod on_machines;
 mod output;
 mod page;
+mod status;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use clap::parser::ValueSource;
@@ -15,30 +16,28 @@ use clap::{ArgMatches, Command, FromArgMatches};
 use partita_checker::Verdict;
 use serde_json::json;
 
-use super::shrink::StatusLine;
+use self::status::Status;
+use super::shrink::progress_text;
 use super::{Failure, last_run, print_json, run_options, say, terminal, units};
 use crate::nights::night::directory::RESULT;
 use crate::nights::night::shard::Shard;
 use crate::nights::remote::{Machines, send_results};
 use crate::os::files;
 use crate::plan::{Plan, RunRequest};
+use crate::reproduce::shrink::Progress as Step;
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::control;
 use crate::run::directory;
 use crate::run::progress::{self, Progress};
-use crate::search::driver::Driver;
+use crate::search::hunt::budget::Budget;
 use crate::search::hunt::directory::{HuntDir, JUNIT, MARKDOWN, PAGE, SET_ASIDE};
 use crate::search::hunt::reproduce::{Reproduction, confirm, reproduce};
-use crate::search::hunt::run_episodes::Episodes;
+use crate::search::hunt::run_episodes::{Episodes, Finding};
 use crate::search::hunt::saved_state::{Corpus, Manner};
 use crate::search::hunt::summary::HuntSummary;
 use crate::search::hunt::{self, EPISODE_SECONDS, FAULTS, Hunt};
 use crate::text::console::json_result;
 use crate::verdict::groups::{end_night, known};
-
-/// The defaults of `--shrink-time`: for the violation that ends a hunt, and for each of many.
-const SHRINK_TIME: Duration = Duration::from_secs(300);
-const SORT_TIME: Duration = Duration::from_secs(120);
 
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
@@ -60,17 +59,16 @@ pub(super) struct Arguments {
     // First, because parsing a value also removes the record of its source.
     #[command(flatten)]
     given: Given,
-    /// How long to start new runs. Runs under way may end later, and violations that are not shrunk by then each take
-    /// --shrink-time more
+    /// How long to hunt. No run begins that would end much later. The violation that ends a hunt takes --shrink-time more
     #[arg(long = "time-budget", alias = "time", default_value = "30m", value_parser = units::duration)]
     time: Duration,
-    /// How many clusters run at a time [default: one per two cores, or three if each is a single node; four per core for the built-in servers]
+    /// How many clusters run at a time [default: as many as the processors, the memory and the disk have room for]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
     /// Use the whole budget: list each bug once, and steer away from its trigger
     #[arg(long)]
     keep_going: bool,
-    /// How long to repeat a violation and look for a smaller plan [default: 5m; with --keep-going, 2m]
+    /// How long to repeat a violation and look for a smaller plan [default: 5m; with --keep-going, 2m each and a third of the budget in all]
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     shrink_time: Option<Duration>,
     /// The hunt's directory. If it holds a hunt with the same options, that one is resumed
@@ -207,7 +205,7 @@ fn begin_shard(directory: &Path, like: &Path, shard: Shard) -> anyhow::Result<Hu
 }
 
 fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let (given, json) = (&arguments.given.0, arguments.json);
+    let (given, json, began) = (&arguments.given.0, arguments.json, Instant::now());
     let request = request(arguments).map_err(Failure::Usage)?;
     let hunt = match (&arguments.resume, arguments.like.as_ref().zip(arguments.shard)) {
         (Some(directory), _) => resume(directory),
@@ -266,99 +264,34 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
             Manner::default()
         },
     );
-    let jobs = hunt::jobs(manner.jobs.map(usize::from), &hunt.plan).map_err(Failure::Usage)?;
+    let requested = manner.jobs.map(usize::from);
+    let jobs = hunt::jobs(requested, &hunt.plan).map_err(Failure::Usage)?;
+    let jobs = (!hunt::measures_jobs(requested, &hunt.plan)).then_some(jobs);
     hunt.dir.corpus.manner = manner;
     hunt.dir.save()?;
-    let (keeps_going, time) = (
-        manner.keep_going,
-        manner
+    let budget = Budget {
+        began,
+        total: manner
             .time_budget_ms
             .map_or(arguments.time, Duration::from_millis),
-    );
-    let shrink_time = manner.shrink_time_ms.map_or(
-        if keeps_going { SORT_TIME } else { SHRINK_TIME },
-        Duration::from_millis,
-    );
-
-    // What stands if the hunt is killed now.
-    let on_save = |hunt: &Hunt| drop(write_result(&HuntSummary::new(hunt, None, keeps_going, true)));
-    on_save(&hunt);
+        keeps_going: manner.keep_going,
+        shrink_time: manner.shrink_time_ms.map(Duration::from_millis),
+    };
+    write_so_far(&hunt, budget);
     let (progress, _runtime) = Progress::on_own_thread(json, at_once(hunt.dir.runs()))?;
-    let log = |text: &str| {
-        if !json {
-            say(text);
-        }
-    };
-    log(&output::start(&hunt, time));
-    let control = control::NO_FAULT.failure(&hunt.plan, &hunt.dir.path, &|| progress.is_interrupted());
-    if let Some(failed) = &control {
-        log(&format!("with one client and no fault: {}", failed.shown));
-    }
-    let is_pointless = control.as_ref().is_some_and(|it| it.is_never_right);
-    hunt.session.control = control;
-    let has_replicas = hunt.plan.target.facts().has_replicas;
-    let episodes = Episodes {
-        driver: Driver {
-            jobs,
-            time: Some(time),
-            keeps_going,
-            is_interrupted: &|| progress.is_interrupted(),
-        },
-        shrink_time,
-        on_episode: &|corpus, episode| log(&output::line(corpus, &episode, has_replicas)),
-        on_save: &on_save,
-    };
-    let found = if is_pointless {
-        None
-    } else {
-        episodes.run(&mut hunt).inspect_err(|error| {
-            hunt.session.error = Some(format!("{error:#}"));
-            on_save(&hunt);
-        })?
-    };
-    if let Some(it) = found
-        .as_ref()
-        .filter(|_| hunt.session.control.is_none() && arguments.shard.is_none())
-    {
-        let failed = control::explain(
-            &it.plan,
-            &Vec::from_iter(it.outcome.failed()),
-            &hunt.dir.path,
-            &|| progress.is_interrupted(),
-        );
-        // The first control has read what it wrote.
-        hunt.session.control = failed.filter(|it| !it.is_never_right);
-    }
-    let found = found.map(|finding| {
-        if arguments.shard.is_some() {
+    let (status, is_interrupted) = (Status::new(&progress, budget), || progress.is_interrupted());
+    status.line(&output::start(&hunt, budget.total));
+    let found = status.during(
+        || match search(&mut hunt, jobs, budget, &status, &is_interrupted)? {
             // It is reported at once: the machine may be taken away.
-            return Ok((finding, Reproduction::default()));
-        }
-        last_run::remember(&finding.outcome.run_dir);
-        if (finding.plan.has_virtual_servers() || finding.plan.has_strict_disks()) && !shrink_time.is_zero() {
-            for (name, text) in confirm(&finding, &|| progress.is_interrupted())? {
-                log(&format!("{name}: {text}"));
+            Some(finding) if arguments.shard.is_some() => Ok(Some((finding, Reproduction::default()))),
+            Some(finding) => {
+                look_into(&mut hunt, &finding, budget, &status, &is_interrupted).map(|it| Some((finding, it)))
             }
-        }
-        if finding.is_sorted {
-            return Ok((finding, Reproduction::default()));
-        }
-        let status = StatusLine::new(&progress, terminal::width());
-        let reproduction = reproduce(
-            &finding,
-            &mut hunt.dir,
-            shrink_time,
-            jobs,
-            &|| progress.is_interrupted(),
-            &|step| {
-                if !terminal::is_quiet() {
-                    status.show(&step);
-                }
-            },
-        );
-        reproduction.map(|reproduction| (finding, reproduction))
-    });
-    let summary = HuntSummary::new(&hunt, found.transpose()?, keeps_going, progress.is_interrupted());
+            None => Ok(None),
+        },
+    )?;
+    let summary = HuntSummary::new(&hunt, found, budget.keeps_going, progress.is_interrupted());
     add_to_step_summary(write_result(&summary));
     match json {
         true => print_json(&output::json(&summary)),
@@ -376,6 +309,89 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
     }
     Ok(verdict)
+}
+
+/// Runs the control, and then the episodes. Returns the first violation that is not known.
+fn search(
+    hunt: &mut Hunt,
+    jobs: Option<usize>,
+    budget: Budget,
+    status: &Status<'_>,
+    is_interrupted: &(dyn Fn() -> bool + Sync),
+) -> anyhow::Result<Option<Finding>> {
+    status.set_step("trying one client and no fault");
+    hunt.session.control = control::NO_FAULT.failure(&hunt.plan, &hunt.dir.path, is_interrupted);
+    if let Some(failed) = &hunt.session.control {
+        status.line(&format!("with one client and no fault: {}", failed.shown));
+        if failed.is_never_right {
+            return Ok(None);
+        }
+    }
+    let has_replicas = hunt.plan.target.facts().has_replicas;
+    let episodes = Episodes {
+        jobs,
+        budget,
+        is_interrupted,
+        on_episode: &|corpus, episode| {
+            status.line(&output::line(
+                corpus,
+                budget.began.elapsed(),
+                &episode,
+                has_replicas,
+            ));
+        },
+        on_activity: &|activity| status.set_activity(activity),
+        on_save: &|hunt| write_so_far(hunt, budget),
+    };
+    episodes.run(hunt).inspect_err(|error| {
+        hunt.session.error = Some(format!("{error:#}"));
+        write_so_far(hunt, budget);
+    })
+}
+
+/// Tries whether a violation needs any fault, confirms it, and shrinks it unless the hunt has done so.
+fn look_into(
+    hunt: &mut Hunt,
+    finding: &Finding,
+    budget: Budget,
+    status: &Status<'_>,
+    is_interrupted: &dyn Fn() -> bool,
+) -> anyhow::Result<Reproduction> {
+    status.set_step("trying the violation's plan with one client");
+    if hunt.session.control.is_none() {
+        let checks = Vec::from_iter(finding.outcome.failed());
+        let failed = control::explain(&finding.plan, &checks, &hunt.dir.path, is_interrupted);
+        // The first control has read what it wrote.
+        hunt.session.control = failed.filter(|it| !it.is_never_right);
+    }
+    last_run::remember(&finding.outcome.run_dir);
+    let time = budget.for_each_violation();
+    status.set_step("repeating the violation");
+    if (finding.plan.has_virtual_servers() || finding.plan.has_strict_disks()) && !time.is_zero() {
+        for (name, text) in confirm(finding, is_interrupted)? {
+            status.line(&format!("{name}: {text}"));
+        }
+    }
+    if finding.is_sorted {
+        return Ok(Reproduction::default());
+    }
+    let on_step = |step: Step<'_>| match step {
+        Step::Status { .. } => status.set_step(&format!("shrinking, {}", progress_text(&step))),
+        _ => status.line(&progress_text(&step)),
+    };
+    reproduce(
+        finding,
+        &mut hunt.dir,
+        time,
+        hunt.session.jobs,
+        is_interrupted,
+        &on_step,
+    )
+}
+
+/// Writes what stands if the hunt is killed now.
+fn write_so_far(hunt: &Hunt, budget: Budget) {
+    write_result(&HuntSummary::new(hunt, None, budget.keeps_going, true));
 }
 
 /// What was given, or else what was stored.

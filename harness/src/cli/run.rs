@@ -39,10 +39,10 @@ pub(super) struct Arguments {
     /// (internal) Keep the nodes' data after a valid run, too
     #[arg(long, hide = true)]
     keep_data: bool,
-    /// (internal) Go on with the search of crash points in this `corpus.json`
+    /// (internal) Use what earlier runs have learnt, from this `corpus.json`
     #[arg(long, hide = true, requires = "plan")]
     corpus: Option<PathBuf>,
-    /// (internal) In virtual time, draw faults after the steps of nodes
+    /// (internal) Draw faults after the steps of nodes
     #[arg(long, hide = true, requires = "plan")]
     guided: bool,
     /// (internal) In virtual time, stop there
@@ -92,11 +92,13 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         Some(path) => Plan::read_for_run(path)?,
         None => Plan::for_run(arguments.request)?,
     };
-    if let Some(corpus) = &arguments.corpus {
-        plan.continue_search(crate::os::files::read_json::<Corpus>(corpus)?.crash_points);
-    }
     if arguments.guided {
         plan = plan.guided().map_err(Failure::Usage)?;
+    }
+    if let Some(corpus) = &arguments.corpus {
+        let corpus: Corpus = crate::os::files::read_json(corpus)?;
+        plan.election_ms = corpus.effort.election_ms();
+        plan.continue_search(corpus.crash_points);
     }
     (plan.until, plan.lasting_error) = (arguments.until, arguments.lasting_error);
     plan.is_impatient = arguments.impatient;

@@ -12,7 +12,8 @@ use partita_generator::possible_fault::{ALL_FUNCTIONS, FUNCTIONS};
 use partita_history::{jsonl, printable};
 use partita_simulator::{Scenario, Violation};
 
-pub(super) use self::status_line::StatusLine;
+use self::status_line::StatusLine;
+pub(super) use self::status_line::text as progress_text;
 use super::simulate::smaller;
 use super::{Failure, print, print_json, say, terminal, units};
 use crate::check::input::InputOptions;

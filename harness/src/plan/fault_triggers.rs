@@ -34,6 +34,9 @@ impl Constraints<'_> {
                 "a fault can wait for a request or a reply only of servers in virtual time: add --virtual-time, or leave out `event`"
             );
         }
+        if let Some(event) = Milestone::awaited(settings).filter(|it| it.is_event()) {
+            self.check_event(event)?;
+        }
         let Some(failpoint) = Failpoint::of(settings) else {
             return Ok(());
         };
@@ -43,6 +46,35 @@ impl Constraints<'_> {
         if let Some(cause) = failpoint.cause() {
             let possible = self.kinds(&[cause.to_owned()]);
             possible.with_context(|| format!("`during {cause}`"))?;
+        }
+        Ok(())
+    }
+
+    /// Refuses an event that nothing would tell of.
+    fn check_event(&self, event: Milestone) -> anyhow::Result<()> {
+        let (facts, name) = (self.target.facts(), event.name());
+        if self.clock != super::Clock::Real {
+            bail!(
+                "when = \"{name}\": the nodes' events are followed only in real time: leave out --virtual-time"
+            );
+        }
+        let in_files =
+            |line: Option<&str>| self.placement.is_local() && (facts.writes_trace || line.is_some());
+        let (is_told, source) = match event {
+            Milestone::Candidate => (in_files(facts.event_logs.candidate), "a trace or `candidate_log`"),
+            Milestone::Voted => (in_files(facts.event_logs.vote), "a trace or `vote_log`"),
+            Milestone::Truncated => (
+                in_files(facts.event_logs.truncation),
+                "a trace or `truncation_log`",
+            ),
+            _ => (facts.has_leader, "a status that names the leader"),
+        };
+        if !is_told {
+            bail!(
+                "when = \"{name}\": target `{}` does not tell of that here: it takes {source}, and files are followed only on this \
+                 machine (docs/schedules.md)",
+                self.target.name()
+            );
         }
         Ok(())
     }

@@ -173,7 +173,7 @@ impl Plan {
         if self.clock() != Clock::Real {
             return NetworkChoice::Proxy.into();
         }
-        let mut faults = self.planned().map(|(fault, _)| fault);
+        let mut faults = self.planned().map(|(fault, _)| fault).chain(self.guided_faults());
         SandboxOptions {
             network: self.network,
             prefer_switch: faults.any(|fault| !fault.facts().networks.contains(&NetworkKind::Netns)),

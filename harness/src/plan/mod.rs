@@ -144,8 +144,10 @@ pub(crate) struct Plan {
     pub(crate) is_paced: bool,
     /// What the earlier episodes of a hunt have seen and visited.
     pub(crate) crash_points: CrashPoints,
+    /// How long they have seen an election take.
+    pub(crate) election_ms: Option<u64>,
     pub(crate) unset: target_defaults::Unset,
-    /// In virtual time: the faults that are drawn during the run, after the nodes' steps.
+    /// The faults that are drawn during the run, after the nodes' steps.
     pub(crate) guided: Option<BTreeSet<String>>,
     /// In virtual time: where the run is cut off.
     pub(crate) until: Option<Until>,
@@ -346,9 +348,13 @@ impl Plan {
 
     /// Whether a fault waits for another. The load then goes on until the schedule is done.
     pub(crate) fn has_milestones(&self) -> bool {
+        self.awaited_milestones().any(|it| !it.is_event())
+    }
+
+    pub(crate) fn awaited_milestones(&self) -> impl Iterator<Item = Milestone> {
         self.faults
             .iter()
-            .any(|it| Milestone::awaited(&it.settings).is_some())
+            .filter_map(|it| Milestone::awaited(&it.settings))
     }
 
     /// A message for each function with too few ok operations.
@@ -394,6 +400,16 @@ impl Plan {
     /// The planned faults, each with its entry.
     pub(crate) fn planned(&self) -> impl Iterator<Item = (&'static dyn Fault, &PlannedFault)> {
         self.entries.iter().copied().zip(&self.faults)
+    }
+
+    /// The faults that a guide may draw in real time. The run must be ready for them as for planned ones.
+    fn guided_faults(&self) -> impl Iterator<Item = &'static dyn Fault> {
+        let names = self
+            .guided
+            .iter()
+            .flatten()
+            .filter(|_| self.clock() == Clock::Real);
+        names.filter_map(|name| fault::find_with(self.target.facts().faults, name))
     }
 
     /// The faults that were asked for: each by its name, and by a shape if one was asked for.
@@ -454,6 +470,7 @@ impl Plan {
             })
             .map(|(fault, _)| fault)
             .chain(in_lives)
+            .chain(self.guided_faults().filter(|fault| fault.facts().needs_disks))
             .map(|fault| fault.name())
             .collect()
     }
@@ -468,8 +485,8 @@ impl Plan {
 
     /// Whether a fault is planned that changes the members.
     pub(crate) fn changes_members(&self) -> bool {
-        self.planned()
-            .any(|(fault, _)| fault.facts().needs == Some(fault::Capability::Members))
+        let mut faults = self.entries.iter().copied().chain(self.guided_faults());
+        faults.any(|fault| fault.facts().needs == Some(fault::Capability::Members))
     }
 
     /// Is a fault planned that changes the clocks of nodes?

@@ -119,6 +119,7 @@ impl Plan {
             obstacle: super::ON_THIS_MACHINE,
             is_paced: false,
             guided: None,
+            election_ms: None,
             until: None,
             lasting_error: None,
             is_impatient: false,

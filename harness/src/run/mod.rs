@@ -35,6 +35,6 @@ pub(crate) mod virtual_time;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Locks even a poisoned mutex: a panic elsewhere must not cost the rest of the history.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

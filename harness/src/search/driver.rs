@@ -25,9 +25,9 @@ pub(crate) trait Search: Send {
     /// Learns from a try, and says how it counts.
     fn take(&mut self, outcome: Self::Outcome) -> anyhow::Result<Ending>;
 
-    /// Whether no try may begin until those that are running have ended.
-    fn is_draining(&self) -> bool {
-        false
+    /// Whether a try may begin now, beside so many. If not, it is asked again soon, unless none is running.
+    fn admits(&mut self, _running: usize) -> bool {
+        true
     }
 }
 
@@ -85,11 +85,12 @@ impl Driver<'_> {
             if is_late || now.error.is_some() || is_found.load(Relaxed) || (self.is_interrupted)() {
                 return None;
             }
-            if now.broken.len() < BROKEN_MAX && !now.search.is_draining() {
+            let running = now.running;
+            if now.broken.len() < BROKEN_MAX && now.search.admits(running) {
                 return now.begin();
             }
             // A failed start is quick, so a try that is still running may yet show that the target works.
-            if now.running == 0 {
+            if running == 0 {
                 return None;
             }
             drop(now);

@@ -1,5 +1,7 @@
 //! Reads `/proc`. No other module knows its formats.
 
+mod cgroups;
+mod machine;
 mod usage;
 
 use std::collections::BTreeSet;
@@ -12,6 +14,8 @@ use std::time::Duration;
 use nix::libc;
 use serde::{Deserialize, Serialize};
 
+pub use self::cgroups::Hierarchy;
+pub use self::machine::Machine;
 #[doc(hidden)]
 pub use self::usage::{Usage, usage};
 
@@ -359,82 +363,6 @@ pub fn pid_namespace(pid: i32) -> Option<u64> {
     text.strip_prefix("pid:[")?.strip_suffix(']')?.parse().ok()
 }
 
-/// A hierarchy of control groups (cgroups(7)) in which processes can be frozen.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hierarchy {
-    /// Version 2, the unified hierarchy.
-    Unified,
-    /// That of version 1 which has the controller `freezer`.
-    Freezer,
-}
-
-/// Where a hierarchy is mounted.
-#[derive(Debug, PartialEq, Eq)]
-struct CgroupMount {
-    folder: PathBuf,
-    /// The group at the mount point. In a container it need not be the root group.
-    root: String,
-}
-
-impl Hierarchy {
-    /// All hierarchies, the preferred one first.
-    pub const ALL: [Hierarchy; 2] = [Hierarchy::Unified, Hierarchy::Freezer];
-
-    /// Where it is mounted.
-    pub fn root(self) -> io::Result<PathBuf> {
-        Ok(self.mounted()?.folder)
-    }
-
-    fn mounted(self) -> io::Result<CgroupMount> {
-        let mounts = fs::read_to_string("/proc/self/mountinfo")?;
-        self.parse_mounts(&mounts)
-            .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "it is not mounted"))
-    }
-
-    /// Root, mount point, type and options of each line (proc_pid_mountinfo(5)).
-    fn parse_mounts(self, mounts: &str) -> Option<CgroupMount> {
-        mounts.lines().find_map(|line| {
-            let (mount, file_system) = line.split_once(" - ")?;
-            let mut file_system = file_system.split(' ');
-            let (kind, options) = (file_system.next()?, file_system.nth(1)?);
-            let is_it = match self {
-                Hierarchy::Unified => kind == "cgroup2",
-                Hierarchy::Freezer => kind == "cgroup" && options.split(',').any(|it| it == "freezer"),
-            };
-            let mut mount = mount.split(' ').skip(3).filter(|_| is_it);
-            Some(CgroupMount {
-                root: mount.next()?.to_owned(),
-                folder: mount.next()?.into(),
-            })
-        })
-    }
-
-    /// The control group of a process, as a path within the hierarchy.
-    pub fn group(self, pid: i32) -> Option<String> {
-        self.parse_group(&fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?)
-    }
-
-    fn parse_group(self, groups: &str) -> Option<String> {
-        groups.lines().find_map(|line| {
-            let (number, rest) = line.split_once(':')?;
-            let (controllers, path) = rest.split_once(':')?;
-            let is_it = match self {
-                Hierarchy::Unified => number == "0",
-                Hierarchy::Freezer => controllers.split(',').any(|it| it == "freezer"),
-            };
-            is_it.then(|| path.to_owned())
-        })
-    }
-
-    /// The folder of the control group that a process is in.
-    pub fn folder(self, pid: i32) -> io::Result<PathBuf> {
-        let unnamed = || io::Error::other(format!("/proc/{pid}/cgroup names no group"));
-        let (group, mount) = (self.group(pid).ok_or_else(unnamed)?, self.mounted()?);
-        let below = group.strip_prefix(&mount.root).unwrap_or(&group);
-        Ok(mount.folder.join(below.trim_start_matches('/')))
-    }
-}
-
 /// The boot time offset for a process's children, in seconds (time_namespaces(7)).
 pub fn boot_offset(pid: i32) -> Option<i64> {
     parse_boot_offset(&fs::read_to_string(format!("/proc/{pid}/timens_offsets")).ok()?)
@@ -521,33 +449,6 @@ mod tests {
                     7ffe8000-7ffea000 r-xp 00000000 00:00 0                          [vdso]\n";
         assert_eq!(parse_vdso(maps), Some(0x7ffe_8000..0x7ffe_a000));
         assert_eq!(parse_vdso("7ffe1000-7ffe3000 rw-p 0 0 0 /tmp/a [vdso] b\n"), None);
-    }
-
-    #[test]
-    fn a_control_group_is_found_in_its_hierarchy() {
-        let mounts = "30 24 0:26 / /sys/fs/cgroup rw - tmpfs tmpfs rw,mode=755\n\
-                      31 30 0:27 / /sys/fs/cgroup/cpu rw shared:9 - cgroup cgroup rw,cpu\n\
-                      32 30 0:28 /docker/7 /sys/fs/cgroup/freezer rw - cgroup cgroup rw,freezer\n\
-                      33 30 0:29 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw\n";
-        let mounted = |hierarchy: Hierarchy, mounts| {
-            let found = hierarchy.parse_mounts(mounts);
-            found.map(|found| (found.root, found.folder.display().to_string()))
-        };
-        let found = |root: &str, folder: &str| Some((root.to_owned(), folder.to_owned()));
-        assert_eq!(
-            mounted(Hierarchy::Unified, mounts),
-            found("/", "/sys/fs/cgroup/unified")
-        );
-        assert_eq!(
-            mounted(Hierarchy::Freezer, mounts),
-            found("/docker/7", "/sys/fs/cgroup/freezer")
-        );
-        let first = mounts.lines().next().unwrap();
-        assert_eq!(mounted(Hierarchy::Freezer, first), None);
-        let groups = "6:cpu,freezer:/a:b\n1:name=systemd:/c\n0::/d\n";
-        assert_eq!(Hierarchy::Unified.parse_group(groups).as_deref(), Some("/d"));
-        assert_eq!(Hierarchy::Freezer.parse_group(groups).as_deref(), Some("/a:b"));
-        assert_eq!(Hierarchy::Freezer.parse_group("0::/d\n"), None);
     }
 
     #[test]

@@ -1,12 +1,15 @@
-//! What one fault leaves for the next to aim at: the nodes that it has hit, and the milestones that it has reached.
+//! What a fault can aim at: the nodes that the last one has hit, the milestones that another has reached, and the nodes' events.
 
 use std::time::Duration;
 
 use partita_generator::milestone::Milestone;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::Cluster;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+pub(super) type Listener = UnboundedSender<(Milestone, usize)>;
 
 /// How far a fault has come.
 #[derive(Clone, Debug, Default)]
@@ -40,6 +43,20 @@ impl Cluster {
         if is_awaited {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Tells those who wait for such [an event](Milestone::is_event) that this node has reported it.
+    #[doc(hidden)]
+    pub fn announce(&self, event: Milestone, node: usize) {
+        self.listeners.lock().retain(|it| it.send((event, node)).is_ok());
+    }
+
+    /// The events from now on, each with its node.
+    #[doc(hidden)]
+    pub fn events(&self) -> UnboundedReceiver<(Milestone, usize)> {
+        let (listener, events) = unbounded_channel();
+        self.listeners.lock().push(listener);
+        events
     }
 
     /// Begins to record the milestones of a fault.

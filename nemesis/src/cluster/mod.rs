@@ -121,6 +121,8 @@ pub struct Cluster {
     last_hit: Mutex<Option<Vec<usize>>>,
     /// By the number of the fault.
     milestones: Mutex<BTreeMap<u64, milestones::Progress>>,
+    /// Those who wait for the nodes' events.
+    listeners: Mutex<Vec<milestones::Listener>>,
     /// When each fault last began to interfere with links, or struck at its failpoint.
     pub(crate) imposed: Mutex<BTreeMap<u64, Instant>>,
     /// What the disks lost under each fault, until that is recorded.
@@ -217,6 +219,7 @@ impl Cluster {
             slow_exits: Mutex::default(),
             last_hit: Mutex::default(),
             milestones: Mutex::default(),
+            listeners: Mutex::default(),
             imposed: Mutex::default(),
             disk_losses: Mutex::default(),
             stalls: Mutex::default(),

@@ -1,11 +1,12 @@
-//! The steps by which a node leaves the cluster and joins it again. Each is retried until its outcome is certain.
+//! The steps by which a node leaves the cluster and joins it again. Each is retried until its outcome is certain, but for a removal
+//! that is to be given up.
 
 use std::time::Duration;
 
 use partita_generator::milestone::Milestone;
 use tokio::time::Instant;
 
-use super::admin_interface::{Administrator, agreeing_majority};
+use super::admin_interface::{Administrator, acknowledged_leader, agreeing_majority};
 use super::{BoxFuture, Changed, Context};
 use crate::fault_evidence::Evidence;
 use crate::node::ProcessState;
@@ -21,6 +22,8 @@ pub(super) const HEALING: Duration = Duration::from_secs(30);
 const LEARNING: Duration = Duration::from_millis(500);
 /// How long a node that is to be added may take to give its first status.
 const STARTING: Duration = Duration::from_secs(5);
+/// So long a new leader must go on applying entries, before it is taken to have applied all that it has inherited.
+const SETTLING: Duration = Duration::from_millis(700);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The state of a node that must become a member again.
@@ -107,8 +110,8 @@ impl<'a> MemberChanges<'a> {
         }
     }
 
-    /// Removes a node. `None` if it certainly was not removed.
-    pub(super) async fn remove(&mut self, node: usize) -> Option<Absence> {
+    /// Removes a node, with a single request unless it `retries`. `None` if it certainly was not removed.
+    pub(super) async fn remove(&mut self, node: usize, retries: bool) -> Option<Absence> {
         let (cluster, evidence) = (&self.context.cluster, &mut self.evidence);
         let name = cluster.name(node);
         if !cluster.corrupted.may_leave(node, cluster.len()) {
@@ -118,7 +121,10 @@ impl<'a> MemberChanges<'a> {
             return None;
         }
         let began = Instant::now();
-        let deadline = began + TIMEOUT + self.administrator.settling();
+        let deadline = match retries {
+            true => began + TIMEOUT + self.administrator.settling(),
+            false => began,
+        };
         match ask(deadline, || self.administrator.remove(node)).await {
             Asked::Done => {
                 let ms = began.elapsed().as_millis();
@@ -131,11 +137,52 @@ impl<'a> MemberChanges<'a> {
                 evidence.note(format!("{name} was not removed: {why}"));
                 None
             }
+            Asked::Perhaps(why) if !retries => {
+                evidence.note(format!(
+                    "a request to remove {name} got no answer, and is not repeated: {why}"
+                ));
+                Some(Absence::Uncertain)
+            }
             Asked::Perhaps(why) => {
                 evidence.doubt(format!("whether {name} was removed is unknown: {why}"));
                 Some(Absence::Uncertain)
             }
         }
+    }
+
+    /// Waits until a request to remove this node can no longer take effect: the leader who was `asked` has a successor, which works and
+    /// lists the node. False if that is not seen in time.
+    pub(super) async fn see_removal_lost(&mut self, node: usize, asked: Option<(String, u64)>) -> bool {
+        let (cluster, deadline) = (&self.context.cluster, Instant::now() + TIMEOUT);
+        let (name, mut first) = (cluster.name(node), None);
+        while asked.is_some() && Instant::now() < deadline {
+            let statuses = self.context.observer.look().await;
+            let leader = acknowledged_leader(&statuses).filter(|it| Some(it) != asked.as_ref());
+            let status = leader
+                .as_ref()
+                .and_then(|it| statuses.get(cluster.find(&it.0)?)?.as_ref());
+            if let Some((leader, status)) = leader.zip(status) {
+                if status.members.iter().flatten().all(|it| it != name) {
+                    return false;
+                }
+                first.take_if(|(old, _, _)| *old != leader);
+                let (_, since, applied) =
+                    first.get_or_insert((leader.clone(), Instant::now(), status.applied));
+                if since.elapsed() < SETTLING {
+                    *applied = status.applied;
+                } else if status.applied > *applied {
+                    self.evidence.note(format!(
+                        "the request was lost: {} leads, and lists {name}",
+                        leader.0
+                    ));
+                    cluster.corrupted.note_member(node);
+                    cluster.excuse(node, None);
+                    return true;
+                }
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        false
     }
 
     /// Waits until a majority of the members reports that all nodes but the absent ones are members.

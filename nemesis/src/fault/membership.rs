@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use partita_generator::milestone::Milestone;
-use partita_generator::possible_fault::FaultRole;
+use partita_generator::possible_fault::{FaultRole, ONE_REQUEST};
 use partita_generator::random;
 use partita_target::{MemberFacts, Status};
 use rand::RngExt as _;
 use tokio::time::Instant;
 
+use super::admin_interface::acknowledged_leader;
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
@@ -28,7 +29,7 @@ pub(super) const MEMBERSHIP: Builtin = Builtin {
     nodes_were: "removed from the cluster",
     shapes: nodes::MEMBERSHIP,
     shapes_on_request: nodes::MEMBERSHIP_ON_REQUEST,
-    settings: &[JOIN],
+    settings: &[JOIN, REMOVAL],
     needs: Some(Capability::Members),
     roles: &[FaultRole::Outage, FaultRole::Rejoin],
     // The leader can't be killed during a change that the cluster refuses because it has not settled.
@@ -46,6 +47,12 @@ const JOIN: Setting = Setting {
     name: "join",
     summary: "how a node is added; by default as a learner that is then promoted, if the target has learners",
     allowed: Allowed::Word(&["learner", "voter"]),
+};
+
+const REMOVAL: Setting = Setting {
+    name: ONE_REQUEST.0,
+    summary: "whether a removal that gets no answer is retried, which is the default, or is asked for once and given up if it is lost",
+    allowed: Allowed::Word(&["retried", ONE_REQUEST.1]),
 };
 
 /// The shapes on request of this fault that a hunt may draw, since the target is known to survive them.
@@ -102,10 +109,15 @@ async fn inject(hit: Hit<'_>) -> Injection {
         victims = cluster.corrupted.removable(victims, cluster.len());
     }
     kill::leave_out_kept_down(cluster, &mut victims, &mut changes.evidence);
+    let retries = hit.settings.text(REMOVAL.name) != Some(ONE_REQUEST.1);
+    let asked = match retries {
+        true => None,
+        false => acknowledged_leader(&hit.context.observer.look().await),
+    };
     for node in victims {
         let is_over = AtomicBool::new(false);
         let removing = async {
-            let absence = changes.remove(node).await;
+            let absence = changes.remove(node, retries).await;
             is_over.store(true, Relaxed);
             absence
         };
@@ -129,6 +141,15 @@ async fn inject(hit: Hit<'_>) -> Injection {
     if changes.absent.is_empty() {
         return Err(changes.evidence.to_string());
     }
+    if let (false, &[(node, Absence::Uncertain)]) = (retries, &changes.absent[..]) {
+        let rejoin = changes.rejoin;
+        // It may never have left, so it is not named as hit.
+        let mut injected = hit.result(Vec::new(), changes.evidence, move |context, _| {
+            give_up(context, node, asked, rejoin)
+        });
+        injected.what = format!("the removal of {} was asked for once", cluster.name(node));
+        return Ok(injected);
+    }
     let nodes: Vec<usize> = changes.absent.iter().map(|(node, _)| *node).collect();
     cluster.remember_hit(&nodes);
     if let Some(&(node, _)) = changes.absent.iter().rfind(|(_, it)| *it != Absence::Uncertain) {
@@ -146,6 +167,17 @@ async fn inject(hit: Hit<'_>) -> Injection {
         ..
     } = changes;
     Ok(hit.result(nodes, evidence, move |context, _| heal(context, absent, rejoin)))
+}
+
+/// Leaves a removal that was lost as it is. In doubt it is completed, and the node is added again.
+async fn give_up(context: Context, node: usize, asked: Option<(String, u64)>, rejoin: Rejoin) -> Evidence {
+    if let Some(administrator) = context.administrator.as_deref() {
+        let mut changes = MemberChanges::new(&context, administrator);
+        if changes.see_removal_lost(node, asked).await {
+            return changes.evidence;
+        }
+    }
+    heal(context, vec![(node, Absence::Uncertain)], rejoin).await
 }
 
 async fn heal(context: Context, absent: Vec<(usize, Absence)>, rejoin: Rejoin) -> Evidence {

@@ -1,4 +1,5 @@
-//! Waits for a fault's `when` condition: a leader, no leader, a line in a log, or a milestone of another fault.
+//! Waits for a fault's `when` condition: a leader, no leader, a line in a log, an event of a node, or a milestone of
+//! another fault.
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ pub(crate) async fn wait(when: &When, context: &Context) -> Result<(), String> {
 /// The number of the fault whose milestone this one waits for: the first that has it, and is not planned earlier. So the two stay
 /// together, however long the faults before them take.
 pub(super) fn source(waiting: &PlannedFault, schedule: &[PlannedFault], context: &Context) -> Option<u64> {
-    let milestone = Milestone::awaited(&waiting.settings)?;
+    let milestone = Milestone::awaited(&waiting.settings).filter(|it| !it.is_event())?;
     let has_it = |planned: &&PlannedFault| {
         context.find(&planned.fault).is_some_and(|fault| match milestone {
             Milestone::CatchingUp | Milestone::CaughtUp => fault.shape_facts(&planned.shape).awaits_snapshot,
@@ -57,12 +58,21 @@ pub(super) fn strikes(first: &PlannedFault, sources: &[(&PlannedFault, u64)]) ->
     strikes
 }
 
-/// Waits for a milestone of its [`source`], and returns the node that it is about.
+/// Waits for an event, or for a milestone of its [`source`], and returns the node that it is about.
 pub(super) async fn milestone(
     milestone: Milestone,
     source: Option<u64>,
     context: &Context,
 ) -> Result<usize, &'static str> {
+    if milestone.is_event() {
+        let mut events = context.cluster.events();
+        loop {
+            match events.recv().await.ok_or("the run ended")? {
+                (event, node) if event == milestone => return Ok(node),
+                _ => {}
+            }
+        }
+    }
     let source = source.ok_or("no fault that has it is planned at the same time or later")?;
     context
         .cluster

@@ -168,7 +168,7 @@ pub use target::{
 };
 pub use target_facts::TargetFacts;
 #[doc(hidden)]
-pub use target_facts::{MemberFacts, NodeCommand, SnapshotEvidence, Stages, Url, Variable};
+pub use target_facts::{EventLogs, MemberFacts, NodeCommand, SnapshotEvidence, Stages, Url, Variable};
 pub use upgrade_support::{Compatibility, Downgrade};
 
 /// A future that can be sent to another thread. It makes traits with async methods usable as objects.

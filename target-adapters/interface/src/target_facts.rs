@@ -37,6 +37,9 @@ pub struct TargetFacts<'a> {
     /// A regular expression for the line that a node logs when it has itself won an election. Its first group is the term. Without it,
     /// such lines are guessed, and can only make a pass weak.
     pub election_log: Option<&'a str>,
+    /// The lines that tell of its other events.
+    #[doc(hidden)]
+    pub event_logs: EventLogs<'a>,
     /// Whether the term and the position in a node's status never fall while its process runs.
     pub has_monotonic_status: bool,
     /// Whether that term does not fall across a restart.
@@ -178,6 +181,18 @@ pub struct MemberFacts {
     pub can_grow_from_one: bool,
 }
 
+/// Regular expressions for what a node logs of itself. They only aim faults, and convict nobody.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct EventLogs<'a> {
+    /// It stands for election. The first group is the term.
+    pub candidate: Option<&'a str>,
+    /// It has voted for another.
+    pub vote: Option<&'a str>,
+    /// It gives up the end of its log.
+    pub truncation: Option<&'a str>,
+}
+
 /// Where a node tells that it has installed a snapshot from another.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
@@ -267,6 +282,7 @@ impl Default for TargetFacts<'_> {
             has_one_leader_a_term: false,
             logs_one_leader_a_term: None,
             election_log: None,
+            event_logs: EventLogs::default(),
             has_monotonic_status: false,
             has_durable_term: false,
             writes_trace: false,

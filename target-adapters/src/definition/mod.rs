@@ -302,6 +302,7 @@ impl Target for DefinedTarget {
         summary: self.definition.summary,
         has_leader: self.definition.status.as_ref().is_some_and(validated::StatusSpec::reports_leader),
         election_log: self.definition.status.as_ref().and_then(|status| status.election_log.as_deref()),
+        event_logs: self.definition.status.as_ref().map(validated::StatusSpec::event_logs).unwrap_or_default(),
         has_monotonic_status: self.definition.status.as_ref().is_some_and(|status| status.monotonic),
         has_durable_term: self.definition.status.as_ref().is_some_and(|status| status.durable_term),
         writes_trace: self.definition.writes_trace,

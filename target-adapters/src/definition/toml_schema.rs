@@ -283,6 +283,9 @@ pub(super) struct Status {
     #[serde(default)]
     pub(super) one_leader_a_term: bool,
     pub(super) election_log: Option<Text>,
+    pub(super) candidate_log: Option<Text>,
+    pub(super) vote_log: Option<Text>,
+    pub(super) truncation_log: Option<Text>,
     #[serde(default)]
     pub(super) monotonic: bool,
     #[serde(default)]

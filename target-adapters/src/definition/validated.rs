@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use partita_target::keys::Keys;
-use partita_target::{MemberFacts, SnapshotEvidence, Url, Variable};
+use partita_target::{EventLogs, MemberFacts, SnapshotEvidence, Url, Variable};
 use reqwest::header::HeaderName;
 
 use super::extract_from_response::{Condition, Pointer};
@@ -220,6 +220,9 @@ pub(super) struct StatusSpec {
     /// Whether two leaders in one term are a violation.
     pub(super) one_leader_a_term: bool,
     pub(super) election_log: Option<String>,
+    pub(super) candidate_log: Option<String>,
+    pub(super) vote_log: Option<String>,
+    pub(super) truncation_log: Option<String>,
     pub(super) monotonic: bool,
     pub(super) durable_term: bool,
     pub(super) members: Option<Pointer>,
@@ -264,6 +267,14 @@ pub(super) struct ChangeSpec {
 }
 
 impl StatusSpec {
+    pub(super) fn event_logs(&self) -> EventLogs<'_> {
+        EventLogs {
+            candidate: self.candidate_log.as_deref(),
+            vote: self.vote_log.as_deref(),
+            truncation: self.truncation_log.as_deref(),
+        }
+    }
+
     pub(super) fn snapshot_evidence(&self) -> Option<SnapshotEvidence<'_>> {
         Some(match self.snapshots_installed.as_ref()? {
             Installations::Counter(_) => SnapshotEvidence::Status,

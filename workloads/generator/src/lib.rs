@@ -7,8 +7,8 @@
 //! - [`tracks`]: schedules that the user has written.
 //!
 //! All other schedules of real runs are drawn here too, for the harness alone: `flip_flop` as Jepsen does, `guided_faults` while a
-//! run in virtual time goes on, and `hunt` for each episode. `failpoints` aims faults at crash points. `possible_fault` is what
-//! `hunt` and `failpoints` know about a fault. A `milestone` is a moment of one fault that another waits for.
+//! run goes on, and `hunt` for each episode. `failpoints` aims faults at crash points. `possible_fault` is what
+//! `hunt` and `failpoints` know about a fault. A `milestone` is a moment that a fault waits for.
 
 mod deprecated;
 #[doc(hidden)]

@@ -1,10 +1,10 @@
-//! The moments within one fault for which another can wait. A snapshot or a change of members takes as long as it takes, so no
-//! planned time would meet them.
+//! The moments for which a fault can wait: those within another fault, and the events that nodes report. An election, a snapshot or a
+//! change of members takes as long as it takes, so no planned time would meet them.
 
 use crate::settings::Settings;
 
 /// Each is about one node, which the shape `again` then hits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Milestone {
     /// The cut of a node that should need a snapshot is about to end.
     CatchingUp,
@@ -20,13 +20,23 @@ pub enum Milestone {
     MemberAdded,
     /// A node that was crashed or stopped runs again.
     Restarted,
+    /// A node stands for election. This and the following ones are events.
+    Candidate,
+    /// It has voted for another.
+    Voted,
+    /// It has become the leader.
+    Elected,
+    /// It has given up the end of its log.
+    Truncated,
+    /// It has begun to use other members.
+    Reconfigured,
 }
 
 impl Milestone {
     /// Its name among the settings of a fault.
     pub const SETTING: &str = "milestone";
     /// The names of all, in their order.
-    pub const NAMES: [&str; 7] = [
+    pub const NAMES: [&str; 12] = [
         "catching-up",
         "caught-up",
         "member-removed",
@@ -34,11 +44,21 @@ impl Milestone {
         "learner-added",
         "member-added",
         "restarted",
+        "candidate",
+        "voted",
+        "elected",
+        "truncated",
+        "reconfigured",
     ];
 
     /// Its name in a schedule.
     pub fn name(self) -> &'static str {
         Milestone::NAMES[self as usize]
+    }
+
+    /// Whether a node reports it, and no fault brings it about.
+    pub fn is_event(self) -> bool {
+        self >= Milestone::Candidate
     }
 
     /// The one that a fault with these settings waits for.
@@ -52,6 +72,11 @@ impl Milestone {
             LearnerAdded,
             MemberAdded,
             Restarted,
+            Candidate,
+            Voted,
+            Elected,
+            Truncated,
+            Reconfigured,
         ];
         all.into_iter()
             .find(|it| settings.text(Milestone::SETTING) == Some(it.name()))

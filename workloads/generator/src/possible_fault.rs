@@ -12,6 +12,9 @@ pub const ALL_FUNCTIONS: &str = "*";
 /// gives healings a certain order.
 pub const FROM_START: (&str, &str) = ("counts_from", "start");
 
+/// A setting of changes of members, and the value with which a removal that gets no answer is given up.
+pub const ONE_REQUEST: (&str, &str) = ("removal", "once");
+
 /// What a fault is good for. It may have several roles. One without any is still drawn at random.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultRole {

@@ -75,6 +75,15 @@ pub(crate) struct Stored {
 }
 
 impl Stored {
+    /// The share of the load in which the machine held up the nodes or the clients.
+    pub(crate) fn starved_share(&self) -> f64 {
+        let Conditions { starved, until, .. } = &self.conditions;
+        let ns = starved
+            .iter()
+            .map(|it| it.end.min(*until).saturating_sub(it.start));
+        ns.sum::<u64>() as f64 / (*until).max(1) as f64
+    }
+
     /// None for a run of an earlier release, and for a system without majorities.
     pub(crate) fn read(run: &Path) -> anyhow::Result<Option<Stored>> {
         let file = run.join(LIVENESS_FILE);

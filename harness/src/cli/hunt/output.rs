@@ -32,7 +32,7 @@ pub(super) fn start(hunt: &Hunt, time: Duration) -> String {
         episodes => format!(", after {}", counted(episodes, "run")),
     };
     format!(
-        "hunting for {}{before}, with variations of: {}\nin {}\na line follows when each run ends, which can take minutes",
+        "hunting for {}{before}, with variations of: {}\nin {}",
         minutes(time.as_secs_f64()),
         command(&corpus.command),
         hunt.dir.path.display()
@@ -40,8 +40,8 @@ pub(super) fn start(hunt: &Hunt, time: Duration) -> String {
 }
 
 /// The progress line of an episode. Observations measure the states of replicas, and tell nothing about an application.
-pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>, has_replicas: bool) -> String {
-    let (number, seconds) = (corpus.begun(), corpus.seconds);
+pub(super) fn line(corpus: &Corpus, passed: Duration, episode: &Episode<'_>, has_replicas: bool) -> String {
+    let (number, seconds) = (corpus.begun(), passed.as_secs_f64());
     match episode {
         Episode::Broke(error) => {
             // If the hunt gives up, it prints all of the last error.
@@ -82,14 +82,14 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>, has_replicas: bool) -
             "{seconds:>5.0} s  run {number} can't be judged: {}",
             partita_history::printable(&outcome.reason)
         ),
-        Episode::Ended(schedule, _) if schedule.workload.as_deref().is_some_and(is_sql) => {
+        Episode::Ended(schedule, ..) if schedule.workload.as_deref().is_some_and(is_sql) => {
             let with = String::from_iter(schedule.variables.iter().map(|it| format!("; {it}")));
             format!(
                 "{seconds:>5.0} s  run {number}: {} so far{with}",
                 counted(corpus.lives, "valid test case")
             )
         }
-        Episode::Ended(schedule, new) => {
+        Episode::Ended(schedule, verdict, new) => {
             let mut faults: Vec<String> = Vec::new();
             for fault in &schedule.faults {
                 let name = shrink::briefly(&fault.fault, &fault.shape);
@@ -103,6 +103,7 @@ pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>, has_replicas: bool) -
             }
             let points = corpus.crash_point_coverage();
             let parts = [
+                Some(verdict.to_string()),
                 schedule.theme.as_ref().map(|it| format!("strategy {it}")),
                 schedule.workload.as_ref().map(|it| format!("workload {it}")),
                 has_replicas.then(|| counted(schedule.nodes as u64, "node")),
@@ -143,7 +144,12 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "command": summary.command(),
         "episodes": corpus.episodes,
         "reached": summary.session.reached,
-        "outages_ms": summary.session.outages.by_fault,
+        "outages_ms": summary.session.outages,
+        "warnings": corpus.warnings,
+        "strategies": BTreeMap::from_iter(corpus.effort.rota.accounts().map(|(name, it)| {
+            (name, json!({"episodes": it.episodes, "ms": it.ms, "violated": it.violated}))
+        })),
+        "jobs": summary.session.most_running,
         "starved": corpus.starved,
         "unchecked": corpus.unchecked,
         "broken": corpus.broken,

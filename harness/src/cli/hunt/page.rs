@@ -34,8 +34,21 @@ pub(super) fn page(summary: &HuntSummary<'_>) -> String {
         .map(|it| &it.what)
         .chain(corpus.unexplained.iter().map(|it| &it.reason));
     let gaps = Html::from_iter(gaps.map(|it| html!("<li>{}\n", it)));
+    let link = |run: &str, name: &str| html!("<li><a href=\"runs/{}/report.html\">{}</a>\n", run, name);
+    let warned = corpus
+        .warnings
+        .runs()
+        .map(|(name, run)| link(run, &format!("The first run with the warning \"{name}\"")));
+    let passed = corpus.kept.iter().rev().filter_map(|it| {
+        let theme = String::from_iter(it.schedule.theme.iter().map(|it| format!(", strategy {it}")));
+        Some(link(
+            it.run.as_ref()?,
+            &format!("A run without a violation{theme}"),
+        ))
+    });
+    let runs = Html::from_iter(warned.chain(passed));
     let body = html!(
-        "{}<p class=\"brief\">{} <code>{}</code>\n<h2>Findings</h2>\n{}{}{}<details><summary>All figures</summary><pre>{}</pre></details>\n",
+        "{}<p class=\"brief\">{} <code>{}</code>\n<h2>Findings</h2>\n{}{}{}{}<details><summary>All figures</summary><pre>{}</pre></details>\n",
         banner(summary.verdict(), &summary.reason()),
         corpus.target_version.as_deref().unwrap_or_default(),
         command(&corpus.command),
@@ -44,6 +57,10 @@ pub(super) fn page(summary: &HuntSummary<'_>) -> String {
         Html::from_iter(
             (!gaps.0.is_empty()).then(|| html!("<h2>What was not checked</h2>\n<ul>\n{}</ul>\n", gaps))
         ),
+        Html::from_iter((!runs.0.is_empty()).then(|| html!(
+            "<details><summary>Other runs that were kept</summary><ul>\n{}</ul></details>\n",
+            runs
+        ))),
         details(summary)
     );
     html_builder::page(&format!("hunt, {}", summary.verdict()), &body)

@@ -13,7 +13,7 @@ use crate::text::units::counted;
 const LOG_AFTER: Duration = Duration::from_secs(15);
 const LOG_EVERY_MAX: Duration = Duration::from_secs(120);
 
-pub(in crate::cli) struct StatusLine<'a> {
+pub(super) struct StatusLine<'a> {
     console: &'a Console,
     /// How many characters fit on a line. A terminal can't rewrite one that has wrapped.
     width: usize,
@@ -23,7 +23,7 @@ pub(in crate::cli) struct StatusLine<'a> {
 }
 
 impl<'a> StatusLine<'a> {
-    pub(in crate::cli) fn new(console: &'a Console, width: usize) -> StatusLine<'a> {
+    pub(super) fn new(console: &'a Console, width: usize) -> StatusLine<'a> {
         StatusLine {
             console,
             width: width.saturating_sub(1),
@@ -32,7 +32,7 @@ impl<'a> StatusLine<'a> {
         }
     }
 
-    pub(in crate::cli) fn show(&self, progress: &Progress<'_>) {
+    pub(super) fn show(&self, progress: &Progress<'_>) {
         let (text, elapsed) = (text(progress), self.began.elapsed());
         if !matches!(progress, Progress::Status { .. }) {
             self.console.line(&text);
@@ -52,7 +52,7 @@ impl Drop for StatusLine<'_> {
     }
 }
 
-fn text(progress: &Progress<'_>) -> String {
+pub(in crate::cli) fn text(progress: &Progress<'_>) -> String {
     match *progress {
         Progress::Begins(time) => format!(
             "repeating and shrinking have {}; Ctrl-C keeps the smallest plan so far",

@@ -16,13 +16,13 @@ use crate::os::files;
 use crate::plan::{OnViolation, Plan};
 use crate::run::checks::online_checker::Alarm;
 use crate::run::checks::protocol_invariants::InvariantChecker;
-use crate::run::checks::trace;
 use crate::run::checks::watchers::Watchers;
 use crate::run::clients::{maintenance, probes};
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::lock;
 use crate::run::observe::controller_observations::Observations;
+use crate::run::observe::node_events::NodeEvents;
 use crate::run::recovery::replica_catch_up;
 use crate::verdict::EndReason;
 use crate::verdict::groups::need::STOP;
@@ -75,6 +75,7 @@ async fn work_under_faults(
         .values()
         .all(|it| it.asks_its_own_node());
     let (recorder, online) = (&live.recorder, &watchers.online);
+    let mut events = NodeEvents::of(run, live).context("can't follow the nodes' events")?;
     let (stop, stopped) = watch::channel(false);
     let mut work = {
         let clients = Arc::clone(&live.clients);
@@ -93,7 +94,7 @@ async fn work_under_faults(
     let mut driver = FaultDriver::start(run, live, nemesis(run, live));
     let stops = run.plan.on_violation == OnViolation::Stop;
     let broken = OptionFuture::from(watchers.invariants.as_ref().map(InvariantChecker::broken));
-    let traced = OptionFuture::from(trace::path(run.plan, &run.directory).map(trace::broken));
+    let traced = OptionFuture::from(events.as_mut().map(|it| it.follow(stops)));
     // In virtual time each look at the nodes is a part of the run, which must be the same whether or not it would stop.
     let exited = async {
         all_exited(&live.faults.cluster).await;
@@ -116,7 +117,7 @@ async fn work_under_faults(
         }
         () = run.progress.interrupted() => EndReason::Interrupted,
         Some(()) = broken, if stops => EndReason::Violation,
-        Some(Ok(())) = traced, if stops && !run.plan.virtual_time => EndReason::Violation,
+        Some(Ok(())) = traced => EndReason::Violation,
         () = run.clock.hear(watchers.assertions.failed()), if stops => EndReason::Violation,
         () = exited, if stops || run.plan.virtual_time => EndReason::Violation,
         alarm = online.alarm(), if stops => {
@@ -133,6 +134,7 @@ async fn work_under_faults(
     };
     observed.load_seconds = recorder.now() as f64 / 1e9;
     observed.load = recorder.counts();
+    events.into_iter().for_each(NodeEvents::finish);
     stop.send_replace(true);
     let driver = driver.finish(observed).await;
     let next = match early {

@@ -16,6 +16,7 @@ use crate::plan::{self, OnViolation, Plan, RunRequest, missing_function};
 use crate::run::subprocess;
 use crate::search::driver::Driver;
 use crate::search::hunt;
+use crate::search::hunt::budget::Budget;
 use crate::search::hunt::run_episodes::Episodes;
 use crate::search::hunt::{Hunt, VARIED};
 use crate::search::tally::Ending;
@@ -216,13 +217,15 @@ impl Experiment<'_> {
             let varied = VARIED.map(str::to_owned).into();
             let mut hunt = Hunt::begin(&directory, hunt::plan(options(seed))?, varied)?;
             let episodes = Episodes {
-                driver: Driver {
-                    jobs: 1,
-                    time: Some(settings.time_limit),
+                jobs: Some(1),
+                budget: Budget {
+                    began: std::time::Instant::now(),
+                    total: settings.time_limit,
                     keeps_going: false,
-                    is_interrupted: &|| false,
+                    shrink_time: Some(settings.time_limit),
                 },
-                shrink_time: settings.time_limit,
+                is_interrupted: &|| false,
+                on_activity: &|_| {},
                 on_save: &|_| {},
                 on_episode: &|_, _| {},
             };

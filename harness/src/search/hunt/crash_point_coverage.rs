@@ -40,6 +40,11 @@ impl CrashPointCoverage {
         }
     }
 
+    /// Whether each point was visited on both sides, under each fault.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.known > 0 && self.not_visited.is_empty() && self.partly_visited.is_empty()
+    }
+
     /// Lines for the result of a hunt; none if no crash point was seen.
     pub(crate) fn text(&self) -> String {
         if self.known == 0 {
@@ -91,6 +96,10 @@ impl ErrorPointCoverage {
             visited: points.len() - not_visited.len(),
             not_visited,
         }
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        self.known > 0 && self.not_visited.is_empty()
     }
 
     /// A line for the result of a hunt; none if no point was seen.

@@ -123,6 +123,7 @@ impl HuntDir {
         let (runs, corpus) = (self.runs(), &mut self.corpus);
         let is_there = |run: &String| runs.join(run).is_dir();
         corpus.found.retain(|it| is_there(&it.run));
+        corpus.warnings.retain(is_there);
         corpus
             .unexplained
             .retain(|it| it.run.as_ref().map_or(!self.is_carried_over, is_there));

@@ -14,7 +14,10 @@ use super::capacity::Capacity;
 use super::coverage::observe;
 use super::reached::Reached;
 use super::saved_state::{EpisodeResult, WEAK};
+use super::warnings::{Warnings, WorstOutages};
 use super::{busy_machine, offered};
+use crate::check::liveness::Stored;
+use crate::check::node_record::NodeRecord;
 use crate::os::files;
 use crate::plan::{Load, Plan};
 use crate::run::directory;
@@ -138,10 +141,16 @@ pub(super) fn as_carried_out(plan: &Plan, run: &Path) -> anyhow::Result<Plan> {
     }
 }
 
-/// Runs an episode.
-pub(super) fn run(plan: &Plan, runs: &Path, is_cancelled: &dyn Fn() -> bool) -> Result<Finished, Broken> {
-    let corpus = runs.with_file_name(files::HUNT);
-    let options = ["--keep-data", "--corpus", &corpus.to_string_lossy()];
+/// Runs an episode. If it `is_guided`, the faults of its plan only say which may be drawn.
+pub(super) fn run(
+    plan: &Plan,
+    is_guided: bool,
+    runs: &Path,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Result<Finished, Broken> {
+    let corpus = runs.with_file_name(files::HUNT).to_string_lossy().into_owned();
+    let mut options = vec!["--keep-data", "--corpus", &corpus];
+    options.extend(is_guided.then_some("--guided"));
     let outcome = subprocess::run(plan, runs, &options, Duration::MAX, is_cancelled)?;
     if outcome.verdict == Verdict::HarnessFailure {
         return Err(Broken {
@@ -152,6 +161,7 @@ pub(super) fn run(plan: &Plan, runs: &Path, is_cancelled: &dyn Fn() -> bool) -> 
     let run = partita_reports::load(&outcome.run_dir)?;
     let messages = message_diagram::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
     let lives = outcome.run_dir.join(files::LIVES);
+    let liveness = Stored::read(&run.directory)?.unwrap_or_default();
     let mut result = EpisodeResult {
         lives: lives
             .exists()
@@ -159,7 +169,9 @@ pub(super) fn run(plan: &Plan, runs: &Path, is_cancelled: &dyn Fn() -> bool) -> 
             .transpose()?
             .unwrap_or_default(),
         called: offered::called(plan, &run.history, &outcome.run_dir),
-        outages: super::worst_outages::WorstOutages::of(&run)?,
+        reached: Reached::of(plan, &run, &NodeRecord::read(&run.directory)?),
+        outages: WorstOutages::of(&liveness),
+        held_up: liveness.starved_share(),
         ..result(plan, &run, &messages)
     };
     if plan.is_sql() {
@@ -222,11 +234,9 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
         roles,
         spent: super::spent::of(plan, run),
         capacity: Capacity::of(plan, &run.history),
-        reached: Reached::of(plan, run),
-        outages: Default::default(),
-        lives: Default::default(),
+        warnings: Warnings::of(run),
         took_in_lives: in_lives.map(|event| event.f.clone()).collect(),
-        called: BTreeMap::new(),
+        ..EpisodeResult::default()
     }
 }
 

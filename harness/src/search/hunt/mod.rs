@@ -5,13 +5,15 @@
 //! - [`crash_point_coverage`]: which crash points the episodes have visited. [`offered`]: which functions and values they have used.
 //!   [`capacity`]: how much load the system bears. [`spent`]: what an episode has tried, and what it cost.
 //! - [`episode`]: runs one, and repeats it if a [`busy_machine`] may explain its violation. [`run_episodes`]: plans and records them.
+//! - [`budget`]: how long it all may take. [`room`]: how many episodes run at a time.
 //! - [`reproduce`]: repeats and shrinks the violation that has ended a hunt. [`steering`]: gets past those that have not.
 //!   [`replays`]: those of earlier nights.
 //! - [`coverage`]: what the system did. This is only reported: steering by it found bugs no sooner. [`reached`]: its elections,
-//!   snapshots, changes of members and restarts.
+//!   snapshots, changes of members and restarts. [`warnings`]: its leaks and outages.
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 //! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
 
+pub(crate) mod budget;
 mod busy_machine;
 mod capacity;
 mod choices;
@@ -24,6 +26,7 @@ pub(crate) mod options;
 pub(crate) mod reached;
 mod replays;
 pub(crate) mod reproduce;
+pub(crate) mod room;
 pub(crate) mod run_episodes;
 pub(crate) mod saved_state;
 pub(crate) mod shards;
@@ -31,7 +34,7 @@ mod spent;
 pub(crate) mod sql;
 mod steering;
 pub(crate) mod summary;
-mod worst_outages;
+pub(crate) mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -39,6 +42,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{bail, ensure};
 use partita_generator::hunt::random_schedule::EarlierEpisodes;
+use partita_generator::hunt::rota::Charge;
 use partita_generator::hunt::search_space::SearchSpace;
 use partita_generator::hunt::{crash_schedule, themes};
 use rand::RngExt;
@@ -74,7 +78,17 @@ pub(crate) fn default_request() -> RunRequest {
     }
 }
 
-/// How many clusters run at a time. One that gets too little of the machine only times out.
+/// Whether a hunt measures how many clusters the machine has [`room`] for. Otherwise it runs [`jobs`] of them.
+pub(crate) fn measures_jobs(requested: Option<usize>, plan: &Plan) -> bool {
+    requested.is_none() && plan.placement.is_local() && !is_never_idle(plan)
+}
+
+/// Whether a cluster keeps one processor busy, and never waits.
+fn is_never_idle(plan: &Plan) -> bool {
+    plan.virtual_time || plan.is_sql() && plan.nodes.len() == 1
+}
+
+/// How many clusters run at a time where that is not measured. One that gets too little of the machine only times out.
 ///
 /// # Errors
 /// When several are requested of a cluster that is attached.
@@ -90,8 +104,7 @@ pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usiz
     let default = match plan.target.facts().is_ours {
         // Our cores say nothing about theirs.
         _ if plan.placement.has_agents() => 1,
-        // Each keeps one processor busy, and never waits.
-        _ if plan.has_virtual_servers() || plan.is_sql() && plan.nodes.len() == 1 => cores,
+        _ if is_never_idle(plan) => cores,
         true => OURS_PER_CORE * cores,
         // As many nodes as the smallest cluster has.
         false if plan.nodes.len() == 1 => 3 * cores / 2,
@@ -125,7 +138,10 @@ pub(crate) struct Session {
     pub(crate) has_tested: bool,
     pub(crate) reached: reached::Reached,
     pub(crate) control: Option<crate::run::control::Failed>,
-    pub(crate) outages: worst_outages::WorstOutages,
+    pub(crate) outages: warnings::WorstOutages,
+    /// The most episodes that have run at a time, and how many the machine has room for now.
+    pub(crate) most_running: usize,
+    pub(crate) jobs: usize,
     /// Episodes that broke after they may have had a violation.
     pub(crate) broke_late: u64,
     /// How long violations were shrunk.
@@ -269,7 +285,7 @@ impl Hunt {
             faults: schedule.faults.clone(),
             invariants: self.plan.target.facts().is_ours && !self.plan.names_other_programs(),
             // Short enough to type.
-            seed: Some(rng.random::<u32>().into()),
+            seed: schedule.guide.or(Some(rng.random::<u32>().into())),
             ..self.plan.to_request()
         };
         if schedule.workload.is_some() {
@@ -328,8 +344,8 @@ impl Hunt {
         Vec::from_iter(free.flat_map(|it| it.values.iter().map(|value| format!("{}={value}", it.name))))
     }
 
-    /// The schedule of the episode with this number.
-    fn schedule(&self, number: u64) -> Schedule {
+    /// The schedule of the episode with this number, if one is expected to end within so many milliseconds.
+    fn schedule(&mut self, number: u64, left_ms: u64) -> Option<(Schedule, Charge)> {
         let corpus = &self.dir.corpus;
         let bearable = corpus.capacity.heaviest_load(self.plan.operation_timeout_ms);
         // What the user has set stays.
@@ -345,7 +361,15 @@ impl Hunt {
             }),
             ..corpus.into()
         };
-        themes::next(&earlier, &self.space, self.plan.seed, number)
+        let rota = &mut self.dir.corpus.effort.rota;
+        themes::next(rota, &earlier, &self.space, (self.plan.seed, number), left_ms)
+    }
+
+    /// The strategies that it may draw, and that have had no episode.
+    fn untried_themes(&self) -> Vec<&'static str> {
+        let has_had = |name: &str| self.dir.corpus.effort.rota.accounts().any(|it| it.0 == name);
+        let possible = themes::possible(&self.space).filter(|_| !self.plan.is_sql());
+        possible.filter(|it| !has_had(it)).collect()
     }
 
     /// What no episode has checked, by subject.

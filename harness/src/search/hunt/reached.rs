@@ -1,35 +1,48 @@
 //! How often a hunt has brought a cluster into the states in which consensus goes wrong.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use partita_generator::possible_fault::FaultRole;
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_nemesis::fault::{self, Capability};
 use partita_reports::Run;
 use serde::Serialize;
 
+use crate::check::node_record::{Event, NodeRecord};
 use crate::plan::Plan;
 
-/// Only what was confirmed counts.
+/// A restart is just after a vote if it comes so soon. The election may then still be open.
+const JUST_AFTER_NS: u64 = 1_000_000_000;
+
+/// Only what was confirmed counts. What no run could see is `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Reached {
     /// Those after a cluster's first.
-    elections: u64,
-    snapshots_installed: u64,
+    elections: Option<u64>,
+    /// Terms with several candidates.
+    contested_elections: Option<u64>,
+    restarts_after_vote: Option<u64>,
+    truncations: Option<u64>,
+    snapshots_installed: Option<u64>,
     /// Removals and additions.
     member_changes: u64,
     /// The times that all nodes were down at once.
     full_restarts: u64,
 }
 
+/// A count, its noun in the singular and the plural, and what would raise it or let it be seen.
+type Row = (Option<u64>, [&'static str; 2], String);
+
 impl Reached {
-    pub(super) fn of(plan: &Plan, run: &Run) -> Reached {
+    pub(super) fn of(plan: &Plan, run: &Run, record: &NodeRecord) -> Reached {
         if !has_cluster(plan) {
             return Reached::default();
         }
         let leadership = partita_reports::availability(run, run.summary.duration_ms * 1_000_000).leadership;
         let mut reached = Reached {
-            elections: leadership.map_or(0, |it| it.changes as u64),
-            snapshots_installed: run.summary.snapshots_installed.unwrap_or(0),
-            ..Reached::default()
+            elections: leadership.map(|it| it.changes as u64),
+            snapshots_installed: run.summary.snapshots_installed,
+            ..Reached::of_events(record)
         };
         for event in run
             .history
@@ -52,9 +65,47 @@ impl Reached {
         reached
     }
 
+    /// The first election comes before the load. It does not count, but shows whether candidates and votes can be seen.
+    fn of_events(record: &NodeRecord) -> Reached {
+        let (mut reached, mut votes) = (Reached::default(), BTreeMap::new());
+        let mut candidates = BTreeMap::<u64, BTreeSet<&str>>::new();
+        for it in &record.entries {
+            let is_of_load = it.time > 0;
+            match it.event {
+                Event::Candidate { term } => {
+                    let rivals = candidates.entry(term).or_default();
+                    let is_second = is_of_load && rivals.insert(&it.node) && rivals.len() == 2;
+                    *reached.contested_elections.get_or_insert(0) += u64::from(is_second);
+                }
+                Event::Voted {} => {
+                    reached.restarts_after_vote.get_or_insert(0);
+                    votes.extend(is_of_load.then_some((&it.node, it.time)));
+                }
+                Event::Started {}
+                    if votes
+                        .remove(&it.node)
+                        .is_some_and(|at| it.time - at <= JUST_AFTER_NS) =>
+                {
+                    *reached.restarts_after_vote.get_or_insert(0) += 1;
+                }
+                Event::Truncated {} => *reached.truncations.get_or_insert(0) += u64::from(is_of_load),
+                Event::ShowsTruncations {} => drop(reached.truncations.get_or_insert(0)),
+                _ => {}
+            }
+        }
+        reached
+    }
+
     pub(super) fn add(&mut self, other: Reached) {
-        self.elections += other.elections;
-        self.snapshots_installed += other.snapshots_installed;
+        for (own, other) in [
+            (&mut self.elections, other.elections),
+            (&mut self.contested_elections, other.contested_elections),
+            (&mut self.restarts_after_vote, other.restarts_after_vote),
+            (&mut self.truncations, other.truncations),
+            (&mut self.snapshots_installed, other.snapshots_installed),
+        ] {
+            *own = own.iter().copied().chain(other).reduce(|a, b| a + b);
+        }
         self.member_changes += other.member_changes;
         self.full_restarts += other.full_restarts;
     }
@@ -62,7 +113,7 @@ impl Reached {
     /// For a chart.
     pub(crate) fn counts(self, plan: &Plan) -> Vec<(String, u64)> {
         self.rows(plan)
-            .map(|(count, [_, name], _)| (name.into(), count))
+            .filter_map(|(count, [_, name], _)| Some((name.into(), count?)))
             .collect()
     }
 
@@ -70,71 +121,168 @@ impl Reached {
     pub(crate) fn text(self, plan: &Plan) -> String {
         let counts = self
             .rows(plan)
-            .map(|(count, nouns, _)| format!("{count} {}", nouns[usize::from(count != 1)]));
+            .filter_map(|(count, nouns, _)| Some(format!("{} {}", count?, nouns[usize::from(count? != 1)])));
         counts
             .reduce(|all, next| format!("{all}, {next}"))
             .map(|it| format!("  reached: {it}\n"))
             .unwrap_or_default()
     }
 
-    /// A line for each count of zero, with what would change it.
+    /// A line for each count of zero, and one for all that could not be counted for the same reason.
     pub(crate) fn missed(self, plan: &Plan) -> String {
-        let zeros = self.rows(plan).filter(|it| it.0 == 0);
-        zeros
-            .map(|(_, [noun, _], cure)| format!("  NO {noun} was seen: {cure}\n"))
-            .collect()
+        let (mut text, mut unseen) = (String::new(), BTreeMap::<String, Vec<&str>>::new());
+        for (count, [one, many], cure) in self.rows(plan) {
+            match count {
+                Some(0) => text += &format!("  NO {one} was seen: {cure}\n"),
+                Some(_) => {}
+                None => unseen.entry(cure).or_default().push(many),
+            }
+        }
+        text.extend(
+            unseen
+                .iter()
+                .map(|(why, nouns)| format!("  not counted: {}; {why}\n", nouns.join(", "))),
+        );
+        text
     }
 
-    /// Each count, its noun in the singular and the plural, and what would raise it.
-    fn rows(self, plan: &Plan) -> impl Iterator<Item = (u64, [&'static str; 2], String)> {
+    fn rows(self, plan: &Plan) -> impl Iterator<Item = Row> {
         let facts = plan.target.facts();
-        let cure = |is_possible: bool, keys: &str, fault: &str| match is_possible {
-            false if facts.definition.is_some() => format!("the definition needs {keys}"),
-            false => format!("target `{}` has no means for that", plan.target.name()),
-            true if plan.asked().contains(&(fault, None)) => {
-                "try a longer --time-budget or --time-limit".into()
-            }
-            true => match plan.left_out.get(fault) {
-                Some(why) => format!("`{fault}` was left out: {why}"),
-                None => format!("add `{fault}` to --nemesis"),
-            },
+        let lack = |keys: &str, what: &str| match facts.definition {
+            Some(_) => format!("the definition needs {keys}"),
+            None => format!("target `{}` {what}", plan.target.name()),
         };
-        let changes_members = facts.administers.contains(&Capability::Members);
-        let rows = [
-            (
-                self.elections,
-                ["election", "elections"],
-                cure(facts.has_leader, "[status] leads", "partition"),
+        let cure = |fault: &str| match plan.left_out.get(fault) {
+            _ if plan.asked().contains(&(fault, None)) => "try a longer --time-budget or --time-limit".into(),
+            Some(why) => format!("`{fault}` was left out: {why}"),
+            None => format!("add `{fault}` to --nemesis"),
+        };
+        let row = |count: Option<u64>, nouns, fault, unseen: String| {
+            (count, nouns, if count.is_some() { cure(fault) } else { unseen })
+        };
+        let told = |is_declared: bool, keys| match is_declared {
+            true => "no run has shown any sign of them".to_owned(),
+            false => lack(keys, "does not tell of them"),
+        };
+        let of_event = |line: Option<&str>| match plan.virtual_time || !plan.placement.is_local() {
+            true => "they are followed only in real time, and on this machine".to_owned(),
+            false => told(
+                facts.writes_trace || line.is_some(),
+                "a trace, or [status] candidate_log, vote_log and truncation_log",
             ),
-            (
-                self.snapshots_installed,
-                ["installed snapshot", "installed snapshots"],
-                cure(
-                    facts.snapshot_evidence.is_some(),
-                    "[status] snapshots_installed",
-                    "partition",
-                ),
+        };
+        let of_members = match facts.administers.contains(&Capability::Members) {
+            true => cure("membership"),
+            false => lack(
+                "[change] add and remove, [joining], and [status] members",
+                "has no means for that",
             ),
-            (
-                self.member_changes,
-                ["change of members", "changes of members"],
-                cure(
-                    changes_members,
-                    "[change] add and remove, [joining], and [status] members",
-                    "membership",
-                ),
+        };
+        let logs = facts.event_logs;
+        let of_events = [
+            row(
+                self.contested_elections,
+                ["contested election", "contested elections"],
+                "partition",
+                of_event(logs.candidate),
             ),
-            (
-                self.full_restarts,
-                ["restart of all nodes", "restarts of all nodes"],
-                cure(true, "", "kill"),
+            row(
+                self.restarts_after_vote,
+                ["restart just after a vote", "restarts just after a vote"],
+                "kill",
+                of_event(logs.vote),
+            ),
+            row(
+                self.truncations,
+                ["truncated log", "truncated logs"],
+                "partition",
+                of_event(logs.truncation),
             ),
         ];
-        rows.into_iter().filter(|_| has_cluster(plan))
+        let elections = row(
+            self.elections,
+            ["election", "elections"],
+            "partition",
+            told(facts.has_leader, "[status] leads"),
+        );
+        let others = [
+            row(
+                self.snapshots_installed,
+                ["installed snapshot", "installed snapshots"],
+                "partition",
+                told(facts.snapshot_evidence.is_some(), "[status] snapshots_installed"),
+            ),
+            (
+                Some(self.member_changes),
+                ["change of members", "changes of members"],
+                of_members,
+            ),
+            (
+                Some(self.full_restarts),
+                ["restart of all nodes", "restarts of all nodes"],
+                cure("kill"),
+            ),
+        ];
+        let of_events = of_events.into_iter().filter(move |_| facts.has_leader);
+        let rows = [elections].into_iter().chain(of_events).chain(others);
+        rows.filter(|_| has_cluster(plan))
     }
 }
 
 fn has_cluster(plan: &Plan) -> bool {
     let facts = plan.target.facts();
     plan.nodes.len() > 1 && facts.has_replicas && !facts.relays_messages && !plan.is_sql()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::tests::asked;
+
+    fn of(events: impl IntoIterator<Item = (u8, Event)>) -> Reached {
+        Reached::of_events(&NodeRecord::of_events(Default::default(), events))
+    }
+
+    #[test]
+    fn rivals_of_one_term_and_restarts_within_a_second_of_a_vote_are_counted() {
+        let (voted, started, stands) = (Event::Voted {}, Event::Started {}, |term| Event::Candidate {
+            term,
+        });
+        let reached = of([
+            (1, voted.clone()),
+            (1, started.clone()),
+            (2, voted.clone()),
+            (1, stands(2)),
+            (1, stands(3)),
+            (2, stands(3)),
+            (3, stands(3)),
+            (3, voted),
+            (2, started.clone()),
+            (3, started.clone()),
+            (3, started),
+            (3, Event::Truncated {}),
+        ]);
+        let counts = [
+            reached.contested_elections,
+            reached.restarts_after_vote,
+            reached.truncations,
+        ];
+        assert_eq!(counts, [Some(1); 3]);
+    }
+
+    #[test]
+    fn what_could_not_be_seen_is_not_zero() {
+        let (mut reached, plan) = (of([]), asked("zookeeper").unwrap());
+        reached.add(of([(1, Event::Voted {}), (1, Event::ShowsTruncations {})]));
+        assert_eq!(
+            reached.text(&plan),
+            "  reached: 0 restarts just after a vote, 0 truncated logs, 0 changes of members, 0 restarts of all nodes\n"
+        );
+        let missed = reached.missed(&plan);
+        assert!(
+            missed.contains("not counted: contested elections; target `zookeeper` does not tell of them"),
+            "{missed}"
+        );
+        assert!(!missed.contains("NO installed snapshot"), "{missed}");
+    }
 }

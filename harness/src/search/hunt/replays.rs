@@ -45,6 +45,7 @@ pub(super) fn schedule(plan: &Plan) -> Schedule {
         time_limit_ms: Some(plan.time_limit_ms),
         value_size: None,
         variables: plan.variables.clone(),
+        guide: None,
         faults: plan.faults.clone(),
     }
 }

@@ -1,14 +1,21 @@
 //! Plans the episodes of a hunt, and records what comes of them.
 
 mod findings;
+mod under_way;
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use partita_checker::Verdict;
+use partita_generator::hunt::rota::Charge;
 
+pub(crate) use self::under_way::Activity;
+use self::under_way::UnderWay;
 use super::Hunt;
+use super::budget::Budget;
 use super::episode::{self, Broken, Finished, Repeats};
+use super::room::Room;
 use super::saved_state::{Corpus, Schedule, StoredViolation};
 use super::steering::{Steering, with_aimed_crashes};
 use crate::nights::night::merge::target_version;
@@ -48,8 +55,8 @@ pub(crate) struct Finding {
 
 /// How an episode ended, for progress output.
 pub(crate) enum Episode<'a> {
-    /// It finished: its schedule, and the number of new observations.
-    Ended(&'a Schedule, usize),
+    /// It finished: its schedule, its verdict in the hunt, and the number of new observations.
+    Ended(&'a Schedule, Verdict, usize),
     /// It has shown this case, and whether that will be shrunk.
     Violated(&'a Case, bool),
     Shrunk(&'a Case),
@@ -65,10 +72,13 @@ pub(crate) enum Episode<'a> {
 
 /// How episodes are run.
 pub(crate) struct Episodes<'a> {
-    pub(crate) driver: Driver<'a>,
-    /// How long a violation may be shrunk, or a late recovery be tried again.
-    pub(crate) shrink_time: Duration,
+    /// How many run at a time. `None` for as many as the machine has room for.
+    pub(crate) jobs: Option<usize>,
+    pub(crate) budget: Budget,
+    pub(crate) is_interrupted: &'a (dyn Fn() -> bool + Sync),
     pub(crate) on_episode: &'a (dyn Fn(&Corpus, Episode<'_>) + Sync),
+    /// Called whenever an episode or a shrinking begins or ends.
+    pub(crate) on_activity: &'a (dyn Fn(Activity) + Sync),
     /// Called whenever the state was stored.
     pub(crate) on_save: &'a (dyn Fn(&Hunt) + Sync),
 }
@@ -77,10 +87,25 @@ struct Planned {
     number: u64,
     schedule: Schedule,
     plan: Plan,
+    /// None if it is of no strategy.
+    charge: Option<Charge>,
+}
+
+impl Planned {
+    /// Takes over the faults that a guide has drawn in this run.
+    fn adopt_guided(&mut self, run: &Path) -> anyhow::Result<()> {
+        if self.schedule.guide.take().is_some() {
+            self.plan = Plan::of_run(run, self.plan.target_as_named())?;
+            self.schedule.faults.clone_from(&self.plan.faults);
+        }
+        Ok(())
+    }
 }
 
 struct Ran {
     ended: Result<Finished, Broken>,
+    /// Its real time, without the repeats.
+    took: Duration,
     unconfirmed: Option<Repeats>,
     /// Whether another episode had ended the hunt by then.
     is_outdated: bool,
@@ -91,7 +116,6 @@ struct Hunting<'a> {
     hunt: &'a mut Hunt,
     how: &'a Episodes<'a>,
     steering: Steering,
-    began: Instant,
     /// How long the hunt had taken before, in seconds.
     before: f64,
     /// The number of the next episode.
@@ -103,7 +127,8 @@ struct Hunting<'a> {
     /// The plans of earlier findings that are yet to run, the next last.
     replays: Vec<Plan>,
     has_drawn: bool,
-    running: usize,
+    under_way: UnderWay,
+    room: Option<Room>,
     unshrunk: findings::Unshrunk,
 }
 
@@ -117,7 +142,6 @@ impl Episodes<'_> {
         let mut hunting = Hunting {
             how: self,
             steering: Steering::default(),
-            began: Instant::now(),
             before: hunt.dir.corpus.seconds,
             number: hunt.dir.corpus.begun() + hunt.dir.corpus.skipped,
             first_broke: 0,
@@ -125,13 +149,17 @@ impl Episodes<'_> {
             found: None,
             replays: hunt.replays(),
             has_drawn: false,
-            running: 0,
+            under_way: UnderWay::default(),
+            room: self.jobs.is_none().then(|| Room::new(runs.clone())),
             unshrunk: Default::default(),
             hunt,
         };
-        let run = |planned: Planned, turn: &Turn<'_>| {
-            let ended = episode::run(&planned.plan, &runs, turn.is_outdated);
-            let is_over = || (turn.is_outdated)() || (self.driver.is_interrupted)();
+        let run = |(id, mut planned): (u64, Planned), turn: &Turn<'_>| {
+            let (began, is_guided) = (Instant::now(), planned.schedule.guide.is_some());
+            let ended = episode::run(&planned.plan, is_guided, &runs, turn.is_outdated)
+                .and_then(|it| Ok(planned.adopt_guided(&it.0.run_dir).map(|()| it)?));
+            let took = began.elapsed();
+            let is_over = || (turn.is_outdated)() || (self.is_interrupted)();
             let is_known = |it: &Outcome| {
                 triage::at_sight(&planned.plan, &it.run_dir, &marks).is_ok_and(|it| are_known(&it))
             };
@@ -140,12 +168,20 @@ impl Episodes<'_> {
                 .ok()
                 .filter(|it| it.0.is_only_late() && !is_known(&it.0))
                 .and_then(|(outcome, ..)| {
-                    episode::unconfirmed(&planned.plan, outcome, &runs, self.shrink_time, &is_over)
+                    episode::unconfirmed(
+                        &planned.plan,
+                        outcome,
+                        &runs,
+                        self.budget.for_each_violation(),
+                        &is_over,
+                    )
                 });
             (
+                id,
                 planned,
                 Ran {
                     ended,
+                    took,
                     unconfirmed,
                     is_outdated: (turn.is_outdated)(),
                 },
@@ -154,7 +190,11 @@ impl Episodes<'_> {
         // The search watches the time itself, since replays must not take all of it.
         let driven = Driver {
             time: None,
-            ..self.driver
+            jobs: self
+                .jobs
+                .unwrap_or(super::room::MOST_PER_CORE * crate::os::jobs::cores()),
+            keeps_going: self.budget.keeps_going,
+            is_interrupted: self.is_interrupted,
         }
         .run(&mut hunting, run, &mut |_| {});
         let Hunting { hunt, found, .. } = hunting;
@@ -167,40 +207,35 @@ impl Episodes<'_> {
 }
 
 impl Search for Hunting<'_> {
-    type Try = Planned;
-    type Outcome = (Planned, Ran);
+    /// With the id that it has while it is under way.
+    type Try = (u64, Planned);
+    type Outcome = (u64, Planned, Ran);
 
-    fn next(&mut self) -> anyhow::Result<Option<Planned>> {
-        let (spent, budget) = (
-            self.began.elapsed(),
-            self.how.driver.time.unwrap_or(Duration::MAX),
-        );
-        if spent >= budget && (self.has_drawn || budget.is_zero()) {
+    fn next(&mut self) -> anyhow::Result<Option<(u64, Planned)>> {
+        let budget = self.how.budget;
+        if budget.left().is_zero() && (self.has_drawn || budget.total.is_zero()) {
             return Ok(None);
         }
-        let planned = match self.replays.pop().filter(|_| spent < budget / 2) {
-            Some(plan) => Planned {
-                number: REPLAY,
-                schedule: super::replays::schedule(&plan),
-                plan,
-            },
-            None => self.draw(budget.saturating_sub(spent))?,
+        let planned = match self.replay() {
+            Some(planned) => Some(planned),
+            None => self.draw()?,
         };
-        self.running += 1;
-        Ok(Some(planned))
+        Ok(planned.map(|it| (self.begin(&it), it)))
     }
 
-    fn is_draining(&self) -> bool {
-        !self.unshrunk.is_empty()
+    /// Episodes that run would disturb the shrinking, and their own findings would wait for it.
+    fn admits(&mut self, running: usize) -> bool {
+        self.room.as_mut().is_none_or(|it| it.admits(running)) && self.unshrunk.is_empty()
     }
 
-    fn take(&mut self, (planned, ran): (Planned, Ran)) -> anyhow::Result<Ending> {
-        self.running -= 1;
+    fn take(&mut self, (id, planned, ran): (u64, Planned, Ran)) -> anyhow::Result<Ending> {
+        self.end(id, &planned, &ran);
         let ending = match ran.ended {
             Ok((outcome, run, result)) => {
                 self.hunt.session.reached.add(result.reached);
                 self.hunt.session.outages.add(&result.outages);
                 let dir = &mut self.hunt.dir;
+                dir.corpus.warnings.add(&result.warnings);
                 dir.ended.insert(run.clone());
                 dir.corpus.target_version = target_version(&outcome.run_dir);
                 match (outcome.verdict, ran.unconfirmed) {
@@ -226,12 +261,13 @@ impl Search for Hunting<'_> {
         };
         self.hunt.session.tally.add(&ending);
         self.save()?;
-        // Episodes that are running would disturb the shrinking, and their own findings would wait for it.
-        if self.running == 0 {
+        self.show();
+        if self.under_way.is_empty() {
             self.shrink_all()?;
+            self.show();
         }
         Ok(match ending {
-            _ if self.found.is_some() && !self.how.driver.keeps_going => Ending::Violated,
+            _ if self.found.is_some() && !self.how.budget.keeps_going => Ending::Violated,
             // Shrinking may yet show that it is known.
             Ending::Violated => Ending::Known,
             ending => ending,
@@ -240,36 +276,64 @@ impl Search for Hunting<'_> {
 }
 
 impl Hunting<'_> {
-    fn draw(&mut self, left: Duration) -> anyhow::Result<Planned> {
+    /// Whether an episode may begin that can't end in time. A hunt must have a result, however short its budget is.
+    fn may_overrun(&self) -> bool {
+        !self.has_drawn || self.hunt.session.tally.finished == 0
+    }
+
+    /// The next plan of an earlier finding. They get at most half of the budget.
+    fn replay(&mut self) -> Option<Planned> {
+        let (budget, rota) = (self.how.budget, &self.hunt.dir.corpus.effort.rota);
+        let is_first = self.hunt.session.tally.finished == 0;
+        let fits = |it: &Plan| is_first || rota.expected_ms("", it.time_limit_ms) <= budget.for_episode_ms();
+        let plan = std::iter::from_fn(|| self.replays.pop()).find(fits);
+        plan.filter(|_| budget.left() > budget.total / 2)
+            .map(|plan| Planned {
+                number: REPLAY,
+                schedule: super::replays::schedule(&plan),
+                plan,
+                charge: None,
+            })
+    }
+
+    /// `None` if no episode would end near the budget.
+    fn draw(&mut self) -> anyhow::Result<Option<Planned>> {
+        let (budget, may_overrun) = (self.how.budget, self.may_overrun());
         self.has_drawn = true;
         let mut skipped = 0;
         loop {
-            let number = match std::mem::take(&mut self.is_first_due) {
-                true => FIRST,
-                false => self.number,
-            };
-            self.number += 1;
+            let number = if self.is_first_due { FIRST } else { self.number };
             if self.hunt.plan.is_sql() {
-                let (schedule, plan) = self.hunt.sql_episode(number, left, self.how.driver.keeps_going)?;
-                return Ok(Planned {
+                let (schedule, plan) = self.hunt.sql_episode(number, budget.left(), budget.keeps_going)?;
+                (self.is_first_due, self.number) = (false, self.number + 1);
+                return Ok(Some(Planned {
                     number,
                     schedule,
                     plan,
-                });
+                    charge: None,
+                }));
             }
-            let schedule = self.hunt.schedule(number);
+            let fitting = self.hunt.schedule(number, budget.for_episode_ms());
+            let Some((schedule, charge)) =
+                fitting.or_else(|| may_overrun.then(|| self.hunt.schedule(number, u64::MAX))?)
+            else {
+                return Ok(None);
+            };
+            (self.is_first_due, self.number) = (false, self.number + 1);
             let plan = Plan::of(self.hunt.request(&schedule, number))
                 .context("the hunt drew an invalid schedule")?;
             let mut planned = Planned {
                 number,
                 schedule,
                 plan,
+                charge: Some(charge),
             };
             let may_skip = skipped < SKIPPED_MAX && self.hunt.dir.corpus.varied.contains("workload");
             if self.steer(&mut planned, may_skip) {
-                return Ok(planned);
+                return Ok(Some(planned));
             }
             skipped += 1;
+            self.hunt.dir.corpus.effort.rota.settle(charge, None);
             self.hunt.dir.corpus.skipped += 1;
         }
     }
@@ -282,7 +346,7 @@ impl Hunting<'_> {
     }
 
     fn note_time(&mut self) {
-        self.hunt.dir.corpus.seconds = self.before + self.began.elapsed().as_secs_f64();
+        self.hunt.dir.corpus.seconds = self.before + self.how.budget.began.elapsed().as_secs_f64();
     }
 
     fn tell(&mut self, episode: Episode<'_>) {
@@ -297,6 +361,7 @@ impl Hunting<'_> {
             number,
             schedule,
             plan,
+            ..
         }: &mut Planned,
         may_skip: bool,
     ) -> bool {
@@ -424,7 +489,12 @@ impl Hunting<'_> {
         let corpus = &mut self.hunt.dir.corpus;
         corpus.unchecked += u64::from(is_unchecked);
         let new = corpus.record(planned.schedule.clone(), &run, result);
-        self.tell(Episode::Ended(&planned.schedule, new));
+        let verdict = match ending {
+            Ending::Passed => Verdict::Valid,
+            Ending::TooLittle => Verdict::NotExercised,
+            _ => Verdict::Unknown,
+        };
+        self.tell(Episode::Ended(&planned.schedule, verdict, new));
         if outcome.verdict == Verdict::Unknown || is_unchecked {
             self.tell(Episode::Unjudged(&outcome));
         }

@@ -13,6 +13,7 @@ use super::capacity::Capacity;
 use super::coverage::{Observation, ObservationKind};
 use super::crash_point_coverage::{CrashPointCoverage, ErrorPointCoverage};
 use super::reached::Reached;
+use super::warnings::{Warnings, WorstOutages};
 use crate::run::observe::lives::Tried;
 use crate::text::units::counted;
 use crate::verdict::CheckKind;
@@ -61,6 +62,9 @@ pub(crate) struct Corpus {
     /// The first episodes that broke or could not be judged. Their runs are kept.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unexplained: Vec<Unexplained>,
+    /// What episodes have pointed out that is no violation.
+    #[serde(default)]
+    pub(crate) warnings: Warnings,
     /// How many operations succeeded.
     #[serde(default)]
     pub(crate) operations: u64,
@@ -209,7 +213,10 @@ pub(crate) struct EpisodeResult {
     pub(crate) capacity: Capacity,
     pub(crate) spent: Spent,
     pub(crate) reached: Reached,
-    pub(crate) outages: super::worst_outages::WorstOutages,
+    pub(crate) outages: WorstOutages,
+    pub(crate) warnings: Warnings,
+    /// The share of the load in which the machine held up the nodes or the clients.
+    pub(crate) held_up: f64,
     /// The share of the time in which clients got answers, from 0 to 1.
     pub(crate) answered: f64,
     /// The roles that nodes had, and how many nodes were hit while they had them.
@@ -234,6 +241,10 @@ impl From<&Corpus> for EarlierEpisodes {
                 ..corpus.effort.waste()
             },
             election_ms: corpus.effort.election_ms(),
+            has_visited_all: (
+                corpus.crash_point_coverage().is_complete(),
+                corpus.error_point_coverage().is_complete(),
+            ),
         }
     }
 }
@@ -288,6 +299,7 @@ impl Corpus {
             .iter()
             .filter_map(|kept| kept.run.as_deref())
             .chain(found)
+            .chain(self.warnings.runs().map(|it| it.1))
             .chain(self.unexplained.iter().filter_map(|it| it.run.as_deref()))
     }
 
@@ -345,7 +357,7 @@ impl Corpus {
         self.crash_states += result.lives.crash_states;
         self.flipped_bits += result.lives.flipped_bits;
         self.capacity.add(result.capacity);
-        self.effort.add(&schedule, result.spent);
+        self.effort.add(result.spent);
         let mut unseen = result.observations;
         for known in &mut self.observations {
             let it = Observation {
@@ -443,6 +455,7 @@ pub(crate) mod tests {
             time_limit_ms: None,
             value_size: None,
             variables: Vec::new(),
+            guide: None,
             faults: faults.collect(),
         }
     }

@@ -8,12 +8,7 @@ use partita_reports::Run;
 use crate::plan::Plan;
 
 pub(super) fn of(plan: &Plan, run: &Run) -> Spent {
-    let (faults, phases) = (&run.history.faults, &run.summary.phases);
-    let mut spent = Spent {
-        // Unlike the duration of a run, its phases are always in real time.
-        ms: phases.iter().map(|it| it.from_ms + it.ms).max().unwrap_or(0),
-        ..Spent::default()
-    };
+    let (faults, mut spent) = (&run.history.faults, Spent::default());
     for event in faults.iter().filter(|it| it.value.phase == FaultPhase::Injected) {
         let took = event.value.outcome == Some(FaultOutcome::Took);
         spent

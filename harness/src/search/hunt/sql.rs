@@ -22,11 +22,13 @@ pub(super) const ISOLATION: &str = "isolation";
 impl Hunt {
     /// The episode with this number, when so much time is `left`.
     pub(super) fn sql_episode(
-        &self,
+        &mut self,
         number: u64,
         left: Duration,
         keeps_going: bool,
     ) -> anyhow::Result<(Schedule, Plan)> {
+        // Only the variables take turns.
+        let drawn = self.schedule(number, u64::MAX).map(|it| it.0.variables);
         let common = &self.plan;
         let left_ms = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
         let crashes = (0..).zip(common.life_faults()).map(|(id, fault)| PlannedFault {
@@ -42,8 +44,7 @@ impl Hunt {
         });
         let mut schedule = Schedule {
             time_limit_ms: Some(common.time_limit_ms.min(left_ms.max(SHORTEST_MS))),
-
-            variables: self.schedule(number).variables,
+            variables: drawn.unwrap_or_default(),
             faults: crashes.collect(),
             ..super::replays::schedule(common)
         };

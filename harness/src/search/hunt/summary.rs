@@ -59,6 +59,8 @@ pub(crate) struct HuntSummary<'a> {
     /// Faults that were possible, and never took effect.
     pub(crate) never_took: Vec<&'a str>,
     pub(crate) unused: Unused,
+    /// The strategies that have had no run.
+    pub(crate) untried: Vec<&'static str>,
     /// What was not checked, by subject.
     pub(crate) gaps: BTreeMap<String, GapCount>,
     pub(crate) session: Session,
@@ -100,6 +102,7 @@ impl<'a> HuntSummary<'a> {
             directory: &hunt.dir.path,
             never_took: hunt.never_took(),
             unused: hunt.unused(),
+            untried: hunt.untried_themes(),
             session: hunt.session.clone(),
             groups: Listing {
                 cases: hunt.dir.corpus.cases.clone(),

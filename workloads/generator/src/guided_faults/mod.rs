@@ -1,22 +1,26 @@
-//! The schedule of a guided run in virtual time, which grows while the run goes on.
+//! The schedule of a guided run, which grows while the run goes on.
 //!
-//! The [`Guide`] reads the types of the messages that nodes send, and recognises `moments` in them, such as a vote. The run's
-//! [`Tactic`] says what to do at each, such as restarting the voter. A new cut mostly ends the one before, so that the cluster can go on
-//! and has something to lose again. The guide knows its faults by name, and uses only those that were asked for.
+//! The [`Guide`] reads the types of the messages that Maelstrom's nodes send, and recognises `moments` in them, such as a vote. Servers
+//! report such moments themselves, to a [`ServerGuide`]. The run's [`Tactic`] says what to do at each, such as restarting the voter. A
+//! new cut mostly ends the one before, so that the cluster can go on and has something to lose again. The guide knows its faults by
+//! name, and uses only those that were asked for.
 
 mod moments;
+mod servers;
 mod tactics;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 
 pub use self::moments::Message;
 use self::moments::{Moment, Moments};
+pub use self::servers::ServerGuide;
 use self::tactics::Move;
 pub use self::tactics::Tactic;
 use crate::faults::{PlannedFault, SEED_SPARE_BITS};
+use crate::possible_fault::ONE_REQUEST;
 use crate::settings::{Settings, Value};
 use crate::{Random, random};
 
@@ -31,6 +35,8 @@ pub const ON_REQUEST: [&str; 6] = [
 ];
 /// The faults that also come with `partition`: any protocol that survives partitions must survive these.
 pub const WITH_PARTITION: [&str; 4] = ["delay", "loss", "reorder", "hold"];
+/// The faults that restart a node. The first that was asked for is used.
+pub(crate) const CRASHES: [&str; 2] = ["kill", "power-cut"];
 /// The faults that the guide may [heal](Change::Heal) before their time.
 pub const HEALED_EARLY: [&str; 3] = ["partition", "hold", "pause"];
 
@@ -48,6 +54,9 @@ const LATELY_PERCENT: u64 = 70;
 const DOWN_MS: std::ops::RangeInclusive<u64> = 1..=12;
 /// The share of isolations in which the node is also paused, and the share in which its clock goes wrong.
 const ACCOMPANIED_PERCENT: u32 = 20;
+
+/// So long after a cut, its leader is asked to change the members. The cut is in force by then, and the leader has not noticed it.
+const ASKED_AFTER_MS: u64 = 50;
 
 /// The faults that last for a whole run: each with the percentage of runs that have it, and of the messages that it hits.
 const UNRELIABLE: [(&str, u32, i64); 4] = [
@@ -82,7 +91,7 @@ pub struct Guide {
     random: Random,
     tactic: &'static Tactic,
     nodes: Vec<String>,
-    /// The names of the faults that were asked for.
+    /// The names of the faults that it may use.
     allowed: BTreeSet<String>,
     load_ms: u64,
     /// For how many election timeouts a cut lasts at most. It lasts at least half as long, unless another replaces it.
@@ -100,14 +109,22 @@ pub struct Guide {
     successes: u32,
     /// Until then a leader that goes on serving is left alone, so that the last fault has time to cause an election.
     quiet_until_ms: u64,
+    /// The node that has last stood for election.
+    candidate: Option<usize>,
     in_force: Vec<InForce>,
+    /// For servers, the id of the unfinished fault of each [group](servers::group). In virtual time, faults end when they are due to.
+    under_way: Option<BTreeMap<&'static str, u64>>,
     next_id: u64,
     changes: Vec<Change>,
 }
 
 impl Guide {
     /// For a load of `load_ms` milliseconds on these nodes, and the faults of these names.
-    pub fn new(seed: u64, nodes: Vec<String>, allowed: BTreeSet<String>, load_ms: u64) -> Guide {
+    pub fn new(seed: u64, nodes: Vec<String>, mut allowed: BTreeSet<String>, load_ms: u64) -> Guide {
+        allowed.retain(|it| ON_REQUEST.contains(&it.as_str()) || WITH_PARTITION.contains(&it.as_str()));
+        if allowed.contains("partition") {
+            allowed.extend(WITH_PARTITION.map(str::to_owned));
+        }
         let mut random = random(seed, "guided faults");
         Guide {
             tactic: Tactic::of(seed),
@@ -123,7 +140,9 @@ impl Guide {
             election_ms: None,
             successes: 0,
             quiet_until_ms: 0,
+            candidate: None,
             in_force: Vec::new(),
+            under_way: None,
             next_id: 0,
             changes: Vec::new(),
         }
@@ -141,25 +160,31 @@ impl Guide {
         }
         let lately_ms = self.election_ms.unwrap_or(ELECTION_MS.0) * LATELY_PERCENT / 100;
         for (moment, subject) in self.moments.of_step(node, step, now_ms, lately_ms) {
-            if let Some(election_ms) = self.election_ms
-                && let Some(chosen) = self.choose(moment)
-            {
-                (self.successes, self.quiet_until_ms) = (0, now_ms + 2 * election_ms);
-                // A follower may have told the client, but it is the leader that has something to forget.
-                let is_success = matches!(moment, Moment::FirstSuccess | Moment::Service);
-                self.make(
-                    chosen,
-                    if is_success { subject } else { node },
-                    subject,
-                    election_ms,
-                );
+            if let Some(election_ms) = self.election_ms {
+                self.react(moment, node, subject, election_ms);
             }
         }
         std::mem::take(&mut self.changes)
     }
 
-    fn choose(&mut self, moment: Moment) -> Option<Move> {
+    fn react(&mut self, moment: Moment, node: usize, subject: usize, election_ms: u64) {
+        let Some(chosen) = self.choose(moment, node) else {
+            return;
+        };
+        (self.successes, self.quiet_until_ms) = (0, self.now_ms + 2 * election_ms);
+        // A follower may have told the client, but it is the leader that has something to forget.
+        let is_success = matches!(moment, Moment::FirstSuccess | Moment::Service);
+        self.make(
+            chosen,
+            if is_success { subject } else { node },
+            subject,
+            election_ms,
+        );
+    }
+
+    fn choose(&mut self, moment: Moment, node: usize) -> Option<Move> {
         match moment {
+            Moment::Candidacy => self.candidate = Some(node),
             Moment::Leadership => (self.successes, self.quiet_until_ms) = (0, 0),
             Moment::FirstSuccess | Moment::Service => self.successes += 1,
             _ => {}
@@ -180,10 +205,11 @@ impl Guide {
             Move::Nothing => {}
             Move::Heal => self.heal(|_| true),
             // Without kills, a cut has to cause the next election.
-            Move::Restart | Move::RestartAll if !self.is_allowed("kill") && sender == subject => {
+            Move::Restart | Move::RestartAll if self.crash().is_none() && sender == subject => {
                 self.cut(Move::Isolate, subject, election_ms);
             }
             Move::Restart => self.restart(sender),
+            Move::RestartAll if self.under_way.is_some() => self.crash_for("all".into(), 1),
             Move::RestartAll => (0..self.nodes.len()).for_each(|node| self.restart(node)),
             Move::RestartAndIsolate => {
                 self.restart(sender);
@@ -198,13 +224,39 @@ impl Guide {
                 self.now_ms = now_ms;
                 self.in_force.extend(first);
             }
+            Move::Replace => self.replace(subject, election_ms, Settings::default()),
+            Move::IsolateAndRemove => {
+                self.cut(Move::Isolate, subject, election_ms);
+                let once = [(ONE_REQUEST.0, Value::Text(ONE_REQUEST.1.into()))];
+                self.now_ms += ASKED_AFTER_MS;
+                self.replace(subject, election_ms, once.into_iter().collect());
+                self.now_ms -= ASKED_AFTER_MS;
+            }
             cut => self.cut(cut, subject, election_ms),
         }
     }
 
     fn restart(&mut self, node: usize) {
         let for_ms = self.random.random_range(DOWN_MS);
-        self.inject("kill", self.nodes[node].clone(), for_ms, Settings::default());
+        self.crash_for(self.nodes[node].clone(), for_ms);
+    }
+
+    fn crash(&self) -> Option<&'static str> {
+        CRASHES.into_iter().find(|it| self.allowed.contains(*it))
+    }
+
+    fn crash_for(&mut self, shape: String, for_ms: u64) {
+        if let Some(fault) = self.crash() {
+            self.inject(fault, shape, for_ms, Settings::default());
+        }
+    }
+
+    /// Removes one of the leader's followers, and adds it again.
+    fn replace(&mut self, leader: usize, for_ms: u64, settings: Settings) {
+        let followers = Vec::from_iter((0..self.nodes.len()).filter(|&it| it != leader));
+        if let Some(&node) = followers.choose(&mut self.random) {
+            self.inject("membership", self.nodes[node].clone(), for_ms, settings);
+        }
     }
 
     fn cut(&mut self, cut: Move, subject: usize, election_ms: u64) {
@@ -215,7 +267,7 @@ impl Guide {
             self.random.random_range(longest / 2..=longest),
             self.nodes[subject].clone(),
         );
-        let fault = match self.chance(self.tactic.held_percent) {
+        let fault = match self.chance(self.tactic.held_percent) && self.allowed.contains("hold") {
             true => "hold",
             false => "partition",
         };
@@ -232,7 +284,7 @@ impl Guide {
             }
         }
         if !is_cut && !is_paused {
-            self.inject("kill", name, for_ms / 2, Settings::default());
+            self.crash_for(name, for_ms / 2);
         }
     }
 
@@ -251,6 +303,8 @@ impl Guide {
         peers.sort_unstable();
         let (near, far) = (near.join("+"), peers.join("+"));
         (!peers.is_empty()).then(|| match cut {
+            // The plan of servers can then name it by its event.
+            Move::Isolate if self.under_way.is_some() => near,
             Move::Mute => format!("{near}>{far}"),
             Move::Deafen => format!("{far}>{near}"),
             _ => format!("{near}<>{far}"),
@@ -284,10 +338,6 @@ impl Guide {
         self.random.random_ratio(percent, 100)
     }
 
-    fn is_allowed(&self, fault: &str) -> bool {
-        self.allowed.contains(fault) || WITH_PARTITION.contains(&fault) && self.allowed.contains("partition")
-    }
-
     /// Injects a fault that a later move may heal. Returns whether it could.
     fn impose(&mut self, fault: &str, shape: String, for_ms: u64, is_partial: bool) -> bool {
         let from_ms = self.now_ms + INJECTED_AFTER_MS;
@@ -310,10 +360,15 @@ impl Guide {
         }
     }
 
-    /// Returns the fault's id. `None` if it was not asked for, or the load ends first.
+    /// Returns the fault's id. `None` if it was not asked for, must not overlap the one before, or the load ends first.
     fn inject(&mut self, fault: &str, shape: String, for_ms: u64, settings: Settings) -> Option<u64> {
         let (id, at_ms) = (self.next_id, self.now_ms + INJECTED_AFTER_MS);
-        if !self.is_allowed(fault) || at_ms >= self.load_ms {
+        if !self.allowed.contains(fault) || at_ms >= self.load_ms {
+            return None;
+        }
+        if let Some((under_way, group)) = self.under_way.as_mut().zip(servers::group(fault))
+            && *under_way.entry(group).or_insert(id) != id
+        {
             return None;
         }
         self.next_id += 1;

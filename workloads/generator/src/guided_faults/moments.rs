@@ -33,6 +33,8 @@ pub(super) enum Moment {
     Service,
     /// A node that was away has begun to answer the leader, which now mends its log.
     Comeback,
+    /// A node has begun to use other members. Messages don't show that.
+    Reconfiguration,
 }
 
 /// A type is a broadcast if at least one of so many of its messages was part of one. Leaders also send to single peers.

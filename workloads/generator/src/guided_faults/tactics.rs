@@ -3,10 +3,14 @@
 //! A rare bug needs three or four faults in a row, each at the right step. If every fault were possible at every step, nearly all runs
 //! would spoil such a sequence halfway. So each run keeps to one tactic, which has only the few moves that serve one kind of trouble.
 
+use rand::RngExt as _;
+
 use self::Move::{
-    CutSome, Deafen, Fade, Heal, Isolate, Minority, Mute, Nothing, Restart, RestartAll, RestartAndIsolate,
+    CutSome, Deafen, Fade, Heal, Isolate, IsolateAndRemove, Minority, Mute, Nothing, Replace, Restart,
+    RestartAll, RestartAndIsolate,
 };
 use super::moments::Moment;
+use crate::Random;
 
 /// What is done about a moment. A cut also hits the messages that have made the moment, since they are still on their way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +32,10 @@ pub(super) enum Move {
     Restart,
     RestartAndIsolate,
     RestartAll,
+    /// A follower is removed from the members, and added again.
+    Replace,
+    /// The subject is cut off, and asked once to remove a follower. Its successor overwrites that entry.
+    IsolateAndRemove,
     /// All cuts end.
     Heal,
 }
@@ -51,12 +59,40 @@ pub struct Tactic {
     first_success: Moves,
     service: Moves,
     comeback: Moves,
+    reconfiguration: Moves,
 }
 
 impl Tactic {
     /// Consecutive seeds take turns.
     pub fn of(seed: u64) -> &'static Tactic {
         TURNS[(seed % TURNS.len() as u64) as usize]
+    }
+
+    pub(super) fn for_servers(seed: u64) -> &'static Tactic {
+        SERVER_TURNS[(seed % SERVER_TURNS.len() as u64) as usize]
+    }
+
+    /// The tactic of this turn of a hunt on servers, and a seed that gives it.
+    pub(crate) fn of_turn(rng: &mut Random, turn: u64, changes_members: bool) -> (u64, &'static Tactic) {
+        let count = SERVER_TURNS.len() as u64;
+        let possible = (0..count).filter(|&it| changes_members || !Tactic::for_servers(it).changes_members());
+        let possible = Vec::from_iter(possible);
+        let seed = u64::from(rng.random::<u32>()) / count * count + possible[turn as usize % possible.len()];
+        (seed, Tactic::for_servers(seed))
+    }
+
+    fn changes_members(&self) -> bool {
+        self.service.iter().any(|it| it.0 == Replace)
+    }
+
+    /// The faults that only some tactics use.
+    pub(crate) fn further_faults(&self) -> impl Iterator<Item = &'static str> {
+        let all = [
+            (self.held_percent > 0, "hold"),
+            (self.changes_members(), "membership"),
+        ];
+        all.into_iter()
+            .filter_map(|(is_used, name)| is_used.then_some(name))
     }
 
     pub(super) fn moves(&self, moment: Moment) -> Moves {
@@ -68,6 +104,7 @@ impl Tactic {
             Moment::FirstSuccess => self.first_success,
             Moment::Service => self.service,
             Moment::Comeback => self.comeback,
+            Moment::Reconfiguration => self.reconfiguration,
         }
     }
 }
@@ -86,6 +123,19 @@ const TURNS: [&Tactic; 10] = [
     &FADING_LEADERS,
 ];
 
+/// A hunt on servers has far fewer runs, so no tactic has two turns.
+const SERVER_TURNS: [&Tactic; 9] = [
+    &RIVALS,
+    &SHORT_REIGNS,
+    &RESTARTS,
+    &LATE_ANSWERS,
+    &CHANGING_MEMBERS,
+    &SPLIT_VOTES,
+    &ANYTHING,
+    &MINORITY_REIGNS,
+    &FADING_LEADERS,
+];
+
 const PLAIN: Tactic = Tactic {
     nodes: 3,
     clients_per_node: 3,
@@ -97,6 +147,7 @@ const PLAIN: Tactic = Tactic {
     first_success: &[(Nothing, 1)],
     service: &[(Isolate, 1)],
     comeback: &[(Nothing, 1)],
+    reconfiguration: &[(Nothing, 1)],
 };
 
 /// Two candidates that don't hear of each other ask the same voter, which restarts in between. It finds a vote or a term that is
@@ -236,5 +287,15 @@ const FADING_LEADERS: Tactic = Tactic {
     held_percent: 100,
     first_success: &[(Fade, 1), (Nothing, 1)],
     service: &[(Fade, 1)],
+    ..PLAIN
+};
+
+/// Changes of members are lost, or known to only some nodes when the leader changes. It finds a configuration that stays in use after
+/// its entry is gone, and one that a restart forgets.
+const CHANGING_MEMBERS: Tactic = Tactic {
+    nodes: 5,
+    service: &[(Replace, 2), (IsolateAndRemove, 1)],
+    reconfiguration: &[(Isolate, 1), (Restart, 1), (Nothing, 4)],
+    comeback: &[(Restart, 1), (Nothing, 2)],
     ..PLAIN
 };

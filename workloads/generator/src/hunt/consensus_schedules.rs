@@ -15,7 +15,7 @@ use crate::Random;
 use crate::failpoints::{Aim, INSTALLING};
 use crate::faults::{PlannedFault, numbered, planned};
 use crate::milestone::Milestone;
-use crate::possible_fault::{FaultRole, PossibleFault, with_role};
+use crate::possible_fault::{FaultRole, ONE_REQUEST, PossibleFault, with_role};
 use crate::settings::{Settings, Value};
 
 /// The load goes on until all rounds are done, so a slow system gets as many as a quick one.
@@ -25,6 +25,11 @@ const LONG_LAG_PERCENT: u64 = 150;
 /// How long a node is down after a crash, and how long it is away otherwise: long enough for a quick election.
 const CRASH_MS: u64 = 100;
 const AWAY_MS: u64 = 1_000;
+/// A leader that is to lose a change is cut off so long before it is asked, and for so many elections.
+const CUT_BEFORE_MS: u64 = 50;
+const LOST_ELECTIONS: u64 = 3;
+/// Of so many episodes of members, one has only changes that are given up.
+const GIVEN_UP_ONE_IN: u64 = 3;
 
 /// What can be done at a milestone.
 #[derive(Clone, Copy)]
@@ -190,6 +195,13 @@ pub(super) fn snapshots(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> O
 pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
     use Milestone::{LearnerAdded, MemberAdded, MemberJoining, MemberRemoved};
     use Strike::{CrashAll, DeposeLeader, Elect, Restart, RestartAll, Rewrite};
+    if (turn.number + 1).is_multiple_of(GIVEN_UP_ONE_IN)
+        && space.may_aim("partition")
+        && space.may_aim("membership")
+        && space.has_leader()
+    {
+        return lost_changes(rng, space, turn);
+    }
     // A node learns of members from its log or from a snapshot. Under little load, the log keeps all changes of an episode. Otherwise
     // there are more nodes, so that one can miss a change while the others make it.
     let keeps_log = turn.number.is_multiple_of(2);
@@ -254,4 +266,34 @@ pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
     let (concurrency, usual) = space.usual_load()?;
     let rate = space.idle_rate().filter(|_| keeps_log).unwrap_or(usual);
     Some(episode.into_schedule(turn, *nodes, (concurrency, rate)))
+}
+
+/// One leader after another is cut off, and asked once to remove a follower. Its successor overwrites that entry. A repeated request
+/// would make the change after all, and so hide a node that has kept it.
+fn lost_changes(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    let mut episode = Episode {
+        rng,
+        space,
+        faults: Vec::new(),
+    };
+    let (nodes, cut_ms) = (space.clusters.last()?.0, LOST_ELECTIONS * turn.election_ms);
+    let mut at_ms = first_ms(space.load_ms);
+    for round in 0..ROUNDS - 1 {
+        // A follower may have stored the entry too.
+        let shape = match nodes > 3 && round % 2 == 1 {
+            true => "leader+follower<>other-followers",
+            false => "leader",
+        };
+        episode.add("partition", shape, at_ms, cut_ms);
+        let once = [(ONE_REQUEST.0, Value::Text(ONE_REQUEST.1.into()))];
+        episode
+            .add("membership", "follower", at_ms + CUT_BEFORE_MS, cut_ms)
+            .settings = once.into_iter().collect();
+        at_ms += 2 * cut_ms;
+    }
+    let schedule = episode.into_schedule(turn, nodes, (space.usual_load()?.0, space.lowest_rate()?));
+    Some(Schedule {
+        time_limit_ms: Some(at_ms),
+        ..schedule
+    })
 }

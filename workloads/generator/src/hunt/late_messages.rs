@@ -57,31 +57,23 @@ const REST: Range<f64> = 0.7..1.0;
 const MOSTLY: f64 = 0.8;
 /// The most that the fault `delay` takes.
 const DELAY_MS_MAX: u64 = 5_000;
-/// Rounds begin for so many times the usual load, which makes about ten. Each tries only one change and one order of healing, of
+/// Rounds begin for so many times the usual load, which makes about five. Each tries only one change and one order of healing, of
 /// some dozens.
-const EPISODE_TIMES: u64 = 6;
+const EPISODE_TIMES: u64 = 3;
 
 fn from_start() -> (&'static str, Value) {
     (FROM_START.0, Value::Text(FROM_START.1.into()))
 }
 
-fn has(space: &SearchSpace, fault: &str) -> bool {
-    !space.aimed.contains(fault) && space.faults().iter().any(|it| it.name == fault && it.takes_nodes)
-}
-
 pub(super) fn is_possible(space: &SearchSpace) -> bool {
-    let has_leader = space
-        .faults()
-        .iter()
-        .any(|it| it.shape(|shape| shape.hits_leader).is_some());
-    has(space, "hold") && has_leader && space.clusters.first().is_some_and(|it| it.0 >= 3)
+    space.may_aim("hold") && space.has_leader() && space.clusters.first().is_some_and(|it| it.0 >= 3)
 }
 
 pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
     let changes = Vec::from_iter(
         CHANGES
             .iter()
-            .filter(|it| it.fault.is_none_or(|it| has(space, it.0))),
+            .filter(|it| it.fault.is_none_or(|it| space.may_aim(it.0))),
     );
     let (mut faults, mut at_ms) = (Vec::new(), first_ms(space.load_ms));
     while at_ms < EPISODE_TIMES * space.load_ms {
@@ -112,7 +104,7 @@ fn round(
         (rng.random_range::<f64, Range<f64>>(elections) * election_ms as f64).ceil() as u64
     };
     let ((link, others), mut faults) = (change.links, Vec::new());
-    if has(space, "delay") && rng.random_bool(MOSTLY) {
+    if space.may_aim("delay") && rng.random_bool(MOSTLY) {
         let delay_ms = time(rng, DELAY).clamp(1, DELAY_MS_MAX);
         let began_ms = *at_ms;
         *at_ms += delay_ms + rng.random_range(0..=delay_ms);
@@ -130,7 +122,7 @@ fn round(
     }
     // In the order of their healing, each with its beginning. Messages are late only if they come after the change.
     let mut parts = Vec::from_iter(change.fault.map(|(fault, victim)| (fault, victim, *at_ms)));
-    if change.isolates && has(space, "reject") && rng.random_bool(MOSTLY) {
+    if change.isolates && space.may_aim("reject") && rng.random_bool(MOSTLY) {
         parts.push(("reject", "clients<>leader", at_ms.saturating_sub(time(rng, STEP))));
     }
     // Clients that come back while their node is still away might as well have stayed.

@@ -34,7 +34,7 @@ const MARGIN_MS: u64 = 2_000;
 /// The greatest time that every fault takes as a setting.
 const SLOWDOWN_MS_MAX: u64 = 5_000;
 
-/// Its turns for each turn of the other themes. Without a promise it can only measure.
+/// Its seconds for each second of the other themes. Without a promise it can only measure.
 pub(super) fn weight(space: &SearchSpace) -> f64 {
     if space.liveness.is_some_and(|it| it.is_promised) {
         0.4
@@ -59,6 +59,11 @@ fn holds(space: &SearchSpace) -> Vec<(&PossibleFault, &'static str, u64)> {
     }))
 }
 
+/// Whether each hold has had its episode.
+pub(super) fn has_tried_all(space: &SearchSpace, turns: u64) -> bool {
+    turns >= holds(space).len() as u64
+}
+
 pub(super) fn is_possible(space: &SearchSpace) -> bool {
     space.liveness.is_some()
         && matches!(space.focus, Focus::Cluster | Focus::RandomFaults)
@@ -67,51 +72,48 @@ pub(super) fn is_possible(space: &SearchSpace) -> bool {
 
 pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
     let (liveness, holds) = (space.liveness?, holds(space));
-    let (limit_ms, count) = (liveness.limit_ms, if liveness.is_promised { 4 } else { 2 });
-    let before = turn.number as usize * count;
+    let limit_ms = liveness.limit_ms;
+    let &(fault, victim, times) = holds.get((turn.number as usize).checked_rem(holds.len())?)?;
+    // A flaky node is away for long enough to stand for election, and back for long enough to be heard.
+    let (for_ms, back_ms) = if times > 1 {
+        (limit_ms / 2, limit_ms / 3)
+    } else {
+        (2 * limit_ms + MARGIN_MS, 0)
+    };
+    let shape = if liveness.has_leader {
+        victim
+    } else {
+        fault.plainest_shape()?
+    };
+    let slowdown = fault.settings_in(Unit::Milliseconds).next().map(|name| {
+        (
+            name,
+            Value::Whole((limit_ms / 3).clamp(1, SLOWDOWN_MS_MAX) as i64),
+        )
+    });
+    // The same seed picks the same node.
+    let seed = rng.random::<u32>().into();
     let (rest_ms, mut faults) = (limit_ms * 2 / 3, Vec::new());
     let mut at_ms = rest_ms;
-    for &(fault, victim, times) in holds.iter().cycle().skip(before % holds.len().max(1)).take(count) {
-        // A flaky node is away for long enough to stand for election, and back for long enough to be heard.
-        let (for_ms, back_ms) = if times > 1 {
-            (limit_ms / 2, limit_ms / 3)
-        } else {
-            (2 * limit_ms + MARGIN_MS, 0)
-        };
-        let shape = if liveness.has_leader {
-            victim
-        } else {
-            fault.plainest_shape()?
-        };
-        let slowdown = fault.settings_in(Unit::Milliseconds).next().map(|name| {
-            (
-                name,
-                Value::Whole((limit_ms / 3).clamp(1, SLOWDOWN_MS_MAX) as i64),
-            )
+    for _ in 0..times {
+        let settings = slowdown.clone().into_iter().collect();
+        faults.push(PlannedFault {
+            seed,
+            settings,
+            ..planned(rng, &fault.name, shape, at_ms..at_ms + for_ms)
         });
-        // The same seed picks the same node.
-        let seed = rng.random::<u32>().into();
-        for _ in 0..times {
-            let settings = slowdown.clone().into_iter().collect();
-            faults.push(PlannedFault {
-                seed,
-                settings,
-                ..planned(rng, &fault.name, shape, at_ms..at_ms + for_ms)
-            });
-            at_ms += for_ms + back_ms;
-        }
-        at_ms += rest_ms;
+        at_ms += for_ms + back_ms;
     }
     let (concurrency, rate) = space.usual_load()?;
     let mut schedule = Schedule {
         nodes: space.clusters.first()?.0,
         concurrency,
         rate,
-        time_limit_ms: Some(at_ms),
+        time_limit_ms: Some(at_ms + rest_ms),
         faults: numbered(faults),
         ..turn.random.clone()
     };
-    if liveness.is_promised && before < holds.len() {
+    if liveness.is_promised && !has_tried_all(space, turn.number) {
         // Each fault first meets the system as it is usually set up.
         (schedule.workload, schedule.value_size, schedule.variables) = (None, None, Vec::new());
     }

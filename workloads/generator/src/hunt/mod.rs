@@ -3,7 +3,7 @@
 //! The harness describes a [`search_space`], and asks [`themes::next`] for one episode after another.
 //!
 //! - [`themes`]: the table of what an episode can be about.
-//! - `turns`: how themes, workloads and the values of variables take turns.
+//! - [`rota`]: how themes share the time. `turns`: how workloads and the values of variables take turns.
 //! - [`waste`]: what earlier episodes have shown to be a waste of time.
 //! - [`random_schedule`]: overlapping random faults, at the times that `fault_timing` draws.
 //! - The other modules have the schedules of the themes.
@@ -35,11 +35,14 @@ pub mod crash_schedule;
 mod disk_schedules;
 mod fault_timing;
 mod fixed_first_schedule;
+mod laggard;
 mod late_messages;
 mod lives;
 mod long_faults;
 mod minority_faults;
 pub mod random_schedule;
+mod reactive;
+pub mod rota;
 pub mod search_space;
 pub mod themes;
 mod turns;

@@ -3,7 +3,7 @@
 //!
 //! Earlier episodes matter in only four ways: faults that were never tried come first, faults become rarer if clients starve, a slow
 //! system gets less load, and what wastes time gets rarer. Preferring faults that showed something new, or mutating earlier
-//! schedules, found bugs no sooner. Neither did injecting faults right after log lines.
+//! schedules, found bugs no sooner.
 
 use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
@@ -47,6 +47,8 @@ pub struct EarlierEpisodes {
     pub waste: Waste,
     /// How long a leader takes to be replaced, if they have shown that.
     pub election_ms: Option<u64>,
+    /// Whether they have visited every known crash point, and every known error point.
+    pub has_visited_all: (bool, bool),
 }
 
 impl EarlierEpisodes {
@@ -79,6 +81,7 @@ pub(super) fn draw(rng: &mut Random, earlier: &EarlierEpisodes, space: &SearchSp
         time_limit_ms: None,
         value_size: None,
         variables: Vec::new(),
+        guide: None,
         faults: numbered(faults),
     }
 }
@@ -134,7 +137,8 @@ fn preferring<T>(mut items: Vec<T>, is_preferred: impl Fn(&T) -> bool) -> Vec<T>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hunt::themes::next;
+    use crate::hunt::rota::Rota;
+    use crate::hunt::themes::tests::{drawn, episodes};
     use crate::possible_fault::tests::possible;
 
     fn space() -> SearchSpace {
@@ -165,10 +169,10 @@ mod tests {
     }
 
     /// The schedules of a hunt, and what it has tried afterwards.
-    fn hunt(seed: u64, episodes: u64) -> (EarlierEpisodes, Vec<Schedule>) {
-        let (mut earlier, space) = (EarlierEpisodes::default(), space());
-        let schedules = (0..episodes).map(|number| {
-            let schedule = next(&earlier, &space, seed, number);
+    fn hunt(seed: u64, count: u64) -> (EarlierEpisodes, Vec<Schedule>) {
+        let (mut earlier, mut rota, space) = (EarlierEpisodes::default(), Rota::default(), space());
+        let schedules = (0..count).map(|number| {
+            let schedule = drawn(&mut rota, &earlier, &space, seed, number);
             let faults = schedule.faults.iter();
             earlier
                 .tried
@@ -222,8 +226,7 @@ mod tests {
 
     #[test]
     fn every_schedule_has_a_cut_and_an_outage() {
-        for number in 0..100 {
-            let faults = next(&EarlierEpisodes::default(), &space(), 1, number).faults;
+        for Schedule { faults, .. } in episodes(&EarlierEpisodes::default(), &space(), 100) {
             let has = |name| faults.iter().any(|fault| fault.fault == name);
             assert!(has("partition") && (has("pause") || has("kill")), "{faults:?}");
         }
@@ -236,7 +239,7 @@ mod tests {
             kinds[0] = possible("partition", &["one", "leader", "handover"]);
         }
         for seed in 0..10 {
-            let first = next(&EarlierEpisodes::default(), &space, seed, 0);
+            let first = drawn(&mut Rota::default(), &EarlierEpisodes::default(), &space, seed, 0);
             let shapes: Vec<_> = first.faults.iter().map(|fault| &*fault.shape).collect();
             assert_eq!((first.nodes, shapes), (3, vec!["handover"; 2]));
         }

@@ -37,6 +37,10 @@ pub struct SearchSpace {
     pub clusters: Vec<(usize, Vec<PossibleFault>)>,
     /// The same for a single node, if the target works alone.
     pub single_node: Option<(usize, Vec<PossibleFault>)>,
+    /// The names of the nodes of the largest cluster.
+    pub names: Vec<String>,
+    /// Whether faults can be drawn during an episode.
+    pub may_guide: bool,
     /// What the hunt is mostly about.
     pub focus: Focus,
     /// Whether nodes tell when they have installed a snapshot.
@@ -139,6 +143,16 @@ impl SearchSpace {
         self.faults().iter().any(|it| it.is(role))
     }
 
+    /// Whether themes may choose the victims of the fault with this name.
+    pub(super) fn may_aim(&self, fault: &str) -> bool {
+        !self.aimed.contains(fault) && self.faults().iter().any(|it| it.name == fault && it.takes_nodes)
+    }
+
+    pub(super) fn has_leader(&self) -> bool {
+        let mut faults = self.faults().iter();
+        faults.any(|it| it.shape(|shape| shape.hits_leader).is_some())
+    }
+
     pub(super) fn has_peers(&self) -> bool {
         self.clusters.first().is_some_and(|(nodes, _)| *nodes > 1)
     }
@@ -191,6 +205,9 @@ pub struct Schedule {
     /// The values of variables, each as `NAME=VALUE`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variables: Vec<String>,
+    /// The seed of the guide, if that draws the faults during the episode. Until then, `faults` has one of each kind that it may use.
+    #[serde(skip)]
+    pub guide: Option<u64>,
     /// Its faults, in the order of their times.
     pub faults: Vec<PlannedFault>,
 }

@@ -6,13 +6,14 @@
 use rand::RngExt;
 
 use super::random_schedule::{self, EarlierEpisodes};
+use super::rota::{Charge, Rota};
 use super::search_space::{Focus, Schedule, SearchSpace};
-use super::turns::Turn;
-use super::waste::{LONG_FAULTS, RARER};
+use super::turns::{Share, Turn};
+use super::waste::RARER;
 use super::{application_schedules as application, churn_schedules as churn, disk_schedules as disk};
 use super::{
-    consensus_schedules as consensus, crash_schedule, fixed_first_schedule, late_messages, lives,
-    long_faults, minority_faults, turns,
+    consensus_schedules as consensus, crash_schedule, fixed_first_schedule, laggard, late_messages, lives,
+    long_faults, minority_faults, reactive, turns,
 };
 use crate::possible_fault::FaultRole;
 use crate::{Random, random};
@@ -21,6 +22,11 @@ use crate::{Random, random};
 const ELECTIONS_A_LOAD: u64 = 10;
 /// Faults can't be timed on a finer scale.
 const ELECTION_MS_MIN: u64 = 200;
+const RANDOM: &str = "random";
+const LIVES: &str = "lives";
+const LIVENESS: &str = "liveness";
+const CRASH_POINTS: &str = "crash-points";
+const ERROR_POINTS: &str = "error-points";
 
 struct Theme {
     name: &'static str,
@@ -32,19 +38,19 @@ struct Theme {
 }
 
 enum Weight {
-    /// So many turns in a round of a hunt with this focus, and none with any other.
-    Turns(&'static [(Focus, u8)]),
-    /// So many times the turns of the whole round, so that its share does not depend on which themes are possible.
+    /// So many seconds in a round of a hunt with this focus, and none with any other.
+    Seconds(&'static [(Focus, u8)]),
+    /// So many times the seconds of the whole round, so that its share does not depend on which themes are possible.
     Rounds(fn(&SearchSpace) -> f64),
 }
 
 /// Of themes that are due at the same time, the earlier one here comes first.
 const THEMES: &[Theme] = {
     use Focus::{Application, Cluster, Disk, Failpoints, RandomFaults};
-    use Weight::{Rounds, Turns};
+    use Weight::{Rounds, Seconds};
     &[
         Theme {
-            name: "lives",
+            name: LIVES,
             needs: |it| it.lives.is_some(),
             weight: Rounds(|it| it.lives_rounds),
             opens: true,
@@ -53,21 +59,21 @@ const THEMES: &[Theme] = {
         Theme {
             name: "common-bugs",
             needs: fixed_first_schedule::is_possible,
-            weight: Turns(&[]),
+            weight: Seconds(&[]),
             opens: true,
             schedule: fixed_first_schedule::draw,
         },
         Theme {
             name: "lost-responses",
             needs: |it| !it.links.is_empty() && it.faults().iter().any(application::is_reset),
-            weight: Turns(&[(Application, 2), (Cluster, 1), (Disk, 1)]),
+            weight: Seconds(&[(Application, 2), (Cluster, 1), (Disk, 1)]),
             opens: true,
             schedule: application::lost_responses,
         },
         Theme {
             name: "program-crashes",
             needs: |it| !it.programs.is_empty() && it.faults().iter().any(application::is_kill),
-            weight: Turns(&[(Application, 2)]),
+            weight: Seconds(&[(Application, 2)]),
             opens: true,
             schedule: application::crashes,
         },
@@ -78,19 +84,19 @@ const THEMES: &[Theme] = {
                     && !it.links.is_empty()
                     && it.faults().iter().any(application::is_outage)
             },
-            weight: Turns(&[(Application, 1)]),
+            weight: Seconds(&[(Application, 1)]),
             opens: true,
             schedule: application::outages,
         },
         Theme {
             name: "program-pauses",
             needs: |it| !it.programs.is_empty() && it.faults().iter().any(application::is_pause),
-            weight: Turns(&[(Application, 1)]),
+            weight: Seconds(&[(Application, 1)]),
             opens: true,
             schedule: application::pauses,
         },
         Theme {
-            name: LONG_FAULTS,
+            name: "long-faults",
             needs: long_faults::is_possible,
             weight: Rounds(|_| 0.5),
             opens: true,
@@ -98,17 +104,25 @@ const THEMES: &[Theme] = {
         },
         // `etcd-without-pre-vote` needs one node that is flaky for long, while the others have no fault.
         Theme {
-            name: "liveness",
+            name: LIVENESS,
             needs: minority_faults::is_possible,
             weight: Rounds(minority_faults::weight),
             opens: false,
             schedule: minority_faults::draw,
         },
+        // A vote that is not stored, as in `forgotten-votes`, shows only if its node restarts before the next one.
+        Theme {
+            name: "reactive",
+            needs: reactive::is_possible,
+            weight: Seconds(&[(Cluster, 8), (RandomFaults, 3)]),
+            opens: false,
+            schedule: reactive::draw,
+        },
         // `mislabelled-state` is in the code that sends the whole state.
         Theme {
             name: "snapshots",
             needs: consensus::has_snapshots,
-            weight: Turns(&[(Cluster, 3), (RandomFaults, 1)]),
+            weight: Seconds(&[(Cluster, 3), (RandomFaults, 1)]),
             opens: false,
             schedule: consensus::snapshots,
         },
@@ -116,15 +130,15 @@ const THEMES: &[Theme] = {
         Theme {
             name: "members",
             needs: |it| it.has(FaultRole::Rejoin),
-            weight: Turns(&[(Cluster, 4), (RandomFaults, 1)]),
+            weight: Seconds(&[(Cluster, 4), (RandomFaults, 1)]),
             opens: false,
             schedule: consensus::members,
         },
         // A random kill hardly ever falls between two particular calls to the disk, as `unlinks-log` needs.
         Theme {
-            name: "crash-points",
+            name: CRASH_POINTS,
             needs: disk::has_crash_points,
-            weight: Turns(&[(Cluster, 3), (Disk, 7), (Failpoints, 7)]),
+            weight: Seconds(&[(Cluster, 3), (Disk, 7), (Failpoints, 7)]),
             opens: false,
             schedule: crash_schedule::crashes,
         },
@@ -132,15 +146,15 @@ const THEMES: &[Theme] = {
         Theme {
             name: "situations",
             needs: disk::has_situations,
-            weight: Turns(&[(Cluster, 1), (Failpoints, 1)]),
+            weight: Seconds(&[(Cluster, 1), (Failpoints, 1)]),
             opens: false,
             schedule: disk::situations,
         },
         // Under `io-errors` the second fsync of `believes-retry` fails too, and so the store is safe.
         Theme {
-            name: "error-points",
+            name: ERROR_POINTS,
             needs: |it| it.failed_call.is_some() && disk::has_crash_points(it),
-            weight: Turns(&[(Cluster, 1), (Disk, 2), (Failpoints, 1)]),
+            weight: Seconds(&[(Cluster, 1), (Disk, 2), (Failpoints, 1)]),
             opens: false,
             schedule: disk::errors,
         },
@@ -148,14 +162,14 @@ const THEMES: &[Theme] = {
         Theme {
             name: "late-cuts",
             needs: |it| disk::crashes(it, it.faults()).len() > 1 && !disk::has_situations(it),
-            weight: Turns(&[(Cluster, 1), (Disk, 1), (Failpoints, 1)]),
+            weight: Seconds(&[(Cluster, 1), (Disk, 1), (Failpoints, 1)]),
             opens: false,
             schedule: disk::late_cuts,
         },
         Theme {
-            name: "random",
+            name: RANDOM,
             needs: |_| true,
-            weight: Turns(&[(RandomFaults, 10), (Cluster, 3), (Disk, 2), (Application, 2)]),
+            weight: Seconds(&[(RandomFaults, 10), (Cluster, 3), (Disk, 2), (Application, 2)]),
             opens: false,
             schedule: |_, _, turn| Some(turn.random.clone()),
         },
@@ -163,7 +177,7 @@ const THEMES: &[Theme] = {
         Theme {
             name: "races",
             needs: |it| it.has_peers() && it.has(FaultRole::ThreadStall),
-            weight: Turns(&[(Cluster, 2)]),
+            weight: Seconds(&[(Cluster, 2)]),
             opens: false,
             schedule: churn::races,
         },
@@ -171,7 +185,7 @@ const THEMES: &[Theme] = {
         Theme {
             name: "storm",
             needs: |it| it.has_peers() && it.has(FaultRole::Storm),
-            weight: Turns(&[(Cluster, 2)]),
+            weight: Seconds(&[(Cluster, 2)]),
             opens: false,
             schedule: churn::storm,
         },
@@ -179,7 +193,7 @@ const THEMES: &[Theme] = {
         Theme {
             name: "damage",
             needs: |it| it.has(FaultRole::FileDamage),
-            weight: Turns(&[(Cluster, 3), (Disk, 2)]),
+            weight: Seconds(&[(Cluster, 3), (Disk, 2)]),
             opens: false,
             schedule: churn::damage,
         },
@@ -187,7 +201,7 @@ const THEMES: &[Theme] = {
         Theme {
             name: "functions",
             needs: |it| it.has(FaultRole::ThreadStall) && !it.lacks_breakpoints,
-            weight: Turns(&[(Cluster, 2), (Disk, 4)]),
+            weight: Seconds(&[(Cluster, 2), (Disk, 4)]),
             opens: false,
             schedule: churn::functions,
         },
@@ -195,9 +209,17 @@ const THEMES: &[Theme] = {
         Theme {
             name: "late-messages",
             needs: late_messages::is_possible,
-            weight: Turns(&[(Cluster, 3)]),
+            weight: Seconds(&[(Cluster, 6)]),
             opens: false,
             schedule: late_messages::draw,
+        },
+        // ZooKeeper serves a node from a log on disk that has a hole, where it had itself got a snapshot.
+        Theme {
+            name: "laggard",
+            needs: laggard::is_possible,
+            weight: Seconds(&[(Cluster, 3), (RandomFaults, 1)]),
+            opens: false,
+            schedule: laggard::draw,
         },
     ]
 };
@@ -207,60 +229,116 @@ pub fn names() -> impl Iterator<Item = &'static str> {
     THEMES.iter().map(|theme| theme.name)
 }
 
+/// The names of the themes that a hunt in this space may draw.
+pub fn possible(space: &SearchSpace) -> impl Iterator<Item = &'static str> {
+    let shares = shares(&Rota::default(), &EarlierEpisodes::default(), space, space);
+    let drawn = shares.into_iter().filter(|(_, it)| it.opens || it.weight > 0.0);
+    drawn.map(|(name, _)| name)
+}
+
+/// Whether a theme that works through a list has come to its end. It then gives way to the others.
+fn has_tried_all(theme: &str, rota: &Rota, earlier: &EarlierEpisodes, space: &SearchSpace) -> bool {
+    match theme {
+        LIVENESS => minority_faults::has_tried_all(space, rota.turns(theme)),
+        CRASH_POINTS => earlier.has_visited_all.0,
+        ERROR_POINTS => earlier.has_visited_all.1,
+        _ => false,
+    }
+}
+
 /// The share of each theme of the table. `useful` is the space without what has wasted time.
-fn shares(space: &SearchSpace, useful: &SearchSpace) -> Vec<turns::Share> {
-    let factor = |theme: &Theme| match ((theme.needs)(space), (theme.needs)(useful)) {
-        (false, _) => 0.0,
-        (true, false) => 1.0 / f64::from(RARER),
-        (true, true) => 1.0,
+fn shares(
+    rota: &Rota,
+    earlier: &EarlierEpisodes,
+    space: &SearchSpace,
+    useful: &SearchSpace,
+) -> Vec<(&'static str, Share)> {
+    let is_possible = |theme: &Theme| (theme.needs)(space) && (theme.name == LIVES || !space.has_only_lives);
+    let factor = |theme: &Theme| match is_possible(theme) {
+        false => 0.0,
+        true if !(theme.needs)(useful) || has_tried_all(theme.name, rota, earlier, space) => {
+            1.0 / f64::from(RARER)
+        }
+        true => 1.0,
     };
     let weight = |theme: &Theme, round: f64| match theme.weight {
-        Weight::Turns(turns) => {
-            let own = turns.iter().find(|(focus, _)| *focus == space.focus);
-            own.map_or(0.0, |&(_, turns)| factor(theme) * f64::from(turns))
+        _ if space.has_only_lives => factor(theme),
+        Weight::Seconds(seconds) => {
+            let own = seconds.iter().find(|(focus, _)| *focus == space.focus);
+            own.map_or(0.0, |&(_, seconds)| factor(theme) * f64::from(seconds))
         }
         Weight::Rounds(times) => factor(theme) * times(space) * round,
     };
     let round: f64 = THEMES.iter().map(|theme| weight(theme, 0.0)).sum();
-    Vec::from_iter(THEMES.iter().map(|theme| turns::Share {
-        weight: weight(theme, round),
-        opens: theme.opens && (theme.needs)(space),
+    Vec::from_iter(THEMES.iter().map(|theme| {
+        let (weight, opens) = (weight(theme, round), theme.opens && is_possible(theme));
+        (theme.name, Share { weight, opens })
     }))
 }
 
-/// The schedule of the episode with this number.
-pub fn next(earlier: &EarlierEpisodes, space: &SearchSpace, seed: u64, number: u64) -> Schedule {
-    /// The place of lives in the table.
-    const LIVES: usize = 0;
+/// How long the system takes to replace a leader: as `measured`, within the bounds that a load of this length sets.
+pub fn election_ms(measured: Option<u64>, load_ms: u64) -> u64 {
+    let election_ms = measured.unwrap_or(load_ms / ELECTIONS_A_LOAD);
+    election_ms.min(load_ms / 2).max(ELECTION_MS_MIN)
+}
+
+/// The schedule of the episode with this number. It is of the first theme that is due and is expected to end within `left_ms`, if there
+/// is one. The number 0 gives the episode with which a hunt begins, whatever has come since.
+pub fn next(
+    rota: &mut Rota,
+    earlier: &EarlierEpisodes,
+    space: &SearchSpace,
+    (seed, number): (u64, u64),
+    left_ms: u64,
+) -> Option<(Schedule, Charge)> {
+    let (useful, new) = (earlier.waste.taken_from(space), Rota::default());
+    let had = if number == 0 { &new } else { &*rota };
+    let shares = shares(had, earlier, space, &useful);
+    let mut order = had.order(&shares, space.load_ms);
+    if order.is_empty() {
+        order.extend(THEMES.iter().position(|it| it.name == RANDOM));
+    }
+    let (schedule, charge) = order.into_iter().find_map(|at| {
+        let theme = &THEMES[at];
+        let schedule = draw(theme, had, earlier, [space, &useful], (seed, number));
+        let load_ms = schedule.time_limit_ms.unwrap_or(space.load_ms);
+        let charge = Charge {
+            theme: theme.name,
+            load_ms,
+            expected_ms: rota.expected_ms(theme.name, load_ms),
+        };
+        (charge.expected_ms <= left_ms).then_some((schedule, charge))
+    })?;
+    rota.begin(&shares, space.load_ms, charge);
+    Some((schedule, charge))
+}
+
+fn draw(
+    theme: &Theme,
+    rota: &Rota,
+    earlier: &EarlierEpisodes,
+    [space, useful]: [&SearchSpace; 2],
+    (seed, number): (u64, u64),
+) -> Schedule {
     let rng = &mut random(seed, &format!("episode {number}"));
-    let useful = earlier.waste.taken_from(space);
-    let (at, before) = match space.has_only_lives {
-        true => (LIVES, vec![number]),
-        false => turns::nth(&shares(space, &useful), number),
-    };
-    let (theme, is_of_lives) = (&THEMES[at], at == LIVES && space.lives.is_some());
-    let avoids_waste = (theme.needs)(&useful) && !rng.random_ratio(1, RARER);
-    let space = if avoids_waste { &useful } else { space };
+    let (before, is_of_lives) = (rota.turns(theme.name), theme.name == LIVES);
+    let avoids_waste = (theme.needs)(useful) && !rng.random_ratio(1, RARER);
+    let space = if avoids_waste { useful } else { space };
 
     // Lives and the other episodes each go through all values of the variables.
-    let of_its_kind = if is_of_lives {
-        before[LIVES]
-    } else {
-        number - before[LIVES]
+    let of_its_kind = match is_of_lives {
+        true => before,
+        false => number.saturating_sub(rota.turns(LIVES)),
     };
     let turn = Turn {
-        number: before[at],
+        number: before,
         seed,
         starved: earlier.starved_share(),
-        election_ms: earlier
-            .election_ms
-            .unwrap_or(space.load_ms / ELECTIONS_A_LOAD)
-            .min(space.load_ms / 2)
-            .max(ELECTION_MS_MIN),
+        election_ms: election_ms(earlier.election_ms, space.load_ms),
         random: Schedule {
             workload: turns::workload(space, seed, of_its_kind),
             variables: turns::variables(space, seed ^ u64::from(is_of_lives), of_its_kind),
-            ..random_schedule::draw(rng, earlier, space, before[at])
+            ..random_schedule::draw(rng, earlier, space, before)
         },
     };
     let themed = (theme.schedule)(rng, space, &turn).map(|schedule| Schedule {

@@ -1,4 +1,4 @@
-//! How things take turns from one episode to the next: themes, workloads, and the values of variables.
+//! How things take turns from one episode to the next: workloads, and the values of variables.
 //!
 //! Independent draws would leave one of five workloads out of the first ten episodes one time in nine. So the turns of each item are
 //! spread evenly, as the method of Sainte-Laguë spreads seats: the weights 3 and 1 give A, A, B, A, and then the same again.
@@ -26,28 +26,23 @@ pub(super) struct Turn {
     pub(super) random: Schedule,
 }
 
-/// How often an item has its turn.
+/// How often a theme has its turn.
 pub(super) struct Share {
     pub(super) weight: f64,
     /// Whether its first turn is due at once. Without weight, that is its only one.
     pub(super) opens: bool,
 }
 
-/// The index of the item that has this turn, and how many turns each item has had before.
-pub(super) fn nth(shares: &[Share], turn: u64) -> (usize, Vec<u64>) {
+/// The index of the item that has this turn.
+fn nth(weights: &[f64], turn: u64) -> usize {
     // No item is more than one turn ahead of its share, so all but the last few turns can be counted without taking them.
-    let total: f64 = shares.iter().map(|it| it.weight).sum();
-    let rounds = turn.saturating_sub(shares.len() as u64) as f64 / total;
-    let mut had = Vec::from_iter(shares.iter().map(|it| (rounds * it.weight) as u64));
+    let rounds = turn.saturating_sub(weights.len() as u64) as f64 / weights.iter().sum::<f64>();
+    let mut had = Vec::from_iter(weights.iter().map(|weight| (rounds * weight) as u64));
     loop {
-        let due = |at: usize| match had[at] {
-            0 if shares[at].opens => 0.0,
-            turns => (turns as f64 + 0.5) / shares[at].weight,
-        };
-        let next = (0..shares.len()).min_by(|&a, &b| due(a).total_cmp(&due(b)));
-        match next {
+        let due = |at: usize| (had[at] as f64 + 0.5) / weights[at];
+        match (0..weights.len()).min_by(|&a, &b| due(a).total_cmp(&due(b))) {
             Some(next) if had.iter().sum::<u64>() < turn => had[next] += 1,
-            _ => return (next.unwrap_or(0), had),
+            next => return next.unwrap_or(0),
         }
     }
 }
@@ -64,13 +59,8 @@ pub(super) fn in_turn<'a, T>(
     let round = turn.checked_div(count)?;
     let mut nearby = Vec::from_iter(round * count..(round + 1) * count);
     nearby.shuffle(&mut random(seed, &format!("round {round} of {topic}")));
-    let shares = Vec::from_iter(
-        items
-            .iter()
-            .map(weight)
-            .map(|weight| Share { weight, opens: false }),
-    );
-    items.get(nth(&shares, nearby[(turn % count) as usize]).0)
+    let weights = Vec::from_iter(items.iter().map(weight));
+    items.get(nth(&weights, nearby[(turn % count) as usize]))
 }
 
 /// The workload of an episode, unless it is the default one. A hunt begins with that.
@@ -113,22 +103,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_turn_is_left_out_or_taken_twice_and_each_item_gets_its_share() {
-        let shares = [
-            (7.0, false),
-            (0.0, true),
-            (0.75, true),
-            (0.0, false),
-            (2.25, false),
-        ];
-        let shares = shares.map(|(weight, opens)| Share { weight, opens });
-        let mut had = vec![0; shares.len()];
-        for turn in 0..=400 {
-            let (at, before) = nth(&shares, turn);
-            assert_eq!(before, had);
-            had[at] += 1;
-        }
-        assert_eq!(had, [280, 1, 30, 0, 90]);
+    fn each_item_gets_its_share() {
+        let (weights, mut had) = ([7.0, 0.75, 0.0, 2.25], [0; 4]);
+        (0..400).for_each(|turn| had[nth(&weights, turn)] += 1);
+        assert_eq!(had, [280, 30, 0, 90]);
     }
 
     #[test]

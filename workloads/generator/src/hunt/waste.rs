@@ -1,20 +1,17 @@
-//! What wastes the time of a hunt: faults that never take effect, links that carry nothing, and long faults on a system that is
-//! costly when idle. Each becomes rarer, and never impossible, so that a later episode can prove the judgement wrong.
+//! What wastes the time of a hunt: faults that never take effect, and links that carry nothing. Each becomes rarer, and never
+//! impossible, so that a later episode can prove the judgement wrong.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::search_space::{Schedule, SearchSpace};
+use super::rota::Rota;
+use super::search_space::SearchSpace;
 
-/// The name of the theme whose cost a hunt compares with that of the others.
-pub(super) const LONG_FAULTS: &str = "long-faults";
 /// What wastes time is drawn so many times less often.
 pub(super) const RARER: u32 = 4;
 /// After so many tries without a hit, a fault or a link is taken to be useless. A fault that needs a leader misses now and then.
 const TRIES: u64 = 4;
-/// Long faults are costly if their episodes take so many times as long as others. Those of etcd do, as its nodes tick when idle.
-const COSTLY_TIMES: u64 = 2;
 /// So many of the latest elections are kept.
 const ELECTIONS_MAX: usize = 32;
 
@@ -24,7 +21,9 @@ pub struct Effort {
     faults: BTreeMap<String, Tries>,
     /// By the shape that names the link.
     links: BTreeMap<String, Tries>,
-    themes: BTreeMap<String, Cost>,
+    /// The time that each theme has had.
+    #[serde(rename = "themes")]
+    pub rota: Rota,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     elections_ms: Vec<u64>,
 }
@@ -35,12 +34,6 @@ struct Tries {
     hits: u64,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Cost {
-    episodes: u64,
-    ms: u64,
-}
-
 /// What one episode adds to the [`Effort`].
 #[derive(Clone, Debug, Default)]
 pub struct Spent {
@@ -48,8 +41,6 @@ pub struct Spent {
     pub faults: Vec<(String, bool)>,
     /// For each injection that looked for connections, the shape that names its link and whether that may be in use.
     pub links: Vec<(String, bool)>,
-    /// Its real time.
-    pub ms: u64,
     /// For each fault that took a leader away, how long it was until another node led.
     pub elections_ms: Vec<u64>,
 }
@@ -61,8 +52,6 @@ pub struct Waste {
     pub faults: BTreeSet<String>,
     /// The links that never had a connection, such as `db>worker`.
     pub links: BTreeSet<String>,
-    /// Whether episodes with long faults take much longer than others.
-    pub long_faults: bool,
     /// Whether threads could not be held in functions. The gaps of the hunt say so.
     #[serde(skip)]
     pub breakpoints: bool,
@@ -70,7 +59,7 @@ pub struct Waste {
 
 impl Effort {
     /// Adds an episode.
-    pub fn add(&mut self, schedule: &Schedule, spent: Spent) {
+    pub fn add(&mut self, spent: Spent) {
         for (counts, tries) in [(&mut self.faults, spent.faults), (&mut self.links, spent.links)] {
             for (name, is_hit) in tries {
                 let count = counts.entry(name).or_default();
@@ -81,11 +70,6 @@ impl Effort {
         self.elections_ms.extend(spent.elections_ms);
         self.elections_ms
             .drain(..self.elections_ms.len().saturating_sub(ELECTIONS_MAX));
-        if let Some(theme) = &schedule.theme {
-            let cost = self.themes.entry(theme.clone()).or_default();
-            cost.episodes += 1;
-            cost.ms += spent.ms;
-        }
     }
 
     /// The upper quartile of the times of elections. Timeouts are random, so faults that are timed by the median often end too soon.
@@ -101,16 +85,10 @@ impl Effort {
             let missed = counts.iter().filter(|(_, it)| it.hits == 0 && it.tries >= TRIES);
             missed.map(|(name, _)| name.clone()).collect()
         };
-        let mean_ms = |it: &Cost| it.ms / it.episodes.max(1);
-        let mut means = Vec::from_iter(self.themes.values().map(mean_ms));
-        // The median, because one costly theme, such as a long lag, would hide the other.
-        means.sort_unstable();
-        let is_costly = |long| mean_ms(long) / COSTLY_TIMES > means[(means.len() - 1) / 2];
         Waste {
             faults: in_vain(&self.faults),
             links: in_vain(&self.links),
             breakpoints: false,
-            long_faults: self.themes.get(LONG_FAULTS).is_some_and(is_costly),
         }
     }
 }
@@ -129,7 +107,6 @@ impl Waste {
             fault.take_if(|it| self.faults.contains(&it.name));
         }
         left.links.retain(|link| !self.links.contains(&link.shape()));
-        left.is_waiting_cheap &= !self.long_faults;
         left.lacks_breakpoints |= self.breakpoints;
         left
     }
@@ -139,9 +116,8 @@ impl Waste {
 mod tests {
     use super::*;
     use crate::hunt::random_schedule::EarlierEpisodes;
-    use crate::hunt::search_space::Focus;
-    use crate::hunt::themes::next;
-    use crate::hunt::themes::tests::{application, in_virtual_time, space};
+    use crate::hunt::search_space::{Focus, Schedule};
+    use crate::hunt::themes::tests::{application, drawn, space};
 
     /// Hunts on a system where something is useful, and on one where it is wasted. `count` says how much of it a schedule has.
     fn assert_rarer(
@@ -152,8 +128,8 @@ mod tests {
         let [useful, wasted] = [true, false].map(|is_useful| {
             let (mut effort, mut earlier) = (Effort::default(), EarlierEpisodes::default());
             let counts = Vec::from_iter((0..500).map(|number| {
-                let schedule = next(&earlier, space, 1, number);
-                effort.add(&schedule, spent(count(&schedule), is_useful));
+                let schedule = drawn(&mut effort.rota, &earlier, space, 1, number);
+                effort.add(spent(count(&schedule), is_useful));
                 earlier.waste = effort.waste();
                 count(&schedule)
             }));
@@ -191,52 +167,16 @@ mod tests {
     }
 
     #[test]
-    fn long_faults_get_rarer_if_they_are_costly() {
-        assert_rarer(
-            &in_virtual_time(),
-            |schedule| usize::from(schedule.theme.as_deref() == Some(LONG_FAULTS)),
-            |count, is_cheap| Spent {
-                ms: if count == 0 || is_cheap { 12_000 } else { 53_000 },
-                ..Spent::default()
-            },
-        );
-    }
-
-    #[test]
-    fn another_costly_theme_does_not_hide_the_cost_of_long_faults() {
-        let costs = [
-            ("random", 14),
-            ("races", 20),
-            ("snapshots", 98),
-            (LONG_FAULTS, 52),
-        ];
-        let themes = costs
-            .map(|(name, ms)| (name.into(), Cost { episodes: 1, ms }))
-            .into();
-        assert!(
-            Effort {
-                themes,
-                ..Effort::default()
-            }
-            .waste()
-            .long_faults
-        );
-    }
-
-    #[test]
     fn the_only_fault_stays_and_one_hit_clears_it() {
         let mut space = space(Focus::RandomFaults);
         space.clusters[0].1.truncate(1);
-        let (mut effort, schedule) = (Effort::default(), next(&EarlierEpisodes::default(), &space, 1, 0));
+        let mut effort = Effort::default();
         for (took, times) in [(false, 9), (true, 1)] {
             let faults = vec![("kill".into(), took); times];
-            effort.add(
-                &schedule,
-                Spent {
-                    faults,
-                    ..Spent::default()
-                },
-            );
+            effort.add(Spent {
+                faults,
+                ..Spent::default()
+            });
             assert_eq!(effort.waste().faults.is_empty(), took);
             assert_eq!(effort.waste().taken_from(&space).faults().len(), 1);
         }

@@ -40,15 +40,19 @@ pub(in crate::cli::hunt) fn text(summary: &HuntSummary<'_>, is_verbose: bool) ->
 fn brief(summary: &HuntSummary<'_>) -> String {
     let (session, corpus) = (&summary.session, summary.corpus);
     let first_line = |text: String| String::from_iter(text.split_inclusive('\n').next());
-    let mut text = session.reached.text(summary.plan) + &work(summary);
+    let mut text = session.reached.text(summary.plan);
     let mut untested = suppressions(summary, false) + &troubles(summary);
     // Next to a new violation, it matters little what else might have been found.
     if summary.verdict() != Verdict::Invalid {
+        text += &(session.outages.text() + &past_violations(summary) + &work(summary));
         text += &first_line(corpus.crash_point_coverage().text());
-        text += &session.outages.text();
-        text += &past_violations(summary);
-        untested += &(session.reached.missed(summary.plan) + &gaps(summary));
+        untested += &(listed("strategies that had no run yet", &untried(summary))
+            + &session.reached.missed(summary.plan)
+            + &gaps(summary));
+    } else {
+        text += &work(summary);
     }
+    text += &corpus.warnings.text();
     let mut lines = untested.split_inclusive('\n');
     text.extend(lines.by_ref().take(GAPS_MAX));
     if let more @ 1.. = lines.count() {
@@ -68,11 +72,13 @@ pub(in crate::cli::hunt) fn details(summary: &HuntSummary<'_>) -> String {
             session.reached.text(summary.plan),
             session.reached.missed(summary.plan),
             session.outages.text(),
-            work(summary),
             past_violations(summary),
+            work(summary),
+            corpus.warnings.text(),
             suppressions(summary, true),
             troubles(summary),
             gaps(summary),
+            strategies(summary),
             search(summary),
             roles(summary),
             corpus.crash_point_coverage().text(),
@@ -113,6 +119,7 @@ fn violation(summary: &HuntSummary<'_>) -> Option<String> {
     }
     let report = reproduction.report(finding);
     text += &format!("  report: {}\n", quoted(&report.display().to_string()));
+    text += &summary.corpus.warnings.text();
     Some(text + &format!("  look for other bugs: {}\n", summary.resume()))
 }
 
@@ -160,6 +167,24 @@ fn never_took(summary: &HuntSummary<'_>, was_planned: bool) -> Vec<String> {
         .collect()
 }
 
+fn untried(summary: &HuntSummary<'_>) -> Vec<String> {
+    summary.untried.iter().map(|&it| it.to_owned()).collect()
+}
+
+/// What each strategy has had, and what it has found with that.
+fn strategies(summary: &HuntSummary<'_>) -> String {
+    let accounts = summary.corpus.effort.rota.accounts().map(|(name, it)| {
+        let failed = (it.violated > 0).then(|| format!(", {} with a violation", it.violated));
+        let (runs, time) = (counted(it.episodes, "run"), minutes(it.ms as f64 / 1e3));
+        format!("{name} ({runs} in {time}{})", failed.unwrap_or_default())
+    });
+    let jobs = summary.session.most_running as u64;
+    let jobs = (jobs > 0).then(|| format!("  at a time: up to {}\n", counted(jobs, "run")));
+    listed("strategies", &Vec::from_iter(accounts))
+        + &listed("strategies that had no run yet", &untried(summary))
+        + &jobs.unwrap_or_default()
+}
+
 /// What the search has seen, and what it has left aside.
 fn search(summary: &HuntSummary<'_>) -> String {
     let corpus = summary.corpus;
@@ -175,8 +200,7 @@ fn search(summary: &HuntSummary<'_>) -> String {
     }));
     let waste = corpus.effort.waste();
     let wasted = (waste.faults.iter().map(|it| format!("{it} (never took effect)")))
-        .chain(waste.links.iter().map(|it| format!("{it} (no connection)")))
-        .chain(waste.long_faults.then(|| "long faults (costly here)".into()));
+        .chain(waste.links.iter().map(|it| format!("{it} (no connection)")));
     listed("seen", &kinds)
         + &listed("never planned", &never_took(summary, false))
         + &listed("drawn less often", &Vec::from_iter(wasted))

@@ -41,6 +41,7 @@ fn ended(corpus: &Corpus) -> HuntSummary<'_> {
         directory: Path::new("runs/a hunt"),
         never_took: vec!["pause"],
         unused: Default::default(),
+        untried: vec!["laggard"],
         gaps: corpus.gaps.clone(),
         session: Session::default(),
         groups: show::Listing {
@@ -151,11 +152,23 @@ fn a_hunt_that_found_nothing_says_how_far_it_got() {
     let told = json(&ended);
     assert_documented("partita hunt --json", &told);
     insta::assert_snapshot!("nothing-json", pretty(&told));
+    let passed = Duration::from_secs(40);
     let lines = [
-        line(&corpus, &Episode::Ended(&corpus.kept[0].schedule, 2), true),
-        line(&corpus, &Episode::Late("the cluster did not recover"), true),
         line(
             &corpus,
+            passed,
+            &Episode::Ended(&corpus.kept[0].schedule, Verdict::Valid, 2),
+            true,
+        ),
+        line(
+            &corpus,
+            passed,
+            &Episode::Late("the cluster did not recover"),
+            true,
+        ),
+        line(
+            &corpus,
+            passed,
             &Episode::Broke(&anyhow::anyhow!("no network\nand the end of each log")),
             true,
         ),

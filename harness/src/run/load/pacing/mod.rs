@@ -1,5 +1,7 @@
-//! Carries out the faults of a plan: at the times in the plan, or at the pace of the system, as [`fault_timing`] decides.
+//! Carries out the faults of a plan: at the times in the plan, at the pace of the system, as [`fault_timing`] decides, or at
+//! the nodes' [events](at_events).
 
+mod at_events;
 mod fault_timing;
 mod timetable;
 mod visited_crash_points;
@@ -19,6 +21,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use self::at_events::AtEvents;
 use self::fault_timing::{Action, Impact, Limits, Measured, Pacer, RunState, median};
 use self::timetable::{Due, Timetable};
 use crate::os::files;
@@ -62,6 +65,8 @@ enum Mode {
     Paced(Box<Pacer>),
     /// The run is in virtual time. Each fault gets a task at its millisecond. A guided run gets more faults as it goes.
     Timed(Timetable, mpsc::UnboundedReceiver<Change>),
+    /// The same in real time, where the guide follows the events of servers.
+    AtEvents(Box<AtEvents>),
 }
 
 type Injection = (usize, FaultValue);
@@ -78,6 +83,7 @@ impl<'a> FaultDriver<'a> {
         let mode = match run.clock.begin_load(live.recorder.moment(0)) {
             _ if plan.nemesis_flip_flop => Mode::InTurn,
             Some(guided) => Mode::Timed(Timetable::new(&plan.faults), guided),
+            None if plan.guided.is_some() => Mode::AtEvents(Box::new(AtEvents::new(plan, live))),
             None if plan.is_paced => Mode::Paced(Box::new(pacer(plan))),
             None => Mode::AsPlanned,
         };
@@ -94,7 +100,7 @@ impl<'a> FaultDriver<'a> {
         match driver.mode {
             Mode::AsPlanned => driver.spawn(0, driver.nemesis.clone(), plan.faults.clone()),
             Mode::InTurn => driver.spawn_in_turn(),
-            Mode::Paced(_) | Mode::Timed(..) => {}
+            Mode::Paced(_) | Mode::Timed(..) | Mode::AtEvents(_) => {}
         }
         driver
     }
@@ -122,6 +128,7 @@ impl<'a> FaultDriver<'a> {
                 }
             }
             Mode::Timed(..) => self.inject_when_due().await,
+            Mode::AtEvents(_) => self.inject_at_events().await,
         }
     }
 
@@ -134,11 +141,35 @@ impl<'a> FaultDriver<'a> {
                 biased;
                 Some(change) = guided.recv() => timetable.change(change),
                 () = tokio::time::sleep_until(recorder.moment(next_ms * 1_000_000)) => match timetable.take(plan.time_limit_ms) {
-                    Some(Due::Inject(position, fault)) => self.spawn(position, self.nemesis.clone(), vec![fault]),
-                    Some(Due::Heal(position)) => drop(self.stops.get(&position).map(|stop| stop.send_replace(true))),
+                    Some(due) => self.carry_out(due),
                     None => return,
                 }
             }
+        }
+    }
+
+    /// Injects each fault as the guide draws it, until the time limit.
+    async fn inject_at_events(&mut self) {
+        while self.result.is_ok() {
+            let ended = self.tasks.try_join_next().and_then(|ended| self.join(ended));
+            let Mode::AtEvents(guided) = &mut self.mode else {
+                return;
+            };
+            if let Some(position) = ended {
+                guided.ended(position);
+                continue;
+            }
+            let Some(due) = guided.step(&self.live.recorder).await else {
+                return;
+            };
+            due.into_iter().for_each(|due| self.carry_out(due));
+        }
+    }
+
+    fn carry_out(&mut self, due: Due) {
+        match due {
+            Due::Inject(position, fault) => self.spawn(position, self.nemesis.clone(), vec![fault]),
+            Due::Heal(position) => drop(self.stops.get(&position).map(|stop| stop.send_replace(true))),
         }
     }
 
@@ -169,6 +200,11 @@ impl<'a> FaultDriver<'a> {
             }
             Mode::Timed(timetable, _) if plan.guided.is_some() => {
                 carried_out.faults = timetable.into_begun();
+                carried_out.name_faults();
+                true
+            }
+            Mode::AtEvents(guided) => {
+                carried_out.faults = guided.into_faults();
                 carried_out.name_faults();
                 true
             }

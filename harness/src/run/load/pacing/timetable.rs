@@ -1,4 +1,4 @@
-//! When the faults of a run in virtual time begin and end.
+//! When the faults of a guided run, or of one in virtual time, begin and end.
 //!
 //! Guided faults go the same way as planned ones, to the order of tasks, so that the plan which lists them afterwards repeats the run.
 //! That is why a fault which a guide may heal early is always healed from here, and never by a timer of its own.
@@ -78,6 +78,11 @@ impl Timetable {
             fault.for_ms = load_ms;
         }
         Some(Due::Inject(position, PlannedFault { at_ms: 0, ..fault }))
+    }
+
+    /// The id of the fault that this task carries out.
+    pub(super) fn id(&self, position: usize) -> u64 {
+        self.begun[position].id
     }
 
     /// The faults as they were carried out.

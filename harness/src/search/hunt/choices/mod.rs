@@ -50,6 +50,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
             .chain([usual]),
     );
     let smallest = sizes.first().copied().unwrap_or(usual);
+    let largest = sizes.last().copied().unwrap_or(usual);
     let clusters = sizes.into_iter().map(|nodes| faults::of_cluster(plan, nodes));
     // Planning fails if a fault that was named needs more nodes.
     let single_node = (is_resized && facts.works_alone).then(|| faults::of_cluster(plan, 1).ok());
@@ -70,6 +71,16 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     Ok(SearchSpace {
         clusters: clusters.collect::<anyhow::Result<_>>()?,
         single_node: single_node.flatten(),
+        names: if largest == usual {
+            plan.nodes.clone()
+        } else {
+            node_names(largest)
+        },
+        // In virtual time the plan must not change during a run. Roles are not alike, as the guide takes nodes to be.
+        may_guide: !plan.virtual_time
+            && !plan.placement.is_attached()
+            && facts.roles.is_empty()
+            && !plan.has_twins(),
         focus,
         sees_snapshots: facts.snapshot_evidence.is_some() && !plan.placement.is_attached(),
         has_learners: facts.members.has_learners,
@@ -174,6 +185,7 @@ fn links(plan: &Plan, roles: &[Role], nodes: usize) -> Vec<Link> {
 mod tests {
     use partita_generator::hunt::crash_schedule::crash_faults;
     use partita_generator::hunt::random_schedule::EarlierEpisodes;
+    use partita_generator::hunt::rota::Rota;
     use partita_generator::hunt::search_space::Schedule;
     use partita_generator::hunt::themes::next;
     use partita_nemesis::fault;
@@ -184,7 +196,16 @@ mod tests {
     use crate::search::hunt::Hunt;
 
     fn episodes(space: &SearchSpace, seed: u64) -> impl Iterator<Item = Schedule> {
-        (0..50).map(move |number| next(&EarlierEpisodes::default(), space, seed, number))
+        first(space, seed, 50)
+    }
+
+    fn first(space: &SearchSpace, seed: u64, count: u64) -> impl Iterator<Item = Schedule> {
+        let (mut rota, earlier) = (Rota::default(), EarlierEpisodes::default());
+        (0..count).map(move |number| {
+            next(&mut rota, &earlier, space, (seed, number), u64::MAX)
+                .unwrap()
+                .0
+        })
     }
 
     fn space(line: &str) -> SearchSpace {
@@ -222,8 +243,7 @@ mod tests {
         for seed in 0..10 {
             // After the first episode, workloads are shuffled in rounds.
             let until_round = |round| 1 + round * space.workloads.len();
-            let episode = |number| next(&EarlierEpisodes::default(), &space, seed, number as u64);
-            let drawn = Vec::from_iter((0..until_round(4)).map(|number| episode(number).workload));
+            let drawn = Vec::from_iter(first(&space, seed, until_round(4) as u64).map(|it| it.workload));
             assert!(space.workloads.iter().all(|(name, _)| drawn.contains(name)));
             for name in ["watch", "revisions"] {
                 let count = |first| {

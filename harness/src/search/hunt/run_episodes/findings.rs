@@ -64,14 +64,14 @@ impl Hunting<'_> {
         if self.unshrunk.is_empty() {
             self.unshrunk.others.clone_from(&corpus.cases);
         }
-        let (episode, seconds) = (corpus.episodes, self.began.elapsed().as_secs_f64());
+        let (episode, seconds) = (corpus.episodes, self.how.budget.began.elapsed().as_secs_f64());
         let counted = Vec::from_iter(cases.iter().map(|it| it.clone().add_to(&mut corpus.cases)));
         self.save()?;
 
         // The violation that ends a hunt is shrunk afterwards, with more time.
         let has_triggers = self.hunt.marks.iter().any(|it| it.all_needs().next().is_some());
         let is_sorted =
-            self.how.driver.keeps_going || has_triggers && self.found.is_none() || cases[0].is_sql();
+            self.how.budget.keeps_going || has_triggers && self.found.is_none() || cases[0].is_sql();
         let mut waits = false;
         for (case, at) in cases.iter().zip(counted) {
             let is_open = is_sorted && self.triage().is_open(&plan, case);
@@ -117,9 +117,9 @@ impl Hunting<'_> {
         Triage {
             marks: &self.hunt.marks,
             earlier: &self.unshrunk.others,
-            time: self.how.shrink_time,
-            jobs: shrink::jobs(self.how.driver.jobs),
-            is_interrupted: self.how.driver.is_interrupted,
+            time: self.how.budget.for_shrinking(self.hunt.session.sorting),
+            jobs: shrink::jobs(self.hunt.session.jobs),
+            is_interrupted: self.how.is_interrupted,
         }
     }
 

@@ -2,6 +2,7 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::failpoints;
+use crate::hunt::rota::Lasted;
 use crate::hunt::search_space::{Link, Liveness};
 use crate::possible_fault::tests::possible;
 
@@ -67,8 +68,41 @@ fn with_lives() -> SearchSpace {
     }
 }
 
+/// Three or five nodes, whose faults can be guided.
+pub(crate) fn of_five() -> SearchSpace {
+    let mut space = with_holds();
+    space.clusters.push((5, space.clusters[0].1.clone()));
+    SearchSpace {
+        names: Vec::from_iter((1..=5).map(|it| format!("n{it}"))),
+        may_guide: true,
+        ..space
+    }
+}
+
+/// The next episode, which takes as long as was expected.
+pub(crate) fn drawn(
+    rota: &mut Rota,
+    earlier: &EarlierEpisodes,
+    space: &SearchSpace,
+    seed: u64,
+    number: u64,
+) -> Schedule {
+    let (schedule, charge) = next(rota, earlier, space, (seed, number), u64::MAX).unwrap();
+    rota.settle(charge, Some((charge.expected_ms, Lasted::Partly)));
+    schedule
+}
+
+pub(crate) fn episodes(
+    earlier: &EarlierEpisodes,
+    space: &SearchSpace,
+    count: u64,
+) -> impl Iterator<Item = Schedule> {
+    let mut rota = Rota::default();
+    (0..count).map(move |number| drawn(&mut rota, earlier, space, 1, number))
+}
+
 fn hunt(space: &SearchSpace) -> impl Iterator<Item = Schedule> {
-    (0..200).map(|number| next(&EarlierEpisodes::default(), space, 1, number))
+    Vec::from_iter(episodes(&EarlierEpisodes::default(), space, 200)).into_iter()
 }
 
 pub(crate) fn with_theme(space: &SearchSpace, theme: &str) -> impl Iterator<Item = Schedule> {
@@ -127,7 +161,7 @@ fn every_theme_is_drawn_and_its_faults_fit_into_its_episode() {
         for space in [
             with_damage(),
             with_lives(),
-            with_holds(),
+            of_five(),
             application(),
             in_virtual_time(),
             promised,
@@ -148,8 +182,8 @@ fn every_theme_is_drawn_and_its_faults_fit_into_its_episode() {
 fn crashes_come_on_one_node_and_on_several_at_every_load() {
     let space = space(Focus::Cluster);
     // Enough episodes that no seed misses the rarest pair.
-    let episodes = (0..2_000).map(|number| next(&EarlierEpisodes::default(), &space, 1, number));
-    let seen = episodes
+    let earlier = EarlierEpisodes::default();
+    let seen = episodes(&earlier, &space, 2_000)
         .filter(|it| it.theme.as_deref() == Some("crash-points"))
         .map(|it| (it.nodes, it.rate as u32));
     assert_eq!(
@@ -222,9 +256,8 @@ fn messages_are_late_on_the_scale_of_an_election_and_across_every_kind_of_change
             election_ms: Some(election_ms),
             ..EarlierEpisodes::default()
         };
-        let episodes = (0..400).map(|number| next(&earlier, &with_holds(), 1, number));
         let mut faults = Vec::from_iter(
-            episodes
+            episodes(&earlier, &with_holds(), 400)
                 .filter(|it| it.theme.as_deref() == Some("late-messages"))
                 .flat_map(|it| it.faults),
         );
@@ -249,5 +282,55 @@ fn messages_are_late_on_the_scale_of_an_election_and_across_every_kind_of_change
         ] {
             assert!(healings.contains(order), "{order}: {healings:?}");
         }
+    }
+}
+
+#[test]
+fn liveness_gives_way_once_it_has_tried_each_fault() {
+    let space = SearchSpace {
+        liveness: Some(Liveness {
+            limit_ms: 3_000,
+            is_promised: true,
+            has_leader: true,
+        }),
+        ..space(Focus::Cluster)
+    };
+    let all = Vec::from_iter(hunt(&space));
+    let percent = |some: &[Schedule]| {
+        let ms = |it: &Schedule| it.time_limit_ms.unwrap_or(space.load_ms);
+        let own = some.iter().filter(|it| it.theme.as_deref() == Some(LIVENESS));
+        100 * own.map(ms).sum::<u64>() / some.iter().map(ms).sum::<u64>()
+    };
+    let [first, later] = [percent(&all[..20]), percent(&all[50..])];
+    assert!(
+        (25..35).contains(&first) && (7..12).contains(&later),
+        "{first}, {later}"
+    );
+}
+
+#[test]
+fn an_episode_that_would_not_end_in_time_leaves_its_turn_to_a_shorter_one() {
+    let (space, earlier, mut rota) = (of_five(), EarlierEpisodes::default(), Rota::default());
+    for number in 0..50 {
+        let (schedule, _) = next(&mut rota, &earlier, &space, (1, number), 13_000).unwrap();
+        assert!(schedule.time_limit_ms <= Some(11_000), "{schedule:?}");
+    }
+    assert_eq!(next(&mut rota, &earlier, &space, (1, 50), 5_000), None);
+    // The long ones are then due, but only once each.
+    let themes = (50..56).map(|number| drawn(&mut rota, &earlier, &space, 1, number).theme.unwrap());
+    assert_eq!(themes.filter(|it| it == "late-messages").count(), 1);
+}
+
+#[test]
+fn some_removals_are_asked_of_a_leader_that_is_cut_off_and_are_not_repeated() {
+    let is_once = |it: &crate::faults::PlannedFault| it.settings.text("removal") == Some("once");
+    let space = of_five();
+    let mut lost = with_theme(&space, "members").filter(|it| it.faults.iter().any(is_once));
+    for round in lost.next().unwrap().faults.chunks(2) {
+        assert!(
+            round[0].shape.starts_with("leader") && is_once(&round[1]),
+            "{round:?}"
+        );
+        assert!((round[0].at_ms + 1..round[0].at_ms + round[0].for_ms).contains(&round[1].at_ms));
     }
 }

@@ -1,0 +1,98 @@
+//! What the episodes of a hunt have shown that is no violation: their warnings, such as leaks, and their longest outages.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use partita_history::{clock, printable};
+use partita_reports::Run;
+use partita_reports::run::WARNINGS;
+use serde::{Deserialize, Serialize};
+
+use crate::check::liveness::Stored;
+use crate::text::units::counted;
+
+/// By their kinds.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Warnings(BTreeMap<String, Warning>);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Warning {
+    /// How many have had it.
+    episodes: u64,
+    /// What the first of them said, and the name of its run directory, which is kept.
+    what: String,
+    run: String,
+}
+
+impl Warnings {
+    pub(super) fn of(run: &Run) -> Warnings {
+        let had = WARNINGS.into_iter().filter_map(|name| {
+            let warning = Warning {
+                episodes: 1,
+                what: run.summary.facts.get(name)?.clone(),
+                run: run.summary.run.clone(),
+            };
+            Some((name.to_owned(), warning))
+        });
+        Warnings(had.collect())
+    }
+
+    pub(super) fn add(&mut self, other: &Warnings) {
+        for (name, warning) in &other.0 {
+            let own = self
+                .0
+                .entry(name.clone())
+                .and_modify(|it| it.episodes += warning.episodes);
+            own.or_insert_with(|| warning.clone());
+        }
+    }
+
+    /// Forgets those whose runs are gone. A leak that was mended must not be reported night after night.
+    pub(super) fn retain(&mut self, is_there: impl Fn(&String) -> bool) {
+        self.0.retain(|_, it| is_there(&it.run));
+    }
+
+    /// Each kind, with the name of its first run.
+    pub(crate) fn runs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(name, it)| (name.as_str(), it.run.as_str()))
+    }
+
+    pub(crate) fn text(&self) -> String {
+        String::from_iter(self.0.iter().map(|(name, it)| {
+            let (runs, what) = (counted(it.episodes, "run"), printable(&it.what));
+            format!("  {name}, in {runs}: {what}\n")
+        }))
+    }
+}
+
+/// The longest outage of a healthy majority under each fault, in milliseconds, whether or not anything was promised.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(crate) struct WorstOutages(BTreeMap<String, u64>);
+
+impl WorstOutages {
+    pub(super) fn of(liveness: &Stored) -> WorstOutages {
+        let by_fault = liveness.by_fault.iter();
+        WorstOutages(
+            by_fault
+                .map(|(fault, ns)| (fault.clone(), ns / 1_000_000))
+                .collect(),
+        )
+    }
+
+    pub(super) fn add(&mut self, other: &WorstOutages) {
+        for (fault, &ms) in &other.0 {
+            let worst = self.0.entry(fault.clone()).or_default();
+            *worst = ms.max(*worst);
+        }
+    }
+
+    pub(crate) fn text(&self) -> String {
+        let mut worst = Vec::from_iter(&self.0);
+        worst.sort_by_key(|it| Reverse(it.1));
+        let worst = worst
+            .iter()
+            .map(|(fault, ms)| format!("{} {}", printable(fault), clock(**ms * 1_000_000, 1)))
+            .reduce(|all, next| format!("{all}, {next}"));
+        String::from_iter(worst.map(|it| format!("  longest outage of a healthy majority: {it}\n")))
+    }
+}

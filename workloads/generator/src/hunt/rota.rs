@@ -1,0 +1,202 @@
+//! Which theme is next. Themes share the real time of a hunt by their weights, so one with long episodes has fewer of them.
+//!
+//! Each theme owes the time of its last episode, and pays that off at a rate that is its weight. The first to be free of debt has the
+//! next turn. A hunt stores the debts, so one night goes on where the last has stopped.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::turns::Share;
+
+/// Until one was timed, an episode is taken to last this percentage of its load. The nodes must also start, recover and be read.
+const USUAL_PERCENT: u64 = 120;
+
+/// The accounts of the themes, by their names.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rota(BTreeMap<String, Account>);
+
+/// What a theme has had, and what has come of it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Account {
+    /// Its episodes that have ended.
+    pub episodes: u64,
+    /// Their real time.
+    pub ms: u64,
+    /// Those of them that had a violation.
+    pub violated: u64,
+    /// Its episodes that were drawn.
+    turns: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    owed_ms: Option<u64>,
+    /// How long its latest episodes took, in percent of their planned load.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    percent: Option<u64>,
+}
+
+/// What a theme was charged for an episode that has yet to end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Charge {
+    pub(super) theme: &'static str,
+    pub(super) load_ms: u64,
+    pub(super) expected_ms: u64,
+}
+
+/// How an episode has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lasted {
+    /// It has run to its end, so its time tells how long the next will take.
+    Fully,
+    /// It had a violation, and mostly ended at that.
+    UntilViolation,
+    /// It broke, or was cut short.
+    Partly,
+}
+
+impl Rota {
+    /// The themes that have had an episode.
+    pub fn accounts(&self) -> impl Iterator<Item = (&str, Account)> {
+        let had = self.0.iter().filter(|(_, it)| it.episodes > 0);
+        had.map(|(name, it)| (name.as_str(), *it))
+    }
+
+    /// How many episodes of this theme were drawn. Earlier versions counted only those that had ended.
+    pub(super) fn turns(&self, theme: &str) -> u64 {
+        self.0.get(theme).map_or(0, |it| it.turns.max(it.episodes))
+    }
+
+    /// A new theme begins halfway, as in the method of Sainte-Laguë. So the heavier ones come first.
+    fn owed_ms(&self, theme: &str, usual_ms: u64) -> u64 {
+        let owed = self.0.get(theme).and_then(|it| it.owed_ms);
+        owed.unwrap_or(usual_ms.div_ceil(2))
+    }
+
+    /// How long it is until a theme is due, on a scale of its own. `None` if it has no more turns.
+    fn wait(&self, (theme, share): &(&str, Share), usual_ms: u64) -> Option<f64> {
+        match share.opens && self.turns(theme) == 0 {
+            true => Some(0.0),
+            false => (share.weight > 0.0).then(|| self.owed_ms(theme, usual_ms) as f64 / share.weight),
+        }
+    }
+
+    /// The positions of these themes, in the order in which they are due. `usual_ms` is the length of a usual load.
+    pub(super) fn order(&self, shares: &[(&str, Share)], usual_ms: u64) -> Vec<usize> {
+        let usual_ms = self.expected_ms("", usual_ms);
+        let waits = shares.iter().enumerate();
+        let mut waits = Vec::from_iter(waits.filter_map(|(at, it)| Some((at, self.wait(it, usual_ms)?))));
+        waits.sort_by(|a, b| a.1.total_cmp(&b.1));
+        waits.into_iter().map(|(at, _)| at).collect()
+    }
+
+    /// How long an episode of this theme will take. One that was never timed is taken to be like the median theme.
+    pub fn expected_ms(&self, theme: &str, load_ms: u64) -> u64 {
+        let mut all = Vec::from_iter(self.0.values().filter_map(|it| it.percent));
+        all.sort_unstable();
+        let own = self.0.get(theme).and_then(|it| it.percent);
+        let percent = own.or(all.get(all.len() / 2).copied());
+        load_ms.saturating_mul(percent.unwrap_or(USUAL_PERCENT)) / 100
+    }
+
+    /// Gives the turn to the theme of this charge. One that was passed over saves nothing up, or it would later push all others aside.
+    pub(super) fn begin(&mut self, shares: &[(&str, Share)], usual_ms: u64, charge: Charge) {
+        let usual_ms = self.expected_ms("", usual_ms);
+        let own = shares.iter().find(|it| it.0 == charge.theme);
+        let waited = own.and_then(|it| self.wait(it, usual_ms)).unwrap_or(0.0);
+        for (theme, share) in shares.iter().filter(|it| it.1.weight > 0.0) {
+            let paid = (waited * share.weight).round() as u64;
+            let owed = self.owed_ms(theme, usual_ms).saturating_sub(paid);
+            self.0.entry((*theme).to_owned()).or_default().owed_ms = Some(owed);
+        }
+        let turns = self.turns(charge.theme) + 1;
+        let account = self.0.entry(charge.theme.to_owned()).or_default();
+        account.turns = turns;
+        account.owed_ms = Some(account.owed_ms.unwrap_or(0).saturating_add(charge.expected_ms));
+    }
+
+    /// Replaces the expected time of an episode with its real one. One that was drawn and never run has taken none.
+    pub fn settle(&mut self, charge: Charge, ran: Option<(u64, Lasted)>) {
+        let (account, ms) = (
+            self.0.entry(charge.theme.to_owned()).or_default(),
+            ran.map_or(0, |it| it.0),
+        );
+        let owed = account.owed_ms.unwrap_or(0).saturating_add(ms);
+        account.owed_ms = Some(owed.saturating_sub(charge.expected_ms));
+        let Some((_, lasted)) = ran else { return };
+        account.episodes += 1;
+        account.ms += ms;
+        account.violated += u64::from(lasted == Lasted::UntilViolation);
+        if lasted == Lasted::Fully {
+            let percent = ms.saturating_mul(100) / charge.load_ms.max(1);
+            account.percent = Some(account.percent.map_or(percent, |old| old.midpoint(percent)));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LOAD_MS: u64 = 10_000;
+
+    fn shares(weights: [f64; 3]) -> Vec<(&'static str, Share)> {
+        let named = ["a", "b", "c"].into_iter().zip(weights);
+        Vec::from_iter(named.map(|(name, weight)| (name, Share { weight, opens: false })))
+    }
+
+    /// Takes turns, `jobs` at a time. Each theme's episodes take so many seconds, whatever was planned. Returns whose turns they were.
+    fn take(rota: &mut Rota, weights: [f64; 3], seconds: [u64; 3], jobs: usize, turns: usize) -> Vec<usize> {
+        let (shares, mut running) = (shares(weights), Vec::new());
+        Vec::from_iter((0..turns).map(|_| {
+            let at = rota.order(&shares, LOAD_MS)[0];
+            let charge = Charge {
+                theme: shares[at].0,
+                load_ms: LOAD_MS,
+                expected_ms: rota.expected_ms(shares[at].0, LOAD_MS),
+            };
+            rota.begin(&shares, LOAD_MS, charge);
+            running.push((charge, seconds[at] * 1_000));
+            if running.len() == jobs {
+                let (charge, ms) = running.remove(0);
+                rota.settle(charge, Some((ms, Lasted::Fully)));
+            }
+            at
+        }))
+    }
+
+    #[test]
+    fn seconds_follow_the_weights_however_long_the_episodes_are() {
+        for jobs in [1, 5] {
+            let mut rota = Rota::default();
+            take(&mut rota, [3.0, 1.0, 1.0], [12, 60, 3], jobs, 1_000);
+            let all: u64 = rota.accounts().map(|it| it.1.ms).sum();
+            let percents = rota
+                .accounts()
+                .map(|it| (it.1.ms as f64 * 100.0 / all as f64).round());
+            for (percent, expected) in percents.zip([60.0, 20.0, 20.0]) {
+                assert!((percent - expected).abs() <= 1.0, "{rota:?}");
+            }
+            assert_eq!(rota.expected_ms("b", LOAD_MS), 60_000);
+        }
+    }
+
+    #[test]
+    fn a_stored_rota_goes_on_where_it_has_stopped() {
+        let night = |rota: &mut Rota, turns| take(rota, [3.0, 1.0, 1.0], [12, 60, 3], 1, turns);
+        let mut rota = Rota::default();
+        let first = night(&mut rota, 7);
+        let mut stored = serde_json::from_str(&serde_json::to_string(&rota).unwrap()).unwrap();
+        assert_eq!(
+            [first, night(&mut stored, 30)].concat(),
+            night(&mut Rota::default(), 37)
+        );
+    }
+
+    #[test]
+    fn a_theme_that_is_new_to_an_old_hunt_gets_only_its_share() {
+        let old = r#"{"a": {"episodes": 900, "ms": 9000000}, "b": {"episodes": 900, "ms": 9000000}}"#;
+        let mut rota: Rota = serde_json::from_str(old).unwrap();
+        assert_eq!(take(&mut rota, [1.0; 3], [12; 3], 1, 6), [0, 1, 2, 0, 1, 2]);
+        assert_eq!(rota.turns("a"), 902);
+    }
+}
