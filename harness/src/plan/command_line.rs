@@ -17,7 +17,7 @@ impl Plan {
     /// The command that repeats the run. `file` is the `plan.toml` that holds this plan.
     pub(crate) fn command(&self, file: &Path) -> String {
         // A plan that was edited, or made on another machine, may have faults that its options don't give here.
-        if !self.is_as_drawn() || !self.fits_command_line() {
+        if !self.is_as_drawn() || self.guided.is_some() || !self.fits_command_line() {
             return command(&["run".into(), "--plan".into(), file.display().to_string()]);
         }
         let mut request = self.shortest_request();

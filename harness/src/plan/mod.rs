@@ -104,8 +104,6 @@ pub(crate) const INTERVALS_MS: std::ops::RangeInclusive<u64> = 100..=3_600_000;
 /// A longer run is surely a mistake: 24 hours.
 const TIME_LIMIT_MS_MAX: u64 = 24 * 3600 * 1000;
 
-/// A load with milestones lasts at most so many times its time limit.
-const MILESTONE_TIMES: u64 = 4;
 const ON_THIS_MACHINE: Obstacle = |fault| fault.impossible();
 
 /// Reads the options of `partita run` that a user has written in a file, or for another command. Only `cli` has one.
@@ -340,7 +338,7 @@ impl Plan {
     /// How long the load may last if the system sets the pace, in milliseconds.
     pub(crate) fn longest_ms(&self) -> u64 {
         match self.unset.time_limit {
-            _ if self.has_milestones() => MILESTONE_TIMES * self.time_limit_ms,
+            _ if self.has_milestones() => Milestone::LOAD_TIMES * self.time_limit_ms,
             true => LONGEST_MS.max(self.time_limit_ms),
             false => self.time_limit_ms,
         }

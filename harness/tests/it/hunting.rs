@@ -106,6 +106,22 @@ fn a_hunt_resumes_only_with_its_own_options() {
 }
 
 #[test]
+#[ignore = "second tier: it waits for half a minute"]
+fn a_pipe_is_told_what_runs_while_no_run_ends() {
+    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let options = "hunt raft --nodes 3 --rate 20 --nemesis pause --time-limit 45s --time 20s --jobs 1 --dir";
+    let output = partita(&Vec::from_iter(options.split(' ')))
+        .arg(home.path().join("hunt"))
+        .output()
+        .unwrap();
+    let told = printed(&output);
+    assert!(
+        told.contains("no time left; 0 runs ended; 0 findings; "),
+        "{told}"
+    );
+}
+
+#[test]
 fn an_interrupted_hunt_reports_and_cleans_up() {
     let _turn = turn();
     let home = tempfile::tempdir().unwrap();

@@ -59,7 +59,9 @@ fn the_table_and_the_stores_have_the_same_bugs() {
     for (name, bug) in bugs() {
         let words = Vec::from_iter(bug["hunt"].as_str().unwrap().split(' '));
         let exists = match words[..] {
-            _ if bug.get("install").is_some() || words[0] == "etcd" => bug.get("reason").is_some(),
+            _ if bug.get("install").is_some() || ["etcd", "zookeeper"].contains(&words[0]) => {
+                bug.get("reason").is_some()
+            }
             [_, "--defect", defect, ..] => defect == name && defects.contains(&format!("{name} (")),
             _ => words[0].ends_with(&format!(":{name}")) && planted.remove(words[0]),
         };

@@ -83,6 +83,99 @@ fn a_vote_that_is_not_stored_is_a_finding_by_its_invariant_and_check_repeats_it(
     }
 }
 
+/// The faults of a run that were injected, and the events of its nodes.
+fn records(run: &Output) -> [Vec<Value>; 2] {
+    let folder = Path::new(json(run)["run_dir"].as_str().unwrap()).to_owned();
+    ["faults.jsonl", "nodes.jsonl"]
+        .map(|name| partita_reports::read_records(&folder.join(name), &mut Vec::new()).unwrap())
+}
+
+#[test]
+fn a_fault_that_waits_for_a_vote_strikes_the_voter() {
+    let (_turn, home) = (turn(), with_definition(""));
+    let schedule = "[[schedule]]\nfaults = ['pause:leader']\nat_ms = 600\nfor_ms = 2500\n\
+                    [[schedule]]\nfaults = ['kill:again']\nat_ms = 500\nfor_ms = 1\nwhen = 'voted'";
+    fs::write(home.path().join("s.toml"), schedule).unwrap();
+    let run = until_enough(|factor| {
+        let line = format!(
+            "run kv.toml --schedule s.toml --time-limit {}s --json",
+            5 * factor
+        );
+        exited_with(0, output(home.path(), &line))
+    });
+    let [faults, events] = records(&run);
+    let is_killed = |it: &&Value| it["f"] == "kill" && it["value"]["phase"] == "injected";
+    let voter = events
+        .iter()
+        .find(|it| it["event"].get("voted").is_some() && it["time"] != 0);
+    assert_eq!(
+        faults.iter().find(is_killed).unwrap()["value"]["nodes"][0],
+        voter.unwrap()["node"]
+    );
+    events
+        .iter()
+        .for_each(|it| crate::formats::assert_documented("nodes.jsonl", it));
+
+    let blind = output(home.path(), "run raft --schedule s.toml");
+    assert!(
+        blind.status.code() == Some(254) && printed(&blind).contains("`vote_log`"),
+        "{}",
+        printed(&blind)
+    );
+}
+
+#[test]
+fn a_guided_run_stores_a_plan_that_has_its_faults() {
+    let (_turn, home) = (turn(), with_definition(""));
+    let plan =
+        "format = 1\ntarget = 'kv.toml'\nseed = 0\ntime_limit_ms = 6000\nnemesis = ['partition', 'kill']";
+    fs::write(home.path().join("p.toml"), plan).unwrap();
+    let faults = until_enough(|_| {
+        let run = output(home.path(), "run --plan p.toml --guided --json");
+        assert!(consensus(&run).starts_with("valid"), "{}", printed(&run));
+        let file = Path::new(json(&run)["run_dir"].as_str().unwrap()).join("plan.toml");
+        assert!(json(&run)["command"].as_str().unwrap().contains("--plan"));
+        let text = fs::read_to_string(&file).unwrap();
+        text.contains("milestone = ").then_some(file).ok_or(text)
+    });
+    let again = output(home.path(), &format!("run --plan {} --json", faults.display()));
+    assert!(consensus(&again).starts_with("valid"), "{}", printed(&again));
+    assert!(
+        records(&again)[0]
+            .iter()
+            .any(|it| it["value"]["outcome"] == "took")
+    );
+}
+
+#[test]
+fn a_removal_that_is_asked_for_once_and_lost_leaves_the_node_its_data() {
+    if skip_optional("network namespaces", has_netns()) {
+        return;
+    }
+    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let schedule = "[[schedule]]\nfaults = ['partition:leader']\nat_ms = 500\nfor_ms = 3000\n\
+                    [[schedule]]\nfaults = ['membership:follower']\nat_ms = 550\nfor_ms = 1000\nsettings = { removal = 'once' }";
+    fs::write(home.path().join("s.toml"), schedule).unwrap();
+    until_enough(|_| {
+        let run = exited_with(
+            0,
+            output(
+                home.path(),
+                "run raft --nodes 3 --rate 100 --schedule s.toml --time-limit 7s --json",
+            ),
+        )?;
+        let [faults, events] = records(&run);
+        let is_lost = faults.iter().any(|it| {
+            it["value"]["evidence"]
+                .to_string()
+                .contains("the request was lost")
+        });
+        is_lost.then_some(()).ok_or_else(|| format!("{faults:?}"))?;
+        assert!(events.iter().all(|it| it["event"].get("wiped").is_none()));
+        Ok(())
+    });
+}
+
 #[test]
 fn check_target_refuses_a_trace_that_stays_empty() {
     let (_turn, home) = (turn(), with_definition("env -u PARTITA_TRACE "));

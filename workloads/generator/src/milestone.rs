@@ -35,6 +35,8 @@ pub enum Milestone {
 impl Milestone {
     /// Its name among the settings of a fault.
     pub const SETTING: &str = "milestone";
+    /// A load whose faults wait for other faults lasts at most so many times its time limit.
+    pub const LOAD_TIMES: u64 = 4;
     /// The names of all, in their order.
     pub const NAMES: [&str; 12] = [
         "catching-up",

@@ -174,6 +174,10 @@ pub(super) fn run(
         held_up: liveness.starved_share(),
         ..result(plan, &run, &messages)
     };
+    if is_guided {
+        // Its faults are meant to drag elections out.
+        result.spent.elections_ms.clear();
+    }
     if plan.is_sql() {
         super::sql::count(&run.history, &mut result)?;
     }

@@ -9,7 +9,7 @@ mod moments;
 mod servers;
 mod tactics;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
@@ -112,8 +112,8 @@ pub struct Guide {
     /// The node that has last stood for election.
     candidate: Option<usize>,
     in_force: Vec<InForce>,
-    /// For servers, the id of the unfinished fault of each [group](servers::group). In virtual time, faults end when they are due to.
-    under_way: Option<BTreeMap<&'static str, u64>>,
+    /// For servers, the faults that have not ended. In virtual time they end when they are due to.
+    under_way: Option<Vec<PlannedFault>>,
     next_id: u64,
     changes: Vec<Change>,
 }
@@ -363,16 +363,16 @@ impl Guide {
     /// Returns the fault's id. `None` if it was not asked for, must not overlap the one before, or the load ends first.
     fn inject(&mut self, fault: &str, shape: String, for_ms: u64, settings: Settings) -> Option<u64> {
         let (id, at_ms) = (self.next_id, self.now_ms + INJECTED_AFTER_MS);
-        if !self.allowed.contains(fault) || at_ms >= self.load_ms {
-            return None;
-        }
-        if let Some((under_way, group)) = self.under_way.as_mut().zip(servers::group(fault))
-            && *under_way.entry(group).or_insert(id) != id
-        {
+        let must_wait = self
+            .under_way
+            .iter()
+            .flatten()
+            .any(|it| servers::conflict((fault, &shape), it));
+        if !self.allowed.contains(fault) || must_wait || at_ms >= self.load_ms {
             return None;
         }
         self.next_id += 1;
-        self.changes.push(Change::Inject(PlannedFault {
+        let planned = PlannedFault {
             id,
             at_ms,
             for_ms: for_ms.min(self.load_ms - at_ms),
@@ -382,7 +382,9 @@ impl Guide {
             when: None,
             seed: self.random.random_range(0..1 << (u64::BITS - SEED_SPARE_BITS)),
             settings,
-        }));
+        };
+        self.under_way.iter_mut().for_each(|it| it.push(planned.clone()));
+        self.changes.push(Change::Inject(planned));
         Some(id)
     }
 }

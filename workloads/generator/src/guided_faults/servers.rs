@@ -56,7 +56,7 @@ impl ServerGuide {
         guide.allowed = allowed;
         // Real time is too dear to wait in, and clients that hang have no successes that could end a cut.
         (guide.cut_elections, guide.patience) = (3, 1);
-        guide.under_way = Some(BTreeMap::new());
+        guide.under_way = Some(Vec::new());
         let delay = [("delay_ms", DELAY_MS), ("jitter_ms", 0)].map(|(name, ms)| (name, Value::Whole(ms)));
         guide.inject("delay", "all".into(), load_ms, delay.into_iter().collect());
         ServerGuide {
@@ -115,7 +115,7 @@ impl ServerGuide {
         self.guide
             .under_way
             .iter_mut()
-            .for_each(|it| it.retain(|_, own| *own != id));
+            .for_each(|it| it.retain(|fault| fault.id != id));
     }
 
     fn react(
@@ -191,14 +191,12 @@ impl ServerGuide {
     }
 }
 
-/// Faults of one group can't overlap: each crash restarts its node, and each removal adds it again.
-pub(super) fn group(fault: &str) -> Option<&'static str> {
-    match fault {
-        _ if CRASHES.contains(&fault) => Some(CRASHES[0]),
-        "membership" => Some("membership"),
-        "pause" => Some("pause"),
-        _ => None,
-    }
+/// Whether a fault with this name and shape must wait for another to end. Each crash restarts its nodes, and each removal adds its node
+/// again. A restarted node may not answer for as long as it is cut off, so other nodes can be crashed meanwhile.
+pub(super) fn conflict((fault, shape): (&str, &str), other: &PlannedFault) -> bool {
+    let is_same_node = shape == other.shape || shape == "all" || other.shape == "all";
+    fault == other.fault
+        && (CRASHES.contains(&fault) && is_same_node || ["membership", "pause"].contains(&fault))
 }
 
 #[cfg(test)]
@@ -259,12 +257,19 @@ mod tests {
     }
 
     #[test]
-    fn no_node_is_crashed_or_removed_before_the_last_one_is_back() {
+    fn no_node_is_crashed_before_it_is_back_nor_removed_before_the_last_one_is() {
         for seed in 0..20 {
             let faults = drawn(seed, false);
-            for name in ["power-cut", "membership"] {
-                assert!(faults.iter().filter(|it| it.1.fault == name).count() <= 1);
-            }
+            let count = |name, shapes: &[&str]| {
+                let of_name = faults.iter().filter(|it| it.1.fault == name);
+                of_name.filter(|it| shapes.contains(&&*it.1.shape)).count()
+            };
+            assert!(count("membership", &["n1", "n2", "n3"]) <= 1);
+            assert!(
+                ["n1", "n2", "n3"]
+                    .iter()
+                    .all(|node| count("power-cut", &[node, "all"]) <= 1)
+            );
         }
     }
 }

@@ -89,6 +89,10 @@ impl Rota {
         waits.into_iter().map(|(at, _)| at).collect()
     }
 
+    pub(super) fn has_timed(&self, theme: &str) -> bool {
+        self.0.get(theme).is_some_and(|it| it.percent.is_some())
+    }
+
     /// How long an episode of this theme will take. One that was never timed is taken to be like the median theme.
     pub fn expected_ms(&self, theme: &str, load_ms: u64) -> u64 {
         let mut all = Vec::from_iter(self.0.values().filter_map(|it| it.percent));

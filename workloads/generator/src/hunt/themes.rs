@@ -15,6 +15,7 @@ use super::{
     consensus_schedules as consensus, crash_schedule, fixed_first_schedule, laggard, late_messages, lives,
     long_faults, minority_faults, reactive, turns,
 };
+use crate::milestone::Milestone;
 use crate::possible_fault::FaultRole;
 use crate::{Random, random};
 
@@ -302,10 +303,17 @@ pub fn next(
         let theme = &THEMES[at];
         let schedule = draw(theme, had, earlier, [space, &useful], (seed, number));
         let load_ms = schedule.time_limit_ms.unwrap_or(space.load_ms);
+        let mut awaited = schedule
+            .faults
+            .iter()
+            .filter_map(|it| Milestone::awaited(&it.settings));
+        // Until it was timed, nothing says how long the system takes to reach them.
+        let is_open_ended = !rota.has_timed(theme.name) && awaited.any(|it| !it.is_event());
+        let times = if is_open_ended { Milestone::LOAD_TIMES } else { 1 };
         let charge = Charge {
             theme: theme.name,
             load_ms,
-            expected_ms: rota.expected_ms(theme.name, load_ms),
+            expected_ms: rota.expected_ms(theme.name, times * load_ms),
         };
         (charge.expected_ms <= left_ms).then_some((schedule, charge))
     })?;

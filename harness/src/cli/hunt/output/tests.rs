@@ -234,6 +234,40 @@ fn a_violation_is_reported_with_what_repeats_it() {
 }
 
 #[test]
+fn a_warning_is_stored_and_told_whatever_the_verdict() {
+    let mut corpus = three_episodes();
+    let leak = json!({"leak": {"episodes": 1, "what": "n1 grew", "run": "b"}});
+    let leak = serde_json::from_value(leak).unwrap();
+    corpus.warnings.add(&leak);
+    corpus.warnings.add(&leak);
+    assert_documented("corpus.json", &json!(corpus));
+    let mut corpus = Corpus::parse(&json!(corpus).to_string()).unwrap();
+    assert!(corpus.runs().any(|it| it == "b"));
+    assert!(text(&ended(&corpus)).contains("  leak, in 2 runs: n1 grew\n"));
+    corpus.cases.push(Case {
+        recent: 1,
+        ..case("lost write", "kill")
+    });
+    let finding = Finding {
+        episode: 4,
+        is_sorted: false,
+        signature: Default::default(),
+        seconds: 54.0,
+        outcome: Outcome::default(),
+        plan: plan("kill"),
+    };
+    for found in [None, Some((finding, Reproduction::default()))] {
+        let failed = HuntSummary {
+            found,
+            ..ended(&corpus)
+        };
+        assert_eq!(failed.verdict(), Verdict::Invalid);
+        assert!(text(&failed).contains("n1 grew") && details(&failed).contains("n1 grew"));
+        assert_documented("partita hunt --json", &json(&failed));
+    }
+}
+
+#[test]
 fn a_suppression_says_how_often_it_matched_and_allows_no_pass_of_nothing() {
     let marks = marks_of(&[case("lost write", "kill")]);
     for (recent, told, verdict) in [

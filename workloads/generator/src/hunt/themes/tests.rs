@@ -79,7 +79,7 @@ pub(crate) fn of_five() -> SearchSpace {
     }
 }
 
-/// The next episode, which takes as long as was expected.
+/// The next episode, which takes as long as its load.
 pub(crate) fn drawn(
     rota: &mut Rota,
     earlier: &EarlierEpisodes,
@@ -88,7 +88,7 @@ pub(crate) fn drawn(
     number: u64,
 ) -> Schedule {
     let (schedule, charge) = next(rota, earlier, space, (seed, number), u64::MAX).unwrap();
-    rota.settle(charge, Some((charge.expected_ms, Lasted::Partly)));
+    rota.settle(charge, Some((charge.load_ms, Lasted::Fully)));
     schedule
 }
 
