@@ -36,7 +36,12 @@ type Row = (Option<u64>, [&'static str; 2], String);
 impl Reached {
     pub(super) fn of(plan: &Plan, run: &Run, record: &NodeRecord) -> Reached {
         if !has_cluster(plan) {
-            return Reached::default();
+            // Without replicas there are none.
+            return Reached {
+                elections: Some(0),
+                snapshots_installed: Some(0),
+                ..Reached::default()
+            };
         }
         let leadership = partita_reports::availability(run, run.summary.duration_ms * 1_000_000).leadership;
         let mut reached = Reached {

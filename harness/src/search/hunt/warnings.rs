@@ -37,7 +37,7 @@ impl Warnings {
         Warnings(had.collect())
     }
 
-    pub(super) fn add(&mut self, other: &Warnings) {
+    pub(crate) fn add(&mut self, other: &Warnings) {
         for (name, warning) in &other.0 {
             let own = self
                 .0

@@ -50,11 +50,11 @@ impl Story<'_> {
         cut
     }
 
-    /// Makes a node the leader without a call for that. The others lose their links with each other, so only it gets the leader's
-    /// next entries. It then loses the leader too, and has the longest log of the only majority. A leader stays one.
-    fn promote(&mut self, node: &str, others: [&str; 3]) {
-        let (ms, [a, b, c]) = (self.step(), others);
-        self.cut(&format!("{a}<>{b}+{c};{b}<>{c}"), ms.clone());
+    /// Makes a follower the leader without a call for that. The leader loses the others, so only this node gets its next entries. It
+    /// then loses this node too, which has the longest log of the only majority.
+    fn promote(&mut self, node: &str, others: &[&str]) {
+        let ms = self.step();
+        self.cut(&format!("leader<>{}", others.join("+")), ms.clone());
         let ahead_ms = ms.start + self.election_ms / 3;
         self.cut(&format!("leader<>{node}"), ahead_ms..ms.end);
     }
@@ -63,7 +63,9 @@ impl Story<'_> {
 pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
     let mut names = Vec::from_iter(space.names.iter().map(String::as_str));
     names.shuffle(rng);
-    let [laggard, relay, a, b, c] = names.try_into().ok()?;
+    let &[laggard, relay, ref others @ ..] = &names[..] else {
+        return None;
+    };
     let began_ms = first_ms(space.load_ms);
     let mut story = Story {
         rng,
@@ -73,13 +75,12 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         faults: Vec::new(),
     };
     // A deposed leader has entries to give up, and so often catches up in another way than a follower.
-    match turn.number.is_multiple_of(2) {
-        true => story.promote(relay, [a, b, c]),
-        false => story.promote(a, [relay, b, c]),
+    if turn.number.is_multiple_of(2) {
+        story.promote(relay, others);
     }
     let away = story.step();
     story.cut(relay, away);
-    story.promote(relay, [a, b, c]);
+    story.promote(relay, others);
     story.cut(laggard, began_ms..story.now_ms);
     let end_ms = story.step().end;
     // After a short lag a node gets entries, and after a long one a snapshot.
@@ -104,13 +105,16 @@ mod tests {
         let schedules = Vec::from_iter(with_theme(&of_five(), "laggard"));
         assert!(schedules.len() > 1);
         for (turn, schedule) in schedules.into_iter().enumerate() {
-            let [laggard, _, first, away, star, second] = &schedule.faults[..] else {
+            let [laggard, first @ .., away, rest, second] = &schedule.faults[..] else {
                 panic!("{schedule:?}");
             };
             assert_eq!(second.shape, format!("leader<>{}", away.shape));
-            assert_eq!(first.shape == second.shape, turn % 2 == 0);
-            assert!(!star.shape.contains(&away.shape) && !star.shape.contains(&laggard.shape));
-            assert!(away.at_ms + away.for_ms < star.at_ms);
+            assert_eq!(
+                first.last().map(|it| &it.shape),
+                (turn % 2 == 0).then_some(&second.shape)
+            );
+            assert!(!rest.shape.contains(&away.shape) && !rest.shape.contains(&laggard.shape));
+            assert!(away.at_ms + away.for_ms < rest.at_ms && rest.at_ms < second.at_ms);
             assert!(second.at_ms + second.for_ms < laggard.at_ms + laggard.for_ms);
         }
     }

@@ -218,7 +218,7 @@ const THEMES: &[Theme] = {
         Theme {
             name: "laggard",
             needs: laggard::is_possible,
-            weight: Seconds(&[(Cluster, 3), (RandomFaults, 1)]),
+            weight: Seconds(&[(Cluster, 4), (RandomFaults, 1)]),
             opens: false,
             schedule: laggard::draw,
         },

@@ -79,7 +79,7 @@ pub(crate) fn of_five() -> SearchSpace {
     }
 }
 
-/// The next episode, which takes as long as its load.
+/// The next episode, which takes two seconds longer than its load.
 pub(crate) fn drawn(
     rota: &mut Rota,
     earlier: &EarlierEpisodes,
@@ -88,7 +88,7 @@ pub(crate) fn drawn(
     number: u64,
 ) -> Schedule {
     let (schedule, charge) = next(rota, earlier, space, (seed, number), u64::MAX).unwrap();
-    rota.settle(charge, Some((charge.load_ms, Lasted::Fully)));
+    rota.settle(charge, Some((charge.load_ms + 2_000, Lasted::Fully)));
     schedule
 }
 
@@ -124,7 +124,7 @@ fn each_kind_of_hunt_soon_has_all_its_themes() {
         ),
         (
             space(Focus::Disk),
-            "common-bugs crash-points functions crash-points error-points random crash-points functions crash-points late-cuts",
+            "common-bugs crash-points functions crash-points error-points random crash-points late-cuts crash-points functions",
         ),
         (
             space(Focus::Failpoints),
@@ -137,7 +137,11 @@ fn each_kind_of_hunt_soon_has_all_its_themes() {
         (with_lives(), "lives common-bugs lives crash-points lives lives"),
         (
             in_virtual_time(),
-            "common-bugs long-faults members long-faults snapshots crash-points random",
+            "common-bugs long-faults members snapshots crash-points random races",
+        ),
+        (
+            of_five(),
+            "common-bugs reactive late-messages members laggard snapshots crash-points random",
         ),
     ] {
         let expected = Vec::from_iter(expected.split(' '));
