@@ -1,7 +1,9 @@
 //! What a fault can aim at: the nodes that the last one has hit, the milestones that another has reached, and the nodes' events.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use partita_generator::milestone::Milestone;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
@@ -9,11 +11,17 @@ use super::Cluster;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-pub(super) type Listener = UnboundedSender<(Milestone, usize)>;
+#[derive(Debug, Default)]
+pub(super) struct Milestones {
+    /// By the id of each fault that is followed.
+    of_faults: Mutex<BTreeMap<u64, Progress>>,
+    /// Those who wait for the nodes' events.
+    listeners: Mutex<Vec<UnboundedSender<(Milestone, usize)>>>,
+}
 
 /// How far a fault has come.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Progress {
+struct Progress {
     /// Each with its node.
     reached: Vec<(Milestone, usize)>,
     is_over: bool,
@@ -36,6 +44,7 @@ impl Cluster {
     pub(crate) async fn reach(&self, fault: u64, milestone: Milestone, node: usize) {
         let is_awaited = self
             .milestones
+            .of_faults
             .lock()
             .get_mut(&fault)
             .map(|it| it.reached.push((milestone, node)))
@@ -48,25 +57,32 @@ impl Cluster {
     /// Tells those who wait for such [an event](Milestone::is_event) that this node has reported it.
     #[doc(hidden)]
     pub fn announce(&self, event: Milestone, node: usize) {
-        self.listeners.lock().retain(|it| it.send((event, node)).is_ok());
+        self.milestones
+            .listeners
+            .lock()
+            .retain(|it| it.send((event, node)).is_ok());
     }
 
     /// The events from now on, each with its node.
     #[doc(hidden)]
     pub fn events(&self) -> UnboundedReceiver<(Milestone, usize)> {
         let (listener, events) = unbounded_channel();
-        self.listeners.lock().push(listener);
+        self.milestones.listeners.lock().push(listener);
         events
     }
 
     /// Begins to record the milestones of a fault.
     pub(crate) fn follow_milestones(&self, fault: u64) {
-        self.milestones.lock().insert(fault, Progress::default());
+        self.milestones
+            .of_faults
+            .lock()
+            .insert(fault, Progress::default());
     }
 
     /// The fault was healed or skipped.
     pub(crate) fn end_milestones(&self, fault: u64) {
         self.milestones
+            .of_faults
             .lock()
             .entry(fault)
             .and_modify(|it| it.is_over = true);
@@ -74,10 +90,13 @@ impl Cluster {
 
     /// Waits until these faults, which are followed, are over.
     pub(crate) async fn until_over(&self, faults: &[u64]) {
-        while faults
-            .iter()
-            .any(|fault| self.milestones.lock().get(fault).is_some_and(|it| !it.is_over))
-        {
+        while faults.iter().any(|fault| {
+            self.milestones
+                .of_faults
+                .lock()
+                .get(fault)
+                .is_some_and(|it| !it.is_over)
+        }) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
@@ -85,7 +104,7 @@ impl Cluster {
     /// Waits until a fault that is followed has reached the milestone, and returns its node; `None` if the fault ends without that.
     pub(crate) async fn milestone(&self, fault: u64, milestone: Milestone) -> Option<usize> {
         loop {
-            let Progress { reached, is_over } = self.milestones.lock().get(&fault)?.clone();
+            let Progress { reached, is_over } = self.milestones.of_faults.lock().get(&fault)?.clone();
             match reached.into_iter().find(|it| it.0 == milestone) {
                 Some((_, node)) => return Some(node),
                 None if is_over => return None,

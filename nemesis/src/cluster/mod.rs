@@ -120,9 +120,7 @@ pub struct Cluster {
     /// The nodes that the latest fault hit.
     last_hit: Mutex<Option<Vec<usize>>>,
     /// By the number of the fault.
-    milestones: Mutex<BTreeMap<u64, milestones::Progress>>,
-    /// Those who wait for the nodes' events.
-    listeners: Mutex<Vec<milestones::Listener>>,
+    milestones: milestones::Milestones,
     /// When each fault last began to interfere with links, or struck at its failpoint.
     pub(crate) imposed: Mutex<BTreeMap<u64, Instant>>,
     /// What the disks lost under each fault, until that is recorded.
@@ -218,8 +216,7 @@ impl Cluster {
             changes: Mutex::default(),
             slow_exits: Mutex::default(),
             last_hit: Mutex::default(),
-            milestones: Mutex::default(),
-            listeners: Mutex::default(),
+            milestones: milestones::Milestones::default(),
             imposed: Mutex::default(),
             disk_losses: Mutex::default(),
             stalls: Mutex::default(),

@@ -10,6 +10,7 @@ use partita_history::{FaultOutcome, FaultPhase};
 use partita_nemesis::{Cluster, schedule};
 use tokio::sync::watch;
 
+use super::node_events::NodeEvents;
 use super::pacing::FaultDriver;
 use super::{Applied, RunLoad};
 use crate::os::files;
@@ -22,7 +23,6 @@ use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::lock;
 use crate::run::observe::controller_observations::Observations;
-use crate::run::observe::node_events::NodeEvents;
 use crate::run::recovery::replica_catch_up;
 use crate::verdict::EndReason;
 use crate::verdict::groups::need::STOP;

@@ -1,11 +1,12 @@
 //! What makes the load of a run: its operations, and the faults among them.
 //!
-//! - [`clients`] work at a rate, while [`pacing`] decides when each fault of the schedule comes.
+//! - [`clients`] work at a rate, while [`pacing`] decides when each fault of the schedule comes. Faults may wait for [`node_events`].
 //! - [`lives`] are lists of steps, each on an empty store.
 //! - [`sql`] interleaves a few transactions at a time.
 
 mod clients;
 mod lives;
+mod node_events;
 mod pacing;
 mod sql;
 

@@ -2,7 +2,7 @@
 //!
 //! - [`recorder`] writes the history. All else that is seen goes into [`controller_observations`].
 //! - Of the clients: [`service_record`], [`failed_final_reads`], [`broken_clients`].
-//! - Of the nodes: [`assertions`], [`crash`], [`log_arrivals`], [`node_diagnostics`], [`node_events`], [`work_in_flight`].
+//! - Of the nodes: [`assertions`], [`crash`], [`log_arrivals`], [`node_diagnostics`], [`work_in_flight`].
 //! - Of their messages: [`traffic`], [`gossip_stats`], [`actual_message_latency`].
 //! - Of the run itself: [`phase_timings`], [`lives`], [`resources`], [`impairments`].
 
@@ -20,7 +20,6 @@ mod log_arrivals;
 pub(crate) mod logged_elections;
 pub(crate) mod logged_errors;
 pub(crate) mod node_diagnostics;
-pub(crate) mod node_events;
 pub(crate) mod phase_timings;
 pub(crate) mod recorder;
 pub(crate) mod resources;

@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 use crate::check::liveness::Stored;
 use crate::text::units::counted;
 
+/// So many characters of a warning are printed. Its run has all of it.
+const TEXT_MAX: usize = 300;
+
 /// By their kinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Warnings(BTreeMap<String, Warning>);
@@ -60,7 +63,12 @@ impl Warnings {
     pub(crate) fn text(&self) -> String {
         String::from_iter(self.0.iter().map(|(name, it)| {
             let (runs, what) = (counted(it.episodes, "run"), printable(&it.what));
-            format!("  {name}, in {runs}: {what}\n")
+            let rest = if what.chars().count() > TEXT_MAX {
+                " ..."
+            } else {
+                ""
+            };
+            format!("  {}, in {runs}: {what:.TEXT_MAX$}{rest}\n", printable(name))
         }))
     }
 }

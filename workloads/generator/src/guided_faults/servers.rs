@@ -204,8 +204,10 @@ mod tests {
     use super::*;
     use crate::milestone::Milestone::{Candidate, Elected, Reconfigured, Truncated, Voted};
 
+    type Event = (Milestone, usize);
+
     /// The faults of a run in which the nodes lead in turn. Each has the event that it followed, and its form in the plan.
-    fn drawn(seed: u64, ends: bool) -> Vec<(Option<(Milestone, usize)>, PlannedFault, PlannedFault)> {
+    fn drawn(seed: u64, ends: bool) -> Vec<(Option<Event>, PlannedFault, PlannedFault)> {
         let nodes = ["n1", "n2", "n3"].map(String::from).into();
         let allowed = ["partition", "power-cut", "membership"].map(String::from).into();
         let (mut guide, mut all) = (ServerGuide::new(seed, nodes, allowed, 60_000, 500), Vec::new());

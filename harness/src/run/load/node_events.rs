@@ -149,7 +149,7 @@ impl News {
     }
 }
 
-pub(crate) struct NodeEvents<'a> {
+pub(super) struct NodeEvents<'a> {
     plan: &'a Plan,
     live: &'a LiveCluster,
     trace: Option<(Tail, Checker)>,
@@ -163,7 +163,7 @@ impl<'a> NodeEvents<'a> {
     ///
     /// # Errors
     /// When the trace can't be opened.
-    pub(crate) fn of(run: &RunContext<'a>, live: &'a LiveCluster) -> anyhow::Result<Option<NodeEvents<'a>>> {
+    pub(super) fn of(run: &RunContext<'a>, live: &'a LiveCluster) -> anyhow::Result<Option<NodeEvents<'a>>> {
         let (plan, cluster) = (run.plan, &live.faults.cluster);
         if plan.clock() != Clock::Real {
             return Ok(None);
@@ -193,7 +193,7 @@ impl<'a> NodeEvents<'a> {
 
     /// Announces each event. It ends with `Ok` when the trace has broken an invariant, if the run `stops` at that. The verdict reads
     /// the trace anew.
-    pub(crate) async fn follow(&mut self, stops: bool) -> io::Result<()> {
+    pub(super) async fn follow(&mut self, stops: bool) -> io::Result<()> {
         let is_aimed = self.plan.guided.is_some() || self.plan.awaited_milestones().any(Milestone::is_event);
         let mut is_of_load = false;
         loop {
@@ -258,7 +258,7 @@ impl<'a> NodeEvents<'a> {
     }
 
     /// Records whether a truncation would have been seen. Every run has candidates and votes to show that, but few have truncations.
-    pub(crate) fn finish(self) {
+    pub(super) fn finish(self) {
         let is_logged = self.patterns.has(Milestone::Truncated) && !self.logs.is_empty();
         if is_logged || self.trace.is_some_and(|it| it.1.shows_truncations()) {
             let events = std::iter::repeat(Event::ShowsTruncations {});
