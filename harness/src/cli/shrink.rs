@@ -55,8 +55,8 @@ pub(super) struct Arguments {
     /// For a run: how often to run the final plan, to estimate how often it fails
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     final_runs: u64,
-    /// For a run: how many plans to try at a time [default: as for a hunt, up to one for each core or three; in virtual time, one for
-    /// each core]
+    /// For a run: how many plans to try at a time [default: one for two cores, and more for a single node or the built-in servers; in
+    /// virtual time, one for each core]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
     /// For a run: the time for the search and the final runs

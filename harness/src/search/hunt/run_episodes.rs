@@ -116,6 +116,8 @@ struct Hunting<'a> {
     hunt: &'a mut Hunt,
     how: &'a Episodes<'a>,
     steering: Steering,
+    /// When the search began. The budget also pays for the control, but that must not keep the first episodes from running.
+    began: Instant,
     /// How long the hunt had taken before, in seconds.
     before: f64,
     /// The number of the next episode.
@@ -142,6 +144,7 @@ impl Episodes<'_> {
         let mut hunting = Hunting {
             how: self,
             steering: Steering::default(),
+            began: Instant::now(),
             before: hunt.dir.corpus.seconds,
             number: hunt.dir.corpus.begun() + hunt.dir.corpus.skipped,
             first_broke: 0,
@@ -213,7 +216,11 @@ impl Search for Hunting<'_> {
 
     fn next(&mut self) -> anyhow::Result<Option<(u64, Planned)>> {
         let budget = self.how.budget;
-        if budget.left().is_zero() && (self.has_drawn || budget.total.is_zero()) {
+        let is_late = match self.hunt.session.tally.finished {
+            0 => self.began.elapsed() >= budget.total,
+            _ => budget.left().is_zero(),
+        };
+        if is_late && (self.has_drawn || budget.total.is_zero()) {
             return Ok(None);
         }
         let planned = match self.replay() {
@@ -287,7 +294,7 @@ impl Hunting<'_> {
         let is_first = self.hunt.session.tally.finished == 0;
         let fits = |it: &Plan| is_first || rota.expected_ms("", it.time_limit_ms) <= budget.for_episode_ms();
         let plan = std::iter::from_fn(|| self.replays.pop()).find(fits);
-        plan.filter(|_| budget.left() > budget.total / 2)
+        plan.filter(|_| self.began.elapsed() < budget.total / 2)
             .map(|plan| Planned {
                 number: REPLAY,
                 schedule: super::replays::schedule(&plan),
