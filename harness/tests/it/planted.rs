@@ -14,10 +14,11 @@ const SEARCH: [&str; 3] = [
     "workloads/generator/src",
 ];
 
-/// Random faults, and the themes that the planted stores can't have: they are no applications, have no ordered map, and are hunted in
-/// real time.
-const WITHOUT_PLANTED_BUG: [&str; 7] = [
+/// Random faults, and the themes that the planted stores can't have: they are no applications, have no ordered map, tell of no votes,
+/// and are hunted in real time.
+const WITHOUT_PLANTED_BUG: [&str; 8] = [
     "random",
+    "reactive",
     "lost-responses",
     "program-crashes",
     "outages",

@@ -111,7 +111,7 @@ const THEMES: &[Theme] = {
             opens: false,
             schedule: minority_faults::draw,
         },
-        // A vote that is not stored, as in `forgotten-votes`, shows only if its node restarts before the next one.
+        // A vote that is not stored shows only if its node restarts within that term.
         Theme {
             name: "reactive",
             needs: reactive::is_possible,
