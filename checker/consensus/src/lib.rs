@@ -29,6 +29,7 @@ use self::cluster::Cluster;
 use self::event::{Event, Kind, Name};
 use self::evidence::Evidence;
 use self::invariants::{Check, Step};
+#[doc(hidden)]
 pub use self::transition::Transition;
 
 /// A broken invariant.
@@ -156,17 +157,20 @@ impl Checker {
     }
 
     /// What the last line has shown a node to do, with Partita's name for that node if the trace gives it.
+    #[doc(hidden)]
     pub fn transition(&self) -> Option<(&str, Transition)> {
         let (name, transition) = self.transition.as_ref()?;
         Some((self.cluster.label(name), *transition))
     }
 
     /// Whether the trace has what it takes to tell [`Transition::Truncated`].
+    #[doc(hidden)]
     pub fn shows_truncations(&self) -> bool {
         self.cluster.is_raft() && self.cluster.has(evidence::START | evidence::LOG)
     }
 
     /// Whether the [report](Checker::report) has a violation.
+    #[doc(hidden)]
     pub fn is_broken(&self) -> bool {
         self.suspected.iter().any(|it| self.cluster.has(it.1))
     }

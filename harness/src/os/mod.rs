@@ -1,6 +1,6 @@
 //! What the harness asks of the operating system, apart from clusters. Nothing here knows what a run is.
 //!
-//! - [`files`], [`safe_open`], [`tar_archive`]: files and folders.
+//! - [`files`], [`safe_open`], [`tail`], [`tar_archive`]: files and folders.
 //! - [`own_executable`]: this program, and how it is started again.
 //! - [`runtime`], [`jobs`]: the threads that work runs on.
 //! - [`checker_budget`]: the time and the memory that a check has used.
@@ -11,4 +11,6 @@ pub(crate) mod jobs;
 pub(crate) mod own_executable;
 pub(crate) mod runtime;
 pub(crate) mod safe_open;
+#[cfg(target_os = "linux")]
+pub(crate) mod tail;
 pub(crate) mod tar_archive;

@@ -1,17 +1,18 @@
 //! Counts the lines with some text in a log that is still being written.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Seek, SeekFrom};
+use std::io;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
+use crate::os::tail::Tail;
 use crate::run::lock;
 
 pub(super) struct LineCounter {
     log: PathBuf,
     text: String,
-    /// The bytes of the whole lines that were read, and how many of those lines had the text.
-    read: Mutex<(u64, u64)>,
+    /// The log, once it exists, and how many of its lines have had the text.
+    read: Mutex<(Option<Tail>, u64)>,
 }
 
 impl LineCounter {
@@ -25,14 +26,12 @@ impl LineCounter {
 
     /// How many there are by now.
     pub(super) fn count(&self) -> io::Result<u64> {
-        let (offset, count) = &mut *lock(&self.read);
-        let (mut log, mut line) = (BufReader::new(File::open(&self.log)?), Vec::new());
-        log.seek(SeekFrom::Start(*offset))?;
-        while log.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
-            *offset += line.len() as u64;
-            *count += u64::from(String::from_utf8_lossy(&line).contains(&self.text));
-            line.clear();
-        }
+        let (tail, count) = &mut *lock(&self.read);
+        let tail = match tail {
+            Some(tail) => tail,
+            None => tail.insert(Tail::new(File::open(&self.log)?)),
+        };
+        while tail.read(|line| *count += u64::from(String::from_utf8_lossy(line).contains(&self.text)))? {}
         Ok(*count)
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader};
+use std::io;
 use std::time::Duration;
 
 use partita_consensus::{Checker, Transition};
@@ -14,44 +14,16 @@ use partita_targets::Status;
 use regex::bytes::Regex;
 
 use crate::check::node_record::Event;
+use crate::os::tail::Tail;
 use crate::plan::{Clock, Plan};
 use crate::run::checks::trace;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
+use crate::run::observe::logged_elections::term;
 
 /// How often the nodes are looked at if a fault is to strike at an event, and otherwise.
 const AIMED_PERIOD: Duration = Duration::from_millis(5);
 const PERIOD: Duration = Duration::from_millis(100);
-/// So many lines of a file are read before the faults get a turn.
-const LINES_AT_ONCE: usize = 200;
-
-/// A file that is still being written.
-struct Tail {
-    file: BufReader<File>,
-    line: Vec<u8>,
-}
-
-impl Tail {
-    fn new(file: File) -> Tail {
-        Tail {
-            file: BufReader::new(file),
-            line: Vec::new(),
-        }
-    }
-
-    /// Gives `take` some of the whole lines that are new. Returns whether there may be more.
-    fn read(&mut self, mut take: impl FnMut(&[u8])) -> io::Result<bool> {
-        for _ in 0..LINES_AT_ONCE {
-            self.file.read_until(b'\n', &mut self.line)?;
-            if !self.line.ends_with(b"\n") {
-                return Ok(false);
-            }
-            take(&self.line);
-            self.line.clear();
-        }
-        Ok(true)
-    }
-}
 
 /// The log lines that a target declares.
 #[derive(Default)]
@@ -80,15 +52,9 @@ impl Patterns {
     fn transition(&self, line: &[u8]) -> Option<Transition> {
         let line = line.trim_ascii_end();
         let (event, pattern) = self.0.iter().find(|it| it.1.is_match(line))?;
-        let term = || {
-            str::from_utf8(pattern.captures(line)?.get(1)?.as_bytes())
-                .ok()?
-                .parse()
-                .ok()
-        };
         Some(match event {
-            Milestone::Candidate => Transition::Candidate(term()?),
-            Milestone::Elected => Transition::Elected(term()?),
+            Milestone::Candidate => Transition::Candidate(term(pattern, line)?),
+            Milestone::Elected => Transition::Elected(term(pattern, line)?),
             Milestone::Voted => Transition::Voted,
             _ => Transition::Truncated,
         })
@@ -269,8 +235,6 @@ impl<'a> NodeEvents<'a> {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write;
-
     use super::*;
     use crate::plan::tests::asked;
 
@@ -345,16 +309,5 @@ mod tests {
             looks.map(|it| look(it.0, it.1)),
             [true, false, false, false, true]
         );
-    }
-
-    #[test]
-    fn a_line_that_is_written_in_pieces_is_read_once_and_whole() {
-        let mut file = tempfile::NamedTempFile::new().unwrap();
-        let (mut tail, mut lines) = (Tail::new(file.reopen().unwrap()), Vec::new());
-        for piece in ["one\ntw", "o", "\n"] {
-            file.write_all(piece.as_bytes()).unwrap();
-            assert!(!tail.read(|it| lines.push(it.to_vec())).unwrap());
-        }
-        assert_eq!(lines, [b"one\n", b"two\n"]);
     }
 }

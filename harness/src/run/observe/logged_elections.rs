@@ -11,6 +11,14 @@ use crate::check::node_record::Event;
 /// Generous, since a secret that is cut in two can't be hidden any more.
 const LINE_MAX: usize = 2_000;
 
+/// The first group of the pattern, if that matches the line.
+pub(crate) fn term(pattern: &Regex, line: &[u8]) -> Option<u64> {
+    str::from_utf8(pattern.captures(line)?.get(1)?.as_bytes())
+        .ok()?
+        .parse()
+        .ok()
+}
+
 /// The first line for each term. The first group of the target's `pattern` is the term. Without a pattern, the lines are guessed.
 pub(crate) fn read(log: impl BufRead, pattern: Option<&Regex>) -> io::Result<Vec<Event>> {
     let mut by_term = BTreeMap::new();
@@ -18,9 +26,7 @@ pub(crate) fn read(log: impl BufRead, pattern: Option<&Regex>) -> io::Result<Vec
         let line = line?;
         let text = String::from_utf8_lossy(&line);
         let term = match pattern {
-            Some(pattern) => pattern
-                .captures(&line)
-                .and_then(|it| str::from_utf8(it.get(1)?.as_bytes()).ok()?.parse().ok()),
+            Some(pattern) => term(pattern, &line),
             None => RoleChange::elected(&text),
         };
         if let Some(term) = term {

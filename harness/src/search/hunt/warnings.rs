@@ -9,10 +9,6 @@ use partita_reports::run::WARNINGS;
 use serde::{Deserialize, Serialize};
 
 use crate::check::liveness::Stored;
-use crate::text::units::counted;
-
-/// So many characters of a warning are printed. Its run has all of it.
-const TEXT_MAX: usize = 300;
 
 /// By their kinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,16 +56,11 @@ impl Warnings {
         self.0.iter().map(|(name, it)| (name.as_str(), it.run.as_str()))
     }
 
-    pub(crate) fn text(&self) -> String {
-        String::from_iter(self.0.iter().map(|(name, it)| {
-            let (runs, what) = (counted(it.episodes, "run"), printable(&it.what));
-            let rest = if what.chars().count() > TEXT_MAX {
-                " ..."
-            } else {
-                ""
-            };
-            format!("  {}, in {runs}: {what:.TEXT_MAX$}{rest}\n", printable(name))
-        }))
+    /// Each kind, with the number of its runs and what the first of them said.
+    pub(crate) fn told(&self) -> impl Iterator<Item = (&str, u64, &str)> {
+        self.0
+            .iter()
+            .map(|(name, it)| (name.as_str(), it.episodes, it.what.as_str()))
     }
 }
 

@@ -56,7 +56,7 @@ const DOWN_MS: std::ops::RangeInclusive<u64> = 1..=12;
 const ACCOMPANIED_PERCENT: u32 = 20;
 
 /// So long after a cut, its leader is asked to change the members. The cut is in force by then, and the leader has not noticed it.
-const ASKED_AFTER_MS: u64 = 50;
+pub(crate) const ASKED_AFTER_MS: u64 = 50;
 
 /// The faults that last for a whole run: each with the percentage of runs that have it, and of the messages that it hits.
 const UNRELIABLE: [(&str, u32, i64); 4] = [
@@ -109,8 +109,6 @@ pub struct Guide {
     successes: u32,
     /// Until then a leader that goes on serving is left alone, so that the last fault has time to cause an election.
     quiet_until_ms: u64,
-    /// The node that has last stood for election.
-    candidate: Option<usize>,
     in_force: Vec<InForce>,
     /// For servers, the faults that have not ended. In virtual time they end when they are due to.
     under_way: Option<Vec<PlannedFault>>,
@@ -140,7 +138,6 @@ impl Guide {
             election_ms: None,
             successes: 0,
             quiet_until_ms: 0,
-            candidate: None,
             in_force: Vec::new(),
             under_way: None,
             next_id: 0,
@@ -168,7 +165,7 @@ impl Guide {
     }
 
     fn react(&mut self, moment: Moment, node: usize, subject: usize, election_ms: u64) {
-        let Some(chosen) = self.choose(moment, node) else {
+        let Some(chosen) = self.choose(moment) else {
             return;
         };
         (self.successes, self.quiet_until_ms) = (0, self.now_ms + 2 * election_ms);
@@ -182,9 +179,8 @@ impl Guide {
         );
     }
 
-    fn choose(&mut self, moment: Moment, node: usize) -> Option<Move> {
+    fn choose(&mut self, moment: Moment) -> Option<Move> {
         match moment {
-            Moment::Candidacy => self.candidate = Some(node),
             Moment::Leadership => (self.successes, self.quiet_until_ms) = (0, 0),
             Moment::FirstSuccess | Moment::Service => self.successes += 1,
             _ => {}

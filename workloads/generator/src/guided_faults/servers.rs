@@ -25,6 +25,8 @@ pub struct ServerGuide {
     guide: Guide,
     election_ms: u64,
     leader: Option<usize>,
+    /// The node that has last stood for election.
+    candidate: Option<usize>,
     /// Whether a client has had a success under this leader.
     has_served: bool,
     /// From then on, a success is worth a fault.
@@ -63,6 +65,7 @@ impl ServerGuide {
             guide,
             election_ms,
             leader: None,
+            candidate: None,
             has_served: false,
             service_ms: 0,
             last_ms: 0,
@@ -78,9 +81,9 @@ impl ServerGuide {
     /// This node has reached a milestone, in this millisecond of the load.
     pub fn after(&mut self, milestone: Milestone, node: usize, now_ms: u64) -> Vec<Change> {
         let (moment, subject) = match milestone {
-            Milestone::Candidate => (Moment::Candidacy, node),
+            Milestone::Candidate => (Moment::Candidacy, *self.candidate.insert(node)),
             // Neither statuses nor logs need say for whom.
-            Milestone::Voted => (Moment::Vote, self.guide.candidate.unwrap_or(node)),
+            Milestone::Voted => (Moment::Vote, self.candidate.unwrap_or(node)),
             Milestone::Elected => (Moment::Leadership, node),
             Milestone::Truncated => (Moment::Comeback, self.leader.unwrap_or(node)),
             Milestone::Reconfigured => (Moment::Reconfiguration, node),

@@ -14,6 +14,7 @@ use super::turns::Turn;
 use crate::Random;
 use crate::failpoints::{Aim, INSTALLING};
 use crate::faults::{PlannedFault, numbered, planned};
+use crate::guided_faults::ASKED_AFTER_MS;
 use crate::milestone::Milestone;
 use crate::possible_fault::{FaultRole, ONE_REQUEST, PossibleFault, with_role};
 use crate::settings::{Settings, Value};
@@ -25,8 +26,7 @@ const LONG_LAG_PERCENT: u64 = 150;
 /// How long a node is down after a crash, and how long it is away otherwise: long enough for a quick election.
 const CRASH_MS: u64 = 100;
 const AWAY_MS: u64 = 1_000;
-/// A leader that is to lose a change is cut off so long before it is asked, and for so many elections.
-const CUT_BEFORE_MS: u64 = 50;
+/// A leader that is to lose a change is cut off for so many elections.
 const LOST_ELECTIONS: u64 = 3;
 /// Of so many episodes of members, one has only changes that are given up.
 const GIVEN_UP_ONE_IN: u64 = 3;
@@ -287,7 +287,7 @@ fn lost_changes(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Sc
         episode.add("partition", shape, at_ms, cut_ms);
         let once = [(ONE_REQUEST.0, Value::Text(ONE_REQUEST.1.into()))];
         episode
-            .add("membership", "follower", at_ms + CUT_BEFORE_MS, cut_ms)
+            .add("membership", "follower", at_ms + ASKED_AFTER_MS, cut_ms)
             .settings = once.into_iter().collect();
         at_ms += 2 * cut_ms;
     }

@@ -8,12 +8,11 @@ use std::ops::Range;
 use rand::seq::SliceRandom;
 
 use super::fault_timing::first_ms;
+use super::late_messages::from_start;
 use super::search_space::{Schedule, SearchSpace};
 use super::turns::Turn;
 use crate::Random;
 use crate::faults::{PlannedFault, numbered, planned};
-use crate::possible_fault::FROM_START;
-use crate::settings::Value;
 
 const CUT: &str = "partition";
 const NODES: usize = 5;
@@ -36,9 +35,8 @@ struct Story<'a> {
 
 impl Story<'_> {
     fn cut(&mut self, shape: &str, ms: Range<u64>) {
-        let settings = [(FROM_START.0, Value::Text(FROM_START.1.into()))];
         self.faults.push(PlannedFault {
-            settings: settings.into_iter().collect(),
+            settings: [from_start()].into_iter().collect(),
             ..planned(self.rng, CUT, shape, ms)
         });
     }

@@ -61,7 +61,7 @@ const DELAY_MS_MAX: u64 = 5_000;
 /// some dozens.
 const EPISODE_TIMES: u64 = 3;
 
-fn from_start() -> (&'static str, Value) {
+pub(super) fn from_start() -> (&'static str, Value) {
     (FROM_START.0, Value::Text(FROM_START.1.into()))
 }
 

@@ -46,13 +46,11 @@ fn brief(summary: &HuntSummary<'_>) -> String {
     if summary.verdict() != Verdict::Invalid {
         text += &(session.outages.text() + &past_violations(summary) + &work(summary));
         text += &first_line(corpus.crash_point_coverage().text());
-        untested += &(listed("strategies that had no run yet", &untried(summary))
-            + &session.reached.missed(summary.plan)
-            + &gaps(summary));
+        untested += &(untried(summary) + &session.reached.missed(summary.plan) + &gaps(summary));
     } else {
         text += &work(summary);
     }
-    text += &corpus.warnings.text();
+    text += &warnings(summary);
     let mut lines = untested.split_inclusive('\n');
     text.extend(lines.by_ref().take(GAPS_MAX));
     if let more @ 1.. = lines.count() {
@@ -74,7 +72,7 @@ pub(in crate::cli::hunt) fn details(summary: &HuntSummary<'_>) -> String {
             session.outages.text(),
             past_violations(summary),
             work(summary),
-            corpus.warnings.text(),
+            warnings(summary),
             suppressions(summary, true),
             troubles(summary),
             gaps(summary),
@@ -119,7 +117,7 @@ fn violation(summary: &HuntSummary<'_>) -> Option<String> {
     }
     let report = reproduction.report(finding);
     text += &format!("  report: {}\n", quoted(&report.display().to_string()));
-    text += &summary.corpus.warnings.text();
+    text += &warnings(summary);
     Some(text + &format!("  look for other bugs: {}\n", summary.resume()))
 }
 
@@ -167,8 +165,20 @@ fn never_took(summary: &HuntSummary<'_>, was_planned: bool) -> Vec<String> {
         .collect()
 }
 
-fn untried(summary: &HuntSummary<'_>) -> Vec<String> {
-    summary.untried.iter().map(|&it| it.to_owned()).collect()
+fn warnings(summary: &HuntSummary<'_>) -> String {
+    String::from_iter(summary.corpus.warnings.told().map(|(name, runs, what)| {
+        format!(
+            "  {}, in {}: {}\n",
+            printable(name),
+            counted(runs, "run"),
+            excerpt(what)
+        )
+    }))
+}
+
+fn untried(summary: &HuntSummary<'_>) -> String {
+    let names = summary.untried.iter().map(|&it| it.to_owned());
+    listed("strategies that had no run yet", &Vec::from_iter(names))
 }
 
 /// What each strategy has had, and what it has found with that.
@@ -180,9 +190,7 @@ fn strategies(summary: &HuntSummary<'_>) -> String {
     });
     let jobs = summary.session.most_running as u64;
     let jobs = (jobs > 0).then(|| format!("  at a time: up to {}\n", counted(jobs, "run")));
-    listed("strategies", &Vec::from_iter(accounts))
-        + &listed("strategies that had no run yet", &untried(summary))
-        + &jobs.unwrap_or_default()
+    listed("strategies", &Vec::from_iter(accounts)) + &untried(summary) + &jobs.unwrap_or_default()
 }
 
 /// What the search has seen, and what it has left aside.
