@@ -166,7 +166,9 @@ impl Checker {
     /// Whether the trace has what it takes to tell [`Transition::Truncated`].
     #[doc(hidden)]
     pub fn shows_truncations(&self) -> bool {
-        self.cluster.is_raft() && self.cluster.has(evidence::START | evidence::LOG)
+        self.malformed.is_none()
+            && self.cluster.is_raft()
+            && self.cluster.has(evidence::START | evidence::LOG)
     }
 
     /// Whether the [report](Checker::report) has a violation.

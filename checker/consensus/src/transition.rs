@@ -82,5 +82,7 @@ mod tests {
             assert_eq!(checker.transition(), expected.map(|it| ("n1", it)), "{line}");
         }
         assert!(checker.shows_truncations());
+        checker.line(b"nothing after this line is read\n");
+        assert!(!checker.shows_truncations());
     }
 }

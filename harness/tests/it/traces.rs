@@ -125,6 +125,24 @@ fn a_fault_that_waits_for_a_vote_strikes_the_voter() {
 }
 
 #[test]
+fn truncations_count_as_seen_only_if_the_trace_says_whose_they_are() {
+    let _turn = turn();
+    // The nodes then call themselves by a name that the cluster does not have.
+    for (prefix, are_seen) in [("", true), ("env PARTITA_NODE=other ", false)] {
+        let home = with_definition(prefix);
+        let run = output(home.path(), "run kv.toml --nemesis none --time-limit 1s --json");
+        let [_, events] = records(&run);
+        let has = |kind| events.iter().any(|it| it["event"].get(kind).is_some());
+        assert_eq!(
+            [has("voted"), has("shows_truncations")],
+            [are_seen; 2],
+            "{}",
+            printed(&run)
+        );
+    }
+}
+
+#[test]
 fn a_guided_run_stores_a_plan_that_has_its_faults() {
     let (_turn, home) = (turn(), with_definition(""));
     let plan =

@@ -117,7 +117,10 @@ async fn work_under_faults(
         }
         () = run.progress.interrupted() => EndReason::Interrupted,
         Some(()) = broken, if stops => EndReason::Violation,
-        Some(Ok(())) = traced => EndReason::Violation,
+        Some(followed) = traced => {
+            saved = followed.context("can't follow the nodes' events");
+            if saved.is_ok() { EndReason::Violation } else { EndReason::Unknown }
+        }
         () = run.clock.hear(watchers.assertions.failed()), if stops => EndReason::Violation,
         () = exited, if stops || run.plan.virtual_time => EndReason::Violation,
         alarm = online.alarm(), if stops => {

@@ -119,6 +119,8 @@ pub(super) struct NodeEvents<'a> {
     plan: &'a Plan,
     live: &'a LiveCluster,
     trace: Option<(Tail, Checker)>,
+    /// Whether the trace has had an event of a node that it does not give our name for.
+    has_unnamed: bool,
     logs: Vec<(usize, Tail)>,
     patterns: Patterns,
     news: News,
@@ -151,6 +153,7 @@ impl<'a> NodeEvents<'a> {
             plan,
             live,
             trace: trace.map(|it| (Tail::new(it), Checker::default())),
+            has_unnamed: false,
             logs: nodes.filter_map(log).collect(),
             patterns,
             news: News::default(),
@@ -190,7 +193,12 @@ impl<'a> NodeEvents<'a> {
                 let own = checker.transition().filter(|it| {
                     matches!(it.1, Transition::Elected(_)) || !self.patterns.has(milestone(it.1))
                 });
-                found.extend(own.and_then(|(name, it)| Some((self.live.faults.cluster.find(name)?, it))));
+                if let Some((name, transition)) = own {
+                    match self.live.faults.cluster.find(name) {
+                        Some(node) => found.push((node, transition)),
+                        None => self.has_unnamed = true,
+                    }
+                }
             })?;
         }
         for (node, tail) in &mut self.logs {
@@ -226,7 +234,7 @@ impl<'a> NodeEvents<'a> {
     /// Records whether a truncation would have been seen. Every run has candidates and votes to show that, but few have truncations.
     pub(super) fn finish(self) {
         let is_logged = self.patterns.has(Milestone::Truncated) && !self.logs.is_empty();
-        if is_logged || self.trace.is_some_and(|it| it.1.shows_truncations()) {
+        if is_logged || !self.has_unnamed && self.trace.is_some_and(|it| it.1.shows_truncations()) {
             let events = std::iter::repeat(Event::ShowsTruncations {});
             self.live.recorder.each_node(&self.plan.nodes, events);
         }
