@@ -3,7 +3,7 @@
 import { goTo } from "./selection.mjs";
 
 const MENU = {
-  cause: "Steps", anomaly: "Violation", time: "Timeline", logs: "Logs", "messages-title": "Messages", history: "Operations", facts: "Facts",
+  cause: "Steps", anomaly: "Violation", "replicated-log": "Replicated log", time: "Timeline", logs: "Logs", "messages-title": "Messages", history: "Operations", facts: "Facts",
 };
 
 export function menuView() {

@@ -17,7 +17,7 @@ function sign(verdict) {
 /** With a violation to draw, the banner has only what it is, and all else follows the drawing. */
 function headViews(page) {
   const more = [...page.why, ...page.notes];
-  const isDrawn = page.anomalies.some((anomaly) => !anomaly.allowed_by);
+  const isDrawn = page.anomalies.some((anomaly) => !anomaly.allowed_by) || page.replicated_log?.invariants.length > 0;
   const survived = !isDrawn && !page.picture?.is_shrunk ? page.survived : [];
   const figures = (page.figures ?? []).filter(([name]) => !isDrawn || name !== "control");
   const control = isDrawn && page.figures?.find(([name]) => name === "control");
@@ -114,6 +114,7 @@ async function readLarge(page, views) {
   const read = async (view, reading) => {
     try { view.use(...(await reading())); } catch (error) { view.fail(error.message); }
   };
+  if (views.replicated) await read(views.replicated, async () => [await inflateJson(page.replicated_log.frames), page.anomalies[0]?.moment ?? null]);
   await breathe();
   await read(views.logs, async () => [await inflateJson(text("lines")), page.verdict === "harness-failure" ? Infinity : page.timeline?.violations[0]?.moment ?? null]);
   await read(views.history, async () => {
@@ -134,8 +135,14 @@ function start() {
   const views = { logs: logsView(page.logs), history: historyView(page.history), time: page.timeline && timelineView(page.timeline) };
   const [head, about] = headViews(page);
   root.append(head);
+  // The more the replicated log explains, the earlier it comes.
+  const log = page.replicated_log;
+  if (log) views.replicated = replicatedLogView(log, page.timeline?.faults ?? []);
+  const logIf = (isDue) => { if (log && isDue && !views.replicated.view.isConnected) root.append(views.replicated.view); };
+  logIf(log?.invariants.length);
   for (const anomaly of page.anomalies) if (anomaly.story === page.picture?.story && !anomaly.sessions) anomaly.story = null;
   if (page.anomalies.length > 0) root.append(figure(anomaliesView(page.anomalies, page.anomalies_left_out, page.timeline && page.timeline.nodes)));
+  logIf(log?.followed);
   if (about) root.append(about);
   if (page.picture && !page.picture.is_shrunk) root.append(causeView(page.picture));
   const charts = page.propagation ? [page.propagation, ...(page.more_charts || [])] : [];
@@ -151,6 +158,7 @@ function start() {
     : make("p", { class: "lead untimed" }, "The history has no times, so there is no timeline."));
   if (!broken) root.append(views.logs.view);
   if (messages) root.append(messages);
+  logIf(true);
   if (page.timeline && !page.timeline.is_sample) root.append(measuresView(page.timeline.measures));
   (page.resources ?? []).forEach((chart, i) => root.append(figure(propagationView(chart, page.timeline ? page.timeline.faults : [], `resource${i}`))));
   root.append(workView(page.work, page.verdict === "valid"), faultEvents(page.faults));

@@ -12,6 +12,7 @@ use crate::{markup, view};
 const STYLE: &str = concat!(
     include_str!("../assets/report.css"),
     include_str!("../assets/cause.css"),
+    include_str!("../assets/replicated-log.css"),
     include_str!("../assets/sessions.css"),
     include_str!("../assets/sequence.css")
 );
@@ -40,6 +41,8 @@ const SCRIPT: &[&str] = &[
     include_str!("../assets/linearizations.js"),
     include_str!("../assets/tables.js"),
     include_str!("../assets/propagation.js"),
+    include_str!("../assets/log-table.mjs"),
+    include_str!("../assets/replicated-log.mjs"),
     include_str!("../assets/report.js"),
 ];
 

@@ -52,6 +52,9 @@ pub const NODES_FILE: &str = "nodes.jsonl";
 /// The events that the nodes themselves have reported.
 #[doc(hidden)]
 pub const TRACE_FILE: &str = "trace.jsonl";
+/// What later commands must know of a run, beside its history.
+#[doc(hidden)]
+pub const CIRCUMSTANCES_FILE: &str = "circumstances.json";
 /// The file of the check of liveness.
 #[doc(hidden)]
 pub const LIVENESS_FILE: &str = "liveness.json";

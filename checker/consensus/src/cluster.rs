@@ -156,6 +156,10 @@ impl Cluster {
         self.protocol == Protocol::Raft
     }
 
+    pub(crate) fn is_too_large(&self) -> bool {
+        self.nodes.len().max(self.named.len()) > window::NODES
+    }
+
     pub(crate) fn has(&self, evidence: Evidence) -> bool {
         self.evidence & evidence == evidence
     }

@@ -5,10 +5,10 @@ use crate::window::RUNS;
 
 /// Consecutive entries of one term.
 #[derive(Clone, Copy, Debug)]
-struct Run {
-    first: u64,
-    last: u64,
-    term: u64,
+pub(crate) struct Run {
+    pub(crate) first: u64,
+    pub(crate) last: u64,
+    pub(crate) term: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -98,6 +98,10 @@ impl Disk {
             }))
         });
         self.runs = rests.collect();
+    }
+
+    pub(crate) fn runs(&self) -> &[Run] {
+        &self.runs
     }
 
     pub(crate) fn last(&self) -> Position {

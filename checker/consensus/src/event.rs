@@ -38,7 +38,7 @@ pub(crate) enum Protocol {
     MultiPaxos,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(expecting = "an object")]
 pub(crate) struct Event {
     #[serde(skip)]
@@ -75,8 +75,24 @@ struct OnlyKind {
 }
 
 impl Event {
-    /// The error says what is wrong with the line, and what to do.
-    pub(crate) fn parse(bytes: &[u8]) -> Result<Event, String> {
+    /// `None` for a line that is blank, torn, or of another kind. The error says what is wrong with the line, and what to do.
+    pub(crate) fn of_line(number: u64, line: &[u8]) -> Result<Option<Event>, String> {
+        let text = line
+            .strip_prefix("\u{feff}".as_bytes())
+            .unwrap_or(line)
+            .trim_ascii();
+        match Event::parse(text) {
+            Ok(event) => Ok(Some(Event {
+                line: number,
+                ..event
+            })
+            .filter(|it| it.kind != Kind::Other)),
+            Err(_) if text.is_empty() || !line.ends_with(b"\n") && !text.ends_with(b"}") => Ok(None),
+            Err(why) => Err(why),
+        }
+    }
+
+    fn parse(bytes: &[u8]) -> Result<Event, String> {
         let text = str::from_utf8(bytes).map_err(|_| "it is not UTF-8; save the trace in that encoding")?;
         let mut event: Event = match serde_json::from_str(text) {
             Ok(event) => event,

@@ -9,12 +9,15 @@
 //! | `quorum` | finds out who had to agree |
 //! | `transition` | tells what a node has just done, for faults to aim at |
 //! | `invariants` | judge, one in each file |
+//! | `explain` | gives reports the logs after each event, and follows a write |
 
 mod cluster;
 mod disk;
 mod entries;
 mod event;
 mod evidence;
+#[doc(hidden)]
+pub mod explain;
 mod invariants;
 mod quorum;
 pub mod samples;
@@ -93,23 +96,15 @@ impl Checker {
     pub fn line(&mut self, line: &[u8]) {
         self.lines += 1;
         self.transition = None;
-        let text = line
-            .strip_prefix("\u{feff}".as_bytes())
-            .unwrap_or(line)
-            .trim_ascii();
-        if self.malformed.is_some() || text.is_empty() {
+        if self.malformed.is_some() {
             return;
         }
-        match Event::parse(text) {
-            Ok(mut event) => {
-                event.line = self.lines;
-                match event.kind {
-                    Kind::Other => {}
-                    Kind::Launch | Kind::Wipe => self.cluster.restart(&event),
-                    _ => self.check(event),
-                }
+        match Event::of_line(self.lines, line) {
+            Ok(None) => {}
+            Ok(Some(event)) if matches!(event.kind, Kind::Launch | Kind::Wipe) => {
+                self.cluster.restart(&event)
             }
-            Err(_) if !line.ends_with(b"\n") && !text.ends_with(b"}") => {}
+            Ok(Some(event)) => self.check(event),
             Err(why) => self.malformed = Some((self.lines, why)),
         }
     }
@@ -118,7 +113,7 @@ impl Checker {
         self.events += 1;
         let effect = self.cluster.learn(&event);
         let cluster = &self.cluster;
-        if cluster.nodes.len().max(cluster.named.len()) > window::NODES {
+        if cluster.is_too_large() {
             let why = format!(
                 "the trace names more than {} nodes; give each node one name",
                 window::NODES

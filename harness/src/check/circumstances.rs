@@ -4,11 +4,11 @@ use std::path::Path;
 
 use anyhow::Context;
 use partita_history::{clock, printable};
+use partita_reports::run::CIRCUMSTANCES_FILE as FILE;
 use serde::{Deserialize, Serialize};
 
 use crate::os::files;
 
-const FILE: &str = "circumstances.json";
 /// How the message of a race begins. Its functions are those of the two accesses, and not one stack.
 pub(crate) const RACE: &str = "data race";
 
@@ -53,6 +53,9 @@ pub(crate) struct Crash {
 pub(crate) struct BrokenInvariant {
     pub(crate) name: String,
     pub(crate) story: String,
+    /// Those of the trace that show it.
+    #[serde(default)]
+    pub(crate) lines: Vec<u64>,
 }
 
 /// A sanitizer's report, or a forbidden line.

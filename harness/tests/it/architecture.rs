@@ -85,7 +85,7 @@ const CRATES: &[(&str, &str, &[&str])] = &[
     (
         "partita-reports",
         "reports",
-        &["partita-checker", "partita-history"],
+        &["partita-checker", "partita-consensus", "partita-history"],
     ),
 ];
 

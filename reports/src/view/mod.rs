@@ -14,6 +14,7 @@ mod node_roles;
 mod performance;
 mod propagation;
 mod readable_logs;
+mod replicated_log;
 mod revision_chart;
 mod sequence_diagram;
 mod severity;
@@ -37,7 +38,7 @@ use crate::run::Outcomes;
 use crate::run::SHRUNK_STEPS;
 use crate::sequence::MarkKind;
 
-/// How large the operations may be in the page, in bytes: with all else it stays under 5 MB.
+/// How large the operations and the replicated log may be in the page, in bytes: with all else it stays under 5 MB.
 const HISTORY_BYTES_MAX: usize = 4_100_000;
 /// How many events around an operation of an anomaly are kept, whatever is left out elsewhere.
 const AROUND_EVENTS: u32 = 2_000;
@@ -98,6 +99,8 @@ pub(crate) struct Page<'a> {
     /// For a simulated run: the invariants that were violated.
     violated: Vec<Violated>,
     timeline: Option<metrics_over_time::Timeline>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replicated_log: Option<replicated_log::ReplicatedLog>,
     work: coverage::TestCoverage<'a>,
     faults: faults::Table,
     logs: logs::Logs,
@@ -127,10 +130,12 @@ pub(crate) struct Contents<'a> {
 pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
     let summary = &run.summary;
     let bands = faults::bands(&run.history, &run.clues, metrics_over_time::end_ns(run));
+    let replicated_log = replicated_log::ReplicatedLog::of(run);
+    let room = HISTORY_BYTES_MAX - replicated_log.as_ref().map_or(0, |it| it.bytes());
     let Columns {
         meta: history,
         text: operations,
-    } = columns::columns(&run.history, &windows(run), HISTORY_BYTES_MAX);
+    } = columns::columns(&run.history, &windows(run), room);
     let (logs, lines) = logs::logs(run, first_moment(run));
     let headline = Headline::of(run);
     let figures = summary
@@ -166,6 +171,7 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         violated: violated(run),
         timeline: metrics_over_time::timeline(run, bands)
             .map(|it| it.marking(run.clues.liveness.longest_outage.as_ref())),
+        replicated_log,
         work: coverage::coverage(run),
         faults: faults::table(&run.history),
         logs,

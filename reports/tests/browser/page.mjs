@@ -51,7 +51,8 @@ async function inspect(path, size, viewport) {
     colorScheme = "light";
     await page.emulateMedia({ colorScheme });
     await seen(page, kind, viewport, found);
-    if (size === "desktop" && isReport) await keyboard(page, kind, found);
+    if (kind === "traced") await replicatedLog(page, viewport, found);
+    else if (size === "desktop" && isReport) await keyboard(page, kind, found);
     if (size === "desktop" && kind === "invalid") await linked(context, address, found);
     if (kind === "million") await figures(page, where());
     await accessible(page, found);
@@ -128,6 +129,32 @@ async function linked(context, address, found) {
   await page.waitForSelector("#page[data-read=true]");
   if (await shown() !== before) found(`the link loses the range or the search: ${await shown()}`);
   await page.close();
+}
+
+/** The page opens at the broken invariant. Keys, the trail, the cursor and a link move the picture. */
+async function replicatedLog(page, viewport, found) {
+  const picture = page.locator(".log-picture");
+  const expect = async (when, line, terms) => {
+    const shown = `${(await page.locator(".log-event").textContent()).match(/\d+/)} ${await picture.locator("td.followed .entry").allTextContents()}`;
+    if (shown !== `${line} ${terms}`) found(`${when}, the line and the terms of the followed entry are ${shown}`);
+  };
+  if ((await picture.boundingBox()).y > viewport.height / 2 + 100) found("the page does not open on the replicated log");
+  if (await page.locator(".log-event .marked").count() !== 1) found("the invariant's event is not marked");
+  const heads = (await picture.locator("thead th").allTextContents()).join(" ");
+  if (heads !== "index 1–97 98 99 100 101") found(`the columns are ${heads}`);
+  await expect("at first", 10, "2,2,");
+  await picture.press("ArrowRight");
+  await expect("after a step", 11, "2,3,");
+  await page.locator(".log-evidence button", { hasText: "line 5" }).click();
+  await expect("at the write", 5, "2,,");
+  await page.keyboard.press("Shift+ArrowRight");
+  await expect("at the next marked event", 7, "2,2,");
+  await page.reload();
+  await page.waitForSelector("#page[data-read=true]");
+  await page.evaluate(AXE);
+  await expect("after a reload", 7, "2,2,");
+  await page.evaluate(() => shared.setMoment(1, "time"));
+  await expect("with the cursor before the write", 3, ",,");
 }
 
 async function steps(page, found) {

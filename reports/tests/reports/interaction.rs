@@ -74,6 +74,7 @@ fn every_kind_of_report_can_be_used_by_everybody() {
     let samples = [
         ("valid", sample::valid(&course)),
         ("invalid", sample::invalid(&course)),
+        ("traced", sample::invalid(&course)),
         ("unknown", sample::unknown(&course)),
         ("untimed", sample::untimed()),
         ("harness-failure", sample::harness_failure()),
@@ -84,6 +85,9 @@ fn every_kind_of_report_can_be_used_by_everybody() {
         .map(|(name, sample)| {
             let directory = temporary.path().join(name);
             sample.write(&directory);
+            if *name == "traced" {
+                crate::replicated_log::add_trace(&directory);
+            }
             write(&directory).unwrap()
         })
         .collect();

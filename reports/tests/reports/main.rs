@@ -6,6 +6,7 @@ mod escaping;
 mod files;
 mod interaction;
 mod legacy;
+mod replicated_log;
 mod sample;
 mod size;
 mod snapshots;

@@ -59,6 +59,7 @@ pub(crate) fn check(
             broken.push(BrokenInvariant {
                 name: invariant.into(),
                 story: format!("the invariant `{invariant}` is broken: {what}.{harm}"),
+                lines: Vec::new(),
             });
         } else {
             let cure = if header.has_definition {
@@ -156,6 +157,7 @@ fn told(
     BrokenInvariant {
         name: (*invariant).into(),
         story,
+        lines: lines.clone(),
     }
 }
 

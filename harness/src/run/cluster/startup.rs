@@ -438,6 +438,9 @@ impl LiveCluster {
         let generator = plan.workload.generator_for(&plan.parameters());
 
         let recorder = Arc::new(Recorder::new(&run.directory).context("can't create the history")?);
+        if let Some(trace) = trace::path(plan, &run.directory) {
+            recorder.keep_time_in(&trace).context("can't open the trace")?;
+        }
         let zero = cluster.time_of_day();
         cluster.begin_load();
         observed.began = Some(recorder.moment(0).into_std());

@@ -7,9 +7,10 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use partita_checker::run::OutageTracker;
+use partita_consensus::explain::clock_line;
 use partita_history::disk_loss::DiskLoss;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
-use partita_reports::run::NODES_FILE;
+use partita_reports::run::{NODES_FILE, TRACE_FILE};
 use tokio::time::Instant;
 
 use crate::check::node_record::{self, Entry, Header};
@@ -30,6 +31,7 @@ struct Inner {
     history: File,
     faults: File,
     nodes: File,
+    trace: Option<File>,
     line: Vec<u8>,
     index: u64,
     counts: Counts,
@@ -44,6 +46,7 @@ impl Recorder {
             history: File::create_new(directory.join("history.jsonl"))?,
             faults: File::create_new(directory.join("faults.jsonl"))?,
             nodes: File::create_new(directory.join(NODES_FILE))?,
+            trace: None,
             line: Vec::new(),
             index: 0,
             counts: Counts::default(),
@@ -54,6 +57,12 @@ impl Recorder {
             start: Instant::now(),
             inner: Mutex::new(inner),
         })
+    }
+
+    /// Also writes the time of each event into the nodes' trace. That tells which of its lines came while an operation was under way.
+    pub(crate) fn keep_time_in(&self, trace: &Path) -> io::Result<()> {
+        lock(&self.inner).trace = Some(File::options().append(true).open(trace)?);
+        Ok(())
     }
 
     /// Nanoseconds since the start of the run.
@@ -97,12 +106,15 @@ impl Recorder {
         if let Err(error) = line.and_then(|it| inner.nodes.write_all((it + "\n").as_bytes())) {
             inner.broken.get_or_insert(format!("{NODES_FILE}: {error}"));
         }
+        // The statuses keep the time going while all clients wait.
+        inner.tell_time(|| self.now());
     }
 
     /// Records that a client's operation began or ended now. Sets the event's index and time, and returns it.
     pub(crate) fn operation(&self, mut event: OpEvent) -> io::Result<OpEvent> {
         let mut inner = lock(&self.inner);
         (event.index, event.time) = (inner.index, self.now());
+        inner.tell_time(|| event.time);
         inner.outages.note(&event);
         let event = Event::Op(event);
         inner.write(&event, &[])?;
@@ -123,6 +135,7 @@ impl Recorder {
             f: f.to_owned(),
             value,
         };
+        inner.tell_time(|| event.time);
         let written = inner
             .write(&Event::Fault(event), losses)
             .and_then(|()| inner.faults.write_all(&inner.line));
@@ -148,6 +161,15 @@ impl Recorder {
 }
 
 impl Inner {
+    /// Without a trace the clock is not read, since that would be a step of a run in virtual time.
+    fn tell_time(&mut self, time: impl FnOnce() -> u64) {
+        if let Some(trace) = &mut self.trace
+            && let Err(error) = trace.write_all(clock_line(time()).as_bytes())
+        {
+            self.broken.get_or_insert(format!("{TRACE_FILE}: {error}"));
+        }
+    }
+
     /// No line may follow one that is incomplete.
     fn write(&mut self, event: &Event, losses: &[DiskLoss]) -> io::Result<()> {
         if let Some(broken) = &self.broken {

@@ -2,6 +2,8 @@
 //!
 //! `SEEDS=500 cargo test --profile optimised -p partita-simulator --test consensus_trace -- --include-ignored --nocapture` runs more.
 
+mod trail;
+
 use std::cell::RefCell;
 
 use partita_consensus::{Checker, Report};

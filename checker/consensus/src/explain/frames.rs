@@ -1,0 +1,257 @@
+//! The state of every node after each event of a trace. A long trace is thinned, but each frame that stays is exact.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use serde::Serialize;
+
+use super::reader::{Happened, Reader};
+use super::words;
+use crate::event::{Kind, Name, Voters};
+use crate::evidence::{LOG, VOTES};
+use crate::transition::Transition;
+
+const FRAMES_MAX: usize = 8_000;
+/// So many lines on both sides of a marked one are the last to be thinned.
+const NEAR: u64 = 200;
+/// So many stretches at the end of a log are told apart.
+const RUNS_MAX: usize = 100;
+
+/// What is known of a node. Whatever it has not reported is `None`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct NodeState {
+    /// Its name.
+    pub node: String,
+    /// The highest that its present process has shown.
+    pub term: Option<u64>,
+    /// What it has been in that term. A trace does not show when a leader steps down.
+    pub role: Option<String>,
+    /// The stored term and candidate, which is empty for nobody.
+    pub vote: Option<(u64, String)>,
+    /// The groups of which each needs a majority.
+    pub members: Option<Vec<Vec<String>>>,
+    /// The last index in its snapshot, or 0.
+    pub snapshot: u64,
+    /// The stored entries after that, as stretches with a first index, a last index and a term. Old ones may be joined, without a term.
+    pub log: Option<Vec<(u64, u64, Option<u64>)>>,
+    /// The commit index.
+    pub commit: Option<u64>,
+    /// The index that it has applied last.
+    pub applied: Option<u64>,
+}
+
+/// An event, and all nodes just after it.
+#[derive(Clone, Debug, Default)]
+pub struct Frame {
+    /// In its file, counted from 1.
+    pub line: u64,
+    /// It happened no earlier than so many nanoseconds into the run.
+    pub time: Option<u64>,
+    /// Whose event it is.
+    pub node: String,
+    /// What follows the node's name in a sentence.
+    pub what: String,
+    /// The first and the last index that it is about.
+    pub indexes: Option<(u64, u64)>,
+    /// Whether it is more than the replication of entries, as an election or a restart is.
+    pub is_notable: bool,
+    /// Frames of the lowest rank are left out first.
+    pub rank: u32,
+    /// Frames share the states that have not changed.
+    pub nodes: Vec<Rc<NodeState>>,
+}
+
+impl Frame {
+    /// Each rank has half as many frames as the one below, spread evenly.
+    pub fn rank(ordinal: u64, is_notable: bool, is_near: bool) -> u32 {
+        ordinal.trailing_zeros() + 8 * u32::from(is_notable) + 16 * u32::from(is_near)
+    }
+}
+
+/// What a node's present process has shown, beside its disk.
+#[derive(Default)]
+struct Process {
+    id: Name,
+    term: Option<u64>,
+    role: Option<&'static str>,
+    commit: Option<u64>,
+    applied: Option<u64>,
+    /// It is made when a frame needs it.
+    state: Option<Rc<NodeState>>,
+}
+
+impl Process {
+    fn follow(&mut self, Happened { event, commit, .. }: &Happened) {
+        if event.kind == Kind::Start || self.id != event.by {
+            *self = Process {
+                id: event.by.clone(),
+                ..Process::default()
+            };
+        }
+        self.state = None;
+        if event.term > self.term {
+            (self.term, self.role) = (event.term, None);
+        }
+        self.commit = self.commit.max(Some(*commit).filter(|&it| it > 0));
+        match event.kind {
+            Kind::Ask if event.term == self.term => self.role = self.role.or(Some("candidate")),
+            Kind::Propose if event.term == self.term => self.role = Some("leader"),
+            Kind::Ack if event.term == self.term => self.role = self.role.filter(|&it| it == "leader"),
+            Kind::Commit => self.commit = Some(*commit),
+            Kind::Apply => self.applied = event.entry.as_ref().map(|it| it.index),
+            _ => {}
+        }
+    }
+
+    fn describe(&self, node: &str, reader: &Reader) -> NodeState {
+        let (cluster, disk) = (&reader.cluster, reader.disk(&self.id));
+        let label = |it: &Name| cluster.label(it).to_owned();
+        let log = disk.filter(|_| cluster.has(LOG)).map(|disk| {
+            let (old, shown) = disk.runs().split_at(disk.runs().len().saturating_sub(RUNS_MAX));
+            let joined = old
+                .first()
+                .zip(old.last())
+                .map(|it| (it.0.first, it.1.last, None));
+            Vec::from_iter(
+                joined
+                    .into_iter()
+                    .chain(shown.iter().map(|it| (it.first, it.last, Some(it.term)))),
+            )
+        });
+        let vote = disk
+            .filter(|_| cluster.has(VOTES))
+            .and_then(|it| it.vote.as_ref());
+        let groups = |voters: &Voters| voters.0.iter().map(|it| it.iter().map(label).collect()).collect();
+        NodeState {
+            node: node.into(),
+            term: self.term,
+            role: self.role.map(str::to_owned),
+            vote: vote.map(|it| (it.0, label(&it.1))),
+            members: self.voters(reader).map(groups),
+            snapshot: disk.map_or(0, |it| it.snapshot.index),
+            log,
+            commit: self.commit,
+            applied: self.applied,
+        }
+    }
+
+    /// Those that it says it uses, unless its log has a later change that counts once it is appended.
+    fn voters<'a>(&self, reader: &'a Reader) -> Option<&'a Voters> {
+        let cluster = &reader.cluster;
+        let said = cluster.nodes.get(&self.id)?.voters.as_ref();
+        let appended = reader
+            .disk(&self.id)
+            .filter(|_| cluster.is_raft() && !cluster.entries.has_applied_changes)
+            .and_then(|it| cluster.entries.change_at(it.last()))
+            .filter(|change| said.is_none_or(|it| it.1 < change.at.index));
+        appended.map(|it| &it.voters).or(said.map(|it| &it.0))
+    }
+}
+
+/// Makes the frames of a trace, line by line and with bounded memory.
+#[derive(Default)]
+pub struct Frames {
+    /// In the order of the trace.
+    pub kept: Vec<Frame>,
+    /// How many there would be without thinning.
+    pub events: u64,
+    reader: Reader,
+    marked: BTreeSet<u64>,
+    lowest_rank: u32,
+    processes: BTreeMap<String, Process>,
+}
+
+impl Frames {
+    /// The frames of these lines get the rank `u32::MAX`.
+    pub fn marking(marked: BTreeSet<u64>) -> Frames {
+        Frames {
+            marked,
+            ..Frames::default()
+        }
+    }
+
+    /// Takes the next line, with its line break.
+    pub fn line(&mut self, line: &[u8]) {
+        let Some(happened) = self.reader.line(line) else {
+            return;
+        };
+        let (reader, event) = (&self.reader, &happened.event);
+        let node = reader.subject(event).to_owned();
+        match event.kind {
+            Kind::Launch | Kind::Wipe => {
+                self.processes.entry(node.clone()).and_modify(|it| {
+                    *it = Process {
+                        id: it.id.clone(),
+                        ..Process::default()
+                    }
+                });
+            }
+            _ => self.processes.entry(node.clone()).or_default().follow(&happened),
+        }
+        if matches!(event.kind, Kind::Start | Kind::Wipe) {
+            // A start tells a name that the others' votes and members have, and a wipe may concern any node without one.
+            self.processes.values_mut().for_each(|it| it.state = None);
+        }
+        self.events += 1;
+        // A node that is cut off asks for votes without end.
+        let is_notable = matches!(event.kind, Kind::Start | Kind::Wipe)
+            || happened
+                .transition
+                .is_some_and(|it| !matches!(it, Transition::Candidate(_)))
+            || event.kind == Kind::Propose && event.snapshot.is_some();
+        let is_near = self
+            .marked
+            .range(event.line.saturating_sub(NEAR)..=event.line + NEAR)
+            .next()
+            .is_some();
+        let rank = match self.marked.contains(&event.line) {
+            true => u32::MAX,
+            false => Frame::rank(self.events, is_notable, is_near),
+        };
+        if rank < self.lowest_rank {
+            return;
+        }
+        let nodes = self.processes.iter_mut().map(|(name, it)| {
+            let state = it
+                .state
+                .take()
+                .unwrap_or_else(|| Rc::new(it.describe(name, reader)));
+            Rc::clone(it.state.insert(state))
+        });
+        let entries = event
+            .entries()
+            .first()
+            .zip(event.entries().last())
+            .filter(|_| event.kind != Kind::Start);
+        let named = event
+            .last
+            .map(|it| it.index)
+            .or(event.snapshot.map(|it| it.index));
+        self.kept.push(Frame {
+            line: event.line,
+            time: reader.time,
+            node,
+            what: words::event(reader, &happened),
+            indexes: entries
+                .map(|it| (it.0.index, it.1.index))
+                .or(named.map(|it| (it, it))),
+            is_notable,
+            rank,
+            nodes: nodes.collect(),
+        });
+        while self.kept.len() > FRAMES_MAX + self.marked.len() {
+            self.lowest_rank += 1;
+            self.kept.retain(|it| it.rank >= self.lowest_rank);
+        }
+    }
+
+    /// `term`, or `ballot` in Multi-Paxos.
+    pub fn term_word(&self) -> &'static str {
+        self.reader.term_word()
+    }
+
+    /// The line that could not be read, before which the frames end.
+    pub fn malformed(&self) -> Option<u64> {
+        self.reader.malformed
+    }
+}

@@ -1,0 +1,12 @@
+//! What a report shows of a trace: the nodes' logs after each event, and what became of one write. Nothing here judges.
+
+mod frames;
+mod reader;
+#[cfg(test)]
+mod tests;
+mod trail;
+mod words;
+
+pub use self::frames::{Frame, Frames, NodeState};
+pub use self::reader::clock_line;
+pub use self::trail::{Claim, Removal, Trail};

@@ -1,0 +1,312 @@
+//! Follows an acknowledged write through a trace: to its entry, to the nodes that had it, and to what removed it.
+//!
+//! A trace has only hashes of commands, so the link is time. A write's entry can't appear before its client has sent it, and should
+//! appear before the answer. Each command that does so is a candidate.
+
+use std::collections::BTreeSet;
+
+use super::reader::{Happened, Reader};
+use super::words;
+use crate::event::{Content, Entry, Kind};
+use crate::evidence::{ACK, LOG};
+use crate::transition::Transition;
+
+/// With more candidates than these, none is followed.
+const CANDIDATES_MAX: usize = 200;
+/// Of what happens to an entry later, so much is told.
+const LATER_MAX: usize = 10;
+
+/// How a node came to lack an entry that it had stored or acknowledged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Removal {
+    /// It started without it.
+    Restart,
+    /// A fault deleted or damaged its data.
+    Wipe,
+    /// It stored a log without it.
+    Truncation,
+}
+
+/// One sentence about the write, as data that a test can hold against the trace. Entries are an index and a term.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Claim {
+    /// The trace has no times up to the read.
+    Untimed,
+    /// So many commands first appeared during the write: none, or too many to follow.
+    Unlinked { candidates: usize },
+    /// The other claims are about this candidate. `harmed` candidates have one of `Removed`, `Elected` and `Replaced`.
+    Linked {
+        entry: (u64, u64),
+        candidates: usize,
+        harmed: usize,
+    },
+    /// The first node whose commit index reached it, before the answer.
+    Committed { node: String },
+    /// Who had it on disk at the answer.
+    Stored { nodes: Vec<String> },
+    /// Who had acknowledged it in its term by then.
+    Acknowledged { nodes: Vec<String> },
+    /// This node lacks it from here on.
+    Removed { node: String, how: Removal },
+    /// The first leader of a later term of Raft whose log lacked it. `holders` are those of its `voters` that had it on disk.
+    Elected {
+        node: String,
+        term: u64,
+        last: (u64, u64),
+        voters: Vec<String>,
+        holders: Vec<String>,
+    },
+    /// The first node that later showed another entry at its index.
+    Replaced { node: String, term: u64 },
+    /// What the process that answered the read had applied last by then.
+    ReaderApplied { node: String, index: u64 },
+    /// Nothing harmed it until the read had ended.
+    Unharmed,
+}
+
+struct Candidate {
+    entry: Entry,
+    line: u64,
+    holders: BTreeSet<String>,
+    /// Those that have acknowledged it.
+    vouchers: BTreeSet<String>,
+    committed: Option<(u64, Claim)>,
+    at_answer: Option<[Vec<String>; 2]>,
+    later: Vec<(u64, Claim)>,
+}
+
+impl Candidate {
+    /// In Paxos, a later ballot proposes the same value again.
+    fn is(&self, entry: &Entry, is_raft: bool) -> bool {
+        entry.index == self.entry.index
+            && entry.content == self.entry.content
+            && (!is_raft || entry.term == self.entry.term)
+    }
+
+    fn note(&mut self, line: u64, claim: Claim) {
+        let is_told = |old: &Claim| match (old, &claim) {
+            (Claim::Removed { node, .. }, Claim::Removed { node: new, .. }) => node == new,
+            _ => std::mem::discriminant(old) == std::mem::discriminant(&claim),
+        };
+        if self.later.len() < LATER_MAX && !self.later.iter().any(|it| is_told(&it.1)) {
+            self.later.push((line, claim));
+        }
+    }
+
+    fn remove(&mut self, line: u64, node: &str, how: Removal) {
+        // A write that is still on its way to the disk is not lost by another that gets there first.
+        let has_had_it =
+            self.holders.remove(node) || how != Removal::Truncation && self.vouchers.contains(node);
+        if has_had_it {
+            self.note(
+                line,
+                Claim::Removed {
+                    node: node.into(),
+                    how,
+                },
+            );
+        }
+    }
+
+    fn follow(
+        &mut self,
+        reader: &Reader,
+        Happened {
+            event,
+            transition,
+            commit,
+            ..
+        }: &Happened,
+    ) {
+        let (node, line, is_raft) = (reader.subject(event), event.line, reader.cluster.is_raft());
+        let Entry { index, term, .. } = self.entry;
+        // What a snapshot has is not known.
+        let disk = reader.disk(&event.by).filter(|it| it.snapshot.index < index);
+        if let (Some(Transition::Elected(won)), Some(disk)) = (*transition, disk)
+            && is_raft
+            && won > term
+            && reader.cluster.has(LOG)
+            && !self.holders.contains(node)
+        {
+            let voters = reader.voters_for(&event.by, won);
+            let holders = voters
+                .iter()
+                .filter(|it| self.holders.contains(*it))
+                .cloned()
+                .collect();
+            let last = (disk.last().index, disk.last().term);
+            self.note(
+                line,
+                Claim::Elected {
+                    node: node.into(),
+                    term: won,
+                    last,
+                    voters,
+                    holders,
+                },
+            );
+        }
+        let shown = event.entries().iter().find(|it| it.index == index);
+        let is_own = shown.map(|it| self.is(it, is_raft));
+        // An entry of an earlier term is a leftover, which ours is about to replace.
+        if let Some(other) =
+            shown.filter(|it| is_own == Some(false) && (it.term >= term || event.kind == Kind::Apply))
+        {
+            self.note(
+                line,
+                Claim::Replaced {
+                    node: node.into(),
+                    term: other.term,
+                },
+            );
+        }
+        if *commit >= index && self.at_answer.is_none() {
+            self.committed
+                .get_or_insert_with(|| (line, Claim::Committed { node: node.into() }));
+        }
+        let is_gone =
+            is_own == Some(false) || reader.cluster.has(LOG) && disk.is_some_and(|it| it.at(index).is_none());
+        match event.kind {
+            Kind::Start | Kind::Stored if is_own == Some(true) => {
+                self.holders.insert(node.into());
+            }
+            Kind::Start if is_gone => self.remove(line, node, Removal::Restart),
+            Kind::Stored if is_gone => self.remove(line, node, Removal::Truncation),
+            Kind::Wipe => self.remove(line, node, Removal::Wipe),
+            Kind::Ack if event.term == Some(term) => {
+                let last = event.last.map_or(0, |it| it.index);
+                let first = if is_raft { 0 } else { event.first.unwrap_or(last) };
+                self.vouchers
+                    .extend((first..=last).contains(&index).then(|| node.into()));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Follows one write, line by line.
+#[derive(Default)]
+pub struct Trail {
+    reader: Reader,
+    write: std::ops::Range<u64>,
+    read_ended: u64,
+    read_at: Option<String>,
+    applied_there: Option<(u64, Claim)>,
+    candidates: Vec<Candidate>,
+    count: usize,
+}
+
+impl Trail {
+    /// For a write that was under way at these times, and a read that missed it. All three times must have a clock line.
+    pub fn new(write: std::ops::Range<u64>, read_ended: u64, read_at: Option<&str>) -> Trail {
+        Trail {
+            write,
+            read_ended,
+            read_at: read_at.map(str::to_owned),
+            ..Trail::default()
+        }
+    }
+
+    /// Takes the next line, with its line break.
+    pub fn line(&mut self, line: &[u8]) {
+        if self.reader.time >= Some(self.read_ended) {
+            return;
+        }
+        let happened = self.reader.line(line);
+        let (reader, cluster) = (&self.reader, &self.reader.cluster);
+        for it in self
+            .candidates
+            .iter_mut()
+            .filter(|_| reader.time >= Some(self.write.end))
+        {
+            it.at_answer
+                .get_or_insert_with(|| [&it.holders, &it.vouchers].map(|it| it.iter().cloned().collect()));
+        }
+        let Some(happened) = happened else { return };
+        let (event, node) = (&happened.event, reader.subject(&happened.event));
+        let is_under_way = reader.time.is_some_and(|it| self.write.contains(&it));
+        for entry in event
+            .entries()
+            .iter()
+            .filter(|it| is_under_way && matches!(it.content, Content::Command(_)))
+        {
+            // Two leaders of one term give one position two commands.
+            let first = cluster.entries.contents.get(&entry.position());
+            let is_new = first.is_some_and(|it| it.1 == event.line || it.0 != entry.content);
+            if is_new && !self.candidates.iter().any(|it| it.is(entry, cluster.is_raft())) {
+                self.count += 1;
+                self.candidates
+                    .extend((self.count <= CANDIDATES_MAX).then(|| Candidate {
+                        entry: entry.clone(),
+                        line: event.line,
+                        holders: BTreeSet::new(),
+                        vouchers: BTreeSet::new(),
+                        committed: None,
+                        at_answer: None,
+                        later: Vec::new(),
+                    }));
+            }
+        }
+        self.candidates
+            .iter_mut()
+            .for_each(|it| it.follow(reader, &happened));
+        if self.read_at.as_deref() == Some(node) && matches!(event.kind, Kind::Apply | Kind::Start) {
+            let claim = |it: &Entry| Claim::ReaderApplied {
+                node: node.into(),
+                index: it.index,
+            };
+            self.applied_there = event.entry.as_ref().map(|it| (event.line, claim(it)));
+        }
+    }
+
+    /// What the trace shows, each with the line that does so if there is one.
+    pub fn claims(&self) -> Vec<(Option<u64>, Claim)> {
+        if self.reader.time < Some(self.read_ended) {
+            return vec![(None, Claim::Untimed)];
+        }
+        // An entry that nobody had committed is lost in any correct run, and is hardly the one that got an answer.
+        let likeliest = self
+            .candidates
+            .iter()
+            .min_by_key(|it| (it.committed.is_none(), it.later.is_empty()));
+        let Some(chosen) = likeliest.filter(|_| self.count <= CANDIDATES_MAX) else {
+            return vec![(
+                None,
+                Claim::Unlinked {
+                    candidates: self.count,
+                },
+            )];
+        };
+        let linked = Claim::Linked {
+            entry: (chosen.entry.index, chosen.entry.term),
+            candidates: self.count,
+            harmed: self.candidates.iter().filter(|it| !it.later.is_empty()).count(),
+        };
+        let placed = |it: &(u64, Claim)| (Some(it.0), it.1.clone());
+        let mut claims = vec![(Some(chosen.line), linked)];
+        claims.extend(chosen.committed.as_ref().map(placed));
+        let ([stored, acknowledged], cluster) =
+            (chosen.at_answer.clone().unwrap_or_default(), &self.reader.cluster);
+        claims.extend(
+            cluster
+                .has(LOG)
+                .then_some((None, Claim::Stored { nodes: stored })),
+        );
+        claims.extend(
+            cluster
+                .has(ACK)
+                .then_some((None, Claim::Acknowledged { nodes: acknowledged })),
+        );
+        claims.extend(chosen.later.iter().map(placed));
+        if chosen.later.is_empty() {
+            claims.push((None, Claim::Unharmed));
+            claims.extend(self.applied_there.as_ref().map(placed));
+        }
+        claims
+    }
+
+    /// A claim in whole sentences.
+    pub fn sentence(&self, claim: &Claim) -> String {
+        words::claim(claim, self.reader.term_word())
+    }
+}

@@ -1,0 +1,171 @@
+//! The data for the picture of each node's log: from the trace, or else from the statuses.
+
+mod missed_write;
+mod statuses;
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader};
+use std::path::Path;
+
+use partita_consensus::explain::{Frame, Frames};
+use serde::{Deserialize, Serialize};
+
+use self::missed_write::MissedWrite;
+use super::seconds;
+use crate::load_run::{Run, read_json};
+use crate::run::{CIRCUMSTANCES_FILE, TRACE_FILE};
+use crate::{columns, compression, display};
+
+/// How large the compressed frames may be.
+const BYTES_MAX: usize = 250_000;
+const SENTENCE_CHARS_MAX: usize = 600;
+
+#[derive(Default, Serialize)]
+pub(crate) struct ReplicatedLog {
+    is_traced: bool,
+    term_word: &'static str,
+    /// How many frames there would be without a limit.
+    events: u64,
+    invariants: Vec<Invariant>,
+    /// Sentences on a write that a read has missed, each with its line of the trace.
+    trail: Vec<(Option<u64>, String)>,
+    /// The index of the entry that they follow.
+    followed: Option<u64>,
+    /// What could not be read.
+    notes: Vec<String>,
+    /// Compressed.
+    frames: String,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Invariant {
+    name: String,
+    #[serde(default)]
+    lines: Vec<u64>,
+}
+
+#[derive(Deserialize)]
+struct Circumstances {
+    #[serde(default)]
+    broken_invariants: Vec<Invariant>,
+}
+
+impl ReplicatedLog {
+    /// `None` if the nodes have said nothing of a log.
+    pub(crate) fn of(run: &Run) -> Option<ReplicatedLog> {
+        let directory = Some(&*run.directory).filter(|it| run.plan.is_some() && !it.as_os_str().is_empty());
+        let (write, mut notes) = (MissedWrite::of(run), Vec::new());
+        if let Some(trace) = directory.and_then(|it| compression::find(&it.join(TRACE_FILE))) {
+            match ReplicatedLog::of_trace(&trace, write.as_ref()) {
+                Ok(log) if log.is_traced => return Some(log),
+                Ok(log) => notes = log.notes,
+                Err(error) => notes.push(format!("The trace is left out, since it can't be read: {error}.")),
+            }
+        }
+        let frames = statuses::frames(run, directory, &mut notes);
+        (!frames.is_empty() || !notes.is_empty()).then(|| ReplicatedLog {
+            term_word: "term",
+            events: frames.len() as u64,
+            trail: write.map_or(Vec::new(), |it| {
+                it.around([(
+                    None,
+                    "Without a trace, nothing links the write to an entry of the log.".into(),
+                )])
+            }),
+            notes,
+            frames: packed(frames),
+            ..ReplicatedLog::default()
+        })
+    }
+
+    fn of_trace(trace: &Path, write: Option<&MissedWrite<'_>>) -> io::Result<ReplicatedLog> {
+        let mut log = ReplicatedLog::default();
+        match read_json::<Circumstances>(&trace.with_file_name(CIRCUMSTANCES_FILE)) {
+            Ok(stored) => log.invariants = stored.map_or(Vec::new(), |it| it.broken_invariants),
+            Err(error) => log
+                .notes
+                .push(format!("Broken invariants are not marked: {error}.")),
+        }
+        log.invariants.retain(|it| !it.lines.is_empty());
+        if let Some(write) = write {
+            let mut trail = write.trail();
+            each_line(trace, |it| trail.line(it))?;
+            let claims = trail.claims();
+            log.followed = claims.iter().find_map(|it| missed_write::index(&it.1));
+            log.trail = write.around(
+                claims
+                    .iter()
+                    .map(|it| (it.0, display::clip(&trail.sentence(&it.1), SENTENCE_CHARS_MAX))),
+            );
+        }
+        let of_invariants = log.invariants.iter().flat_map(|it| it.lines.iter().copied());
+        let mut frames = Frames::marking(
+            of_invariants
+                .chain(log.trail.iter().filter_map(|it| it.0))
+                .collect(),
+        );
+        each_line(trace, |it| frames.line(it))?;
+        log.notes.extend(
+            frames
+                .malformed()
+                .map(|it| format!("The trace can't be read from line {it} on.")),
+        );
+        Ok(ReplicatedLog {
+            is_traced: frames.kept.iter().any(|it| !it.nodes.is_empty()),
+            term_word: frames.term_word(),
+            events: frames.events,
+            frames: packed(frames.kept),
+            ..log
+        })
+    }
+
+    /// About how much of the page it takes.
+    pub(super) fn bytes(&self) -> usize {
+        self.frames.len()
+    }
+}
+
+fn each_line(path: &Path, mut take: impl FnMut(&[u8])) -> io::Result<()> {
+    let (mut text, mut line) = (
+        BufReader::new(compression::Lines::of(File::open(path)?)?),
+        Vec::new(),
+    );
+    while text.read_until(b'\n', &mut line)? > 0 {
+        take(&line);
+        line.clear();
+    }
+    Ok(())
+}
+
+/// As many frames as fit, each with the states that differ from the one before.
+fn packed(mut frames: Vec<Frame>) -> String {
+    loop {
+        let mut before: &[_] = &[];
+        let rows = Vec::from_iter(frames.iter().map(|it| {
+            let changed = it
+                .nodes
+                .iter()
+                .enumerate()
+                .filter(|(at, state)| before.get(*at) != Some(*state));
+            let changed = Vec::from_iter(changed.map(|it| &**it.1));
+            before = &it.nodes;
+            let what = display::clip(&it.what, SENTENCE_CHARS_MAX);
+            (
+                it.line,
+                it.time.map(seconds),
+                &it.node,
+                what,
+                it.indexes,
+                it.is_notable,
+                changed,
+            )
+        }));
+        // Numbers and strings always have a JSON form.
+        let text = columns::compress(&serde_json::to_string(&rows).unwrap_or_default());
+        if text.len() <= BYTES_MAX {
+            return text;
+        }
+        let lowest = frames.iter().map(|it| it.rank).min();
+        frames.retain(|it| Some(it.rank) > lowest);
+    }
+}
