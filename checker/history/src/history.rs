@@ -164,6 +164,7 @@ pub struct History {
     pub nemesis: Vec<(u32, String)>,
     /// By the number and the phase of a fault.
     pub(crate) losses: BTreeMap<(u64, crate::FaultPhase), Vec<crate::disk_loss::DiskLoss>>,
+    pub(crate) spans: BTreeMap<(u64, crate::FaultPhase), Vec<crate::fault_span::FaultSpan>>,
     pub(crate) dialect: Dialect,
     events: u32,
     /// The time of the last event of a client, and whether one was ever less than that before it.

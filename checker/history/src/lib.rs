@@ -19,6 +19,8 @@ mod cause;
 #[doc(hidden)]
 pub mod disk_loss;
 pub mod event;
+#[doc(hidden)]
+pub mod fault_span;
 pub mod format;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;

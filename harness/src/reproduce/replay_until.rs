@@ -120,7 +120,7 @@ fn gather(run_dir: PathBuf, original: &Path, nodes: &[String], until: Until) -> 
         let count = lines.iter().filter(|it| near.contains(&it.0)).count();
         events.extend(last(lines, count.max(1)));
     }
-    let faults = timed_logs::fault_lines(&history.faults, unsigned(*near.start())..=unsigned(now));
+    let faults = timed_logs::fault_lines(&history, unsigned(*near.start())..=unsigned(now));
     events.extend(
         faults
             .into_iter()

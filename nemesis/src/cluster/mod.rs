@@ -5,6 +5,7 @@ mod corrupted_nodes;
 pub mod diagnostics;
 #[doc(hidden)]
 pub mod hits;
+mod link_faults;
 mod lives;
 mod milestones;
 mod node_names;
@@ -39,7 +40,7 @@ pub use self::node_names::check_names;
 pub use self::restarts::NodeChange;
 pub(crate) use self::twin::Twin;
 use crate::namespaces::NetnsThread;
-use crate::network::{Endpoint, Interference, Link, LinkFault, Netns, Network, PortRole, Proxy};
+use crate::network::{Endpoint, Link, Netns, Network, PortRole, Proxy};
 use crate::node::{AttachedNode, CommandSpec, LocalNode, Node, OsError, ProcessState, UnexpectedExit};
 use crate::sandbox::{NetworkKind, Sandbox};
 use crate::shape::CLIENTS;
@@ -125,6 +126,7 @@ pub struct Cluster {
     pub(crate) imposed: Mutex<BTreeMap<u64, Instant>>,
     /// What the disks lost under each fault, until that is recorded.
     pub(crate) disk_losses: Mutex<BTreeMap<u64, Vec<DiskLoss>>>,
+    spans: Mutex<link_faults::Spans>,
     pub(crate) stalls: Mutex<Vec<hits::Stalled>>,
     pub(crate) breakpoint_gap: Mutex<Option<String>>,
     /// How many faults were healed.
@@ -219,6 +221,7 @@ impl Cluster {
             milestones: milestones::Milestones::default(),
             imposed: Mutex::default(),
             disk_losses: Mutex::default(),
+            spans: Mutex::default(),
             stalls: Mutex::default(),
             breakpoint_gap: Mutex::default(),
             healings: AtomicU64::new(0),
@@ -445,43 +448,6 @@ impl Cluster {
             exits.map(move |exit| format!("{} ({exit})", self.names[node]))
         };
         (0..self.len()).flat_map(of_node).collect()
-    }
-
-    /// Begins to interfere with links on behalf of a fault; returns once it is in force. Each fault is undone by
-    /// itself, whatever others do to the same links.
-    pub async fn impose(
-        &self,
-        fault: u64,
-        interference: Interference,
-        links: BTreeSet<Link>,
-    ) -> Result<(), ClusterError> {
-        self.impose_seeded(fault, fault, interference, links).await
-    }
-
-    /// Like [`impose`](Cluster::impose), with a seed that decides which packets are hit.
-    pub async fn impose_seeded(
-        &self,
-        fault: u64,
-        seed: u64,
-        interference: Interference,
-        links: BTreeSet<Link>,
-    ) -> Result<(), ClusterError> {
-        let force = LinkFault {
-            ports: crate::network::Ports::All,
-            interference,
-            fault,
-            seed,
-        };
-        self.imposed.lock().insert(fault, Instant::now());
-        self.network
-            .impose(force, links)
-            .await
-            .map_err(ClusterError::Network)
-    }
-
-    /// Undoes what one fault does to links, and nothing else. Returns the links.
-    pub async fn lift(&self, fault: u64) -> Result<BTreeSet<Link>, ClusterError> {
-        self.network.lift(fault).await.map_err(ClusterError::Network)
     }
 
     /// When a fault last began to interfere with links or struck, if it ever did. It takes a moment from then.

@@ -38,7 +38,12 @@ pub(super) async fn inject(hit: Hit<'_>, interference: Interference) -> Injectio
     let mut first = None;
     if course == Course::LagFirst {
         let (lagging, _) = links::handover(&Draw::new(cluster.len(), &hit.leaders, None, hit.seed))?;
+        cluster.follow_spans(id | FIRST_CUT, id, &lagging.nodes);
         first = Some(cut_until_lagging(cluster, id | FIRST_CUT, lagging.links).await);
+    }
+    // Flapping links are told as one span.
+    if course != Course::Flapping {
+        cluster.follow_spans(id, id, &hit.victims);
     }
     let mut imposed = cluster.impose(id, interference, hit.links.clone()).await;
     // Only now, so that there is no moment between the two cuts.

@@ -52,6 +52,7 @@ pub(super) fn inject(
         let (cluster, id, links) = (hit.cluster, hit.id, hit.links.clone());
         let interference = draw(&mut random(hit.seed, hit.name), hit.settings);
         let period = cluster.network().begin_period(&links);
+        cluster.follow_spans(id, id, &hit.victims);
         let imposed = cluster
             .impose_seeded(id, hit.seed, interference, links.clone())
             .await;

@@ -15,7 +15,7 @@ use value_buffer::Slot;
 use super::byte_reader::RelativeError;
 use super::history_builder::{Builder, TRANSACTION, is_nemesis, is_remark, is_the_nemesis, is_transaction};
 use super::kafka_fields;
-use crate::disk_loss::DiskLoss;
+use crate::fault_span::FaultDetails;
 use crate::history::Record;
 use crate::{EventType, FaultEvent, FaultValue, Value};
 
@@ -34,7 +34,7 @@ pub(super) enum Parsed<'a> {
     Fault {
         index: Option<u64>,
         fault: FaultEvent,
-        losses: Vec<DiskLoss>,
+        details: FaultDetails,
     },
     /// An event of a process that is not a client, with its function.
     Other(Option<&'a str>),
@@ -81,7 +81,11 @@ impl Parsed<'_> {
                 builder.add_op(index, record)
             }
             Parsed::Remark { name, kind } => builder.add_remark(name, kind),
-            Parsed::Fault { index, fault, losses } => builder.add_fault(index, fault, losses),
+            Parsed::Fault {
+                index,
+                fault,
+                details,
+            } => builder.add_fault(index, fault, details),
             Parsed::Note => {
                 builder.remarks += 1;
                 builder.add_other()
@@ -212,7 +216,7 @@ impl Reader {
             }
             (Process::Named | Process::Nemesis, Kind::Fault) => {
                 let line: FaultLine<FaultValue> = serde_json::from_slice(text).map_err(mistake)?;
-                let more: FaultLine<Losses> = serde_json::from_slice(text).map_err(mistake)?;
+                let more: FaultLine<FaultDetails> = serde_json::from_slice(text).map_err(mistake)?;
                 Ok(Parsed::Fault {
                     index,
                     fault: FaultEvent {
@@ -221,7 +225,7 @@ impl Reader {
                         f: line.f,
                         value: line.value,
                     },
-                    losses: more.value.disk_losses,
+                    details: more.value,
                 })
             }
         }
@@ -280,13 +284,6 @@ impl Fields {
 struct FaultLine<V> {
     f: String,
     value: V,
-}
-
-/// The member of a fault's value that [`FaultValue`] lacks.
-#[derive(Deserialize)]
-struct Losses {
-    #[serde(default)]
-    disk_losses: Vec<DiskLoss>,
 }
 
 fn somewhere(message: String) -> RelativeError {

@@ -21,6 +21,7 @@ use super::json_splitter::{is_comment, without_comments};
 use super::parallel_read_ahead::Blocks;
 use super::{Format, Options, jepsen_json, records};
 use crate::disk_loss::DiskLoss;
+use crate::fault_span::FaultDetails;
 use crate::{Event, FaultEvent, FaultValue, History};
 
 pub use super::{LINE_BYTES_MAX, ReadError};
@@ -125,16 +126,33 @@ pub fn write(mut output: impl Write, event: &Event) -> io::Result<()> {
 /// # Errors
 /// Those of `output`.
 #[doc(hidden)]
-pub fn write_fault(mut output: impl Write, event: &FaultEvent, disk_losses: &[DiskLoss]) -> io::Result<()> {
+pub fn write_fault(output: impl Write, event: &FaultEvent, disk_losses: &[DiskLoss]) -> io::Result<()> {
+    let details = FaultDetails {
+        disk_losses: disk_losses.to_vec(),
+        ..FaultDetails::default()
+    };
+    write_fault_with(output, event, &details)
+}
+
+/// The same, with all its details.
+///
+/// # Errors
+/// Those of `output`.
+#[doc(hidden)]
+pub fn write_fault_with(
+    mut output: impl Write,
+    event: &FaultEvent,
+    details: &FaultDetails,
+) -> io::Result<()> {
     let line = FaultLine {
         index: event.index,
         time: event.time,
         process: "nemesis",
         kind: "fault",
         f: &event.f,
-        value: WithLosses {
+        value: WithDetails {
             value: &event.value,
-            disk_losses,
+            details,
         },
     };
     serde_json::to_writer(&mut output, &line)?;
@@ -149,15 +167,15 @@ struct FaultLine<'a> {
     #[serde(rename = "type")]
     kind: &'a str,
     f: &'a str,
-    value: WithLosses<'a>,
+    value: WithDetails<'a>,
 }
 
 #[derive(Serialize)]
-struct WithLosses<'a> {
+struct WithDetails<'a> {
     #[serde(flatten)]
     value: &'a FaultValue,
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    disk_losses: &'a [DiskLoss],
+    #[serde(flatten)]
+    details: &'a FaultDetails,
 }
 
 #[cfg(test)]

@@ -24,6 +24,6 @@ impl History {
     /// Replaces the faults with those of another history.
     #[doc(hidden)]
     pub fn take_faults_of(&mut self, other: History) {
-        (self.faults, self.losses) = (other.faults, other.losses);
+        (self.faults, self.losses, self.spans) = (other.faults, other.losses, other.spans);
     }
 }

@@ -32,7 +32,7 @@ pub(crate) fn measure(
             .extend(is_cluster.then(|| (OUTAGE.into(), format!("not measured, since {why}"))));
         return Ok(None);
     }
-    let mut impairments = impairments::of(plan, &history.faults);
+    let mut impairments = impairments::of(plan, history);
     for (&node, times) in &observed.hindrances.down {
         impairments.extend(times.iter().map(|time| Impairment {
             during: time.clone(),

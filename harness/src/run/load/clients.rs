@@ -102,7 +102,7 @@ async fn work_under_faults(
             std::future::pending().await
         }
     };
-    let (mut saved, mut early) = (Ok(()), None);
+    let (mut saved, mut early, mut stopped_at) = (Ok(()), None, None);
     observed.ended = tokio::select! {
         biased;
         () = run.progress.show(|| (recorder.now(), recorder.counts())) => unreachable!("progress is shown until the load ends"),
@@ -126,6 +126,7 @@ async fn work_under_faults(
         alarm = online.alarm(), if stops => {
             // Clients begin nothing new, but faults stay in force until the nodes' state is saved.
             stop.send_replace(true);
+            stopped_at = Some(recorder.now());
             saved = save_violation(run, live, &alarm).await;
             EndReason::Violation
         }
@@ -135,7 +136,12 @@ async fn work_under_faults(
             EndReason::Unknown
         }
     };
-    observed.load_seconds = recorder.now() as f64 / 1e9;
+    let now = recorder.now();
+    observed.fact(
+        partita_reports::run::LOAD_ENDED,
+        format!("{} ms", stopped_at.unwrap_or(now).div_ceil(1_000_000)),
+    );
+    observed.load_seconds = now as f64 / 1e9;
     observed.load = recorder.counts();
     events.into_iter().for_each(NodeEvents::finish);
     stop.send_replace(true);
@@ -234,8 +240,7 @@ fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
             for node in value.nodes.iter().filter(|_| value.phase == FaultPhase::Healed) {
                 clients.operations.read_cold_keys_at(node);
             }
-            let losses = cluster.take_disk_losses(value.id);
-            recorder.fault(fault, value, &losses);
+            recorder.fault(fault, value, Some(&cluster));
         }),
         clock: Arc::new(move || clock.now()),
     }

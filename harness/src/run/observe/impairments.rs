@@ -2,24 +2,42 @@
 
 use std::collections::BTreeMap;
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History};
 use partita_nemesis::fault::{self, Capability};
 
 use crate::check::liveness::Impairment;
 use crate::plan::Plan;
 
-pub(crate) fn of(plan: &Plan, events: &[FaultEvent]) -> Vec<Impairment> {
-    let in_phase = |phase| events.iter().filter(move |it| it.value.phase == phase);
+pub(crate) fn of(plan: &Plan, history: &History) -> Vec<Impairment> {
+    let in_phase = |phase| history.faults.iter().filter(move |it| it.value.phase == phase);
     let healings = BTreeMap::from_iter(in_phase(FaultPhase::Healed).map(|it| (it.value.id, it)));
     let shapes = BTreeMap::from_iter(plan.faults.iter().map(|it| (it.id, it.shape.as_str())));
     let of_fault = |it: &FaultEvent| {
         let id = &it.value.id;
-        of_fault(plan, shapes.get(id).unwrap_or(&""), it, healings.get(id).copied())
+        let began = history
+            .fault_spans(it)
+            .first
+            .first()
+            .map_or(it.value.started, |first| first.imposed.0);
+        of_fault(
+            plan,
+            shapes.get(id).unwrap_or(&""),
+            began,
+            it,
+            healings.get(id).copied(),
+        )
     };
     in_phase(FaultPhase::Injected).flat_map(of_fault).collect()
 }
 
-fn of_fault(plan: &Plan, shape: &str, injected: &FaultEvent, healed: Option<&FaultEvent>) -> Vec<Impairment> {
+/// `began` is the time of its first step.
+fn of_fault(
+    plan: &Plan,
+    shape: &str,
+    began: u64,
+    injected: &FaultEvent,
+    healed: Option<&FaultEvent>,
+) -> Vec<Impairment> {
     let (value, fault) = (
         &injected.value,
         fault::find_with(plan.target.facts().faults, &injected.f),
@@ -32,7 +50,7 @@ fn of_fault(plan: &Plan, shape: &str, injected: &FaultEvent, healed: Option<&Fau
         ..Impairment::default()
     };
     let has_steps = fault.is_some_and(|it| it.shape_facts(shape).has_steps);
-    let mut all = Vec::from_iter(has_steps.then(|| of_all(value.started..injected.time)));
+    let mut all = Vec::from_iter(has_steps.then(|| of_all(began..injected.time)));
     if value.outcome == Some(FaultOutcome::Skipped) {
         return all;
     }

@@ -7,8 +7,9 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use partita_checker::run::OutageTracker;
-use partita_history::disk_loss::DiskLoss;
+use partita_history::fault_span::FaultDetails;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
+use partita_nemesis::Cluster;
 use partita_reports::run::NODES_FILE;
 use tokio::time::Instant;
 
@@ -105,7 +106,7 @@ impl Recorder {
         (event.index, event.time) = (inner.index, self.now());
         inner.outages.note(&event);
         let event = Event::Op(event);
-        inner.write(&event, &[])?;
+        inner.write(&event, &FaultDetails::default())?;
         match event {
             Event::Op(event) => Ok(event),
             _ => unreachable!("it is an operation's"),
@@ -113,8 +114,12 @@ impl Recorder {
     }
 
     /// Records a phase of a fault. The nemesis has to heal the fault even if this fails, so the error is kept for
-    /// [`Recorder::broken`].
-    pub(crate) fn fault(&self, f: &str, value: FaultValue, losses: &[DiskLoss]) {
+    /// [`Recorder::broken`]. If the fault has acted on a cluster, that gives its details.
+    pub(crate) fn fault(&self, f: &str, value: FaultValue, on: Option<&Cluster>) {
+        let details = on.map_or_else(FaultDetails::default, |cluster| FaultDetails {
+            disk_losses: cluster.take_disk_losses(value.id),
+            spans: cluster.take_spans(value.id, self.start),
+        });
         let mut inner = lock(&self.inner);
         let inner = &mut *inner;
         let event = FaultEvent {
@@ -124,7 +129,7 @@ impl Recorder {
             value,
         };
         let written = inner
-            .write(&Event::Fault(event), losses)
+            .write(&Event::Fault(event), &details)
             .and_then(|()| inner.faults.write_all(&inner.line));
         if let Err(error) = written {
             inner.broken.get_or_insert(error.to_string());
@@ -149,13 +154,13 @@ impl Recorder {
 
 impl Inner {
     /// No line may follow one that is incomplete.
-    fn write(&mut self, event: &Event, losses: &[DiskLoss]) -> io::Result<()> {
+    fn write(&mut self, event: &Event, details: &FaultDetails) -> io::Result<()> {
         if let Some(broken) = &self.broken {
             return Err(io::Error::other(broken.clone()));
         }
         self.line.clear();
         match event {
-            Event::Fault(fault) => jsonl::write_fault(&mut self.line, fault, losses)?,
+            Event::Fault(fault) => jsonl::write_fault_with(&mut self.line, fault, details)?,
             _ => jsonl::write(&mut self.line, event)?,
         }
         self.index += 1;

@@ -72,7 +72,7 @@ pub(crate) fn annotate(
             text: without_time(&line.text).to_owned(),
         });
     }
-    for (time_us, text) in fault_lines(&history.faults, diagram.from_us..=diagram.to_us) {
+    for (time_us, text) in fault_lines(history, diagram.from_us..=diagram.to_us) {
         let text = match time_us < diagram.from_us {
             true => format!("since {:.3} ms: {text}", time_us as f64 / 1e3),
             false => text,

@@ -5,7 +5,7 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
+use partita_history::{FaultOutcome, FaultPhase, History};
 use partita_target::LOG_TIMES;
 use serde::Deserialize;
 
@@ -79,26 +79,24 @@ pub(crate) fn log_lines(
 }
 
 /// The faults that began or ended in a span, and those that were in force at its start. Times are microseconds of the run.
-pub(crate) fn fault_lines(faults: &[FaultEvent], span: RangeInclusive<u64>) -> Vec<(u64, String)> {
-    // An event is recorded after its probe, and says when it began.
-    let time = |fault: &FaultEvent| fault.value.started / 1_000;
-    let is_over = |id| {
-        let mut ends = faults.iter().filter(|it| it.value.phase == FaultPhase::Healed);
-        ends.any(|end| end.value.id == id && time(end) < *span.start())
-    };
-    let took = faults
+pub(crate) fn fault_lines(history: &History, span: RangeInclusive<u64>) -> Vec<(u64, String)> {
+    let took = history
+        .faults
         .iter()
-        .filter(|it| it.value.outcome == Some(FaultOutcome::Took));
-    let lines = took.filter(|it| time(it) <= *span.end()).filter_map(|fault| {
-        let (value, name) = (&fault.value, &fault.f);
-        let text = match value.phase {
-            _ if time(fault) < *span.start() && is_over(value.id) => return None,
-            FaultPhase::Injected => format!("{name} {}", value.what),
-            _ => format!("end of {name} {}", value.what),
-        };
-        Some((time(fault), text))
-    });
-    lines.collect()
+        .filter(|it| (it.value.phase, it.value.outcome) == (FaultPhase::Injected, Some(FaultOutcome::Took)));
+    let mut lines = Vec::new();
+    for fault in took {
+        for (own, what) in history.fault_spans(fault).described(&fault.value.what) {
+            let lifted = own.lifted.map(|it| it.0 / 1_000);
+            if lifted.is_none_or(|at| at >= *span.start()) {
+                lines.push((own.imposed.0 / 1_000, format!("{} {what}", fault.f)));
+                lines.extend(lifted.map(|at| (at, format!("end of {} {what}", fault.f))));
+            }
+        }
+    }
+    lines.retain(|it| it.0 <= *span.end());
+    lines.sort_by_key(|it| it.0);
+    lines
 }
 
 #[cfg(test)]

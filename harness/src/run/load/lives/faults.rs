@@ -286,10 +286,9 @@ fn nemesis(live: &LiveCluster, step: &FaultStep) -> schedule::Nemesis {
             (FaultPhase::Injected, Some(FaultOutcome::Skipped)) => {}
             _ => {
                 if let Some(planned) = lock(&planned).take() {
-                    recorder.fault(fault, planned, &[]);
+                    recorder.fault(fault, planned, None);
                 }
-                let losses = cluster.take_disk_losses(value.id);
-                recorder.fault(fault, value, &losses);
+                recorder.fault(fault, value, Some(&cluster));
             }
         }),
         clock: Arc::new(move || clock.now()),

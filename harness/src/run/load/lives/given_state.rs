@@ -187,7 +187,7 @@ impl Life<'_> {
                 effect: None,
                 evidence: if is_plan { "" } else { evidence }.to_owned(),
             };
-            recorder.fault(fault, value, &[]);
+            recorder.fault(fault, value, None);
         }
     }
 }
