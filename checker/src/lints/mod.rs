@@ -31,7 +31,7 @@ pub enum FindingKind {
     TimeBackwards,
     /// A write completed with another value than it was invoked with.
     OtherValueCompleted,
-    /// Every read of a key found null, although something was written there.
+    /// Every read found null, even of a key to which something was written.
     OnlyNullReads,
     /// No successful operation returned a result.
     NothingSeen,

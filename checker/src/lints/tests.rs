@@ -227,6 +227,12 @@ fn tests_that_can_find_little() {
         "{findings:?}"
     );
     assert!(!FindingKind::OnlyNullReads.is_mistake());
+    let elsewhere = [&null[..], &["1 invoke read null \"key\":\"y\"", "1 ok read 2"]].concat();
+    assert!(
+        found("register", &elsewhere)
+            .iter()
+            .all(|it| it.kind != FindingKind::OnlyNullReads)
+    );
     let blind = [
         "0 invoke write 1",
         "1 invoke write 2",
@@ -263,20 +269,25 @@ fn tests_that_can_find_little() {
 fn of_a_large_history_rarely_used_keys_and_unknown_outcomes_are_reported() {
     let mut lines = Vec::new();
     for i in 0..60 {
-        let key = if i == 7 { "y" } else { "x" };
+        let key = match i {
+            7 | 8 => "y",
+            9 => "cold",
+            _ => "x",
+        };
         lines.push(format!("{i} invoke write {i} \"key\":\"{key}\""));
         lines.push(format!("{} invoke read null \"key\":\"{key}\"", 100 + i));
         lines.push(format!("{} ok read {i}", 100 + i));
+        lines.extend((key != "x").then(|| format!("{i} ok write {i}")));
     }
     let findings = found("register", &lines.iter().map(String::as_str).collect::<Vec<_>>());
     let rare = the(FindingKind::HardlyUsedKeys, &findings);
     assert!(
         rare.text
-            .starts_with("1 of 2 keys have fewer than 10 operations that ended ok (y)"),
+            .starts_with("1 of 3 keys have fewer than 10 operations that ended ok (y)"),
         "{rare:?}"
     );
     let unknown = the(FindingKind::MostlyUnknown, &findings);
-    assert!(unknown.text.starts_with("60 of 120 operations"), "{unknown:?}");
+    assert!(unknown.text.starts_with("57 of 120 operations"), "{unknown:?}");
     assert!(
         in_short(&findings)
             .unwrap()

@@ -23,7 +23,12 @@ fn of_whole(kind: FindingKind, text: String) -> Finding {
 
 pub(super) fn only_null_reads(test: &LintContext<'_>) -> Option<Finding> {
     let is_ok = |row: &Row<'_>, f: &str| row.outcome() == Outcome::Ok && row.f() == f;
-    if !test.history.functions().contains(&"read") {
+    // One value that was read shows that the client works. A key with only nulls has then lost its data, or was read too early.
+    if !test.history.functions().contains(&"read")
+        || test
+            .rows()
+            .any(|row| is_ok(&row, "read") && !row.output().is_null())
+    {
         return None;
     }
     let mut keys = Vec::new();
@@ -120,9 +125,13 @@ pub(super) fn hardly_used_keys(test: &LintContext<'_>) -> Option<Finding> {
     let keys = &test.keys;
     let is_ok = |id: &&OpId| test.history.row(**id).outcome() == Outcome::Ok;
     let is_rare = |ids: &[OpId]| ids.iter().filter(is_ok).nth(PER_KEY_MIN - 1).is_none();
+    // Beside busy keys, one that is written once is cold on purpose: nothing can hide its loss.
+    let has_busy = keys.iter().any(|(_, ids)| !is_rare(ids));
+    let changes = |id: &&OpId| test.may_change(test.operation(**id));
+    let is_cold = |ids: &[OpId]| has_busy && ids.iter().filter(is_ok).filter(changes).count() <= 1;
     let rare: Vec<_> = keys
         .iter()
-        .filter_map(|(key, ids)| key.filter(|_| is_rare(ids)))
+        .filter_map(|(key, ids)| key.filter(|_| is_rare(ids) && !is_cold(ids)))
         .collect();
     let (count, of) = (rare.len(), keys.len());
     (all >= BY_HAND_MAX && count > 0).then(|| Finding {

@@ -81,12 +81,20 @@ fn lint(summary: &mut Summary, history: &History, check: &Analysis) {
         return;
     };
     let mut findings = partita_checker::lint(history, model, &Options::default());
-    // Our own clients know from each system's source which errors are definite. The linter guesses from their text.
+    // Our own clients record what they read, and know from each system's source which errors are definite. The linter only guesses.
     let is_built_in = partita_targets::find(&summary.target).is_some();
-    findings.retain(|finding| !is_built_in || finding.kind != FindingKind::IndeterminateFail);
-    // Our own workloads repeat values on purpose or not at all.
+    findings.retain(|it| {
+        !is_built_in
+            || !matches!(
+                it.kind,
+                FindingKind::IndeterminateFail | FindingKind::OnlyNullReads
+            )
+    });
+    // Our own workloads choose their keys themselves, and repeat values on purpose or not at all.
     let is_ours = built_in_workload(&summary.workload).is_some();
-    findings.retain(|finding| !is_ours || finding.kind != FindingKind::RepeatedValues);
+    findings.retain(|it| {
+        !is_ours || !matches!(it.kind, FindingKind::RepeatedValues | FindingKind::HardlyUsedKeys)
+    });
     if !findings.is_empty() {
         let texts = findings.iter().map(|it| format!("{}: {}", it.kind, it.text));
         summary
