@@ -1,6 +1,6 @@
 //! Checks each key separately: first the verdict, then minimal counterexamples and their explanations.
 
-use partita_history::{History, KeyGroups};
+use partita_history::{History, KeyGroups, OpId};
 use rayon::iter::{IntoParallelIterator, IntoParallelRefIterator, ParallelIterator};
 
 use super::clearest::{self, Example, Teller};
@@ -31,6 +31,9 @@ const LATE_ROUNDS: u64 = 4;
 /// A key with at most so many operations is judged as soon as it is set up. If it is linearizable, only that is kept: there may
 /// be millions of them.
 const SMALL: usize = 1_000;
+
+/// Of the wrong answers in each of so many equal parts of their time, one is kept.
+const WRONG_ANSWERS_MAX: u64 = 1_000;
 
 /// A history whose keys were judged by themselves, and not yet explained.
 pub(super) struct ByKey<'h> {
@@ -284,6 +287,30 @@ impl ByKey<'_> {
             anomalies,
             inapplicable,
         )
+    }
+
+    /// The operations for `Findings::wrong_answers`.
+    pub(super) fn wrong_answers(&self, stop: &(dyn Fn() -> bool + Sync)) -> Vec<OpId> {
+        let algorithms = self.registration.algorithms(self.options.engine);
+        let mut wrong = Vec::new();
+        for &Key { place, origin, .. } in &self.kept {
+            let KeyOutcome::Violated(violation) = &self.judgements[place].outcome else {
+                continue;
+            };
+            wrong.push(violation.culprit);
+            let ((key, operations), origin) = (self.groups.get(place), self.origins.nth(place, origin));
+            if origin.facts().model != EXTERNAL
+                && !stop()
+                && let Ok(object) = Object::new(self.history, key, operations, origin, algorithms, stop)
+            {
+                wrong.extend(clearest::stale_reads(&object).into_iter().map(|(_, id)| id));
+            }
+        }
+        let ended = |id: OpId| self.history.row(id).completed().map_or(0, |it| it.time);
+        wrong.sort_unstable_by_key(|&id| (ended(id), id));
+        let length = wrong.last().map_or(0, |&last| ended(last) - ended(wrong[0]));
+        wrong.dedup_by_key(|id| ended(*id) / (1 + length / WRONG_ANSWERS_MAX));
+        wrong
     }
 
     /// Explains the violations, and gives for each linearizable key the linearization found.

@@ -1,4 +1,4 @@
-//! Explains the violated keys of a history, and puts the clearest example first.
+//! Explains the violated keys of a history, and puts the clearest example of the worst kind first.
 //!
 //! A read that was stale by microseconds invites doubts about clocks, and often has no fault near it. So among examples that
 //! rest on real time, one with a wide margin is clearer, even if it came later.
@@ -147,19 +147,27 @@ impl Example {
     }
 }
 
-/// The smallest first, unless its margin is narrow; and of its kind, the one with the widest margin.
+/// A loss first. Then the smallest, unless its margin is narrow; and of its kind, the one with the widest margin.
 pub(super) fn sort(examples: &mut [Example]) {
     let is_narrow = |it: &Example| it.margin.is_some_and(|margin| margin < NARROW);
-    examples.sort_by_key(|it| (is_narrow(it), it.anomaly.operations.len()));
+    examples.sort_by_key(|it| (!it.anomaly.is_loss(), is_narrow(it), it.anomaly.operations.len()));
     let alike = (0..examples.len()).filter(|&at| examples[at].anomaly.name == examples[0].anomaly.name);
     if let Some(widest) = alike.min_by_key(|&at| Reverse(examples[at].margin)) {
         examples[..=widest].rotate_right(1);
     }
 }
 
-/// For how long its value had certainly been overwritten when it began, and the read. None if the object is no register.
 fn stalest_read(object: &Object<'_>) -> Option<(u64, OpId)> {
-    let register = RegisterHistory::new(object, &object.entries)?;
+    stale_reads(object)
+        .into_iter()
+        .min_by_key(|&(stale_by, _)| Reverse(stale_by))
+}
+
+/// For how long its value had certainly been overwritten when a read began, and the read. Empty if the object is no register.
+pub(super) fn stale_reads(object: &Object<'_>) -> Vec<(u64, OpId)> {
+    let Some(register) = RegisterHistory::new(object, &object.entries) else {
+        return Vec::new();
+    };
     let row = |id| object.history.row(id);
     let stale = register
         .ops
@@ -172,7 +180,7 @@ fn stalest_read(object: &Object<'_>) -> Option<(u64, OpId)> {
             let overwritten = row(register.ops[overwriter as usize].id).completed()?.time;
             Some((row(read.id).invoked().time.saturating_sub(overwritten), read.id))
         });
-    stale.min_by_key(|&(stale_by, _)| Reverse(stale_by))
+    stale.collect()
 }
 
 #[cfg(test)]

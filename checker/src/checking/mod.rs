@@ -3,6 +3,7 @@
 mod by_key;
 mod clearest;
 pub(crate) mod external;
+mod lost_at_the_leader;
 mod sequential_check;
 pub(crate) mod verdict_sentence;
 pub(crate) mod with_findings;

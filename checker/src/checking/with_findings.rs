@@ -2,7 +2,7 @@
 
 use partita_history::{History, Value};
 
-use super::{Judged, judge_by, with_checker};
+use super::{Judged, Kind, judge_by, lost_at_the_leader, with_checker};
 use crate::eventual;
 use crate::explain::item_fates;
 use crate::findings::{AnomalyCount, Findings};
@@ -118,8 +118,14 @@ impl JudgedCheck<'_> {
         let context = CheckContext::new(check.options, stop);
         let losses = || eventual::Losses::of(judged.analysis(), linearizable.name, check.history, &context);
         let losses = check.wants_permanent_loss.then(losses).flatten();
+        if let Kind::ByKey(by_key) = &judged.0
+            && check.wants_findings
+        {
+            findings.wrong_answers = by_key.wrong_answers(stop);
+        }
         let (mut analysis, witnesses) = judged.explain(stop);
         if let Some(losses) = losses {
+            lost_at_the_leader::rename(&mut analysis, check.history);
             findings.permanent_loss = losses.add_to(&mut analysis, check.history);
         }
         let findings = match check.wants_findings {

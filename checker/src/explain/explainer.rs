@@ -74,7 +74,7 @@ impl<'a> Explainer<'a> {
 
 /// Whether the last operation on an object shows how it ends. A run that stops at its violation leaves faults in force or
 /// operations open, and what is missing then may just be on its way.
-pub(super) fn has_settled(history: &History, last: OpId) -> bool {
+pub(crate) fn has_settled(history: &History, last: OpId) -> bool {
     let end = history.operation(last).invoked.time;
     let in_phase = |phase| history.faults.iter().filter(move |it| it.value.phase == phase);
     let healed = in_phase(FaultPhase::Healed).filter(|it| it.time <= end);

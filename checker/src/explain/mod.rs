@@ -30,6 +30,7 @@ pub(crate) mod write_once_register;
 
 use self::claim::{Claim, Story};
 use self::explainer::Explainer;
+pub(crate) use self::explainer::has_settled;
 use crate::engine::Object;
 use crate::engine::one_key::{self, Violation};
 use crate::search::Budget;

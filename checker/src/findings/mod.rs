@@ -11,7 +11,7 @@ mod watch_excerpt;
 
 use std::collections::BTreeMap;
 
-use partita_history::Value;
+use partita_history::{OpId, Value};
 use serde::{Deserialize, Serialize};
 
 pub use self::item::{Fate, Item, ItemCount};
@@ -47,6 +47,11 @@ pub struct Findings {
     /// For a history that is not linearizable: whether anything was lost for good, in a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub permanent_loss: Option<String>,
+    /// The first violation of each key that is not linearizable, and the stale reads of registers, by their ends. Of those that ended
+    /// close together, only the first.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub wrong_answers: Vec<OpId>,
     /// For a store with revisions, along which its anomalies are drawn: what its watches delivered around them.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -125,6 +130,7 @@ impl Findings {
     #[doc(hidden)]
     pub fn withdraw_violations(&mut self) {
         self.kinds.retain(|kind| kind.is_allowed);
+        self.wrong_answers.clear();
         let listed = self.items.iter_mut().map(|it| &mut it.fate);
         let fates = listed.chain(self.unlisted.iter_mut().map(|it| &mut it.fate));
         fates

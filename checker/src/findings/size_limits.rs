@@ -41,6 +41,7 @@ impl Findings {
             figures: short_lists(&self.figures),
             details: short_lists(&self.details),
             permanent_loss: self.permanent_loss.clone(),
+            wrong_answers: self.wrong_answers.clone(),
             watches: self.watches.clone(),
             lives: self.lives.iter().take(LIST_MAX).cloned().collect(),
         };

@@ -190,7 +190,7 @@ impl CheckedFile<'_> {
                     &format!("  also {name}: {}: {}", check.verdict, check.reason),
                 );
             }
-            for anomaly in &check.anomalies {
+            for anomaly in check.distinct_anomalies() {
                 text.push_str(&format!("  {BOLD}{}{BOLD:#}", anomaly.name));
                 put(&mut text, &format!(": {}", anomaly.story));
                 if let Some(gloss) = anomaly.unsaid() {
