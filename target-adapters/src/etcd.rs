@@ -3,6 +3,7 @@
 //! `etcd-leased` attaches every key that is written to a lease, which is kept alive.
 
 mod administrator;
+mod differing_keys;
 mod errors;
 mod grpc;
 mod grpc_messages;

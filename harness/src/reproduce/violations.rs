@@ -7,6 +7,7 @@ use partita_history::printable;
 use partita_reports::run::Summary;
 
 use crate::check::circumstances::{Circumstances, Crash};
+use crate::run::cluster::replica_progress::{LAGS, LEADS_BEHIND};
 use crate::run::observe::assertions;
 use crate::text::log_templates::{error_template, readable};
 use crate::verdict::groups::signature::{LAGGING, Signature, UNAVAILABLE};
@@ -144,10 +145,9 @@ fn of_nodes(
             }
         }
         CheckKind::Recovery => {
-            it.name = with(
-                "no recovery",
-                summary.facts.get(NOT_RECOVERED).map_or("", String::as_str),
-            );
+            // Suppressions may go by the name, so that must not depend on who leads.
+            let failure = summary.facts.get(NOT_RECOVERED).map_or("", String::as_str);
+            it.name = with("no recovery", &failure.replace(LEADS_BEHIND, LAGS));
             it.signature.family = if known.is_replica_behind || !known.lagging_survivors.is_empty() {
                 LAGGING
             } else {

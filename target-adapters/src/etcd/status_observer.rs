@@ -5,13 +5,18 @@ use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::differing_keys::{self, Keys};
 use super::members::{Member, Members, peer_url};
 use crate::client_skeleton::within;
 use crate::http;
-use crate::{BoxFuture, Checksum, Node, Observer, Status, lock};
+use crate::{BoxFuture, Checksum, Contents, Node, Observer, Status, lock};
+
+/// How long a member may take to list its keys in the end.
+const KEYS_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) struct EtcdObserver {
     http: reqwest::Client,
@@ -120,19 +125,24 @@ impl EtcdObserver {
         Ok(to_status(&self.cluster, &ids, &status, &members))
     }
 
-    /// Hashes a local read of all keys. The gateway of etcd 3.4 offers only a hash of the whole database file, which may differ
-    /// between nodes.
-    async fn sum_of(&self, node: usize) -> Result<Checksum, String> {
+    async fn keys_of(&self, node: usize) -> Result<Keys, String> {
         let address = self.cluster[node].control;
         let all = json!({ "key": "AA==", "range_end": "AA==", "serializable": true });
         let AllKeys { header, kvs } = http::query(&self.http, address, "/v3/kv/range", all).await?;
+        let revision = header.revision.parse();
+        Ok((revision.map_err(|_| "an answer without a revision")?, kvs))
+    }
+
+    /// Hashes a local read of all keys. The gateway of etcd 3.4 offers only a hash of the whole database file, which may differ
+    /// between nodes.
+    async fn sum_of(&self, node: usize) -> Result<Checksum, String> {
+        let (position, kvs) = self.keys_of(node).await?;
         let mut hasher = DefaultHasher::new();
         for key in &kvs {
             key.to_string().hash(&mut hasher);
         }
-        let revision = header.revision.parse();
         Ok(Checksum {
-            position: revision.map_err(|_| "an answer without a revision")?,
+            position,
             sum: format!("{:016x}", hasher.finish()),
         })
     }
@@ -190,6 +200,11 @@ impl Observer for EtcdObserver {
 
     fn checksum(&self, node: usize) -> BoxFuture<'_, Result<Option<Checksum>, String>> {
         Box::pin(async move { self.sum_of(node).await.map(Some) })
+    }
+
+    fn contents(&self) -> BoxFuture<'_, Option<Contents>> {
+        let members = (0..self.cluster.len()).map(|node| within(KEYS_TIMEOUT, self.keys_of(node)));
+        Box::pin(async { differing_keys::among(&join_all(members).await) })
     }
 
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {

@@ -13,7 +13,7 @@ const REMEMBERED: usize = 10_000;
 /// How and when replicas were found to differ.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Divergence {
-    /// The first item that differs. It was read at `seen`.
+    /// The first item that differs. The nodes were known to differ at `seen`.
     Item {
         name: String,
         variants: Vec<Variant>,

@@ -53,7 +53,15 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutc
         );
     let (by_contents, item) = by_contents(record, &trail).unzip();
     let outcome = replica_agreement::together(in_load.map(Invalid).or(in_the_end), by_contents);
-    let divergence = item.flatten().or(first).or_else(|| trail.divergence());
+    let mut item = item.flatten();
+    // The contents are read only in the end, and checksums may have differed long before.
+    if let (Some(Divergence::Item { seen, .. }), Some(Divergence::Sums { different, .. })) =
+        (&mut item, trail.divergence())
+        && header.has_atomic_checksums
+    {
+        *seen = different.known().min(*seen);
+    }
+    let divergence = item.or(first).or_else(|| trail.divergence());
     let (Some(Invalid(what)), Some(divergence)) = (&outcome, divergence) else {
         return (outcome, None);
     };

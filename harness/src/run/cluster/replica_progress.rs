@@ -2,6 +2,10 @@
 
 use crate::check::cluster::recovery_failure::RecoveryFailure;
 
+/// What is said of a node that stays behind. A leader catches up with nobody: what it lacks is not coming.
+pub(crate) const LAGS: &str = "has not caught up";
+pub(crate) const LEADS_BEHIND: &str = "leads, but has been behind another node";
+
 /// The positions of all nodes, from one source. Times are on the run's clock.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReplicaProgress {
@@ -98,8 +102,12 @@ impl ReplicaProgress {
     }
 
     /// The nodes that have not reached `goal`, each with the time at which it last moved. Nothing is demanded of a node that
-    /// never showed a position, such as a witness.
-    pub(crate) fn behind(&self, goal: u64) -> Vec<(RecoveryFailure, Option<u64>)> {
+    /// never showed a position, such as a witness. Checksums don't say who leads, so `by_status` does.
+    pub(crate) fn behind(
+        &self,
+        goal: u64,
+        by_status: &ReplicaProgress,
+    ) -> Vec<(RecoveryFailure, Option<u64>)> {
         let visible = self
             .nodes
             .iter()
@@ -110,9 +118,11 @@ impl ReplicaProgress {
                 Ok(position) => format!("it is at position {position}, and others have reached {goal}"),
                 Err(error) => format!("it no longer gives its position: {error}"),
             };
+            let leads =
+                node.position.is_ok() && by_status.nodes.iter().any(|it| it.name == node.name && it.leads);
             let failure = RecoveryFailure {
                 nodes: vec![node.name.clone()],
-                what: format!("{} has not caught up", node.name),
+                what: format!("{} {}", node.name, if leads { LEADS_BEHIND } else { LAGS }),
                 is_behind: true,
                 functions: Vec::new(),
                 since: node.advanced,
@@ -146,7 +156,7 @@ mod tests {
                 progress.note(node, position, node == *leader, now);
             }
         }
-        let behind = progress.behind(progress.committed(false).unwrap());
+        let behind = progress.behind(progress.committed(false).unwrap(), &progress);
         behind
             .into_iter()
             .flat_map(|(failure, _)| failure.nodes)
@@ -182,5 +192,23 @@ mod tests {
         ] {
             assert!(behind(&polls).is_empty(), "{why}");
         }
+    }
+
+    #[test]
+    fn a_leader_is_not_said_to_catch_up() {
+        let mut by_status = ReplicaProgress::new(["n1", "n2", "n3"].map(String::from).iter());
+        let mut by_checksum = by_status.clone();
+        for (node, position) in [9, 5, 5].into_iter().enumerate() {
+            by_status.note(node, Ok(position), node == 2, 1);
+            by_checksum.note(node, Ok(position), false, 1);
+        }
+        let said = by_checksum.behind(9, &by_status).into_iter().map(|it| it.0.what);
+        assert_eq!(
+            Vec::from_iter(said),
+            [
+                "n2 has not caught up",
+                "n3 leads, but has been behind another node"
+            ]
+        );
     }
 }

@@ -169,7 +169,7 @@ async fn wait(
             *goal = now.map_or(*goal, |now| now.min(*goal));
         }
         let behind = |progress: &ReplicaProgress, goal| {
-            let mut late = progress.behind(goal);
+            let mut late = progress.behind(goal, &by_status);
             late.retain(|(it, _)| goal != u64::MAX && !it.nodes.iter().any(|node| crashed.contains(node)));
             late
         };
