@@ -1,7 +1,7 @@
 //! This program: its command line, the commands that it prints, and how it is started again.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use anyhow::Context;
@@ -53,6 +53,14 @@ pub(crate) fn path() -> anyhow::Result<PathBuf> {
 pub(crate) fn command(words: &[String]) -> String {
     let words: Vec<_> = words.iter().map(|word| quoted(word)).collect();
     format!("{} {}", quoted(name()), words.join(" "))
+}
+
+/// A path from the working directory, if it lies below that. A command with it holds for an artifact in another checkout.
+pub(crate) fn from_here(path: &Path) -> &Path {
+    std::env::current_dir()
+        .ok()
+        .and_then(|it| path.strip_prefix(it).ok())
+        .unwrap_or(path)
 }
 
 /// Quotes a word for a shell, if necessary.

@@ -10,12 +10,13 @@ use partita_targets::TOPOLOGIES;
 use super::option_values::{KEY_COUNTS, READ_PERCENTS, TXN_LENGTHS, WRITES_PER_KEY, program_path};
 use super::target_defaults::Defaults;
 use super::{Plan, RunRequest, SNAPSHOT_ENTRIES, attach, nemesis_syntax, node_names, nodes};
-use crate::os::own_executable::command;
+use crate::os::own_executable::{command, from_here};
 use crate::registry::consistency::Consistency;
 
 impl Plan {
     /// The command that repeats the run. `file` is the `plan.toml` that holds this plan.
     pub(crate) fn command(&self, file: &Path) -> String {
+        let file = from_here(file);
         // A plan that was edited, or made on another machine, may have faults that its options don't give here.
         if !self.is_as_drawn() || self.guided.is_some() || !self.fits_command_line() {
             return command(&["run".into(), "--plan".into(), file.display().to_string()]);

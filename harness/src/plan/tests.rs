@@ -282,7 +282,7 @@ fn a_plan_with_other_faults_is_repeated_from_its_file() {
     let mut fewer = plan("kill");
     fewer.faults.truncate(1);
     assert_eq!(
-        fewer.command(Path::new("runs/a b/plan.toml")),
+        fewer.command(&std::path::absolute("runs/a b/plan.toml").unwrap()),
         "partita run --plan 'runs/a b/plan.toml'"
     );
 }

@@ -65,6 +65,11 @@ impl Shrinking {
     /// Tells a case what has come of its `original` plan.
     pub(crate) fn update(&self, case: &mut Case, original: &Plan) -> anyhow::Result<()> {
         (case.shrank, case.was_shrunk) = (self.shrank, true);
+        let again = self
+            .shrunk
+            .as_ref()
+            .map_or((self.repeats.hits, self.repeats.runs), |it| (it.hits, it.runs));
+        case.repeated = Some(again).filter(|&(_, runs)| runs > 0);
         let Some(small) = self.shrunk.as_ref().map(|it| &it.plan) else {
             return Ok(());
         };

@@ -12,7 +12,7 @@ use partita_reports::run::{FORMAT, SHRUNK_STEPS, Summary};
 
 use super::starts;
 use crate::os::files;
-use crate::os::own_executable::command;
+use crate::os::own_executable::{command, from_here};
 use crate::plan::{Plan, RunRequest};
 use crate::run::observe::traffic;
 use crate::verdict::secrets::load_hidden;
@@ -39,7 +39,7 @@ pub(super) fn keep(
         files::remove(folder)?;
         copy_run(run, folder)?;
         let mut summary: Summary = files::read_json(&folder.join("verdict.json"))?;
-        let file = folder.join("plan.toml").display().to_string();
+        let file = from_here(folder).join("plan.toml").display().to_string();
         summary.command = command(&["run".into(), "--plan".into(), file]);
         if plan.steps.is_some() {
             summary.facts.insert(SHRUNK_STEPS.into(), lines(plan).join("\n"));

@@ -55,6 +55,9 @@ pub(crate) struct Case {
     pub(crate) shrank: Shrank,
     /// Whether shrinking was tried on its example.
     pub(crate) was_shrunk: bool,
+    /// How often the plan of its example showed it again, and in how many runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) repeated: Option<(u64, u64)>,
     /// If a suppression matches it: the note of that.
     pub(crate) known: Option<String>,
     pub(crate) count: u64,
@@ -161,6 +164,11 @@ impl Case {
 
     pub(crate) fn repeats(&self) -> bool {
         self.shrank != Shrank::NotRepeated
+    }
+
+    /// Whether no earlier result has had it.
+    pub(crate) fn is_new(&self) -> bool {
+        self.recent == self.count
     }
 
     /// Whether it fails this night.

@@ -7,9 +7,9 @@ use serde_json::json;
 
 use super::known::Mark;
 use super::need::{Need, Needs, has_fault};
-use super::signature::{LAGGING, UNAVAILABLE};
+use super::signature::{HISTORY, LAGGING, UNAVAILABLE};
 use super::{Case, Shrank};
-use crate::os::own_executable::{command, quoted};
+use crate::os::own_executable::{command, from_here, quoted};
 use crate::text::html_builder::Column::{Long, Name, Short};
 use crate::text::html_builder::{Html, cells, html, table};
 use crate::verdict::CheckKind;
@@ -29,13 +29,6 @@ pub(crate) struct Listing<'a> {
     pub(crate) directory: &'a Path,
     /// Where the target's suppressions belong.
     pub(crate) marks: PathBuf,
-}
-
-fn from_here(path: &Path) -> &Path {
-    std::env::current_dir()
-        .ok()
-        .and_then(|it| path.strip_prefix(it).ok())
-        .unwrap_or(path)
 }
 
 /// `clear(), load(), restart`.
@@ -94,7 +87,7 @@ impl Case {
     fn history(&self) -> &'static str {
         match self.recent {
             0 => "not seen",
-            recent if recent == self.count => "new",
+            _ if self.is_new() => "new",
             _ if self.absent_for > 0 => "back again",
             _ => "ongoing",
         }
@@ -128,6 +121,30 @@ impl Case {
         text
     }
 
+    /// How far its command can be relied on.
+    fn rate(&self) -> String {
+        match self.repeated {
+            Some((hits, runs)) => format!("this command showed it in {hits} of {}", counted(runs, "run")),
+            None if self.repeats() => "it was not measured how often this command shows it".into(),
+            None => "this command did not show it again".into(),
+        }
+    }
+
+    /// The part of an address that opens a report on it. A run may have other findings, too.
+    fn fragment(&self) -> String {
+        let encoded = |text: &str| {
+            String::from_iter(text.bytes().map(|byte| match byte {
+                b' ' => "+".into(),
+                _ if byte.is_ascii_alphanumeric() => char::from(byte).to_string(),
+                _ => format!("%{byte:02X}"),
+            }))
+        };
+        match self.signature.check.as_str() {
+            check if !["", HISTORY].contains(&check) && !self.is_sql() => format!("check={}", encoded(check)),
+            _ => Vec::from_iter(self.anomalies.iter().map(|it| format!("anomaly={}", encoded(it)))).join("&"),
+        }
+    }
+
     fn few_steps(&self) -> impl Iterator<Item = String> {
         let is_short = self.is_sql() || self.steps.len() <= STEPS_MAX && self.repeats();
         self.steps.iter().filter(move |_| is_short).cloned()
@@ -135,15 +152,21 @@ impl Case {
 }
 
 impl Listing<'_> {
-    /// The cases with their numbers, those that fail the night first.
+    /// The cases with their numbers, those that fail the night first, and among them the news.
     pub(crate) fn groups(&self) -> impl Iterator<Item = (u32, &Case)> {
         let mut cases = Vec::from_iter(&self.cases);
-        cases.sort_by_key(|it| (it.known.is_some(), it.recent == 0));
+        cases.sort_by_key(|it| {
+            (
+                it.known.is_some(),
+                it.recent == 0,
+                !it.is_new(),
+                it.absent_for == 0,
+            )
+        });
         (1..).zip(cases)
     }
 
     pub(crate) fn command(&self, case: &Case) -> Option<String> {
-        // From the working directory, so that it holds for an artifact in another checkout.
         Self::command_in(from_here(self.directory), case)
     }
 
@@ -220,7 +243,8 @@ impl Listing<'_> {
         let lines = story
             .chain(report)
             .filter(|_| case.known.is_none())
-            .chain(self.command(case).map(|it| format!("reproduce: {it}")));
+            .chain(self.command(case).map(|it| format!("reproduce: {it}")))
+            .chain((case.has_run() && case.known.is_none()).then(|| format!("again: {}", case.rate())));
         lines.map(|line| format!("  {}\n", printable(&line))).collect()
     }
 
@@ -263,7 +287,10 @@ impl Listing<'_> {
             let parts = [
                 (!steps.is_empty()).then(|| html!("<pre class=\"wide\">{}</pre>\n", steps)),
                 Some(html!("<p>{}\n", case.story)),
-                self.command(case).map(|it| html!("<p><a href=\"{}#anomaly={}\">Report</a><br><code>{}</code>\n", self.link(case).display(), case.anomalies.first().map_or(String::new(), |it| it.replace(' ', "+")), it)),
+                self.command(case).map(|it| html!(
+                    "<p><a href=\"{}#{}\">Report</a><br><code>{}</code><p class=\"dim\">Again: {}.\n",
+                    self.link(case).display(), case.fragment(), it, case.rate()
+                )),
                 case.known.is_none().then(|| html!(
                     "<details><summary>Suppress it</summary><p>{} Add this to <code>{}</code>:<pre class=\"wide\">{}</pre></details>\n",
                     HIDES, from_here(&self.marks).display(), Mark::of(case).table()

@@ -224,3 +224,44 @@ fn a_suppression_of_a_crash_matches_only_its_top_functions() {
         assert_eq!(known::note(&marks, &crash).is_some(), is_known, "{functions:?}");
     }
 }
+
+#[test]
+fn news_come_first_with_a_rate_and_a_link_to_the_finding() {
+    let ongoing = Case {
+        count: 2,
+        ..case("stale read", "kill")
+    };
+    let mut back = Case {
+        absent_for: 1,
+        ..ongoing.clone()
+    };
+    back.signature.check = "replicas".into();
+    let mut new = Case {
+        repeated: Some((1, 3)),
+        story: "The news.".into(),
+        ..case("lost write", "kill")
+    };
+    new.add_names(&["a&b".into()]);
+    let listing = Listing {
+        cases: vec![ongoing, back, new],
+        directory: Path::new("hunt"),
+        marks: "known.toml".into(),
+    };
+    assert_eq!(
+        Vec::from_iter(listing.groups().map(|it| it.1.status())),
+        ["new", "back again", "ongoing"]
+    );
+    let (text, page) = (listing.brief_text(), listing.html().0);
+    assert!(
+        text.contains("The news.") && text.contains("in 1 of 3 runs"),
+        "{text}"
+    );
+    for part in [
+        "#anomaly=lost+write&amp;anomaly=a%26b",
+        "#check=replicas",
+        "in 1 of 3 runs",
+        "not measured",
+    ] {
+        assert!(page.contains(part), "{part}: {page}");
+    }
+}
