@@ -170,7 +170,7 @@ function caption(anomaly, strips) {
   if (anomaly.core_left_out > 0) parts.push(`${counted(anomaly.core_left_out, "more operation")} of the counterexample ${anomaly.core_left_out === 1 ? "is" : "are"} not drawn.`);
   if (context > 0) parts.push(`Grey: ${counted(context, "other operation")} on the same ${anomaly.seen ? "keys" : "key"}${anomaly.left_out > 0 ? `, ${whole(anomaly.left_out)} more not drawn` : ""}.`);
   if (anomaly.timed && strips && strips.length > 0) parts.push("Diamond: the node answered.");
-  if (anomaly.faults.some((fault) => fault.certain > fault.from)) parts.push("A fault began somewhere in its dotted part.");
+  if (anomaly.faults.some((fault) => fault.certain > fault.from || fault.gone > fault.to)) parts.push("A fault began or ended somewhere in its dotted part.");
   parts.push("Select a bar for details and logs.");
   if (anomaly.confirmed !== null) parts.push(anomaly.confirmed ? "Confirmed by a second checker, which tries every order." : "Not confirmed by the second checker, which tries every order.");
   return parts.join(" ");

@@ -150,10 +150,11 @@ function drawFaultsInForce(svg, anomaly, layout, left, total) {
     const place = (time) => placeOfTime(layout, time, left, total);
     svg.append(draw("text", { x: 10, y: 15.5 + 18 * i, "font-size": 11, class: "faint" }, fit(row.name, left - 12, 11)));
     row.faults.forEach((fault, at) => {
-      const [x1, certain, x2] = [fault.from, Math.min(fault.certain, fault.to), fault.to].map(place);
+      const [x1, certain, x2, gone] = [fault.from, Math.min(fault.certain, fault.to), fault.to, fault.gone].map(place);
       const room = (row.faults[at + 1] ? place(row.faults[at + 1].from) : total) - x1 - 10;
       svg.append(draw("g", {},
         certain > x1 && draw("rect", { class: "setting-in", x: x1, y: 4.5 + 18 * i, width: certain - x1, height: 14 }),
+        gone > x2 && draw("rect", { class: "setting-in", x: x2, y: 4.5 + 18 * i, width: gone - x2, height: 14 }),
         draw("rect", { class: "shade", x: Math.min(certain, total - 3), y: 4 + 18 * i, width: Math.max(x2 - certain, 3), height: 15, rx: 2 }),
         draw("text", { class: "halo", x: x1 + 6, y: 15.5 + 18 * i, "font-size": 11 }, fit(fault.label, room, 11)),
         draw("title", {}, fault.label)));

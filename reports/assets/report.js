@@ -34,19 +34,31 @@ function headViews(page) {
     figures.length > 0 && make("dl", { class: "facts" }, figures.map(([name, text]) => [make("dt", {}, name), make("dd", {}, text)])),
     page.command && repeatView(page.command),
   ];
+  const headline = make("span", { id: "headline" });
+  const others = make("p", { class: "small" });
+  const failed = (page.also_failed ?? []).map(([check]) => check);
+  /** Names the finding that is shown, or without one the run's own. */
+  const setHeadline = (text) => {
+    headline.replaceChildren(make("span", {}, text ?? page.headline));
+    const also = text ? `Also in this run: ${page.headline.split("\n")[0]}` : isDrawn && failed.length > 0 ? `Other checks that failed: ${failed.join(", ")}.` : "";
+    others.textContent = visible(also);
+    others.hidden = also === "";
+  };
+  setHeadline();
   const head = make("header", {},
     make("div", { class: `head ${page.verdict} ${page.weak ? "weak" : ""}` },
       sign(page.verdict),
       make("h1", {}, make("span", { class: "word" }, page.word), make("span", { class: "name" }, page.run)),
       page.weak && make("p", { class: "reason strong" }, page.weak),
-      make("p", { class: page.verdict === "invalid" ? "reason strong" : "reason" }, page.headline,
+      make("p", { class: page.verdict === "invalid" ? "reason strong" : "reason" }, headline,
         page.shrunk && [" ", make("a", { href: `./${encodeURIComponent(page.shrunk)}/report.html` }, "Open the shrunk run")]),
+      others,
       control && make("p", { class: "small" }, `Control: ${control[1]}`),
       !isDrawn && caveats),
     page.steps && make("dl", { class: "facts shrunk" }, make("dt", {}, "shrunk steps"), make("dd", {}, page.steps)),
     page.picture?.is_shrunk && causeView(page.picture),
     !isDrawn && about);
-  return [head, isDrawn && make("section", { "aria-labelledby": "about" }, make("h2", { id: "about" }, "About this run"), caveats, about)];
+  return [head, isDrawn && make("section", { "aria-labelledby": "about" }, make("h2", { id: "about" }, "About this run"), caveats, about), setHeadline];
 }
 
 function repeatView(command) {
@@ -78,7 +90,13 @@ function named(anomaly) {
   return anomaly.key === null ? anomaly.name : `${anomaly.name} on key ${anomaly.key}`;
 }
 
-function anomaliesView(anomalies, more, strips) {
+/** The first anomaly that an address asks for: by its number, or from a hunt's page by any of its names. Without one, -1. */
+function linkedAnomaly(anomalies, given) {
+  const wanted = given.getAll("anomaly").map((it) => it.toLowerCase());
+  return anomalies.findIndex((anomaly, at) => wanted.includes(String(at + 1)) || wanted.includes(anomaly.name.toLowerCase()));
+}
+
+function anomaliesView(anomalies, more, strips, setHeadline) {
   let chosen = 0;
   const holder = make("div", {});
   const title = make("h2", { id: "anomaly" });
@@ -91,15 +109,13 @@ function anomaliesView(anomalies, more, strips) {
     holder.replaceChildren(current.view);
     const focused = buttons.contains(document.activeElement);
     buttons.replaceChildren(...anomalies.map((anomaly, i) => make("button", {
-      type: "button", "aria-pressed": String(i === chosen), click: () => { choose(i); shared.link({ anomaly: i + 1 }); },
+      type: "button", "aria-pressed": String(i === chosen), click: () => { choose(i); setHeadline(anomaly.headline); shared.link({ anomaly: i + 1, check: "" }); },
     }, `${i + 1}. ${named(anomaly)}`)));
     if (focused) buttons.querySelector("[aria-pressed=true]").focus();
   };
   show();
-  // By its number, or from a hunt's page by its name.
   shared.on("address", (given) => {
-    const wanted = given.get("anomaly")?.toLowerCase();
-    const i = Math.max(0, anomalies.findIndex((anomaly, at) => [String(at + 1), anomaly.name.toLowerCase()].includes(wanted)));
+    const i = Math.max(0, linkedAnomaly(anomalies, given));
     if (i !== chosen) choose(i);
   });
   const view = make("section", { class: "anomaly", "aria-labelledby": "anomaly" },
@@ -131,11 +147,16 @@ function start() {
   const figure = (made) => { figures.push(made); return made.view; };
   shared.start(page.timeline ? page.timeline.to : 0);
   if (page.timeline) page.timeline.violations = [...page.violated, ...page.anomalies.filter((anomaly) => anomaly.timed && !anomaly.allowed_by).map((anomaly) => ({ moment: anomaly.moment, name: named(anomaly) }))];
+  if (page.timeline) page.timeline.wrong_answers = page.timeline.is_sample ? [] : page.wrong_answers ?? [];
   const views = { logs: logsView(page.logs), history: historyView(page.history), time: page.timeline && timelineView(page.timeline) };
-  const [head, about] = headViews(page);
+  const [head, about, setHeadline] = headViews(page);
+  shared.on("address", (given) => {
+    const check = page.also_failed?.find(([name]) => name === given.get("check"));
+    setHeadline(page.anomalies[linkedAnomaly(page.anomalies, given)]?.headline ?? check?.[1]);
+  });
   root.append(head);
   for (const anomaly of page.anomalies) if (anomaly.story === page.picture?.story && !anomaly.sessions) anomaly.story = null;
-  if (page.anomalies.length > 0) root.append(figure(anomaliesView(page.anomalies, page.anomalies_left_out, page.timeline && page.timeline.nodes)));
+  if (page.anomalies.length > 0) root.append(figure(anomaliesView(page.anomalies, page.anomalies_left_out, page.timeline && page.timeline.nodes, setHeadline)));
   if (about) root.append(about);
   if (page.picture && !page.picture.is_shrunk) root.append(causeView(page.picture));
   const charts = page.propagation ? [page.propagation, ...(page.more_charts || [])] : [];

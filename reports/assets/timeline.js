@@ -3,6 +3,8 @@
 const RIGHT = 14;
 const ROW = 20;
 const STRIP = 18;
+/** Below this width, labels give way to the axis. */
+const NARROW = 560;
 
 /** Puts faults of one name into as few rows as can be without overlaps; each name has rows of its own. */
 function faultRows(faults) {
@@ -16,7 +18,7 @@ function faultRows(faults) {
       rows.push(row);
     }
     row.faults.push(fault);
-    row.end = fault.to;
+    row.end = fault.gone;
   }
   return rows.sort((a, b) => a.kind - b.kind);
 }
@@ -33,8 +35,8 @@ function wholeRun(line) {
 
 function timelineFigure(line, summary, stretch, width, tell, { operations, hasCharts }) {
   const rows = faultRows(line.faults);
-  const names = [...rows.map((row) => row.name), ...line.nodes.map((strip) => strip.node), "no write ok", "ops per second"];
-  const left = clamp(20 + Math.max(...names.map((name) => measure(name, 12))), 70, 130);
+  const names = [...rows.map((row) => row.name), ...line.nodes.map((strip) => strip.node), "no write ok", width < NARROW ? "" : "ops per second"];
+  const left = clamp(20 + Math.max(...names.map((name) => measure(name, 12))), 70, width < NARROW ? 90 : 130);
   const { from, to } = stretch;
   const wide = width - RIGHT;
   const x = (time) => left + ((clamp(time, from, to) - from) / (to - from)) * (wide - left);
@@ -43,6 +45,7 @@ function timelineFigure(line, summary, stretch, width, tell, { operations, hasCh
   panels.latency = { top: panels.rate.top + panels.rate.height + (hasCharts ? 34 : 0), height: hasCharts ? 132 : 0 };
   let next = panels.latency.top + panels.latency.height + 12;
   const below = (height, gap) => { const top = next; next += height > 0 ? height + gap : 0; return { top, height }; };
+  panels.wrong = below(line.wrong_answers.length > 0 ? ROW : 0, 0);
   panels.faults = below(rows.length * ROW, 10);
   const without = line.is_sample ? [] : withoutRows(line.measures, line.outage);
   panels.without = below(without.length * ROW, 10);
@@ -62,6 +65,9 @@ function timelineFigure(line, summary, stretch, width, tell, { operations, hasCh
   without.forEach((row, i) => drawWithout(view, row, panels.without.top + i * ROW));
   line.nodes.forEach((strip, i) => drawStrip(view, strip, panels.nodes.top + i * STRIP));
   if (panels.progress) drawProgress(view, panels.progress);
+  if (line.wrong_answers.length > 0) drawWrongAnswers(view, panels.wrong.top);
+  const [first] = line.wrong_answers;
+  if (first < Math.min(...line.violations.map(({ moment }) => moment))) drawViolation(view, { moment: first, name: "The first violation" }, panels.rate.top, bottom);
   for (const violation of line.violations) drawViolation(view, violation, panels.rate.top, bottom);
   addCursor(view, panels.rate.top);
   return svg;
@@ -78,10 +84,19 @@ function drawViolation(view, violation, top, bottom) {
     draw("title", {}, `${violation.name}, ${clock(violation.moment)} s`)));
 }
 
+/** A tick for each answer that is known to be wrong, so that no burst looks clean for lack of an explanation. */
+function drawWrongAnswers(view, top) {
+  const { svg, line, x, left, inside } = view;
+  const marks = line.wrong_answers.filter((time) => inside(time, time)).map((time) => `M${(x(time) - 1).toFixed(1)} ${top + 2}h2v14h-2z`);
+  svg.append(
+    draw("text", { x: left - 8, y: top + 13, "font-size": 12, "text-anchor": "end" }, "violations"),
+    draw("path", { class: "wrong-answers", d: marks.join("") }, draw("title", {}, "Answers that are known to be wrong")));
+}
+
 function drawTimeAxis(view, top) {
   const { svg, stretch, x, bottom, left, wide } = view;
   const length = stretch.to - stretch.from;
-  const steps = ticks(length, (wide - left) / 95);
+  const steps = ticks(length, Math.max((wide - left) / 95, 4));
   const step = steps.length > 1 ? steps[1] : length;
   const digits = clamp(Math.ceil(-Math.log10(step)), 0, 6);
   for (let i = Math.ceil(stretch.from / step - 1e-9); i * step <= stretch.to + step * 1e-6; i += 1) {
@@ -198,18 +213,30 @@ function tellFault(fault) {
   if (fault.nodes.length > 0) parts.push(`on ${fault.nodes.join(", ")}`);
   if (fault.in_force && fault.certain > fault.from) parts.push(`certain from ${clock(fault.certain)} s`);
   parts.push(fault.in_force ? `${clock(fault.from)} s to ${clock(fault.to)} s, ${fault.outcome}` : `${clock(fault.from)} s, ${fault.outcome}`);
+  if (fault.gone > fault.to) parts.push(`certainly over at ${clock(fault.gone)} s`);
   if (fault.evidence) parts.push(`injected: ${fault.evidence}`);
   if (fault.healed) parts.push(`healed (${fault.healed}): ${fault.healed_evidence}`);
   else if (fault.in_force) parts.push("never healed");
   return parts.join(" · ");
 }
 
+/** What a bar from `x1` to `x2` says, and where. A short one names only its nodes, beside itself if it must, up to `limit`. */
+function faultLabel(fault, x1, x2, limit) {
+  const room = Math.min(x2, limit) - x1 - 8;
+  const unnamed = fault.nodes.filter((node) => !fault.what.includes(node)).join(", ");
+  const all = [unnamed, fault.what || fault.name].filter(Boolean).join(": ");
+  if (room > 60 || measure(all, 10.5) <= room) return { label: fit(all, room, 10.5), at: x1 };
+  const nodes = fault.nodes.join(", ");
+  const beside = limit - x2 - 8;
+  return measure(nodes, 10.5) <= room || room >= beside ? { label: fit(nodes, room, 10.5), at: x1 } : { label: fit(nodes, beside, 10.5), at: x2 };
+}
+
 function drawFaultRow(view, row, top) {
-  const { svg, x, left, wide, tell, inside } = view;
+  const { svg, x, left, tell, inside } = view;
   const kind = row.kind % 6;
   svg.append(draw("text", { x: left - 8, y: top + 13, "font-size": 12, "text-anchor": "end" }, fit(row.name, left - 14, 12), draw("title", {}, row.name)));
   row.faults.forEach((fault, i) => {
-    if (!inside(fault.from, fault.to)) return;
+    if (!inside(fault.from, fault.gone)) return;
     const told = tellFault(fault);
     const group = draw("g", {
       class: "fault", tabindex: 0, role: "img", "aria-label": told,
@@ -219,9 +246,11 @@ function drawFaultRow(view, row, top) {
     const x1 = x(fault.from);
     const x2 = Math.max(x(fault.to), x1 + 3);
     if (fault.in_force) {
-      const certain = Math.min(x(fault.certain), x2 - 3);
+      // A range that shows only an uncertain edge has nothing solid.
+      const certain = inside(fault.certain, fault.to) ? Math.min(x(fault.certain), x2 - 3) : x2;
       group.append(
         draw("rect", { class: "setting-in", x: x1, y: top + 2, width: Math.max(certain - x1, 0), height: 14 }),
+        draw("rect", { class: "setting-in", x: x2, y: top + 2, width: Math.max(x(fault.gone) - x2, 0), height: 14 }),
         draw("rect", { class: `fault-${kind} wash`, x: certain, y: top + 2, width: x2 - certain, height: 14 }),
         draw("path", { class: `fault-${kind} weave`, d: weave(kind, certain, x2, top + 2, 14) }),
         draw("rect", { class: `fault-${kind} edge-of-band ${fault.outcome}`, x: certain, y: top + 2, width: x2 - certain, height: 14 }),
@@ -230,12 +259,11 @@ function drawFaultRow(view, row, top) {
       group.append(draw("path", { class: `fault-${kind} weave`, d: `M${x1 - 4} ${top + 5}l8 8m0 -8l-8 8` }));
     }
     const next = row.faults[i + 1];
-    const room = Math.min(next ? x(next.from) - x1 : wide - x1, Math.max(x2 - x1, 0)) - 8;
-    const label = fault.in_force && room > 22 ? fit([fault.nodes.filter((node) => !fault.what.includes(node)).join(", "), fault.what || fault.name].filter(Boolean).join(": "), room, 10.5) : "";
-    if (label.length > 2) {
+    const { label, at } = faultLabel(fault, x1, x2, next ? x(next.from) : view.width);
+    if (fault.in_force && label) {
       group.append(
-        draw("rect", { class: "behind", x: x1 + 2, y: top + 3, width: measure(label, 10.5) + 4, height: 12 }),
-        draw("text", { x: x1 + 4, y: top + 12.7, "font-size": 10.5 }, label));
+        draw("rect", { class: "behind", x: at + 2, y: top + 3, width: measure(label, 10.5) + 4, height: 12 }),
+        draw("text", { x: at + 4, y: top + 12.7, "font-size": 10.5 }, label));
     }
     group.append(draw("title", {}, told));
     svg.append(group);
@@ -250,7 +278,8 @@ function drawStrip(view, strip, top) {
   }
   let term = null;
   for (const stretch of strip.stretches) {
-    const begins = stretch.term !== null && stretch.term !== term;
+    // A status has 0 for a term that the node did not report.
+    const begins = stretch.term > 0 && stretch.term !== term;
     const known = term !== null;
     if (begins) term = stretch.term;
     if (!inside(stretch.from, stretch.to)) continue;
@@ -271,7 +300,7 @@ function roleShape(node, stretch, x1, x2, top, height, marks = []) {
   const group = draw("g", {}, draw("rect", { class: `role-${known ? stretch.role : "other"}`, x: x1, y, width: x2 - x1, height: tall }),
     draw("title", {}, `${node}: ${name}, ${clock(stretch.from)} s to ${clock(stretch.to)} s`));
   if (stretch.role === "down") group.append(draw("path", { class: "down-weave", d: weave(0, x1, x2, y, tall) }));
-  if (leads && stretch.term !== null) {
+  if (leads && stretch.term) {
     const edges = [x1, ...marks.filter((x) => x > x1 - 4 && x < x2).sort((a, b) => a - b), x2];
     const gaps = edges.slice(1).map((to, at) => ({ from: edges[at] + (at > 0 ? 4 : 0), to }));
     const gapFor = (candidate) => gaps.find(({ from, to }) => measure(candidate, 10, 650) < to - from - 8);
@@ -311,7 +340,7 @@ function drawProgress(view, panel) {
   const top = panel.top + 22;
   const height = panel.height - 26;
   svg.append(draw("text", { x: left, y: panel.top + 13, "font-size": 12, "font-weight": 600 }, "Log position",
-    draw("tspan", { class: "faint", "font-weight": 400, dx: 6 }, "where two lines differ: committed, and applied (thin)")));
+    draw("tspan", { class: "faint", "font-weight": 400, dx: 6 }, view.width < NARROW ? "thin: applied" : "where two lines differ: committed, and applied (thin)")));
   const series = line.progress.map((node) => {
     const points = [];
     for (let i = 0; i < node.points.length; i += 3) points.push(node.points.slice(i, i + 3));
@@ -356,7 +385,7 @@ function tellMoment({ line, summary }, time) {
   const of = (role) => line.nodes
     .map((strip) => [strip.node, strip.stretches.find((stretch) => stretch.from <= time && time < stretch.to)])
     .filter(([, stretch]) => stretch && stretch.role === role)
-    .map(([node, stretch]) => (stretch.term === null ? node : `${node} (term ${stretch.term})`));
+    .map(([node, stretch]) => (!stretch.term ? node : `${node} (term ${stretch.term})`));
   if (of("leader").length > 0) parts.push(`leader ${of("leader").join(", ")}`);
   if (of("down").length > 0) parts.push(`down ${of("down").join(", ")}`);
   return [make("b", {}, `${clock(time)} s`), ` · ${parts.join(" · ")}`];
@@ -398,14 +427,8 @@ function addCursor(view, top) {
     event.preventDefault();
     shared.zoom(event.deltaY < 0 ? 0.8 : 1.25, at);
   }, { passive: false });
-  /** Where the figure is wider than its box, the box follows. */
-  const follow = () => {
-    const box = svg.parentElement;
-    const at = x(time);
-    if (box && (at < box.scrollLeft || at > box.scrollLeft + box.clientWidth)) box.scrollLeft = at - box.clientWidth / 2;
-  };
-  svg.showMoment = (moment) => { place(pinned, moment); show(moment); follow(); };
-  svg.moveCursor = (steps) => { show(time + steps * view.summary.bucket); follow(); };
+  svg.showMoment = (moment) => { place(pinned, moment); show(moment); };
+  svg.moveCursor = (steps) => { show(time + steps * view.summary.bucket); };
   svg.cursorTime = () => time;
 }
 
@@ -445,7 +468,7 @@ function timelineView(line) {
   };
   const render = () => {
     const summary = summaryNow();
-    svg = timelineFigure(line, summary, shared.state, Math.max(scroller.clientWidth, 620), tell, { operations, hasCharts: charts.checked });
+    svg = timelineFigure(line, summary, shared.state, Math.max(scroller.clientWidth, 240), tell, { operations, hasCharts: charts.checked });
     legend.replaceChildren(timelineLegend(line, charts.checked));
     scroller.replaceChildren(svg);
     caption.textContent = timelineCaption(line, summary, operations, charts.checked);
@@ -479,7 +502,8 @@ function timelineView(line) {
 
 function timelineCaption(line, summary, operations, hasCharts) {
   if (line.is_sample) return "The history has only a sample of the test cases, so there are no rates and latencies.";
-  const parts = line.violations.length > 0 ? ["Only the explained violations are marked; there may be others."] : [];
+  const parts = line.wrong_answers.length > 0 ? [`The first known violation is at ${clock(line.wrong_answers[0])} s.`] : [];
+  if (line.violations.length > 0) parts.push("Dashed lines mark the first and the explained violations; there may be unmarked ones.");
   if (hasCharts) parts.push(summary.drawn < summary.ended
     ? `${whole(summary.ended)} operations, drawn as ${whole(summary.drawn)} points.`
     : `${counted(summary.ended, "operation")}, one point each.`);
@@ -499,7 +523,7 @@ function timelineLegend(line, hasCharts) {
     [sample(draw("path", { class: "p50", d: "M1 7H21" })), "p50 of ok"],
     [sample(draw("path", { class: "p99", d: "M1 7H21" })), "p99 of ok"],
   ].slice(0, line.is_sample ? 0 : hasCharts ? 5 : 3);
-  if (line.faults.length > 0) items.push([block("setting-in"), "fault is setting in"]);
+  if (line.faults.length > 0) items.push([block("setting-in"), "fault begins or ends in here"]);
   const names = [...new Set(line.faults.map((fault) => fault.name))];
   names.forEach((name, i) => {
     const kind = i % 6;

@@ -84,15 +84,15 @@ pub(crate) fn operation_briefly(operation: &Operation) -> String {
 fn other(operation: &Operation, on_key: &str) -> String {
     // The beginning of a long poll of watches would show nothing.
     let responses = operation.output.items().iter().filter(|_| operation.f == "poll");
-    let mut events = responses.flat_map(|response| response.member("events").items());
-    if let Some(first) = events.next() {
-        let last = events
-            .next_back()
-            .filter(|last| last.member("mod") != first.member("mod"))
-            .map_or(String::new(), |last| format!(" to {}", value(last.member("mod"))));
+    // Each watch has an order of its own, so the first event need not be the oldest.
+    let events = responses.flat_map(|response| response.member("events").items());
+    let revisions = events.map(|event| event.member("mod"));
+    if let Some((least, most)) = revisions.clone().min().zip(revisions.max()) {
+        let to = (least != most).then(|| format!(" to {}", value(most)));
         return format!(
-            "poll{on_key} → events of revision {}{last}",
-            value(first.member("mod"))
+            "poll{on_key} → events of revision {}{}",
+            value(least),
+            to.unwrap_or_default()
         );
     }
     let mut text = format!("{}{on_key}", operation.f);
@@ -427,5 +427,17 @@ mod tests {
         assert_eq!(reason("n1 exited", &nodes), "n1 exited.");
         assert_eq!(reason("n1's log is gone", &nodes), "n1's log is gone.");
         assert_eq!(reason("all nodes exited", &nodes), "All nodes exited.");
+    }
+
+    #[test]
+    fn a_poll_of_several_watches_spans_all_their_revisions() {
+        let responses = r#"[{"events":[{"mod":5},{"mod":10}]},{"events":[{"mod":2},{"mod":9}]}]"#;
+        let poll = partita_history::Call::new(0, 0..1, "poll", ())
+            .returned(serde_json::from_str::<Value>(responses).unwrap());
+        let history = partita_history::History::from_calls([poll]).unwrap();
+        assert_eq!(
+            other(&history.operation(0), ""),
+            "poll → events of revision 2 to 10"
+        );
     }
 }

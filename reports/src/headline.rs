@@ -7,6 +7,8 @@ use crate::display;
 use crate::report::Report;
 use crate::run::CRASH;
 
+const DIVERGED: &str = "Diverged replicas.";
+
 /// The first lines of a report.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Headline {
@@ -30,7 +32,7 @@ impl Headline {
             .and_then(|it| match &*it.checker {
                 "processes" => Some("Unexpected exit."),
                 "recovery" => Some("Failed recovery."),
-                "replicas" => Some("Diverged replicas."),
+                "replicas" => Some(DIVERGED),
                 _ => None,
             });
         let crash = run
@@ -44,7 +46,15 @@ impl Headline {
                 extent = Some(run.sentence(&run.summary.reason));
                 title.to_owned()
             }
-            Some(anomaly) => display::printable(&of_anomaly(anomaly)).into_owned(),
+            Some(anomaly) => {
+                let own = display::printable(&of_anomaly(anomaly)).into_owned();
+                // Replicas stay apart, which is worse than any wrong answer but a loss.
+                match run.also_failed().any(|it| it.checker == "replicas") {
+                    true if anomaly.is_loss() => format!("{own} {DIVERGED}"),
+                    true => format!("{DIVERGED} {own}"),
+                    false => own,
+                }
+            }
             // With an extent, the violation has not been explained yet.
             None => extent.take().unwrap_or_else(|| run.sentence(&run.summary.reason)),
         };

@@ -19,10 +19,7 @@ pub(crate) fn injected(fault: &FaultEvent) -> bool {
 
 /// When a fault began to act. The event's own time is later: that of the probe which confirmed it.
 pub(crate) fn began(fault: &FaultEvent) -> u64 {
-    match fault.value.started {
-        0 => fault.time,
-        started => started.min(fault.time),
-    }
+    fault.between().0
 }
 
 /// The event of the same fault in another phase.

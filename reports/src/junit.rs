@@ -71,5 +71,9 @@ fn render(run: &Report<'_>) -> String {
 fn stories(check: &Analysis) -> String {
     let story =
         |anomaly: &Anomaly| format!("{}: {}", headline::title(anomaly), display::story(&anomaly.story));
-    check.anomalies.iter().map(story).collect::<Vec<_>>().join("\n\n")
+    check
+        .distinct_anomalies()
+        .map(story)
+        .collect::<Vec<_>>()
+        .join("\n\n")
 }

@@ -152,7 +152,7 @@ pub(crate) fn leadership(run: &Run, samples: &RoleSamples<'_>, until: u64) -> Op
     let nodes: Vec<String> = named.into_iter().map(str::to_owned).collect();
     let mut reigns = Vec::new();
     for (node, said) in by_node {
-        let cuts = anomaly_context::without_majority(faults, &nodes, node, until);
+        let cuts = anomaly_context::without_majority(&run.history, &nodes, node, until);
         let own = reigns_of(node, &said, faults, &acks, until);
         reigns.extend(own.into_iter().flat_map(|reign| outside(reign, &cuts, &acks)));
     }

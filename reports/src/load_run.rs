@@ -428,6 +428,17 @@ impl Run {
             .filter(|check| check.verdict == Verdict::Invalid)
     }
 
+    /// The other checks that found a violation.
+    pub(crate) fn also_failed(&self) -> impl Iterator<Item = &Analysis> {
+        let main = self.main_check();
+        let failed = self
+            .summary
+            .checks
+            .iter()
+            .filter(|it| it.verdict == Verdict::Invalid);
+        failed.filter(move |it| main.is_some_and(|main| !std::ptr::eq(main, *it)))
+    }
+
     /// The anomaly that the headline is about.
     pub(crate) fn main_anomaly(&self) -> Option<&Anomaly> {
         self.main_check()?.anomalies.first()
@@ -436,14 +447,14 @@ impl Run {
     /// Every anomaly, with the check that found it.
     pub(crate) fn anomalies(&self) -> impl Iterator<Item = (&Analysis, &Anomaly)> {
         let checks = self.summary.checks.iter();
-        checks.flat_map(|check| check.anomalies.iter().map(move |anomaly| (check, anomaly)))
+        checks.flat_map(|check| check.distinct_anomalies().map(move |anomaly| (check, anomaly)))
     }
 
     /// How many violations there are beyond the first `shown`, as a sentence. Only a few keys get an explanation.
     pub(crate) fn more_violations(&self, shown: usize) -> Option<String> {
         let unexplained = self.summary.checks.iter().map(|check| {
             let invalid = check.keys.iter().filter(|key| key.verdict == Verdict::Invalid);
-            invalid.count().saturating_sub(check.anomalies.len()) as u64
+            invalid.count().saturating_sub(check.distinct_anomalies().count()) as u64
         });
         let explained = self.anomalies().skip(shown).count() as u64;
         let in_report = display::counted(explained, "more violation");

@@ -55,6 +55,10 @@ pub const TRACE_FILE: &str = "trace.jsonl";
 /// The file of the check of liveness.
 #[doc(hidden)]
 pub const LIVENESS_FILE: &str = "liveness.json";
+
+/// The name of the fact that holds the time on the run's clock at which clients were told to stop, as `12345 ms`.
+#[doc(hidden)]
+pub const LOAD_ENDED: &str = "load ended";
 /// The fact that tells the longest outage of a healthy majority.
 #[doc(hidden)]
 pub const OUTAGE: &str = "outage";

@@ -2,6 +2,7 @@
 //! faults that prove it. `tests/verify.rs` checks every kind against the run.
 
 use partita_history::disk_loss::DiskLoss;
+use partita_history::fault_span::FaultSpan;
 use partita_history::{ClockChange, FaultEvent, OpId};
 
 use super::partitions::{CutOff, NoMajority};
@@ -48,6 +49,9 @@ pub(super) enum Claim<'r> {
         during: NoMajority,
         is_over: bool,
     },
+    /// A fault that cuts nothing, such as a hold, was on links of the culprit's node for some of the time of the operations. The span
+    /// has only these links, and is lifted only if that began before the culprit ended.
+    Traffic { fault: &'r FaultEvent, span: FaultSpan },
     /// A link that an element had to take was cut.
     LinkCut(LinkCut<'r>),
     /// The message that carried it did not arrive.

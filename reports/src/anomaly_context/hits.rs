@@ -211,6 +211,25 @@ impl<'r> Context<'r> {
             .collect()
     }
 
+    /// The faults that held, delayed or lost messages of the culprit's node, from `first` until the culprit ended.
+    pub(super) fn traffic_claims(&self, first: OpId) -> Vec<Claim<'r>> {
+        let (history, culprit) = (&self.run.history, self.operation(self.culprit));
+        let (since, until) = (self.operation(first).invoked.time, ended(&culprit));
+        let cuts_nothing = |it: &&FaultEvent| it.value.effect.as_ref().is_some_and(|it| it.cut.is_empty());
+        let claim = |fault| {
+            let mut span = Some(history.fault_spans(fault)).filter(|it| it.is_recorded)?.main;
+            span.links
+                .retain(|it| culprit.node.is_some_and(|node| it.from == node || it.to == node));
+            span.lifted.take_if(|it| it.0 > until);
+            let is_near = span.imposed.0 < until && span.lifted.is_none_or(|it| it.1 >= since);
+            (is_near && !span.links.is_empty()).then_some(Claim::Traffic { fault, span })
+        };
+        let latest = history.faults.iter().rev().filter(cuts_nothing).filter_map(claim);
+        let mut claims = Vec::from_iter(latest.take(BETWEEN_MAX));
+        claims.reverse();
+        claims
+    }
+
     pub(super) fn wrong_clock(&self) -> Option<Gist<'r>> {
         let culprit = self.operation(self.culprit);
         let mut changes = self

@@ -136,6 +136,7 @@ impl<'r> Context<'r> {
         let mut claims = undelivered;
         claims.extend(answering.into_iter().chain(other_answering).chain(isolated));
         claims.extend(self.hit_claims(first).into_iter().chain(self.clock_claims(first)));
+        claims.extend(self.traffic_claims(first));
         (gists.into_iter().flatten().next(), claims)
     }
 
@@ -148,7 +149,7 @@ impl<'r> Context<'r> {
             ended(&operation),
             of == self.culprit,
         );
-        let cut = partitions::cut_off(&self.run.history.faults, nodes, node, now);
+        let cut = partitions::cut_off(&self.run.history, nodes, node, now);
         let cut = cut.filter(|cut| is_culprit || cut.without_majority_since().is_some());
         let is_elsewhere = operation.node != self.operation(self.culprit).node;
         // A single node has nobody to lead.
@@ -215,8 +216,7 @@ impl<'r> Context<'r> {
                     .iter()
                     .any(|(by, at)| *by == Some(node) && (it.from..=it.to).contains(at))
             };
-            let mut times =
-                without_majority(&run.history.faults, &run.summary.nodes, node, until).into_iter();
+            let mut times = without_majority(&run.history, &run.summary.nodes, node, until).into_iter();
             let during = times.find(|it| it.to > from && it.sure <= it.to && !is_told(it))?;
             Some(Claim::Isolated {
                 node,

@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use partita_history::{DirectedLink, FaultEvent, FaultOutcome, FaultPhase};
-
-use crate::history_queries::{began, phase_of};
+use partita_history::fault_span::FaultSpan;
+use partita_history::{DirectedLink, FaultOutcome, History};
 
 /// Links that a fault cut, and for how long. All times are in nanoseconds.
-struct Cut<'a> {
-    links: &'a [DirectedLink],
+struct Cut {
+    links: Vec<DirectedLink>,
     /// Whether the links were flapping.
     intermittent: bool,
     /// When it began, and when it was certainly complete.
@@ -18,7 +17,7 @@ struct Cut<'a> {
     to: Option<(u64, u64)>,
 }
 
-impl Cut<'_> {
+impl Cut {
     fn in_force(&self, now: u64) -> bool {
         self.from.0 <= now && self.to.is_none_or(|(healed, _)| healed > now)
     }
@@ -29,33 +28,46 @@ impl Cut<'_> {
 }
 
 /// All confirmed cuts, in the order in which they began.
-fn cuts(faults: &[FaultEvent]) -> Vec<Cut<'_>> {
-    let when = |fault: &FaultEvent| (began(fault), fault.time);
-    let took = faults
+fn cuts(history: &History) -> Vec<Cut> {
+    let mut cuts = Vec::new();
+    for fault in history
+        .faults
         .iter()
-        .filter(|fault| fault.value.outcome == Some(FaultOutcome::Took));
-    let mut cuts: Vec<Cut<'_>> = took
-        .filter_map(|fault| Some((fault, fault.value.effect.as_ref()?)))
-        .filter(|(_, effect)| !effect.cut.is_empty())
-        .map(|(fault, effect)| Cut {
-            links: &effect.cut,
+        .filter(|it| it.value.outcome == Some(FaultOutcome::Took))
+    {
+        let Some(effect) = fault.value.effect.as_ref().filter(|it| !it.cut.is_empty()) else {
+            continue;
+        };
+        let cut = |span: &FaultSpan| Cut {
+            links: span.links.clone(),
             intermittent: effect.intermittent,
-            from: when(fault),
-            to: phase_of(faults, fault, FaultPhase::Healed).map(when),
-        })
-        .collect();
+            from: span.imposed,
+            to: span.lifted,
+        };
+        let spans = history.fault_spans(fault);
+        // A first cut is lifted only when the main one is in force, so the links of both never open.
+        for first in &spans.first {
+            let mut both = Cut {
+                to: spans.main.lifted,
+                ..cut(first)
+            };
+            both.links.retain(|it| effect.cut.contains(it));
+            cuts.extend([both, cut(first)]);
+        }
+        cuts.extend([&spans.main].into_iter().chain(&spans.again).map(cut));
+    }
     cuts.sort_by_key(|cut| cut.from.0);
     cuts
 }
 
 /// When the first cut of a link in this interval began, and when it was healed.
 pub(super) fn link_cut(
-    faults: &[FaultEvent],
+    history: &History,
     from: &str,
     to: &str,
     times: &RangeInclusive<u64>,
 ) -> Option<(u64, Option<u64>)> {
-    let cut = cuts(faults).into_iter().find(|cut| {
+    let cut = cuts(history).into_iter().find(|cut| {
         let has_link = cut.links.iter().any(|link| link.from == from && link.to == to);
         has_link && (cut.in_force(*times.start()) || times.contains(&cut.from.0))
     })?;
@@ -99,12 +111,12 @@ pub(super) struct Unreachable<'a> {
 
 /// Which nodes the partitions in force at `now` cut this node off from.
 pub(super) fn cut_off<'a>(
-    faults: &'a [FaultEvent],
+    history: &History,
     nodes: &'a [String],
     node: &str,
     now: u64,
 ) -> Option<CutOff<'a>> {
-    let mut cuts = cuts(faults);
+    let mut cuts = cuts(history);
     cuts.retain(|cut| cut.in_force(now));
     let (intermittent, steady): (Vec<_>, Vec<_>) = cuts.into_iter().partition(|cut| cut.intermittent);
     let (steady, intermittent) = (reached(&steady, nodes, node), reached(&intermittent, nodes, node));
@@ -135,9 +147,9 @@ struct Stage<'a> {
 }
 
 /// The node's links after each of the cuts.
-fn reached<'a>(cuts: &[Cut<'a>], nodes: &'a [String], node: &str) -> Vec<Stage<'a>> {
+fn reached<'a, 'c>(cuts: &'c [Cut], nodes: &'a [String], node: &str) -> Vec<Stage<'a>> {
     let mut links: BTreeSet<(&str, &str)> = BTreeSet::new();
-    let stage = |cut: &Cut<'a>| {
+    let stage = |cut: &'c Cut| {
         links.extend(
             cut.links
                 .iter()
@@ -197,12 +209,12 @@ pub(crate) struct NoMajority {
 
 /// The intervals before `until` in which steady partitions kept a node from a majority, so that it could not lead.
 pub(crate) fn without_majority(
-    faults: &[FaultEvent],
+    history: &History,
     nodes: &[String],
     node: &str,
     until: u64,
 ) -> Vec<NoMajority> {
-    let mut cuts = cuts(faults);
+    let mut cuts = cuts(history);
     cuts.retain(|cut| !cut.intermittent && cut.touches(node));
     let changes = cuts.iter().flat_map(|cut| [Some(cut.from), cut.to]);
     let mut changes: Vec<(u64, u64)> = changes.flatten().collect();
@@ -212,7 +224,7 @@ pub(crate) fn without_majority(
         let gone: BTreeSet<&str> = cuts
             .iter()
             .filter(|cut| cut.in_force(now))
-            .flat_map(|cut| cut.links)
+            .flat_map(|cut| &cut.links)
             .filter_map(|link| match (link.from.as_str(), link.to.as_str()) {
                 (from, to) if from == node => Some(to),
                 (from, to) if to == node => Some(from),

@@ -40,7 +40,7 @@ pub(super) fn claims<'r>(run: &'r Run, anomaly: &Anomaly) -> Vec<Claim<'r>> {
     // Gossip may take several hops, of which any can be cut.
     let hop = lost.map(|(_, from, to, sent)| (from, to, sent..=sent + ON_ITS_WAY_NS));
     let cut = direct.into_iter().chain(hop).find_map(|(from, to, times)| {
-        let (began, healed) = partitions::link_cut(&history.faults, from, to, &times)?;
+        let (began, healed) = partitions::link_cut(history, from, to, &times)?;
         let add = *anomaly
             .operations
             .iter()

@@ -1,5 +1,6 @@
 //! Puts the claims about nodes into words.
 
+use partita_history::fault_span::FaultSpan;
 use partita_history::ordered_map::{REOPEN, RESTART};
 use partita_history::{ClockChange, FaultEvent, FaultOutcome, OpId, Operation, clock};
 
@@ -69,6 +70,7 @@ impl Context<'_> {
                     until.as_deref().unwrap_or(" on")
                 )
             }
+            Claim::Traffic { fault, span } => self.traffic(fault, span),
             Claim::LinkCut(cut) => {
                 let until = cut.healed.map_or("the end".to_owned(), moment);
                 format!(
@@ -195,6 +197,29 @@ impl Context<'_> {
                 moment(now)
             ),
         }
+    }
+
+    fn traffic(&self, fault: &FaultEvent, span: &FaultSpan) -> String {
+        let links = match &span.links[..] {
+            [link] => format!("the link from {} to {}", link.from, link.to),
+            links => format!("{} links of {}", links.len(), self.node(self.culprit)),
+        };
+        let was = match fault.value.outcome {
+            Some(FaultOutcome::Took) => "was",
+            _ => "may have been",
+        };
+        let began = format!("The fault `{}` {was} on {links} from {}", fault.f, when(fault));
+        let Some((from, to)) = span.lifted else {
+            return format!("{began} on.");
+        };
+        let at = match (moment(from), moment(to)) {
+            (from, to) if from == to => format!("at {from}"),
+            (from, to) => format!("between {from} and {to}"),
+        };
+        let culprit = self.operation(self.culprit);
+        let during = (culprit.invoked.time <= from && to <= ended(&culprit))
+            .then(|| format!(", during {}", self.whose(self.culprit)));
+        format!("{began}, and was lifted {at}{}.", during.unwrap_or_default())
     }
 
     fn link_cut(&self, cut: &LinkCut<'_>) -> String {

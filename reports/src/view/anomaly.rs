@@ -13,6 +13,7 @@ use super::{isolation, seconds, severity};
 use crate::anomaly_context;
 use crate::anomaly_op_labels::OpLabels;
 use crate::display;
+use crate::headline;
 use crate::history_queries;
 use crate::item_table::{self, ItemTable};
 use crate::report::Report;
@@ -38,6 +39,9 @@ pub(super) struct Drawing {
     checker: String,
     name: String,
     key: Option<String>,
+    /// What the banner says while this is chosen, unless that is the page's own headline.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    headline: Option<String>,
     /// What the name means, if the story does not begin with it.
     #[serde(skip_serializing_if = "Option::is_none")]
     gloss: Option<String>,
@@ -128,6 +132,7 @@ struct InForce {
     label: String,
     from: f64,
     to: f64,
+    gone: f64,
 }
 
 /// The violations of all checks, followed by the anomalies that the isolation level allows.
@@ -142,6 +147,10 @@ pub(super) fn drawings(run: &Report<'_>, bands: &[Band]) -> Vec<Drawing> {
         .take(ANOMALIES_MAX)
         .map(|(check, anomaly, allowed_by)| Drawing {
             allowed_by,
+            headline: (allowed_by.is_none()
+                && run.main_check().is_some()
+                && run.main_anomaly() != Some(anomaly))
+            .then(|| headline::of_anomaly(anomaly)),
             ..draw(run, bands, check, anomaly)
         })
         .collect()
@@ -170,6 +179,7 @@ fn draw(run: &Report<'_>, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -
         key: anomaly.key.as_ref().map(display::key),
         gloss: anomaly.unsaid().map(str::to_owned),
         allowed_by: None,
+        headline: None,
         story: display::story(&anomaly.story),
         evidence: anomaly_context::evidence(run, anomaly).sentences,
         moment: seconds(
@@ -211,13 +221,14 @@ fn draw(run: &Report<'_>, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -
         left_out,
         faults: bands
             .iter()
-            .filter(|band| band.in_force && band.from <= to && band.to >= from)
+            .filter(|band| band.in_force && band.from <= to && band.gone >= from)
             .map(|band| InForce {
                 label: band.label(),
                 name: band.name.clone(),
                 certain: band.certain,
                 from: band.from,
                 to: band.to,
+                gone: band.gone,
             })
             .collect(),
     }

@@ -20,25 +20,17 @@ pub(super) struct Progress {
 
 /// The indexes of every node that reported any, in the order of the nodes. Empty if the system has no log.
 pub(super) fn progress(metrics: &[Metric], nodes: &[String], end_ns: u64) -> Vec<Progress> {
-    let knows = |metric: &Metric| {
-        metric
-            .commit
-            .max(metric.applied)
-            .is_some_and(|position| position > 0)
-    };
-    if !metrics.iter().any(knows) {
-        return Vec::new();
-    }
     let cell_ns = (end_ns / POINTS_MAX).max(1);
-    // For each node and cell of time: the last sample, and whether the node was down since the one before.
+    // For each node and cell of time: the last sample, and whether the node gave no index since the one before.
     let mut by_node: BTreeMap<&str, BTreeMap<u64, (&Metric, bool)>> = BTreeMap::new();
     let mut silent: BTreeSet<&str> = BTreeSet::new();
     for metric in metrics {
-        if metric.commit.is_some() || metric.applied.is_some() {
+        if metric.commit.max(metric.applied) > Some(0) {
             let cells = by_node.entry(&metric.node).or_default();
             let cell = cells.entry(metric.time / cell_ns).or_insert((metric, false));
             *cell = (metric, silent.remove(metric.node.as_str()) || cell.1);
-        } else if !metric.up {
+        } else if !metric.up || metric.commit.or(metric.applied).is_some() {
+            // A status has 0 for what the node did not report. A sample from its log has no indexes, and is no gap.
             silent.insert(&metric.node);
         }
     }
@@ -54,7 +46,7 @@ pub(super) fn progress(metrics: &[Metric], nodes: &[String], end_ns: u64) -> Vec
     all
 }
 
-/// The line breaks where the node was down, and where an index falls: it restarted, and knows less than before.
+/// The line breaks where the node gave no index, and where an index falls: it restarted, and knows less than before.
 fn points<'a>(samples: impl Iterator<Item = (&'a Metric, bool)>) -> Vec<f64> {
     let mut points = Vec::new();
     let mut before: Option<&Metric> = None;
@@ -65,7 +57,7 @@ fn points<'a>(samples: impl Iterator<Item = (&'a Metric, bool)>) -> Vec<f64> {
         if before.is_some_and(breaks) {
             points.extend([time, -1.0, -1.0]);
         }
-        let number = |index: Option<u64>| index.map_or(-1.0, |index| index as f64);
+        let number = |index: Option<u64>| index.filter(|&it| it > 0).map_or(-1.0, |index| index as f64);
         points.extend([time, number(metric.commit), number(metric.applied)]);
         before = Some(metric);
     }
@@ -93,8 +85,8 @@ mod tests {
     }
 
     #[test]
-    fn no_line_crosses_downtime_or_leads_down() {
-        let said = [Some(50), None, Some(60), Some(70), Some(0), Some(80)];
+    fn no_line_crosses_what_was_not_reported_or_leads_down() {
+        let said = [Some(50), None, Some(60), Some(70), Some(0), Some(80), Some(5)];
         let says = |(second, position): (u64, Option<u64>)| Metric {
             time: second * 1_000_000_000,
             node: "n1".into(),
@@ -106,6 +98,6 @@ mod tests {
         let metrics: Vec<Metric> = (0..).zip(said).map(says).collect();
         let points = &progress(&metrics, &[], 6_000_000_000)[0].points;
         let committed: Vec<f64> = points.chunks(3).map(|point| point[1]).collect();
-        assert_eq!(committed, [50.0, -1.0, 60.0, 70.0, -1.0, 0.0, 80.0]);
+        assert_eq!(committed, [50.0, -1.0, 60.0, 70.0, -1.0, 80.0, -1.0, 5.0]);
     }
 }

@@ -1,8 +1,7 @@
-//! The data for the faults: bands on the timeline, and a table of their phases.
+//! The data for the faults: bands on the timeline, lines among the logs, and a table of their phases.
 
-use std::collections::BTreeMap;
-
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History};
+use partita_history::fault_span::Between;
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, clock};
 use serde::Serialize;
 
 use super::seconds;
@@ -10,7 +9,7 @@ use crate::cause::picture::stretch;
 use crate::clues::Clues;
 use crate::crash_between::ends_node;
 use crate::display;
-use crate::history_queries;
+use crate::history_queries::{injected, phase_of};
 
 /// How many bands and how many rows are shown. The rest is counted, and is in `faults.jsonl`.
 const ROWS_MAX: usize = 1000;
@@ -29,8 +28,10 @@ pub(super) struct Band {
     pub(super) from: f64,
     /// When its probe had confirmed it. It began somewhere between these two.
     pub(super) certain: f64,
-    /// To the end of its healing, or of the run, in seconds.
+    /// Until its lifting began, or the run ended, in seconds.
     pub(super) to: f64,
+    /// When it was certainly lifted. It ended somewhere between these two.
+    pub(super) gone: f64,
     outcome: &'static str,
     /// Whether it may have had any effect.
     pub(super) in_force: bool,
@@ -56,65 +57,90 @@ impl Band {
     }
 }
 
-/// Every injected fault with its interval, which lasts to the end of the run if it was never healed.
+/// Each injection, with the event of its healing.
+fn injections(history: &History) -> impl Iterator<Item = (&FaultEvent, Option<&FaultEvent>)> {
+    let faults = &history.faults;
+    let injections = faults
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.value.phase == FaultPhase::Injected);
+    injections.map(|(at, it)| {
+        (
+            it,
+            phase_of(&faults[at..], it, FaultPhase::Healed).filter(|_| injected(it)),
+        )
+    })
+}
+
+/// The spans of all injected faults, by their beginnings. One that was never healed lasts to the end of the run.
 pub(super) fn bands(history: &History, clues: &Clues, end_ns: u64) -> Vec<Band> {
-    let end = seconds(end_ns);
-    let mut bands: Vec<Band> = Vec::new();
-    let mut open: BTreeMap<(&str, u64), usize> = BTreeMap::new();
-    let mut pinned = Vec::new();
-    for fault in &history.faults {
-        let slot = (fault.f.as_str(), fault.value.id);
-        match fault.value.phase {
-            FaultPhase::Planned => {}
-            FaultPhase::Injected if bands.len() < ROWS_MAX => {
-                let in_force = fault.value.outcome != Some(FaultOutcome::Skipped);
-                if in_force {
-                    open.insert(slot, bands.len());
+    let evidence = |it: &FaultEvent| display::clip(&it.value.evidence, EVIDENCE_CHARS_MAX);
+    let mut bands = Vec::new();
+    for (fault, healed) in injections(history).take(ROWS_MAX) {
+        for (span, what) in history.fault_spans(fault).described(&fault.value.what) {
+            let (to, gone) = match injected(fault) {
+                true => span.lifted.unwrap_or((end_ns, end_ns)),
+                false => (fault.time, fault.time),
+            };
+            let mut band = Band {
+                name: fault.f.clone(),
+                what: display::clip(&what, display::WHY_CHARS_MAX),
+                from: seconds(span.imposed.0),
+                certain: seconds(span.imposed.1),
+                to: seconds(to),
+                gone: seconds(gone),
+                outcome: outcome(fault),
+                in_force: injected(fault),
+                healed: healed.map(outcome),
+                nodes: span.nodes.clone(),
+                evidence: evidence(fault),
+                healed_evidence: healed.map(evidence).unwrap_or_default(),
+            };
+            // A pinned fault does nothing while it waits for its event.
+            if let Some(us) = clues.pinned_hit(fault.value.id).map(stretch) {
+                [band.from, band.certain] = [us.start as f64 / 1e6; 2];
+                if !ends_node(fault) {
+                    [band.to, band.gone] = [us.end as f64 / 1e6; 2];
                 }
-                pinned.extend(
-                    clues
-                        .pinned_hit(fault.value.id)
-                        .map(|hit| (bands.len(), stretch(hit), fault)),
-                );
-                bands.push(band(fault, in_force, end));
             }
-            FaultPhase::Injected => {}
-            FaultPhase::Healed => {
-                if let Some(index) = open.remove(&slot) {
-                    let band = &mut bands[index];
-                    band.to = seconds(fault.time);
-                    band.healed = Some(outcome(fault));
-                    band.healed_evidence = display::clip(&fault.value.evidence, EVIDENCE_CHARS_MAX);
-                }
-            }
+            bands.push(band);
         }
     }
-    // A pinned fault does nothing while it waits for its event.
-    for (index, us, fault) in pinned {
-        bands[index].from = us.start as f64 / 1e6;
-        bands[index].certain = bands[index].from;
-        if !ends_node(fault) {
-            bands[index].to = us.end as f64 / 1e6;
-        }
-    }
+    bands.sort_by(|a, b| a.from.total_cmp(&b.from));
     bands
 }
 
-fn band(fault: &FaultEvent, in_force: bool, end: f64) -> Band {
-    let time = seconds(fault.time);
-    Band {
-        name: fault.f.clone(),
-        what: display::clip(&fault.value.what, display::WHY_CHARS_MAX),
-        from: seconds(history_queries::began(fault)),
-        certain: time,
-        to: if in_force { end.max(time) } else { time },
-        outcome: outcome(fault),
-        in_force,
-        healed: None,
-        nodes: fault.value.nodes.clone(),
-        evidence: display::clip(&fault.value.evidence, EVIDENCE_CHARS_MAX),
-        healed_evidence: String::new(),
+/// The edges of all faults as lines, with their times in seconds. Each stands at the earliest time at which it can have acted, so that
+/// no effect is listed before its cause.
+pub(super) fn lines(history: &History) -> Vec<(f64, String)> {
+    let mut lines = Vec::new();
+    for (fault, healed) in injections(history) {
+        let spans = history.fault_spans(fault);
+        for (span, what) in spans.described(&fault.value.what) {
+            let line = |phase: &str, (from, to): Between, probed: Option<&FaultEvent>| {
+                let mut text = format!("{} {phase}", fault.f);
+                text.extend((!span.nodes.is_empty()).then(|| format!(" on {}", span.nodes.join(", "))));
+                text.extend(
+                    (clock(from, 3) != clock(to, 3)).then(|| format!(", between now and {}", clock(to, 3))),
+                );
+                text += &format!(": {what}");
+                text.extend(
+                    probed
+                        .filter(|_| *span == spans.main)
+                        .map(|it| format!(" ({})", it.value.evidence)),
+                );
+                (seconds(from), text)
+            };
+            if injected(fault) {
+                lines.push(line("injected", span.imposed, Some(fault)));
+                lines.extend(span.lifted.map(|at| line("healed", at, healed)));
+            } else {
+                lines.push(line("skipped", (fault.time, fault.time), Some(fault)));
+            }
+        }
     }
+    lines.sort_by(|a, b| a.0.total_cmp(&b.0));
+    lines
 }
 
 fn outcome(fault: &FaultEvent) -> &'static str {

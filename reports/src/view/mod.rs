@@ -17,6 +17,7 @@ mod readable_logs;
 mod revision_chart;
 mod sequence_diagram;
 mod severity;
+mod wrong_answers;
 
 use partita_checker::Verdict;
 use serde::Serialize;
@@ -57,6 +58,9 @@ pub(crate) struct Page<'a> {
     failover: Option<String>,
     /// The explanation of the violation, or else the reason for the verdict.
     headline: String,
+    /// The name and the reason of each check with a violation, but that of the headline.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    also_failed: Vec<(&'a str, String)>,
     /// How many keys are violated.
     extent: Option<String>,
     /// How far the cause is established.
@@ -97,6 +101,9 @@ pub(crate) struct Page<'a> {
     anomalies_left_out: usize,
     /// For a simulated run: the invariants that were violated.
     violated: Vec<Violated>,
+    /// When clients got wrong answers, in seconds.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    wrong_answers: Vec<f64>,
     timeline: Option<metrics_over_time::Timeline>,
     work: coverage::TestCoverage<'a>,
     faults: faults::Table,
@@ -146,6 +153,10 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         exit_code: summary.exit_code,
         failover: no_failover(run),
         headline: headline.brief(),
+        also_failed: run
+            .also_failed()
+            .map(|it| (&*it.checker, run.sentence(&it.reason)))
+            .collect(),
         extent: headline.extent,
         standing: standing(run),
         shrunk: run.clues.shrunk.as_deref(),
@@ -164,6 +175,7 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         resources: propagation::of_resources(run, metrics_over_time::end_ns(run)),
         anomalies_left_out: run.anomalies().skip(anomaly::ANOMALIES_MAX).count(),
         violated: violated(run),
+        wrong_answers: wrong_answers::moments(run),
         timeline: metrics_over_time::timeline(run, bands)
             .map(|it| it.marking(run.clues.liveness.longest_outage.as_ref())),
         work: coverage::coverage(run),

@@ -1,6 +1,7 @@
 //! The data for the section on performance: latency percentiles, outages and leaders.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use partita_checker::run::{OUTAGE_NS_MIN, Outages, all_and_write_outages};
 use partita_history::{History, Outcome};
@@ -12,7 +13,7 @@ use super::seconds;
 use crate::display;
 use crate::load_run::Run;
 use crate::roles::RoleSamples;
-use crate::run::Metric;
+use crate::run::{LOAD_ENDED, Metric};
 
 /// How many stretches of each kind are listed.
 const STRETCHES_MAX: usize = 200;
@@ -119,20 +120,48 @@ fn latencies(history: &History) -> Vec<Latencies> {
 
 fn unavailable(run: &Run) -> Unavailable {
     let (all, writes) = all_and_write_outages(&run.summary.checks, &run.history, u64::MAX, OUTAGE_NS_MIN);
+    let pause = pause_after_load(run);
+    let (loaded, loaded_writes) =
+        all_and_write_outages(&run.summary.checks, &run.history, pause.start, u64::MAX);
     Unavailable {
         from_s: seconds(OUTAGE_NS_MIN),
-        all: stretches(&all),
-        writes: writes.as_ref().map(stretches),
+        all: stretches(all, &loaded, &pause),
+        writes: writes
+            .zip(loaded_writes)
+            .map(|(all, loaded)| stretches(all, &loaded, &pause)),
     }
 }
 
-fn stretches(served: &Outages) -> Stretches {
+/// From the end of the load to the next request. Clients then only wait for old requests, which says nothing about new ones.
+fn pause_after_load(run: &Run) -> Range<u64> {
+    let fact = run.summary.facts.get(LOAD_ENDED);
+    let ms = fact.and_then(|it| it.strip_suffix(" ms")?.parse::<u64>().ok());
+    let ended = ms.map_or(u64::MAX, |ms| ms.saturating_mul(1_000_000));
+    let later = run
+        .history
+        .rows()
+        .map(|it| it.invoked().time)
+        .filter(|&at| at > ended);
+    ended..later.min().unwrap_or(u64::MAX)
+}
+
+/// The outages, without what they owe to the pause. `loaded` has those before it.
+fn stretches(mut served: Outages, loaded: &Outages, pause: &Range<u64>) -> Stretches {
+    let is_outage = |from: u64, to: u64| to.saturating_sub(from) >= OUTAGE_NS_MIN;
+    served.stretches.retain_mut(|(from, to)| {
+        // One that goes on after the pause has lasted through it.
+        if *from < pause.end && !is_outage(pause.end, *to) {
+            *to = pause.start.min(*to);
+        }
+        is_outage(*from, *to)
+    });
+    let lengths = served.stretches.iter().map(|(from, to)| to - from);
     let listed = served.stretches.iter().take(STRETCHES_MAX);
     Stretches {
         answered: served.answered,
         asked: seconds(served.asked_ns),
         total: seconds(served.without_ns()),
-        longest: seconds(served.longest_ns),
+        longest: seconds(lengths.max().unwrap_or(loaded.longest_ns)),
         stretches: listed.map(|&(from, to)| (seconds(from), seconds(to))).collect(),
         left_out: served.stretches.len().saturating_sub(STRETCHES_MAX),
     }

@@ -178,7 +178,7 @@ fn loss_rows(losses: &[Loss<'_>], bands: &[Band]) -> Vec<LossRow> {
         let begun = bands.partition_point(|band| band.from <= at);
         let during = bands[..begun]
             .iter()
-            .rposition(|band| band.in_force && at <= band.to);
+            .rposition(|band| band.in_force && at <= band.gone);
         let before = || {
             bands[begun..]
                 .iter()

@@ -9,6 +9,7 @@ mod legacy;
 mod sample;
 mod size;
 mod snapshots;
+mod timeline;
 
 use std::path::PathBuf;
 

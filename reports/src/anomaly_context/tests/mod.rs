@@ -288,7 +288,9 @@ fn cut(faults: &[(&str, &str, FaultOutcome, &[&str], u64)]) -> Option<String> {
     }
     crate::old_run_formats::fill_in_effects(&mut events);
     let nodes = [1, 2, 3, 4, 5].map(|n| format!("n{n}"));
-    partitions::cut_off(&events, &nodes, "n1", 20_000 * MS).map(|cut| words::cut_off(&cut, 20_000 * MS))
+    let mut history = History::default();
+    history.faults = events;
+    partitions::cut_off(&history, &nodes, "n1", 20_000 * MS).map(|cut| words::cut_off(&cut, 20_000 * MS))
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::mem::discriminant;
 
 use partita_checker::{Model, Options};
 use partita_history::disk_loss::{DiskLoss, LostChange};
+use partita_history::fault_span::FaultSpan;
 use partita_history::{
     Call, ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultOutcome, FaultPhase, FaultValue, History,
     OpId, Value,
@@ -81,7 +82,19 @@ pub(super) fn run_of(model: &str, calls: Vec<Call>, faults: &[Drawn]) -> Run {
             intermittent: false,
             clocks,
         };
-        let injected = event(FaultPhase::Injected, it.injected, Some(effect));
+        let mut injected = event(FaultPhase::Injected, it.injected, Some(effect));
+        if it.f == "hold" {
+            let links = vec![link(it.node, "clients")];
+            injected.value.links = vec![links[0].to_string()];
+            let span = FaultSpan {
+                nodes: Vec::new(),
+                links,
+                imposed: it.injected,
+                lifted: Some(it.healed),
+            };
+            run.history
+                .set_fault_spans(&event(FaultPhase::Healed, it.healed, None), vec![span]);
+        }
         if it.f == "power-cut" {
             let rename = LostChange::Rename {
                 path: "data.db.tmp".into(),
@@ -134,7 +147,8 @@ fn random_run(seed: u64) -> (Run, Vec<Drawn>, OpId) {
             "pause",
             "power-cut",
             "clock-skew",
-        ][rng.random_range(0..6)];
+            "hold",
+        ][rng.random_range(0..7)];
         Drawn {
             f,
             node: node(rng),
@@ -264,6 +278,13 @@ impl Truth<'_> {
                 (it.injected.1, it.healed.0.min(end), it.healed.0 < end) == (during.sure, during.to, *is_over)
                     && it.healed.0 > self.of(self.lost).2
             }),
+            Claim::Traffic { fault, span } => {
+                let (it, (node, _, end)) = (self.drawn(fault), self.of(self.read));
+                (it.f, it.node, it.injected) == ("hold", node, span.imposed)
+                    && it.injected.0 < end
+                    && it.healed.1 >= self.of(self.lost).1
+                    && span.lifted == (it.healed.0 <= end).then_some(it.healed)
+            }
             // They need a lost element and a diagram, which the tests of Maelstrom's nodes have.
             Claim::LinkCut(_) | Claim::Dropped { .. } => false,
         }
@@ -357,7 +378,7 @@ fn every_claim_about_nodes_is_true_and_no_fault_is_told_twice() {
     }
     assert_eq!(
         (claim_kinds.len(), gist_kinds.len()),
-        (5, 7),
+        (6, 7),
         "all but those of undelivered elements"
     );
 }
