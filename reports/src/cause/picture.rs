@@ -12,7 +12,7 @@ use super::words;
 use crate::anomaly_op_labels::OpLabels;
 use crate::clues::{CLIENTS, Cause, Clues, Line};
 use crate::crash_between::ends_node;
-use crate::history_queries::{began, ended, injected, phase_of};
+use crate::history_queries::{began, ended, injected};
 use crate::hit::{Exchange, Hit, Message, What};
 use crate::load_run::Run;
 use crate::report::Report;
@@ -359,7 +359,15 @@ impl Sheet<'_> {
             text += &format!("; on the disk of {}, {loss}", loss.node);
         }
         self.rows.push(Row::new(at_us, Kind::Fault, nodes, &text));
-        let healed = phase_of(&run.history.faults, fault, FaultPhase::Healed).map(began);
+        let spans = run.history.fault_spans(fault);
+        for (span, what) in spans.described(&fault.value.what) {
+            if let Some((lifted, _)) = span.lifted.filter(|_| *span != spans.main) {
+                let text = format!("{} {what}, until {}", fault.f, clock(lifted, 3));
+                self.rows
+                    .push(Row::new(us(span.imposed.0), Kind::Fault, &span.nodes, &text));
+            }
+        }
+        let healed = spans.main.lifted.map(|it| it.0);
         let lasts = pinned.is_none() && healed.is_none_or(|at| at.saturating_sub(fault.time) >= LASTING_NS);
         if lasts || ends_node(fault) {
             let text = match (ends_node(fault), nodes.join(", ")) {

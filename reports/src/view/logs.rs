@@ -1,6 +1,5 @@
 //! Merges the logs of all nodes, their messages and the faults, on the run's clock.
 
-use partita_history::FaultPhase;
 use serde::Serialize;
 
 use super::anomaly::ANOMALIES_MAX;
@@ -224,25 +223,12 @@ fn chosen(mut lines: Vec<Line>, moment: Option<f64>, share: usize) -> (Vec<Line>
 
 /// Fault events, as log lines.
 fn faults(run: &Run, node: usize) -> impl Iterator<Item = Line> {
-    run.history.faults.iter().filter_map(move |fault| {
-        let phase = match fault.value.phase {
-            FaultPhase::Planned => return None,
-            FaultPhase::Injected if !history_queries::injected(fault) => "skipped",
-            FaultPhase::Injected => "injected",
-            FaultPhase::Healed => "healed",
-        };
-        let said = format!(
-            "{} {phase}{}: {} ({})",
-            fault.f,
-            String::from_iter(
-                (!fault.value.nodes.is_empty()).then(|| format!(" on {}", fault.value.nodes.join(", ")))
-            ),
-            fault.value.what,
-            fault.value.evidence
-        );
-        let said = display::clip(&display::printable(&said), LINE_CHARS_MAX);
-        Some(Line(Some(seconds(fault.time)), node, said))
-    })
+    super::faults::lines(&run.history)
+        .into_iter()
+        .map(move |(time, said)| {
+            let said = display::clip(&display::printable(&said), LINE_CHARS_MAX);
+            Line(Some(time), node, said)
+        })
 }
 
 /// The `most` longest stalls, as log lines at their beginnings.

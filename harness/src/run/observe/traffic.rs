@@ -155,7 +155,7 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> Optio
         arrows.first()?.sent_us,
         arrows.iter().filter_map(|it| it.arrived_us).fold(end, u64::max),
     );
-    let faults = fault_lines(&history.faults, from_us..=to_us).into_iter();
+    let faults = fault_lines(history, from_us..=to_us).into_iter();
     let faults = faults.map(|(time_us, text)| Mark {
         lane: None,
         time_us: time_us.max(from_us),

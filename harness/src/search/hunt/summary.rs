@@ -168,7 +168,7 @@ impl<'a> HuntSummary<'a> {
     }
 
     fn failing(&self) -> impl Iterator<Item = &Case> {
-        self.groups.cases.iter().filter(|it| it.fails())
+        self.groups.groups().map(|(_, it)| it).filter(|it| it.fails())
     }
 
     pub(crate) fn verdict(&self) -> Verdict {
@@ -189,7 +189,12 @@ impl<'a> HuntSummary<'a> {
     }
 
     fn reason_of_episodes(&self) -> String {
-        let names = Vec::from_iter(self.failing().map(Case::name));
+        // In the first result of a hunt, all is new.
+        let has_past = self.session.before > 0 || !self.groups.cases.iter().all(Case::is_new);
+        let names = Vec::from_iter(self.failing().map(|it| match has_past {
+            true => format!("{} ({})", it.name(), it.status()),
+            false => it.name(),
+        }));
         if !names.is_empty() && self.found.as_ref().is_none_or(|it| it.0.is_sorted) {
             let is_left = self.session.before > 0 && self.failing().any(|it| it.last <= self.session.before);
             let left = if is_left {
