@@ -10,6 +10,7 @@ mod replicated_log;
 mod sample;
 mod size;
 mod snapshots;
+mod timeline;
 
 use std::path::PathBuf;
 
