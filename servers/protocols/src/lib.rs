@@ -12,6 +12,7 @@
 //! - [`invariant`]: properties that must hold after every step. Each protocol has its own, from its paper.
 //! - [`input_log`]: the recorded inputs of a core, from which its steps can be replayed.
 //! - `trace`: the steps of Raft and Multi-Paxos as lines of text, in the format that other implementations can write, too.
+//! - `described`: a message as people read it. Each protocol fills it in, in its module `describe`.
 //! - [`durable`]: actions that wait for the disk. [`snapshot_transfer`]: snapshots sent in chunks. `common`: quorums,
 //!   read rounds, snapshot bookkeeping and log compaction, which several protocols share.
 //! - [`raft`], [`multi_paxos`], [`viewstamped`], [`zab`]: the protocols with a log, one folder each. All serve the same
@@ -32,6 +33,8 @@ mod common;
 pub mod config;
 pub mod defect;
 mod deprecated;
+#[doc(hidden)]
+pub mod described;
 pub mod durable;
 pub mod facts;
 pub mod input_log;

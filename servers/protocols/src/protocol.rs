@@ -25,6 +25,7 @@ use std::sync::Arc;
 use crate::Random;
 use crate::codec::{Decode, DecodeError, Encode};
 use crate::config::{Config, NodeId};
+use crate::described::Described;
 use crate::facts::Facts;
 use crate::invariant::Invariant;
 use crate::trace::{self, Tracer};
@@ -304,6 +305,12 @@ pub trait Protocol: Sized {
     #[doc(hidden)]
     fn kind_of_message(message: &Self::Message) -> Option<&'static str> {
         message.coded_variant()
+    }
+
+    /// A message as people read it, or each message of a batch. Without any, traces show its `Debug` form.
+    #[doc(hidden)]
+    fn describe(_message: &Self::Message) -> Vec<Described> {
+        Vec::new()
     }
 
     /// A tracer for one process, if the format of traces covers this protocol.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use crate::codec::formats::Bytes;
 use crate::coded;
+use crate::described::{Described, fields};
 
 /// The most bytes in one chunk.
 pub const CHUNK_BYTES_MAX: usize = 256 * 1024;
@@ -22,6 +23,18 @@ pub struct Chunk {
     pub total: u64,
     /// The bytes.
     pub bytes: Vec<u8>,
+}
+
+impl Chunk {
+    pub(crate) fn described(&self) -> Described {
+        let Chunk {
+            index,
+            offset,
+            total,
+            bytes,
+        } = self;
+        fields!(Replication, index, offset, bytes = bytes.len(), total)
+    }
 }
 
 coded!(Chunk { index, offset, total, bytes as Bytes<CHUNK_BYTES_MAX> });

@@ -49,6 +49,7 @@ mod ballot;
 mod candidate;
 mod configuration;
 mod defects;
+mod describe;
 pub mod invariants;
 mod leader;
 mod leader_transfer;

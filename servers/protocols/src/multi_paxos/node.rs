@@ -15,6 +15,7 @@ use crate::Random;
 use crate::common::refuse;
 use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
+use crate::described::Described;
 use crate::durable::Writes;
 use crate::facts::Facts;
 use crate::invariant::Invariant;
@@ -187,6 +188,10 @@ impl Protocol for MultiPaxos {
 
     fn tracer(config: &Config) -> Option<Result<Tracer<Self>, trace::Error>> {
         Some(super::trace::tracer(config))
+    }
+
+    fn describe(message: &Message) -> Vec<Described> {
+        vec![super::describe::message(message)]
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {

@@ -54,6 +54,7 @@ mod acceptor;
 mod ballots;
 mod catch_up;
 mod defects;
+mod describe;
 pub mod invariants;
 mod learner;
 mod message;

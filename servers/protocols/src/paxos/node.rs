@@ -17,6 +17,7 @@ use super::{defects, invariants};
 use crate::Random;
 use crate::codec::Encode as _;
 use crate::config::{Config, NodeId};
+use crate::described::Described;
 use crate::durable::Writes;
 use crate::facts::{Facts, Serves};
 use crate::invariant::Invariant;
@@ -188,6 +189,10 @@ impl Protocol for Paxos {
 
     fn kind_of_message(message: &Message) -> Option<&'static str> {
         message.0.first()?.coded_variant()
+    }
+
+    fn describe(message: &Message) -> Vec<Described> {
+        message.0.iter().map(super::describe::body).collect()
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {

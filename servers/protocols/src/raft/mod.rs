@@ -48,6 +48,7 @@
 
 mod commit;
 mod defects;
+mod describe;
 mod disk_waits;
 mod election;
 mod follower;

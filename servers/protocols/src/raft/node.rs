@@ -12,6 +12,7 @@ use crate::codec::Encode as _;
 use crate::common::durable_acks::coalesce;
 use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
+use crate::described::Described;
 use crate::facts::Facts;
 use crate::invariant::Invariant;
 use crate::protocol::{
@@ -166,6 +167,10 @@ impl Protocol for Raft {
 
     fn tracer(config: &Config) -> Option<Result<Tracer<Self>, trace::Error>> {
         Some(Ok(super::trace::tracer(config)))
+    }
+
+    fn describe(message: &Message) -> Vec<Described> {
+        vec![super::describe::message(message)]
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {

@@ -57,6 +57,7 @@
 
 mod backup;
 mod defects;
+mod describe;
 mod disk_waits;
 mod empty_disk_recovery;
 mod find_epoch_end;

@@ -20,6 +20,7 @@ use crate::codec::Encode as _;
 use crate::common::durable_acks::coalesce;
 use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
+use crate::described::Described;
 use crate::facts::Facts;
 use crate::invariant::Invariant;
 use crate::protocol::{
@@ -222,6 +223,10 @@ impl Protocol for Viewstamped {
 
     fn kind_of_message(message: &Message) -> Option<&'static str> {
         message.body.coded_variant()
+    }
+
+    fn describe(message: &Message) -> Vec<Described> {
+        vec![super::describe::message(message)]
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {

@@ -52,6 +52,7 @@
 
 mod broadcast;
 mod defects;
+mod describe;
 mod election;
 mod ensemble;
 mod follower;

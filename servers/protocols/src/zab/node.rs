@@ -16,6 +16,7 @@ use crate::codec::Encode;
 use crate::common::durable_acks::coalesce;
 use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
+use crate::described::Described;
 use crate::durable::Writes;
 use crate::facts::Facts;
 use crate::invariant::Invariant;
@@ -169,6 +170,10 @@ impl Protocol for Zab {
             Message::CurrentEpoch { .. } => Some("CurrentEpoch"),
             Message::Epoch { body, .. } => body.coded_variant(),
         }
+    }
+
+    fn describe(message: &Message) -> Vec<Described> {
+        vec![super::describe::message(message)]
     }
 
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {

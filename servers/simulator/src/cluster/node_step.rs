@@ -1,7 +1,5 @@
 //! One step of a node, and what its effects do to disk, network and store.
 
-use std::fmt::Debug;
-
 use partita_protocols::{Effect, Encode as _, Input, NodeId, Protocol, Role};
 use rand::RngExt;
 
@@ -221,7 +219,7 @@ impl<P: Protocol> Cluster<P> {
                 self.messages += 1;
                 let number = self.messages;
                 self.recorder
-                    .note(self.now, Some(id), || sent(number, to, &message));
+                    .note(self.now, Some(id), || sent::<P>(number, to, &message));
                 self.recorder.note_kind(number, || P::kind_of_message(&message));
                 let mut deliver = |delay, message| {
                     let from = id;
@@ -299,11 +297,16 @@ impl<P: Protocol> Cluster<P> {
     }
 }
 
-fn sent(message: u64, to: NodeId, what: &impl Debug) -> EventKind {
+fn sent<P: Protocol>(message: u64, to: NodeId, what: &P::Message) -> EventKind {
+    let parts = Vec::from_iter(P::describe(what).iter().map(ToString::to_string));
     EventKind::Sent {
         message,
         to: to.to_string(),
-        text: shortened(format!("{what:?}")),
+        text: shortened(if parts.is_empty() {
+            format!("{what:?}")
+        } else {
+            parts.join("; ")
+        }),
     }
 }
 
