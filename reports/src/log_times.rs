@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::load_run::{NodeLog, Run, log_end, read_records};
-use crate::log_timestamps::logged_us;
+use crate::log_timestamps::{self, logged_us};
 
 /// Beside a node's log.
 pub const FILE: &str = "log-times.jsonl";
 /// Every time zone is a multiple of this away from UTC, and at most so many.
 const QUARTER_US: i64 = 15 * 60 * 1_000_000;
 const QUARTERS_MAX: i64 = 14 * 4;
+/// A line that is not buffered is noticed within so many microseconds, and threads disorder their lines by less.
+const SOON_US: i64 = 100_000;
 
 /// How long a log was at some time.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -62,23 +64,54 @@ pub fn of_line(line: &str, arrived_us: i64) -> i64 {
 /// The time of each line, in microseconds since the run began, and whether arrivals were recorded.
 pub(crate) fn of_log(run: &Run, log: &NodeLog, zero_us: i64) -> (Vec<Option<i64>>, bool) {
     let (arrivals, zone) = (arrivals(run, log).unwrap_or_default(), zone_of(run, log, zero_us));
-    let (is_skewed, mut time) = (skewed(run).contains(log.node.as_str()), None);
-    let mut times = Vec::from_iter(log.lines.iter().enumerate().map(|(at, line)| {
-        time = match arrivals.get(at) {
-            Some(&arrived) => Some(if is_skewed {
-                arrived
-            } else {
-                of_line(line, arrived)
-            }),
-            None => logged_us(line).map(|it| it - zone).or(time),
-        };
+    let watched = match skewed(run).contains(log.node.as_str()) {
+        true => arrivals,
+        false => by_arrivals(&log.lines, &arrivals),
+    };
+    let mut time = None;
+    let times = log.lines.iter().enumerate().map(|(at, line)| {
+        time = watched
+            .get(at)
+            .copied()
+            .or_else(|| logged_us(line).map(|it| it - zone))
+            .or(time);
         time.map(|it| it.saturating_sub(zero_us))
-    }));
+    });
+    (times.collect(), !watched.is_empty())
+}
+
+/// The times of the lines whose arrivals are known.
+///
+/// A date long before a line's arrival is its timestamp if the log is buffered, but the line may also just quote it. So it counts
+/// only if it keeps the log in order, and if most lines have timestamps or it begins a line that can be so old.
+fn by_arrivals(lines: &[String], arrivals: &[i64]) -> Vec<i64> {
+    let starts = Vec::from_iter(lines.iter().map(|it| log_timestamps::stamp(it).map(|it| it.from)));
+    let unindented = lines
+        .iter()
+        .filter(|it| it.starts_with(|it: char| !it.is_whitespace()));
+    let is_stamped = 2 * starts.iter().flatten().count() > unindented.count();
+    let (mut times, mut earliest) = (Vec::new(), i64::MIN);
+    for ((line, &arrived), start) in lines.iter().zip(arrivals).zip(starts) {
+        let own = of_line(line, arrived);
+        let looked = arrivals[..arrivals.partition_point(|&it| it < arrived)].last();
+        let fits = start.is_some_and(|it| it <= 1) && looked.is_none_or(|&it| it <= own);
+        let counts = own >= earliest && (is_stamped || fits || arrived - own <= SOON_US);
+        // A timestamp that is too coarse to time its own line still bounds the later ones.
+        if let Some(stamp) = start
+            .filter(|_| counts)
+            .and_then(|_| logged_us(line))
+            .map(|it| it - zone_us(it, arrived))
+            .filter(|&it| it <= arrived)
+        {
+            earliest = earliest.max(stamp - SOON_US);
+        }
+        times.push(if counts { own } else { arrived });
+    }
     // An arrival is noticed a little late, which must not put a line behind the next.
-    for at in (1..arrivals.len()).rev() {
+    for at in (1..times.len()).rev() {
         times[at - 1] = times[at - 1].min(times[at]);
     }
-    (times, !arrivals.is_empty())
+    times
 }
 
 /// For the first of these lines, as far as the log was watched.
@@ -119,6 +152,30 @@ pub(crate) fn skewed(run: &Run) -> BTreeSet<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_quoted_date_moves_no_line_but_a_buffered_log_keeps_its_stamps() {
+        let zero = logged_us("2026-11-21T10:00:00Z").unwrap();
+        let (old, first, second) = (
+            "2026-11-21T09:59:01.5Z",
+            "2026-11-21T10:00:00.1Z a",
+            "2026-11-21T10:00:00.7Z b",
+        );
+        let quote = format!("the lease of {old} has expired");
+        for (lines, arrivals, expected) in [
+            (["a", "b", &quote], [500, 1_000, 1_000], [500, 1_000, 1_000]),
+            (["a", "b", old], [500, 1_000, 1_000], [500, 1_000, 1_000]),
+            ([first, second, &quote], [500, 1_000, 1_000], [100, 700, 1_000]),
+            ([first, "  more", second], [9_000; 3], [100, 700, 700]),
+        ] {
+            let us = |ms: i64| zero + ms * 1_000;
+            assert_eq!(
+                by_arrivals(&lines.map(str::to_owned), &arrivals.map(us)),
+                expected.map(us),
+                "{lines:?}"
+            );
+        }
+    }
 
     #[test]
     fn a_line_is_timed_by_its_stamp_in_any_zone_or_else_by_its_arrival() {
