@@ -1,16 +1,18 @@
 // The events that led to a violation: a row for each, and a lane for each program. Texts stand beside the lanes, where they can wrap.
 
 const EVENT_MARKS = { fault: "◆", end: "◇", log: "≡" };
+/** To the left and to the right. A message that is held up has a hollow tip. */
+const ARROW_TIPS = { prompt: "◄►", lost: "✕✕" };
 
 function laneCells(lanes, row) {
-  const [from, to] = [lanes.indexOf(row.on[0]), lanes.indexOf(row.to)];
-  const arrow = from >= 0 && to >= 0 && from !== to;
-  const [low, high] = [Math.min(from, to), Math.max(from, to)];
-  const tip = row.kind === "lost" ? "✕" : to > from ? "►" : "◄";
+  const from = lanes.indexOf(row.on[0]);
+  const tips = new Map(row.tips.map(([lane, fate]) => [lanes.indexOf(lane), fate]).filter(([to]) => from >= 0 && to >= 0 && to !== from));
+  const [low, high] = [Math.min(from, ...tips.keys()), Math.max(from, ...tips.keys())];
+  const tip = (to) => (ARROW_TIPS[tips.get(to)] ?? "◁▷")[Number(to > from)];
   return lanes.map((lane, i) => make("span", { class: row.under.includes(lane) ? "lane under" : "lane" },
-    arrow && i > low && i <= high && make("i", { class: "west" }),
-    arrow && i >= low && i < high && make("i", { class: "east" }),
-    arrow && i === to ? make("b", {}, tip) : row.on.includes(lane) && make("b", {}, EVENT_MARKS[row.kind] || "●")));
+    i > low && i <= high && make("i", { class: "west" }),
+    i >= low && i < high && make("i", { class: "east" }),
+    tips.has(i) ? make("b", { class: tips.get(i) }, tip(i)) : row.on.includes(lane) && make("b", {}, EVENT_MARKS[row.kind] || "●")));
 }
 
 function causeView(picture) {

@@ -7,6 +7,8 @@ declare function counted(count: number, noun: string): string;
 declare function whole(count: number): string;
 declare function clock(seconds: number): string;
 declare function clamp(value: number, low: number, high: number): number;
+declare function fit(text: string, room: number, size: number, weight?: number): string;
+declare function inflateJson(base64: string): Promise<any>;
 declare function nameOf(names: string[], place: number): string;
 declare function actText(operations: Operations, row: number): string;
 declare function longList(options: {

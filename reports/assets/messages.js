@@ -1,11 +1,11 @@
-// Shows the message sequence diagram, which is embedded as SVG.
+// Shows the message sequence diagram, which is embedded as SVG if a run has stored only its last messages.
 
 /** What each class of the diagram means. */
 const DIAGRAM_KEY = {
   leads: "A green lane is a leader.",
   stands: "A yellow lane is a candidate.",
   down: "A dotted lane is down or paused.",
-  lost: "A broken arrow is a lost message.",
+  lost: "A broken arrow is a message that was not delivered.",
   disk: "Grey text is what a node logged or stored.",
   applied: "Purple text is what a node applied.",
   fault: "Orange text is a fault.",
@@ -14,11 +14,19 @@ const DIAGRAM_KEY = {
 function messagesView() {
   const picture = document.querySelector("#messages > svg");
   if (!picture) return null;
+  shared.on("moment", (time) => showMoment(picture, time));
   const key = Object.entries(DIAGRAM_KEY).filter(([name]) => picture.querySelector(`.${name}`)).map(([, text]) => `${text} `);
   return make("section", { "aria-labelledby": "messages-title" },
     make("h2", { id: "messages-title" }, "Messages"),
-    make("p", { class: "small soft" }, "The messages before the violation, or else the last ones. Time runs downwards. ", key, "The list below has the full messages."),
+    make("p", { class: "small soft" }, "The messages before the violation, or else the last ones. Time runs downwards. ", key, "The list above has the full messages."),
     make("div", { class: "messages", tabindex: 0, role: "region", "aria-label": "Message sequence diagram" }, laneNames(picture), picture));
+}
+
+/** Scrolls to the last time in the margin that is not after the cursor. */
+function showMoment(picture, time) {
+  const label = [...picture.querySelectorAll(".time")].findLast((it) => Number.parseFloat(it.textContent) <= time * 1000);
+  const box = picture.parentElement;
+  box.scrollTop = Number(label?.getAttribute("y") ?? 0) - box.clientHeight / 2;
 }
 
 /** Moves the names above the lanes into a strip that stays in view. */

@@ -10,7 +10,7 @@ use crate::hit::{self, Hit};
 use crate::load_run::{Run, read_json, read_records};
 use crate::resources;
 use crate::run::LIVENESS_FILE;
-use crate::sequence::{Arrow, TRAFFIC};
+use crate::sequence::{TRAFFIC, traffic};
 
 /// The file that marks a run which shrinking has kept.
 pub const FILE: &str = "cause.json";
@@ -84,7 +84,7 @@ pub(crate) struct Clues {
     /// None unless shrinking has kept this run.
     pub(crate) cause: Option<Cause>,
     pub(crate) hits: Vec<Hit>,
-    pub(crate) traffic: Vec<Arrow>,
+    pub(crate) traffic: Vec<traffic::Message>,
     pub(crate) resources: Vec<resources::Sample>,
     pub(crate) liveness: Liveness,
     /// The folder of the run that shrinking has made of this one.

@@ -145,7 +145,11 @@ fn pages_agree_with_their_runs_and_name_the_messages_of_an_election() {
         );
         let run = Path::new(told["run_dir"].as_str().unwrap());
         let lines = assert_true(run);
-        let is_held = |it: &str| it.contains("(late by") || it.contains("(lost)");
+        let is_held = |it: &str| {
+            ["(late by", "(lost)", "(not delivered)"]
+                .iter()
+                .any(|fate| it.contains(fate))
+        };
         assert!(
             vote.is_empty() || lines.iter().any(|it| it.2.contains(vote) && is_held(&it.2)),
             "{told}"

@@ -1,10 +1,12 @@
 //! From a violation to its cause: which faults shrinking has shown to matter, and what exactly they hit.
 //!
-//! `words` tells one fault or event, `standing` says how much is established, and `picture` puts it
-//! all in the order of time.
+//! `words` tells one fault or event, `standing` says how much is established, `telling_messages` chooses messages, and
+//! `picture` puts it all into `rows`, in the order of time.
 
 pub(crate) mod picture;
+mod rows;
 pub(crate) mod standing;
+pub(crate) mod telling_messages;
 pub(crate) mod words;
 
 pub use crate::clues::{CLIENTS, Cause, Established, FILE, Line, SMALL_PLAN, digest, kept_run};

@@ -8,6 +8,8 @@ use partita_history::ordered_map::{REOPEN, RESTART};
 use partita_history::{FaultEvent, FaultPhase, OpId, Outcome, clock};
 use serde::Serialize;
 
+use super::rows::{self, Kind, Row};
+use super::telling_messages::{of_hit, telling};
 use super::words;
 use crate::anomaly_op_labels::OpLabels;
 use crate::clues::{CLIENTS, Cause, Clues, Line};
@@ -25,8 +27,6 @@ const ELECTIONS_MAX: usize = 3;
 const OPERATIONS_MAX: usize = 4;
 const LINES_MAX: usize = 12;
 const LANES_MAX: usize = 8;
-/// The longest text of a row, in characters.
-const TEXT_MAX: usize = 400;
 /// A fault that took longer to inject and confirm is not given one moment, in nanoseconds.
 const AT_ONCE_NS: u64 = 100_000_000;
 /// A fault that was healed sooner than this after it was confirmed has no end worth a row, in nanoseconds.
@@ -41,66 +41,6 @@ pub(crate) struct Picture {
     lanes: Vec<String>,
     pub(crate) rows: Vec<Row>,
     pub(crate) caption: String,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-enum Kind {
-    Fault,
-    End,
-    Message,
-    Late,
-    Lost,
-    Log,
-    Operation,
-    Culprit,
-}
-
-#[derive(Serialize)]
-pub(crate) struct Row {
-    at_us: Option<i64>,
-    pub(crate) time: String,
-    kind: Kind,
-    /// The lanes that get a mark. An arrow begins at the first.
-    on: Vec<String>,
-    /// Where an arrow ends.
-    to: Option<String>,
-    /// The lanes that are under a fault.
-    under: Vec<String>,
-    text: String,
-    /// What a program sent or logged.
-    quote: String,
-}
-
-impl Row {
-    fn new(at_us: i64, kind: Kind, on: &[impl AsRef<str>], text: &str) -> Row {
-        let sign = if at_us < 0 { "-" } else { "" };
-        Row {
-            at_us: Some(at_us),
-            time: format!("{sign}{}", clock(at_us.unsigned_abs().saturating_mul(1_000), 3)),
-            kind,
-            on: on.iter().map(|it| it.as_ref().to_owned()).collect(),
-            to: None,
-            under: Vec::new(),
-            text: display::clip(&display::printable(text), TEXT_MAX),
-            quote: String::new(),
-        }
-    }
-
-    fn towards(mut self, lane: &str) -> Row {
-        self.to = Some(lane.to_owned());
-        self
-    }
-
-    fn quoting(mut self, quote: &str) -> Row {
-        self.quote = display::clip(&display::printable(quote), TEXT_MAX);
-        self
-    }
-
-    /// All that it says, for a reader who has no lanes.
-    pub(crate) fn in_words(&self) -> String {
-        format!("{} {}", self.text, self.quote).trim_end().to_owned()
-    }
 }
 
 fn us(ns: u64) -> i64 {
@@ -144,17 +84,27 @@ pub fn moments(run: &Run, cause: &Cause) -> Vec<i64> {
     moments.collect()
 }
 
-/// None unless the run is invalid, and is shrunk or has recorded what its faults hit.
+/// None unless the run is invalid, and is shrunk or has recorded its messages or what its faults hit.
 pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
     let (clues, anomaly) = (&run.clues, run.main_anomaly());
     let is_shrunk = clues.cause.is_some();
     let mut faults = Vec::from_iter(run.history.faults.iter().filter(|it| injected(it)));
-    if run.verdict() != Verdict::Invalid || faults.is_empty() || (!is_shrunk && clues.hits.is_empty()) {
+    let mut telling = telling(run);
+    let has_messages = !telling.messages.is_empty();
+    let has_faults = !faults.is_empty() && (is_shrunk || !clues.hits.is_empty());
+    if run.verdict() != Verdict::Invalid || !(has_messages || has_faults) {
         return None;
     }
-    let (all_faults, hits) = (faults.len(), chosen_hits(run, anomaly));
+    let (all_faults, hits) = (faults.len(), chosen_hits(run, anomaly, has_messages));
     let has_hit = |fault: &FaultEvent| hits.iter().any(|it| it.fault == fault.value.id);
-    faults.retain(|it| is_shrunk || has_hit(it));
+    let end = anomaly
+        .and_then(|it| run.history.get(it.culprit))
+        .map_or(u64::MAX, |it| ended(&it));
+    let start = telling
+        .messages
+        .first()
+        .map(|&at| clues.traffic[at].sent_us.saturating_mul(1_000));
+    faults.retain(|it| is_shrunk || has_hit(it) || start.is_some_and(|start| is_during(run, it, start..end)));
     faults.sort_by_key(|it| {
         (
             clues.passed_without(it.value.id).is_none(),
@@ -170,9 +120,15 @@ pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
         rows: Vec::new(),
         spans: Vec::new(),
     };
-    hits.iter().for_each(|it| sheet.hit(it));
+    for hit in &hits {
+        match of_hit(run, hit) {
+            Some(message) => telling.messages.extend([message]),
+            None => sheet.hit(hit),
+        }
+    }
     faults.iter().for_each(|it| sheet.fault(it));
-    let elections = elections(run, faults.first().map_or(0, |it| began(it)));
+    sheet.rows.extend(rows::of_messages(run, &telling, end / 1_000));
+    let elections = elections(run, faults.first().map(|it| began(it)).or(start).unwrap_or(0));
     let all_elections = elections.len();
     sheet.rows.extend(
         elections
@@ -188,6 +144,14 @@ pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
     if !lines.is_empty() {
         caption += " The log lines are of kinds that passing runs with one fault fewer lack.";
     }
+    if has_messages {
+        caption += &format!(
+            " This shows {} of the {} recorded messages, chosen by the keys, values and times of the violation. That does not prove that they \
+             caused it.",
+            telling.messages.len(),
+            display::thousands(clues.traffic.len() as u64)
+        );
+    }
     let nearest = if anomaly.is_some() {
         ", the nearest to the violation"
     } else {
@@ -198,7 +162,7 @@ pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
         (ELECTIONS_MAX, all_elections, "elections", ""),
         (
             hits.len(),
-            clues.hits.len(),
+            if has_messages { 0 } else { clues.hits.len() },
             "threads and exchanges that were hit",
             nearest,
         ),
@@ -214,6 +178,8 @@ pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
     Some(Picture {
         title: if is_shrunk {
             "Step by step"
+        } else if has_messages {
+            "Steps before the violation"
         } else {
             "What the faults hit"
         },
@@ -223,6 +189,13 @@ pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
         rows,
         caption,
     })
+}
+
+fn is_during(run: &Run, fault: &FaultEvent, span: Range<u64>) -> bool {
+    let is_over = |it: &FaultEvent| {
+        (it.value.id, it.value.phase) == (fault.value.id, FaultPhase::Healed) && it.time < span.start
+    };
+    began(fault) <= span.end && !run.history.faults.iter().any(is_over)
 }
 
 /// The changes of the leader between this time and the violation.
@@ -251,7 +224,7 @@ fn elections(run: &Run, since: u64) -> Vec<Row> {
 }
 
 /// Those of pinned faults, if there are any. Otherwise the nearest to the anomaly's operations, and then the gravest.
-fn chosen_hits<'a>(run: &'a Report<'_>, anomaly: Option<&Anomaly>) -> Vec<&'a Hit> {
+fn chosen_hits<'a>(run: &'a Report<'_>, anomaly: Option<&Anomaly>, has_messages: bool) -> Vec<&'a Hit> {
     let clues = &run.clues;
     let pinned = clues.cause.iter().flat_map(|it| &it.pinned);
     let pinned = Vec::from_iter(pinned.filter_map(|&id| clues.pinned_hit(id)).take(FAULTS_MAX));
@@ -262,6 +235,21 @@ fn chosen_hits<'a>(run: &'a Report<'_>, anomaly: Option<&Anomaly>) -> Vec<&'a Hi
     let operations = Vec::from_iter(ids.iter().take(OPERATIONS_MAX).map(|&id| during(run, id)));
     let end = operations.iter().map(|it| it.end).max().unwrap_or(i64::MAX);
     let mut hits = Vec::from_iter(&clues.hits);
+    // A cut hits probes and bystanders too. Where the protocol is understood, its own messages say more.
+    let is_understood = clues.traffic.iter().any(|it| it.is_of_consensus());
+    hits.retain(|hit| match &hit.what {
+        What::Exchange(it) if has_messages && it.client == CLIENTS => {
+            let is_own = |&id: &OpId| {
+                run.history.operation(id).node == Some(it.server.as_str())
+                    && during(run, id).contains(&it.request.sent_us)
+            };
+            ids.iter().take(OPERATIONS_MAX).any(is_own)
+        }
+        What::Exchange(it) if is_understood && it.client != CLIENTS => {
+            !has_messages && of_hit(run, hit).is_some()
+        }
+        _ => true,
+    });
     hits.sort_by_cached_key(|hit| {
         let own = stretch(hit);
         let is_unanswered = matches!(&hit.what, What::Exchange(it) if it.reply.as_ref().is_none_or(|it| it.arrived_us.is_none()));
@@ -492,7 +480,7 @@ fn logged(line: &Line) -> Row {
 fn lanes(run: &Run, rows: &[Row]) -> Vec<String> {
     let uses = |lane: &str| {
         rows.iter()
-            .flat_map(|it| it.on.iter().chain(&it.to))
+            .flat_map(|it| it.on.iter().chain(it.tips.iter().map(|it| &it.0)))
             .filter(|it| *it == lane)
             .count()
     };

@@ -1,11 +1,12 @@
 //! One fault, or one thing that it hit, as a clause.
 
-use partita_history::{FaultEvent, FaultOutcome};
+use partita_history::{FaultEvent, FaultOutcome, clock};
 
 use crate::clues::{CLIENTS, Clues};
 use crate::display;
 use crate::hit::{Exchange, Message, Stall, What};
 use crate::roles::leads;
+use crate::sequence::traffic::{self, Fate};
 
 /// How much of a message or a log line stands in a sentence, in characters.
 const QUOTE_MAX: usize = 110;
@@ -126,6 +127,20 @@ fn fate(exchange: &Exchange) -> String {
 fn again(exchange: &Exchange) -> String {
     let told = |_| format!(", and {} sent the same request again", party(&exchange.client));
     exchange.again_us.map(told).unwrap_or_default()
+}
+
+/// What follows the name of a message's receiver, unless it arrived at once.
+pub(crate) fn delivery(message: &traffic::Message) -> String {
+    match (message.fate(), message.took_us().zip(message.arrived_us)) {
+        (Fate::Late, Some((took, at))) => format!(
+            " (late by {}, arrived at {})",
+            span(took),
+            clock(at.saturating_mul(1_000), 3)
+        ),
+        (Fate::Lost, _) => " (lost)".to_owned(),
+        (Fate::Undelivered, _) => " (not delivered)".to_owned(),
+        _ => String::new(),
+    }
 }
 
 /// For how long a message was under way, if that was long.

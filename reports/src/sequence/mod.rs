@@ -4,14 +4,16 @@
 //! a node, styled by its role. Each arrow is a message, and ends in a cross if it was lost. An arrow has a number and
 //! one word; the legend below has the full message.
 //!
-//! - `layout`: the coordinates. `draw`: the SVG.
+//! - `layout`: the coordinates. `draw`: the SVG. `traffic`: the record of all messages between servers.
 
 mod draw;
 mod layout;
+#[doc(hidden)]
+pub mod traffic;
 
 use serde::{Deserialize, Serialize};
 
-/// The file with the [`Arrow`]s between the servers of a run in virtual time. Their lanes are its nodes.
+/// The file with the messages between the servers of a run in virtual time. Their lanes are its nodes.
 #[doc(hidden)]
 pub const TRAFFIC: &str = "traffic.jsonl";
 /// A message that takes so long is called late.

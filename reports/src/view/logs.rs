@@ -4,8 +4,10 @@ use partita_history::FaultPhase;
 use serde::Serialize;
 
 use super::anomaly::ANOMALIES_MAX;
-use super::readable_logs::{member_ids, readable};
+use super::message_lines::{Route, message_lines};
+use super::readable_logs::{Level, level, member_ids, readable};
 use super::seconds;
+use super::sequence_diagram::{is_drawn_by_script, reported_states};
 use crate::cause::words;
 use crate::columns;
 use crate::display;
@@ -15,7 +17,7 @@ use crate::load_run::Run;
 use crate::log_times;
 use crate::log_timestamps;
 use crate::report::Report;
-use crate::sequence::LATE_US;
+use crate::sequence::State;
 
 /// How many lines are shown, over all nodes.
 const LINES_MAX: usize = 12_000;
@@ -36,6 +38,25 @@ pub(super) struct Logs {
     by_stamps: bool,
     /// How many messages were recorded, and how many of those are here.
     messages: (usize, usize),
+    /// The senders and receivers of messages.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    lanes: Vec<String>,
+    /// Their roles, if the script is to draw the diagram.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    states: Option<Vec<State>>,
+    /// When the outage began that made the run invalid, in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    outage: Option<f64>,
+    /// The [`Details`], compressed.
+    details: String,
+}
+
+#[derive(Serialize)]
+struct Details<'a> {
+    /// The positions of the lines that are warnings or errors.
+    levels: Vec<(usize, Level)>,
+    /// One for each line of a message, in their order.
+    routes: &'a [Route],
 }
 
 #[derive(Serialize)]
@@ -56,24 +77,49 @@ struct Line(Option<f64>, usize, String);
 /// The lines and what is known of them. The lines are compressed.
 pub(super) fn logs(run: &Report<'_>, moment_ns: Option<u64>) -> (Logs, String) {
     let zero_us = run.summary.time_zero_us;
+    let moment_ns = moment_ns.or(outage(run));
     let moment = zero_us.and(moment_ns).map(seconds);
     let mut share = LINES_MAX / run.logs.len().max(1);
-    let ((all, by_stamps), sent) = (timed(run), messages(run));
+    let ((all, by_stamps), messages) = (timed(run), message_lines(run, moment_ns));
+    let line = |(us, text, route): (u64, String, Route)| {
+        (Line(Some(us as f64 / 1e6), run.logs.len() + 2, text), route)
+    };
+    let (sent, routes): (Vec<Line>, Vec<Route>) = messages.lines.into_iter().map(line).unzip();
     loop {
         let (nodes, lines) = merged(run, &all, &sent, moment, share);
         // Numbers and strings always have a JSON form.
         let text = columns::compress(&serde_json::to_string(&lines).unwrap_or_default());
         if text.len() <= BYTES_MAX || share <= 1 {
+            let logged = lines.iter().enumerate().filter(|(_, it)| it.1 < nodes.len());
+            let details = Details {
+                levels: logged.filter_map(|(at, it)| Some((at, level(&it.2)?))).collect(),
+                routes: &routes,
+            };
             let logs = Logs {
                 nodes,
                 aligned: zero_us.is_some(),
                 by_stamps,
-                messages: (sent.len(), sent.len().min(share)),
+                messages: messages.counts,
+                states: is_drawn_by_script(run).then(|| reported_states(run, &messages.lanes, u64::MAX)),
+                lanes: messages.lanes,
+                outage: outage(run).map(seconds),
+                details: columns::compress(&serde_json::to_string(&details).unwrap_or_default()),
             };
             return (logs, text);
         }
         share /= 2;
     }
+}
+
+/// When the longest outage began, if the run broke its promise about outages.
+fn outage(run: &Report<'_>) -> Option<u64> {
+    let mut failed = run
+        .summary
+        .checks
+        .iter()
+        .filter(|it| it.verdict == partita_checker::Verdict::Invalid);
+    failed.find(|it| it.checker == "max-outage")?;
+    Some(run.clues.liveness.longest_outage.as_ref()?.start)
 }
 
 fn merged(
@@ -100,7 +146,7 @@ fn merged(
         );
     }
     if run.summary.time_zero_us.is_some() {
-        lines.extend(chosen(sent.to_vec(), moment, share).0);
+        lines.extend_from_slice(sent);
         lines.extend(faults(run, nodes.len()).chain(stalls(run, nodes.len(), share)));
         lines.extend(violations(run, nodes.len() + 1));
         // Lines before the first stamp come first.
@@ -117,7 +163,7 @@ pub(super) fn excerpt<'a>(
     most: usize,
 ) -> Vec<(Option<f64>, &'a str, String)> {
     let nodes = run.logs.len();
-    let moment = moment_ns.map_or(f64::INFINITY, seconds);
+    let moment = moment_ns.or(outage(run)).map_or(f64::INFINITY, seconds);
     let around = |lines: Vec<Line>, share: usize| {
         let later = lines
             .iter()
@@ -165,34 +211,6 @@ fn timed(run: &Run) -> (Vec<Vec<Line>>, bool) {
         log.lines.iter().enumerate().map(line).collect()
     });
     (logs.collect(), by_stamps)
-}
-
-/// Messages, as lines at the times at which they were sent.
-fn messages(run: &Report<'_>) -> Vec<Line> {
-    let (lanes, arrows) = match &run.messages {
-        Some(diagram) if run.clues.traffic.is_empty() => (&diagram.lanes, &diagram.arrows),
-        _ => (&run.summary.nodes, &run.clues.traffic),
-    };
-    let lines = arrows.iter().filter_map(|it| {
-        let fate = match it.arrived_us.map(|us| us.saturating_sub(it.sent_us)) {
-            None => " (lost)".to_owned(),
-            Some(us @ LATE_US..) => format!(" (late by {})", display::duration(us / 1_000)),
-            Some(_) => String::new(),
-        };
-        let text = format!(
-            "{} → {}{fate}: {} · {}",
-            lanes.get(it.from)?,
-            lanes.get(it.to)?,
-            it.word,
-            it.label
-        );
-        Some(Line(
-            Some(it.sent_us as f64 / 1e6),
-            run.logs.len() + 2,
-            clipped(&text),
-        ))
-    });
-    lines.collect()
 }
 
 /// Chooses `share` lines: those around the moment, and the last ones.

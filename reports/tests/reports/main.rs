@@ -6,6 +6,7 @@ mod escaping;
 mod files;
 mod interaction;
 mod legacy;
+mod messages;
 mod sample;
 mod size;
 mod snapshots;

@@ -11,7 +11,7 @@ use partita_reports::hit::{Exchange, FILE, Hit, Message, Stall, What};
 
 use super::controller_observations::Observations;
 use crate::os::files;
-use crate::text::wire;
+use crate::text::wire::{self, peers::Decoder};
 
 /// So many words of a log line or a request make an event. More would often be data, or change with the next edit.
 const WORDS_MAX: usize = 4;
@@ -173,18 +173,23 @@ fn of_exchange(it: &raw::Exchange, cluster: &Cluster, faults: &[FaultEvent], zer
     let went_on = |own: &raw::Message| {
         std::ptr::eq(own, reply) && is_served && matches!(it.cause, Cause::Link(_)) && own.sent > it.at
     };
+    let is_stream = Decoder::new(opening).is_stream();
     let names = |own: &raw::Message| {
-        let names = Vec::from_iter(
-            wire::peers::binary(opening, &own.bytes)?
-                .iter()
-                .map(|it| it.name()),
-        );
-        Some(match &names[..] {
-            [] => "(a greeting)".into(),
+        let all = Decoder::new(opening).read(&own.bytes, own.length as usize);
+        let names = Vec::from_iter(all.iter().map(|it| it.name()));
+        (is_stream || all.iter().any(|it| it.purpose.is_some())).then(|| match &names[..] {
             [first, _, ..] if went_on(own) => format!("{first}; and later messages"),
             all => all.join("; "),
         })
     };
+    // The messages of a stream are no reply to the request that opened it long ago.
+    let unasked = raw::Message::default();
+    let request = if is_stream && is_served && !reply.bytes.starts_with(b"HTTP/") && reply.length > 0 {
+        &unasked
+    } else {
+        request
+    };
+    let asked = if request.length == 0 { String::new() } else { asked };
     let message = |own: &raw::Message, text| Message {
         text: names(own).filter(|_| own.length > 0).unwrap_or(text),
         bytes: own.length,
@@ -208,7 +213,7 @@ fn of_exchange(it: &raw::Exchange, cluster: &Cluster, faults: &[FaultEvent], zer
         server: server.into(),
         request: message(request, asked),
         reply: (reply.length > 0).then(|| message(reply, answered)),
-        again_us: it.again.map(us),
+        again_us: it.again.filter(|_| request.length > 0).map(us),
     };
     Some(Hit {
         fault,

@@ -1,69 +1,111 @@
 //! The messages between servers in virtual time: `traffic.jsonl`, and their sequence diagram.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::net::Ipv4Addr;
 use std::path::Path;
 
 use partita_history::History;
 use partita_nemesis::Cluster;
 use partita_nemesis::hits::Sent;
+use partita_protocols::described::{self, Described};
 use partita_reports::run::{FORMAT, Summary};
-use partita_reports::sequence::{Arrow, Diagram, LATE_US, Mark, MarkKind, TRAFFIC};
+use partita_reports::sequence::traffic::{Entry, Message, Purpose};
+use partita_reports::sequence::{Diagram, Mark, MarkKind, TRAFFIC};
 
 use crate::os::files;
 use crate::run::virtual_time::timed_logs::fault_lines;
-use crate::text::wire::{Named, peers};
+use crate::text::wire::peers::{self, Decoder};
 use crate::verdict::secrets::Secrets;
 
 const ARROWS_MAX: usize = 150;
 /// The head of an HTTP message and its body are written closer together than this, in nanoseconds.
 const PAUSE: i64 = 1_000_000;
-const UNKNOWN: &str = "data";
+/// The file keeps the last messages that fit into so many bytes.
+const FILE_BYTES_MAX: usize = 32 << 20;
+/// So many characters are kept of a command, and of the fields of a message.
+const COMMAND_MAX: usize = 200;
+const LABEL_MAX: usize = 1_000;
 
 /// `zero` is when the load began, in the time of the writes.
 pub(crate) fn write(
     run: &Path,
     cluster: &Cluster,
-    mut writes: Vec<Sent>,
+    writes: Vec<Sent>,
     zero: i64,
     secrets: &Secrets,
 ) -> anyhow::Result<()> {
     let lane = |address| cluster.find(cluster.name_at(address)?);
-    let (us, end) = (
-        |time: i64| (time - zero).unsigned_abs() / 1_000,
-        writes.last().map_or(zero, |it| it.at),
-    );
-    // What was sent in the last moment is not lost.
-    writes.retain(|it| it.at >= zero && (it.arrived.is_some() || us(it.at) + LATE_US < us(end)));
-    let (mut arrows, mut asked) = (Vec::new(), BTreeMap::<usize, String>::new());
-    for it in with_bodies(writes) {
-        let [Some(from), Some(to)] = it.link.map(lane) else {
-            continue;
-        };
-        let messages = peers::binary(&it.opening, &it.bytes).unwrap_or_else(|| {
-            let named = peers::of_http(&it.bytes, asked.get(&(it.flow ^ 1)).map(String::as_str));
-            asked.extend(named.as_ref().map(|named| (it.flow, named.kind.clone())));
-            vec![named.unwrap_or_else(|| Named {
-                kind: UNKNOWN.into(),
-                term: None,
-                text: format!("{} bytes", it.length),
-            })]
-        });
-        arrows.extend(messages.iter().map(|named| Arrow {
+    let (mut lines, mut bytes) = (VecDeque::new(), 0);
+    for message in messages(writes, lane, zero, secrets) {
+        let line = serde_json::to_string(&message)? + "\n";
+        bytes += line.len();
+        lines.push_back(line);
+        while bytes > FILE_BYTES_MAX
+            && let Some(oldest) = lines.pop_front()
+        {
+            bytes -= oldest.len();
+        }
+    }
+    files::write(run, TRAFFIC, &String::from_iter(lines))
+}
+
+fn messages(
+    mut writes: Vec<Sent>,
+    lane: impl Fn(Ipv4Addr) -> Option<usize>,
+    zero: i64,
+    secrets: &Secrets,
+) -> impl Iterator<Item = Message> {
+    let us = move |time: i64| (time - zero).unsigned_abs() / 1_000;
+    let mut decoders = BTreeMap::new();
+    writes.retain(|it| it.link.iter().all(|&end| lane(end).is_some()));
+    with_bodies(writes).into_iter().flat_map(move |it| {
+        let [from, to] = it.link.map(|end| lane(end).unwrap_or_default());
+        let decoder = decoders
+            .entry(it.flow & !1)
+            .or_insert_with(|| Decoder::new(&it.opening));
+        // What was sent before the load is decoded too, since later messages build on it.
+        let read = decoder
+            .read(&it.bytes, it.length)
+            .into_iter()
+            .filter(|_| it.at >= zero);
+        Vec::from_iter(read.map(|described| Message {
             from,
             to,
             sent_us: us(it.at),
             arrived_us: it.arrived.map(us),
-            word: secrets.hide(&named.name()),
-            label: secrets.hide(&named.text),
-        }));
-    }
-    let is_heartbeat = |it: &Arrow, last: &Arrow| {
-        it.word.to_lowercase().contains("heartbeat") || it.label == last.label && it.word != UNKNOWN
+            lost: it.is_lost,
+            ..contents(described, secrets)
+        }))
+    })
+}
+
+fn contents(it: Described, secrets: &Secrets) -> Message {
+    let kept = |text: &str, most: usize| {
+        let text = secrets.hide(text);
+        match text.char_indices().nth(most) {
+            Some((end, _)) => format!("{}…", &text[..end]),
+            None => text,
+        }
     };
-    let lines = folded(arrows, is_heartbeat)
-        .into_iter()
-        .map(|it| Ok(serde_json::to_string(&it)? + "\n"));
-    files::write(run, TRAFFIC, &lines.collect::<anyhow::Result<String>>()?)
+    let entry = |it: described::Entry| Entry {
+        index: it.index,
+        era: it.era,
+        text: kept(&it.text, COMMAND_MAX),
+    };
+    Message {
+        word: secrets.hide(&it.name()),
+        label: kept(&it.fields, LABEL_MAX),
+        purpose: it.purpose.map(|it| match it {
+            described::Purpose::Election => Purpose::Election,
+            described::Purpose::Replication => Purpose::Replication,
+            described::Purpose::Control => Purpose::Control,
+            described::Purpose::Transport => Purpose::Transport,
+        }),
+        topic: it.topic.map(|it| kept(&it, LABEL_MAX)),
+        entries: it.entries.into_iter().map(entry).collect(),
+        acknowledges: it.acknowledges.map(|it| it.into_inner()),
+        ..Message::default()
+    }
 }
 
 /// Joins each head of an HTTP message with a body that follows in a write of its own.
@@ -77,7 +119,8 @@ fn with_bodies(writes: Vec<Sent>) -> Vec<Sent> {
         {
             Some(at) => {
                 joined[at].bytes.extend(it.bytes);
-                joined[at].arrived = it.arrived;
+                joined[at].length += it.length;
+                (joined[at].arrived, joined[at].is_lost) = (it.arrived, it.is_lost);
             }
             None => {
                 // The answer to a `GET` may be an endless stream of messages.
@@ -92,37 +135,9 @@ fn with_bodies(writes: Vec<Sent>) -> Vec<Sent> {
     joined
 }
 
-/// Leaves out each message that `repeats` the last with its name on its link, and has met the same fate. That one says so.
-fn folded(arrows: Vec<Arrow>, repeats: impl Fn(&Arrow, &Arrow) -> bool) -> Vec<Arrow> {
-    let fate = |it: &Arrow| it.arrived_us.map(|us| us >= it.sent_us + LATE_US);
-    let (mut kept, mut last) = (Vec::<(Arrow, Option<u64>)>::new(), BTreeMap::new());
-    for it in arrows {
-        let at = last
-            .entry((it.from, it.to, it.word.clone()))
-            .or_insert(usize::MAX);
-        match kept
-            .get_mut(*at)
-            .filter(|(first, _)| fate(first) == fate(&it) && repeats(&it, first))
-        {
-            Some((_, until)) => *until = Some(it.sent_us),
-            None => {
-                *at = kept.len();
-                kept.push((it, None));
-            }
-        }
-    }
-    let told = |(mut it, until): (Arrow, Option<u64>)| {
-        if let Some(us) = until {
-            it.label = format!("(more until {:.3} s) {}", us as f64 / 1e6, it.label);
-        }
-        it
-    };
-    kept.into_iter().map(told).collect()
-}
-
-/// What has changed in the messages until the first violation: each new kind, term or fate on a link.
+/// The last messages that were sent or received before the first violation.
 pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> Option<Diagram> {
-    let mut arrows: Vec<Arrow> = partita_reports::read_records(&run.join(TRAFFIC), &mut Vec::new()).ok()?;
+    let mut all: Vec<Message> = partita_reports::read_records(&run.join(TRAFFIC), &mut Vec::new()).ok()?;
     let violation = summary
         .checks
         .iter()
@@ -140,17 +155,15 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> Optio
                 text: it.name.clone(),
             })
         });
-    let end = violation.as_ref().map_or(arrows.last()?.sent_us, |it| it.time_us);
-    arrows.retain(|it| it.sent_us <= end);
-    let mut arrows = folded(arrows, |_, _| true);
-    for it in &mut arrows {
-        it.word.extend(
-            it.arrived_us
-                .filter(|&us| us >= it.sent_us + LATE_US)
-                .map(|_| " (late)"),
-        );
-    }
-    arrows.drain(..arrows.len().saturating_sub(ARROWS_MAX));
+    let end = violation.as_ref().map_or(all.last()?.sent_us, |it| it.time_us);
+    all.retain(|it| it.sent_us <= end);
+    all.sort_by_key(|it| it.arrived_us.filter(|&us| us <= end).unwrap_or(it.sent_us));
+    let mut arrows = Vec::from_iter(
+        all[all.len().saturating_sub(ARROWS_MAX)..]
+            .iter()
+            .map(Message::arrow),
+    );
+    arrows.sort_by_key(|it| it.sent_us);
     let (from_us, to_us) = (
         arrows.first()?.sent_us,
         arrows.iter().filter_map(|it| it.arrived_us).fold(end, u64::max),
@@ -164,7 +177,7 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> Optio
     });
     Some(Diagram {
         format: FORMAT,
-        title: "of like messages on a link, only the first is drawn".into(),
+        title: format!("the last {} messages", arrows.len()),
         lanes: summary.nodes.clone(),
         marks: faults.chain(violation).collect(),
         arrows,
@@ -172,4 +185,44 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> Optio
         to_us,
         states: Vec::new(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_late_and_last_messages_are_all_recorded() {
+        let heartbeat = b"e\r\n\0\0\0\0\0\0\0\x06\x08\x08\x10\x02\x20\x03\r\n";
+        let fates = [
+            (1, Some(2), false),
+            (2, Some(3), false),
+            (3, Some(500_000), false),
+            (4, Some(2_000_000), false),
+            (5, None, true),
+            (6, None, false),
+        ];
+        let write = |(us, arrived, is_lost): (u64, Option<u64>, bool)| Sent {
+            flow: 1,
+            link: [Ipv4Addr::LOCALHOST; 2],
+            opening: b"GET /raft/stream/message/a1"[..].into(),
+            bytes: heartbeat.to_vec(),
+            length: heartbeat.len(),
+            at: us as i64 * 1_000,
+            arrived: arrived.map(|us| us as i64 * 1_000),
+            is_lost,
+        };
+        let all = Vec::from_iter(messages(
+            fates.map(write).into(),
+            |_| Some(0),
+            0,
+            &Secrets::default(),
+        ));
+        assert_eq!(
+            Vec::from_iter(all.iter().map(|it| (it.sent_us, it.arrived_us, it.lost))),
+            fates
+        );
+        assert_eq!(all[4].word, "MsgHeartbeat, term 3");
+        crate::text::documented_formats::assert_documented(TRAFFIC, &serde_json::to_value(&all[4]).unwrap());
+    }
 }

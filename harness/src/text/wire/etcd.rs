@@ -1,13 +1,14 @@
 //! The messages between members of etcd: `raftpb.Message` in the framings of its package `rafthttp`.
 
+use partita_protocols::described::{self, Described, Purpose};
 use prost::Message as _;
 
-use super::Named;
-use super::Reader;
+use super::{Reader, Unread, mentions, transport, value};
 
-/// `raftpb.MessageType`, in the order of its numbers.
+/// `raftpb.MessageType`, in the order of its numbers. Later ones never leave a node.
 const TYPES: &str = "Hup Beat Prop App AppResp Vote VoteResp Snap Heartbeat HeartbeatResp Unreachable SnapStatus CheckQuorum TransferLeader \
     TimeoutNow ReadIndex ReadIndexResp PreVote PreVoteResp";
+const APP: u32 = 3;
 
 #[derive(prost::Message)]
 struct Message {
@@ -17,6 +18,8 @@ struct Message {
     to: u64,
     #[prost(uint64, tag = "4")]
     term: u64,
+    #[prost(uint64, tag = "5")]
+    log_term: u64,
     #[prost(uint64, tag = "6")]
     index: u64,
     #[prost(message, repeated, tag = "7")]
@@ -25,78 +28,206 @@ struct Message {
     commit: u64,
     #[prost(bool, tag = "10")]
     reject: bool,
+    #[prost(uint64, tag = "11")]
+    reject_hint: u64,
+    #[prost(bytes = "vec", tag = "12")]
+    context: Vec<u8>,
 }
 
 #[derive(prost::Message)]
 struct Entry {
+    #[prost(uint32, tag = "1")]
+    kind: u32,
     #[prost(uint64, tag = "2")]
     term: u64,
     #[prost(uint64, tag = "3")]
     index: u64,
+    #[prost(bytes = "vec", tag = "4")]
+    data: Vec<u8>,
 }
 
-/// The messages in one write, if it has whole ones on a connection of `rafthttp`.
-pub(super) fn names(opening: &[u8], bytes: &[u8]) -> Option<Vec<Named>> {
-    if bytes.starts_with(b"POST /raft ") {
-        let body = bytes.windows(4).position(|it| it == b"\r\n\r\n")? + 4;
-        return Some(vec![named(&Message::decode(&bytes[body..]).ok()?)?]);
+/// `etcdserverpb.InternalRaftRequest`. Its other requests stay unread, since some have passwords.
+#[derive(prost::Message)]
+struct Request {
+    #[prost(message, optional, tag = "4")]
+    put: Option<Put>,
+    #[prost(message, optional, tag = "6")]
+    txn: Option<Txn>,
+}
+
+#[derive(prost::Message)]
+struct Put {
+    #[prost(bytes = "vec", tag = "1")]
+    key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    value: Vec<u8>,
+}
+
+#[derive(prost::Message)]
+struct Txn {
+    #[prost(message, repeated, tag = "2")]
+    success: Vec<RequestOp>,
+}
+
+#[derive(prost::Message)]
+struct RequestOp {
+    #[prost(message, optional, tag = "2")]
+    put: Option<Put>,
+}
+
+/// The endless reply to `GET /raft/stream/…`.
+#[derive(Default)]
+pub(super) struct Stream {
+    /// Whether it has the codec `msgappv2`, which leaves out what follows from the last message.
+    is_compact: bool,
+    /// The term and the last index of that message, or 0 if it was not seen.
+    last: (u64, u64),
+    /// The beginning of a line that gives the size of an HTTP chunk, and what is left of the current chunk.
+    line: Vec<u8>,
+    left: u64,
+}
+
+impl Stream {
+    pub(super) fn opened_by(request: &[u8]) -> Option<Stream> {
+        Some(Stream {
+            is_compact: request.strip_prefix(b"GET /raft/stream/")?.starts_with(b"msgapp"),
+            ..Stream::default()
+        })
     }
-    let is_compact = opening.strip_prefix(b"GET /raft/stream/")?.starts_with(b"msgapp");
-    let (mut chunks, mut body) = (Reader(bytes), Vec::new());
-    while !chunks.0.is_empty() {
-        let size = u64::from_str_radix(str::from_utf8(chunks.line()).ok()?, 16).ok()?;
-        body.extend(chunks.exactly(size)?);
-        chunks.line();
+
+    pub(super) fn forget(&mut self) {
+        *self = Stream {
+            is_compact: self.is_compact,
+            ..Stream::default()
+        };
     }
-    let (mut body, mut all) = (Reader(&body), Vec::new());
-    while !body.0.is_empty() {
-        let message = match if is_compact { body.big(1)? } else { 2 } {
-            0 => continue,
-            // Entries that go on from the last, in the same term.
+
+    /// Adds the contents of HTTP chunks to `body`. Returns `None` if these bytes are something else.
+    pub(super) fn unchunk(&mut self, bytes: &[u8], body: &mut Vec<u8>) -> Option<()> {
+        for &byte in bytes {
+            match byte {
+                _ if self.left > 0 => {
+                    body.push(byte);
+                    self.left -= 1;
+                }
+                b'\n' if !self.line.is_empty() => {
+                    self.left = u64::from_str_radix(str::from_utf8(&self.line).ok()?, 16).ok()?;
+                    self.line.clear();
+                }
+                b'\r' | b'\n' => {}
+                _ if byte.is_ascii_hexdigit() && self.line.len() < 8 => self.line.push(byte),
+                _ => return None,
+            }
+        }
+        Some(())
+    }
+
+    pub(super) fn read(&mut self, body: &mut Reader<'_>) -> Result<Described, Unread> {
+        let framing = if self.is_compact { body.big(1) } else { Some(2) };
+        let message = match framing.ok_or(Unread::Incomplete)? {
+            0 => return Ok(transport("keep-alive")),
             1 => {
-                let entries: Vec<Entry> = (0..body.big(8)?)
-                    .map(|_| sized(&mut body))
-                    .collect::<Option<_>>()?;
+                let count = body.big(8).ok_or(Unread::Incomplete)?;
+                let entries: Vec<Entry> = (0..count).map(|_| sized(body)).collect::<Result<_, _>>()?;
                 let (term, index) = entries
                     .first()
-                    .map_or((0, 0), |it| (it.term, it.index.saturating_sub(1)));
+                    .map_or(self.last, |it| (it.term, it.index.saturating_sub(1)));
+                let commit = body.big(8).ok_or(Unread::Incomplete)?;
                 Message {
-                    kind: 3,
+                    kind: APP,
                     to: 1,
                     term,
+                    log_term: term,
                     index,
                     entries,
-                    commit: body.big(8)?,
-                    reject: false,
+                    commit,
+                    ..Message::default()
                 }
             }
-            _ => sized(&mut body)?,
+            2 => sized(body)?,
+            _ => return Err(Unread::Garbled),
         };
-        all.extend(named(&message));
+        self.last = (
+            message.term,
+            message.entries.last().map_or(message.index, |it| it.index),
+        );
+        describe(&message).ok_or(Unread::Garbled)
     }
-    Some(all)
 }
 
-fn sized<T: prost::Message + Default>(body: &mut Reader<'_>) -> Option<T> {
-    let size = body.big(8)?;
-    T::decode(body.exactly(size)?).ok()
+/// A message that was sent as a request of its own, which etcd does while it has no stream.
+pub(super) fn posted(request: &[u8]) -> Option<Described> {
+    let request = request.strip_prefix(b"POST /raft ")?;
+    let body = memchr::memmem::find(request, b"\r\n\r\n")? + 4;
+    describe(&Message::decode(&request[body..]).ok().filter(|it| it.to != 0)?)
 }
 
-/// One without a receiver only keeps its stream open.
-fn named(it: &Message) -> Option<Named> {
-    let kind = TYPES.split(' ').nth(it.kind as usize).filter(|_| it.to != 0)?;
+fn sized<T: prost::Message + Default>(body: &mut Reader<'_>) -> Result<T, Unread> {
+    let size = body.big(8).ok_or(Unread::Incomplete)?;
+    T::decode(body.exactly(size).ok_or(Unread::Incomplete)?).map_err(|_| Unread::Garbled)
+}
+
+fn describe(it: &Message) -> Option<Described> {
+    let kind = TYPES.split(' ').nth(it.kind as usize)?;
+    if it.to == 0 {
+        return (kind == "Heartbeat").then(|| transport("keep-alive"));
+    }
     let numbers = [
         ("index", it.index),
-        ("entries", it.entries.len() as u64),
+        ("logTerm", it.log_term),
         ("commit", it.commit),
+        ("rejectHint", it.reject_hint),
     ];
-    let text = numbers
-        .iter()
-        .filter(|it| it.1 > 0)
-        .map(|(name, number)| format!("{name}: {number}"));
-    Some(Named {
+    let numbers = numbers.iter().filter(|it| it.1 > 0);
+    let mut fields = Vec::from_iter(numbers.map(|(name, number)| format!("{name}: {number}")));
+    // A read has its id in an entry. The heartbeats that confirm it have the same id as their context.
+    let context = match it.entries.first() {
+        Some(entry) if kind.starts_with("ReadIndex") => &entry.data,
+        _ => &it.context,
+    };
+    let context = (!context.is_empty()).then(|| match &context[..] {
+        b"CampaignTransfer" => "CampaignTransfer".to_owned(),
+        id => String::from_iter(id.iter().map(|byte| format!("{byte:02x}"))),
+    });
+    fields.extend(context.iter().map(|it| format!("context: {it}")));
+    let entries = it.entries.iter();
+    fields.extend(entries.clone().filter(|_| kind == "Prop").map(command));
+    let entry = |it: &Entry| described::Entry {
+        index: it.index,
+        era: format!("term {}", it.term),
+        text: command(it),
+    };
+    Some(Described {
         kind: format!("Msg{kind}{}", if it.reject { " (rejects)" } else { "" }),
-        term: (it.term > 0).then_some(it.term),
-        text: Vec::from_iter(text).join(", "),
+        era: (it.term > 0).then(|| format!("term {}", it.term)),
+        fields: fields.join(", "),
+        purpose: Some(match kind {
+            "Vote" | "VoteResp" | "TimeoutNow" => Purpose::Election,
+            "Prop" | "App" | "AppResp" | "Snap" => Purpose::Replication,
+            _ => Purpose::Control,
+        }),
+        topic: context.filter(|_| !kind.ends_with("Vote")),
+        entries: entries.filter(|_| it.kind == APP).map(entry).collect(),
+        acknowledges: (kind == "AppResp" && !it.reject).then_some(0..=it.index),
     })
+}
+
+fn command(entry: &Entry) -> String {
+    let put = |it: &Put| {
+        format!(
+            "put {} = {}",
+            value(&it.key, false),
+            value(&it.value, mentions(&it.key))
+        )
+    };
+    let request = Request::decode(&entry.data[..]).unwrap_or_default();
+    let branch = request.txn.iter().flat_map(|it| &it.success);
+    let puts = Vec::from_iter(branch.filter_map(|it| it.put.as_ref().map(put)));
+    match &request.put {
+        _ if entry.kind != 0 => "a change of members".to_owned(),
+        _ if entry.data.is_empty() => "no-op".to_owned(),
+        Some(it) => put(it),
+        None if !puts.is_empty() => format!("a transaction that may {}", puts.join(", ")),
+        None => format!("a request of {} bytes", entry.data.len()),
+    }
 }

@@ -4,6 +4,7 @@
 
 mod etcd;
 mod http;
+mod http2;
 mod mysql;
 pub(crate) mod peers;
 mod postgres;
@@ -11,6 +12,8 @@ mod redis;
 mod secrets;
 #[cfg(test)]
 mod tests;
+
+use partita_protocols::described::{Described, Purpose};
 
 pub(crate) use secrets::{found_secrets, mask, mentions};
 
@@ -39,6 +42,8 @@ pub(crate) fn texts(earlier: &[[Vec<u8>; 2]], request: &[u8], reply: &[u8]) -> [
         mysql::texts(&earlier, now)
     } else if asked(postgres::starts) {
         postgres::texts(&earlier, now)
+    } else if asked(http2::starts) {
+        now.map(http2::text)
     } else if asked(http::starts) {
         now.map(http::text)
     } else if asked(redis::starts) {
@@ -159,19 +164,18 @@ fn statement(sql: &[u8], quotes: &[u8], parameters: &[String]) -> String {
     }
 }
 
-/// A message between nodes.
-#[derive(Debug)]
-pub(crate) struct Named {
-    pub(crate) kind: String,
-    pub(crate) term: Option<u64>,
-    pub(crate) text: String,
+/// Why a stream gives no next message.
+enum Unread {
+    Incomplete,
+    Garbled,
 }
 
-impl Named {
-    /// `RequestVote, term 3`.
-    pub(crate) fn name(&self) -> String {
-        self.term
-            .map_or(self.kind.clone(), |term| format!("{}, term {term}", self.kind))
+/// A message that only opens a connection, or keeps it open.
+fn transport(kind: &str) -> Described {
+    Described {
+        kind: kind.into(),
+        purpose: Some(Purpose::Transport),
+        ..Described::default()
     }
 }
 

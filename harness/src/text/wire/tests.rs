@@ -87,3 +87,10 @@ fn unknown_bytes_are_escaped_masked_and_shortened() {
     );
     assert_eq!(text(&[b'z'; 700]), "z".repeat(600) + "…");
 }
+
+#[test]
+fn a_call_of_grpc_shows_the_texts_of_its_body() {
+    let opening = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec(), Vec::new()];
+    let put = b"\0\0\x02\x01\x04\0\0\0\x03`$\0\0\x0f\0\x01\0\0\0\x03\0\0\0\0\n\n\x04\"r2\"\x12\x0231";
+    assert_eq!(texts(&[opening], put, b"")[0], "(HTTP/2) \"r2\" 31");
+}

@@ -259,7 +259,10 @@ impl Network {
                 let taken = taken + length;
                 return (taken < bytes.len()).then_some(Segment::Data { bytes, taken });
             }
-            (_, None) => self.refuse(back, now),
+            (_, None) => {
+                self.exchanges.traffic.lose(flow);
+                self.refuse(back, now);
+            }
         }
         None
     }
@@ -330,6 +333,7 @@ impl Network {
 
     /// Throws away what a flow has yet to send.
     pub(super) fn discard(&mut self, flow: FlowId) {
+        self.exchanges.traffic.lose(flow);
         self.flows[flow].outbox = VecDeque::new();
         self.due.retain(|(_, other)| *other != flow);
         self.behind_cuts.remove(&flow);

@@ -7,9 +7,12 @@ use std::sync::Arc;
 use super::FlowId;
 use crate::Time;
 
-/// So many writes are kept, and so many bytes of each.
+/// So many writes are kept, so many bytes of each, and so many of all.
 const WRITES_MAX: usize = 60_000;
-const BYTES_MAX: usize = 2_048;
+const BYTES_MAX: usize = 16 << 10;
+const ALL_BYTES_MAX: usize = 96 << 20;
+/// So many bytes tell the protocol of a connection.
+const OPENING_MAX: usize = 256;
 
 /// What a program has sent with one call.
 #[doc(hidden)]
@@ -27,6 +30,8 @@ pub struct Sent {
     pub at: Time,
     /// When all of it had reached the receiver's socket.
     pub arrived: Option<Time>,
+    /// Whether it can no longer arrive.
+    pub is_lost: bool,
 }
 
 #[derive(Debug)]
@@ -40,6 +45,7 @@ struct Connection {
 pub(super) struct Traffic {
     pub(super) writes: VecDeque<Sent>,
     forgotten: usize,
+    bytes: usize,
     connections: BTreeMap<FlowId, Connection>,
 }
 
@@ -47,7 +53,7 @@ impl Traffic {
     pub(super) fn sent(&mut self, flow: FlowId, link: [Ipv4Addr; 2], bytes: &[u8], at: Time) {
         let (length, bytes) = (bytes.len(), &bytes[..bytes.len().min(BYTES_MAX)]);
         let it = self.connections.entry(flow & !1).or_insert_with(|| Connection {
-            opening: bytes.into(),
+            opening: bytes[..bytes.len().min(OPENING_MAX)].into(),
             under_way: Default::default(),
         });
         it.under_way[flow % 2].push_back((self.forgotten + self.writes.len(), length));
@@ -59,9 +65,13 @@ impl Traffic {
             length,
             at,
             arrived: None,
+            is_lost: false,
         });
-        if self.writes.len() > WRITES_MAX {
-            self.writes.pop_front();
+        self.bytes += bytes.len();
+        while (self.writes.len() > WRITES_MAX || self.bytes > ALL_BYTES_MAX)
+            && let Some(oldest) = self.writes.pop_front()
+        {
+            self.bytes -= oldest.bytes.len();
             self.forgotten += 1;
         }
     }
@@ -82,7 +92,41 @@ impl Traffic {
         }
     }
 
+    /// What is under way on this flow will never arrive.
+    pub(super) fn lose(&mut self, flow: FlowId) {
+        let Some(it) = self.connections.get_mut(&(flow & !1)) else {
+            return;
+        };
+        for (number, _) in it.under_way[flow % 2].drain(..) {
+            if let Some(write) = number
+                .checked_sub(self.forgotten)
+                .and_then(|at| self.writes.get_mut(at))
+            {
+                write.is_lost = true;
+            }
+        }
+    }
+
     pub(super) fn close(&mut self, flow: FlowId) {
+        self.lose(flow);
+        self.lose(flow ^ 1);
         self.connections.remove(&(flow & !1));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_write_is_lost_only_if_its_connection_ends_before_it_arrives() {
+        let mut traffic = Traffic::default();
+        for flow in [0, 0, 2] {
+            traffic.sent(flow, [Ipv4Addr::LOCALHOST; 2], b"vote", 1);
+        }
+        traffic.arrived(0, 4, 2);
+        traffic.close(1);
+        let fates = Vec::from_iter(traffic.writes.iter().map(|it| (it.arrived, it.is_lost)));
+        assert_eq!(fates, [(Some(2), false), (None, true), (None, false)]);
     }
 }
