@@ -112,7 +112,7 @@ function anomaliesView(anomalies, more, strips) {
 async function readLarge(page, views) {
   const text = (id) => document.getElementById(id).textContent;
   const read = async (view, reading) => {
-    try { view.use(...(await reading())); } catch (error) { view.fail(error.message); }
+    try { await view.use(...(await reading())); } catch (error) { view.fail(error.message); }
   };
   await breathe();
   await read(views.logs, async () => [await inflateJson(text("lines")), page.verdict === "harness-failure" ? Infinity : page.timeline?.violations[0]?.moment ?? null]);

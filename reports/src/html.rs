@@ -33,6 +33,7 @@ const SCRIPT: &[&str] = &[
     include_str!("../assets/zoom.js"),
     include_str!("../assets/performance.js"),
     include_str!("../assets/history.js"),
+    include_str!("../assets/traffic.mjs"),
     include_str!("../assets/events.mjs"),
     include_str!("../assets/clients.mjs"),
     include_str!("../assets/menu.mjs"),

@@ -9,6 +9,7 @@ mod isolation;
 mod latency;
 mod leaders;
 mod logs;
+mod message_lines;
 mod metrics_over_time;
 mod node_roles;
 mod performance;
