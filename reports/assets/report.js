@@ -128,7 +128,7 @@ function anomaliesView(anomalies, more, strips, setHeadline) {
 async function readLarge(page, views) {
   const text = (id) => document.getElementById(id).textContent;
   const read = async (view, reading) => {
-    try { view.use(...(await reading())); } catch (error) { view.fail(error.message); }
+    try { await view.use(...(await reading())); } catch (error) { view.fail(error.message); }
   };
   if (views.replicated) await read(views.replicated, async () => [await inflateJson(page.replicated_log.frames), page.anomalies[0]?.moment ?? null]);
   await breathe();
