@@ -42,12 +42,13 @@ export function replicatedLogView(log, faults) {
 }
 
 /** @type {(log: ReplicatedLog, shown: number) => string} */
-function framesCaption({ is_traced: isTraced, term_word: word, events }, shown) {
+function framesCaption({ is_traced: isTraced, term_word: word, events, followed }, shown) {
   return [
     isTraced
       ? `Each box is a stored entry with its ${word}, or a folded stretch of entries; S is in the snapshot. A box is dashed until the node shows it to be `
         + "committed. A node keeps its last reported state while it is down, and a trace does not show when a leader steps down."
       : "Statuses show only how far each node has come. With a trace, this picture has each entry and vote.",
+    followed !== null && "The shaded index is that of the followed write.",
     shown < events && `Of ${counted(events, "event")}, ${whole(shown)} are here, above all elections, restarts and those near a marked one.`,
   ].filter(Boolean).join(" ");
 }
@@ -63,9 +64,11 @@ function evidenceView({ invariants, trail }, frames, go) {
     return make("li", {}, sentence ?? (frame ? `${frame.node} ${frame.what}.` : `Line ${line} of the trace.`), " ",
       frame && make("button", { type: "button", "data-line": line, click: () => go(frame) }, `line ${line}`));
   };
+  const [first, ...later] = invariants.map(({ name, lines }) => [
+    make("h3", {}, "The events that break ", make("code", {}, name)), make("ol", {}, lines.map((it) => item(it)))]);
   return make("div", { class: "log-evidence" },
-    invariants.length > 0 && make("div", {}, invariants.map(({ name, lines }, i) => [
-      make("h3", {}, i === 0 ? "The events that break " : "Later, these break ", make("code", {}, name)), make("ol", {}, lines.map((it) => item(it)))])),
+    first && make("div", {}, first,
+      later.length > 0 && make("details", {}, make("summary", {}, `${counted(later.length, "more invariant")} broke from then on`), later)),
     trail.length > 0 && make("div", {}, make("h3", {}, "What became of the write"), make("ol", {}, trail.map((it) => item(...it)))));
 }
 
@@ -123,7 +126,7 @@ function browseFrames(holder, log, frames, faults, first) {
     told.replaceChildren(
       make("p", { class: marked.has(line) && "marked" },
         make("span", { class: "soft" }, [log.is_traced && `Line ${line}`, when].filter(Boolean).join(", "), ": "), `${node} ${what}.`),
-      make("p", { class: "small soft" }, acting.length > 0 && `Faults around then: ${acting.map((it) => `${it.name} (${it.what || it.nodes.join(", ")})`).join("; ")}.`));
+      make("p", { class: "small soft" }, acting.length > 0 && `Faults around then: ${acting.map((it) => `${it.name}, ${it.what || it.nodes.join(", ")}`).join("; ")}.`));
     const states = [...frame.states].sort((a, b) => a.node.localeCompare(b.node, "en", { numeric: true }));
     picture.replaceChildren(logTable(states, frame, log.followed, log.term_word));
     const focus = /** @type {HTMLElement | null} */ (picture.querySelector(".touched") ?? picture.querySelector(".followed"));

@@ -11,7 +11,7 @@ use crate::history_queries::ended;
 use crate::hit::{Hit, What};
 use crate::missed_operation::missed;
 use crate::report::Report;
-use crate::sequence::traffic::{Entry, Fate, Message, Purpose};
+use crate::sequence::traffic::{DUE_US, Entry, Fate, Message, Purpose};
 
 /// How many messages each search may add, for each other node of the cluster. Those sent to several share a row.
 const OF_KEY_MAX: usize = 14;
@@ -20,8 +20,6 @@ const OF_ELECTION_MAX: usize = 3;
 const OF_ANSWER_MAX: usize = 5;
 /// A larger cluster gets no more rows.
 const PEERS_MAX: usize = 4;
-/// A healthy link takes less than so many microseconds.
-const DUE_US: u64 = 5_000;
 
 /// A message, and its position in the record.
 type Found<'a> = (usize, &'a Message);
@@ -196,7 +194,8 @@ fn elections<'a>(all: &[Found<'a>], since: u64, most: usize) -> Vec<Found<'a>> {
     }
 }
 
-/// What a node asked and heard while it served an operation: the last topic of each, with the earlier messages about it.
+/// What a node asked and heard while it served an operation: the round that came furthest, with the earlier messages about it. If the
+/// node itself said nothing in that round, also the last one that it began.
 fn before_answer<'a>(all: &[Found<'a>], node: usize, serving: &RangeInclusive<u64>) -> Vec<Found<'a>> {
     let is_heard = |it: &Message| it.to == node && it.arrived_us.is_some_and(|us| serving.contains(&us));
     let is_said = |it: &Message| it.from == node && serving.contains(&it.sent_us);
@@ -204,20 +203,24 @@ fn before_answer<'a>(all: &[Found<'a>], node: usize, serving: &RangeInclusive<u6
         .iter()
         .copied()
         .filter(|(_, it)| it.purpose == Some(Purpose::Control) && it.topic.is_some());
+    let mut kinds = BTreeMap::<_, BTreeSet<_>>::new();
+    for (_, it) in control.clone().filter(|(_, it)| is_heard(it) || is_said(it)) {
+        kinds
+            .entry(&it.topic)
+            .or_default()
+            .insert((is_heard(it), &it.word));
+    }
     let heard = control
         .clone()
         .filter(|(_, it)| is_heard(it))
-        .max_by_key(|(_, it)| it.arrived_us);
+        .max_by_key(|(_, it)| (kinds[&it.topic].len(), it.arrived_us));
     let heard = heard.and_then(|(_, it)| it.topic.as_ref());
-    let unanswered = control
+    let mut said = control.clone().filter(|(_, it)| is_said(it));
+    let said = said
         .clone()
-        .rfind(|(_, it)| is_said(it) && it.topic.as_ref() != heard);
-    let said = control.clone().rfind(|(_, it)| is_said(it));
-    let topics = [
-        heard,
-        said.and_then(|it| it.1.topic.as_ref()),
-        unanswered.and_then(|it| it.1.topic.as_ref()),
-    ];
+        .find(|(_, it)| it.topic.as_ref() == heard)
+        .or(said.next_back());
+    let topics = [heard, said.and_then(|it| it.1.topic.as_ref())];
     let mut first = BTreeMap::new();
     for (at, it) in
         control.filter(|(_, it)| topics.contains(&it.topic.as_ref()) && (it.from == node || it.to == node))

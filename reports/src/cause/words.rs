@@ -6,7 +6,7 @@ use crate::clues::{CLIENTS, Clues};
 use crate::display;
 use crate::hit::{Exchange, Message, Stall, What};
 use crate::roles::leads;
-use crate::sequence::traffic::{self, Fate};
+use crate::sequence::traffic::{self, DUE_US, Fate};
 
 /// How much of a message or a log line stands in a sentence, in characters.
 const QUOTE_MAX: usize = 110;
@@ -137,6 +137,10 @@ pub(crate) fn delivery(message: &traffic::Message) -> String {
             span(took),
             clock(at.saturating_mul(1_000), 3)
         ),
+        // One that was sent just before a cut was lifted must not seem to have passed the cut.
+        (Fate::Prompt, Some((DUE_US.., at))) => {
+            format!(" (arrived at {})", clock(at.saturating_mul(1_000), 3))
+        }
         (Fate::Lost, _) => " (lost)".to_owned(),
         (Fate::Undelivered, _) => " (not delivered)".to_owned(),
         _ => String::new(),

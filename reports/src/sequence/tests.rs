@@ -79,7 +79,7 @@ fn of_real_nodes_only_one_that_did_not_answer_is_drawn_as_down() {
             metrics: said.iter().map(says).collect(),
             ..Run::default()
         };
-        let svg = diagram.figure(&run);
+        let svg = diagram.figure(&crate::Report::of(&run));
         ["follows", "down"].map(|class| svg.matches(&format!("<line class=\"{class}\"")).count())
     };
     assert_eq!(lanes(&[]), [3, 0]);

@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Arrow, LATE_US};
 
+/// A healthy link takes less than so many microseconds.
+pub(crate) const DUE_US: u64 = 5_000;
+
 /// What a message is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -52,7 +52,11 @@ pub(super) fn among(members: &[Result<Keys, String>]) -> Option<Contents> {
 fn described(key: &Json) -> (String, String) {
     let text = |name: &str| {
         let bytes = BASE64.decode(key[name].as_str().unwrap_or_default());
-        bytes.unwrap_or_default().escape_ascii().to_string()
+        bytes
+            .unwrap_or_default()
+            .escape_ascii()
+            .to_string()
+            .replace("\\\"", "\"")
     };
     let mut value = text("value");
     if value.len() > VALUE_MAX {

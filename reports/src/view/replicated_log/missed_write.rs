@@ -60,7 +60,7 @@ impl<'a> MissedWrite<'a> {
         let via = |it: &Operation<'_>| it.node.map(|node| format!(" via {node}")).unwrap_or_default();
         let (sent, answered) = (clock(write.invoked.time, 3), clock(ended(write), 3));
         let first = format!(
-            "Client {} sent “{}”{} at {sent}, and was told at {answered} that it had succeeded.",
+            "Client {} began “{}”{} at {sent}, and got its answer at {answered}.",
             write.process,
             labels.operation(write),
             via(write)

@@ -53,7 +53,9 @@ pub(super) fn frames(run: &Run, directory: Option<&Path>, notes: &mut Vec<String
     for metric in metrics {
         // Earlier releases stored 0 for what a node did not report.
         let reported = |number: Option<u64>| number.filter(|&it| it > 0);
-        let latest = members.range((&metric.node, 0)..=(&metric.node, metric.time)).next_back();
+        let latest = members
+            .range((&metric.node, 0)..=(&metric.node, metric.time))
+            .next_back();
         let state = Rc::new(NodeState {
             node: metric.node.clone(),
             term: reported(metric.term),
@@ -62,7 +64,10 @@ pub(super) fn frames(run: &Run, directory: Option<&Path>, notes: &mut Vec<String
             } else {
                 Some("no status".into())
             },
-            members: latest.and_then(|it| *it.1).filter(|_| metric.up).map(|it| vec![it.clone()]),
+            members: latest
+                .and_then(|it| *it.1)
+                .filter(|_| metric.up)
+                .map(|it| vec![it.clone()]),
             commit: reported(metric.commit).filter(|_| has_commit),
             applied: reported(metric.applied),
             ..NodeState::default()
