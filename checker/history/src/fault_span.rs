@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::disk_loss::DiskLoss;
-use crate::{DirectedLink, FaultEvent, FaultPhase, History};
+use crate::{DirectedLink, FaultEvent};
 
 /// The earliest and the latest time at which something can have happened.
 pub type Between = (u64, u64);
@@ -67,47 +67,6 @@ impl FaultEvent {
         match self.value.started {
             0 => (self.time, self.time),
             started => (started.min(self.time), self.time),
-        }
-    }
-}
-
-impl History {
-    /// The spans of the fault that this event injects.
-    #[doc(hidden)]
-    pub fn fault_spans(&self, injected: &FaultEvent) -> FaultSpans {
-        let value = &injected.value;
-        let recorded = |phase| self.spans.get(&(value.id, phase)).into_iter().flatten().cloned();
-        let mut later = recorded(FaultPhase::Healed);
-        let own = later.next();
-        let is_recorded = own.is_some();
-        let by_events = || {
-            // A history of another tool may give all its faults one id.
-            let healed = self.faults.iter().find(|it| {
-                (it.value.id, it.value.phase, &it.f) == (value.id, FaultPhase::Healed, &injected.f)
-                    && it.time >= injected.time
-            });
-            let cut = value.effect.iter().flat_map(|it| it.cut.clone());
-            (cut.collect(), healed.map(FaultEvent::between))
-        };
-        let (links, lifted) = own.map_or_else(by_events, |it| (it.links, it.lifted));
-        FaultSpans {
-            first: recorded(FaultPhase::Injected).collect(),
-            main: FaultSpan {
-                nodes: value.nodes.clone(),
-                links,
-                imposed: injected.between(),
-                lifted,
-            },
-            again: later.collect(),
-            is_recorded,
-        }
-    }
-
-    /// Records the spans that ended in this phase of a fault.
-    #[doc(hidden)]
-    pub fn set_fault_spans(&mut self, fault: &FaultEvent, spans: Vec<FaultSpan>) {
-        if !spans.is_empty() {
-            self.spans.insert((fault.value.id, fault.value.phase), spans);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Events paired into operations.
 
 mod disk_losses;
+mod fault_spans;
 pub(crate) mod final_marks;
 mod from_calls;
 mod independent_keys;

@@ -83,7 +83,8 @@ fn the_headline_names_only_established_faults_and_a_stall_has_its_true_time() {
         &page["standing"],
         "passed in 3 runs. Whether the other fault matters is not established.",
     );
-    let band = &page["timeline"]["faults"][0];
+    // The kill began earlier.
+    let band = &page["timeline"]["faults"][1];
     assert_eq!(json!([band["from"], band["to"]]), json!([1.25, 3.25]));
     let run = load(&run.directory).unwrap();
     let bug = bug_report::page(&Report::of(&run), &bug_report::Attachments::default());

@@ -1,7 +1,7 @@
 //! The words for events and claims.
 
+use super::claim::{Claim, Removal};
 use super::reader::{Happened, Reader};
-use super::trail::{Claim, Removal};
 use crate::event::{Content, Entry, Event, Kind, Last};
 use crate::transition::Transition;
 

@@ -1,6 +1,6 @@
 //! The messages between servers in virtual time: `traffic.jsonl`, and their sequence diagram.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Ipv4Addr;
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use partita_nemesis::hits::Sent;
 use partita_protocols::described::{self, Described};
 use partita_reports::run::{FORMAT, Summary};
 use partita_reports::sequence::traffic::{Entry, Message, Purpose};
-use partita_reports::sequence::{Diagram, Mark, MarkKind, TRAFFIC};
+use partita_reports::sequence::{Diagram, LATE_US, Mark, MarkKind, TRAFFIC};
 
 use crate::os::files;
 use crate::run::virtual_time::timed_logs::fault_lines;
@@ -158,11 +158,14 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> Optio
     let end = violation.as_ref().map_or(all.last()?.sent_us, |it| it.time_us);
     all.retain(|it| it.sent_us <= end);
     all.sort_by_key(|it| it.arrived_us.filter(|&us| us <= end).unwrap_or(it.sent_us));
-    let mut arrows = Vec::from_iter(
-        all[all.len().saturating_sub(ARROWS_MAX)..]
-            .iter()
-            .map(Message::arrow),
-    );
+    // Otherwise heartbeats would push out all that says something.
+    let (mut said, is_long) = (BTreeSet::new(), all.len() > ARROWS_MAX);
+    let telling = all.iter().rev().map(Message::arrow).filter(|it| {
+        let is_prompt = it.arrived_us.is_some_and(|us| us < it.sent_us + LATE_US);
+        !is_long || !is_prompt || said.insert((it.from, it.to, it.word.clone(), it.label.clone()))
+    });
+    let mut arrows = Vec::from_iter(telling.take(ARROWS_MAX));
+    arrows.reverse();
     arrows.sort_by_key(|it| it.sent_us);
     let (from_us, to_us) = (
         arrows.first()?.sent_us,
@@ -177,7 +180,15 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> Optio
     });
     Some(Diagram {
         format: FORMAT,
-        title: format!("the last {} messages", arrows.len()),
+        title: format!(
+            "the last {} messages{}",
+            arrows.len(),
+            if is_long {
+                ", without repeats that arrived in time"
+            } else {
+                ""
+            }
+        ),
         lanes: summary.nodes.clone(),
         marks: faults.chain(violation).collect(),
         arrows,
