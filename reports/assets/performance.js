@@ -67,7 +67,7 @@ function leadersView(leaders, silence) {
     momentList(events.map(({ at, without, text }) => make("li", {}, momentButton(at), without > 0 ? ` no leader for ${span(without)}: ${text}` : ` ${text}`)), more),
     silence && make("p", { class: "small" }, `Longest gap between heartbeats at a follower, per second: ${ms(silence.p50)} (median), ${ms(silence.p99)} (p99), ${ms(silence.max)} (maximum).`),
     make("p", { class: "small soft" }, "Counted from when the old leader failed, was cut off or was replaced, until a new one was elected. ",
-      exact ? "Times are from the nodes' logs." : `Accurate to ${span(resolution)}, the interval at which nodes were polled.`));
+      exact ? "Times are from the nodes' logs." : resolution > 0 && `Accurate to ${span(resolution)}, the interval at which nodes were polled.`));
 }
 
 function measuresView(measures) {

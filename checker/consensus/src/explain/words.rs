@@ -106,7 +106,14 @@ pub(super) fn event(
         Kind::Grant => format!("granted its vote in {term}{to}"),
         Kind::Propose => format!(
             "sent {}{to} as the leader of {term}",
-            listed(&contents(reader, event), "a heartbeat")
+            listed(
+                &contents(reader, event),
+                if event.prev.is_some() {
+                    "an empty append"
+                } else {
+                    "a heartbeat"
+                }
+            )
         ),
         Kind::Ack => match event.first {
             Some(first) => format!("acknowledged from index {first} to {last}, in {term}"),
