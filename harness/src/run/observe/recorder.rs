@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use partita_checker::run::OutageTracker;
 use partita_consensus::explain::clock_line;
-use partita_reports::run::{NODES_FILE, TRACE_FILE};
 use partita_history::fault_span::FaultDetails;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 use partita_nemesis::Cluster;
+use partita_reports::run::{NODES_FILE, TRACE_FILE};
 use tokio::time::Instant;
 
 use crate::check::node_record::{self, Entry, Header};
