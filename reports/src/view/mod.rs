@@ -40,7 +40,7 @@ use crate::run::Outcomes;
 use crate::run::SHRUNK_STEPS;
 use crate::sequence::MarkKind;
 
-/// How large the operations and the replicated log may be in the page, in bytes: with all else it stays under 5 MB.
+/// How large the operations may be in the page, in bytes: with all else it stays under 5 MB.
 const HISTORY_BYTES_MAX: usize = 4_100_000;
 /// How many events around an operation of an anomaly are kept, whatever is left out elsewhere.
 const AROUND_EVENTS: u32 = 2_000;
@@ -138,12 +138,12 @@ pub(crate) struct Contents<'a> {
 pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
     let summary = &run.summary;
     let bands = faults::bands(&run.history, &run.clues, metrics_over_time::end_ns(run));
-    let replicated_log = replicated_log::ReplicatedLog::of(run);
-    let room = HISTORY_BYTES_MAX - replicated_log.as_ref().map_or(0, |it| it.bytes());
     let Columns {
         meta: history,
         text: operations,
-    } = columns::columns(&run.history, &windows(run), room);
+    } = columns::columns(&run.history, &windows(run), HISTORY_BYTES_MAX);
+    let replicated_log =
+        replicated_log::ReplicatedLog::of(run, HISTORY_BYTES_MAX.saturating_sub(operations.len()));
     let (logs, lines) = logs::logs(run, first_moment(run));
     let headline = Headline::of(run);
     let figures = summary

@@ -16,7 +16,8 @@ use crate::load_run::{Run, read_json};
 use crate::run::{CIRCUMSTANCES_FILE, TRACE_FILE};
 use crate::{columns, compression, display};
 
-/// How large the compressed frames may be.
+/// How large the compressed frames may be: at least, however much the operations take, and at most.
+const BYTES_MIN: usize = 40_000;
 const BYTES_MAX: usize = 250_000;
 const SENTENCE_CHARS_MAX: usize = 600;
 
@@ -51,12 +52,12 @@ struct Circumstances {
 }
 
 impl ReplicatedLog {
-    /// `None` if the nodes have said nothing of a log.
-    pub(crate) fn of(run: &Run) -> Option<ReplicatedLog> {
+    /// `None` if the nodes have said nothing of a log. `room` is how many bytes the operations have left.
+    pub(crate) fn of(run: &Run, room: usize) -> Option<ReplicatedLog> {
         let directory = Some(&*run.directory).filter(|it| run.plan.is_some() && !it.as_os_str().is_empty());
         let (write, mut notes) = (MissedWrite::of(run), Vec::new());
         if let Some(trace) = directory.and_then(|it| compression::find(&it.join(TRACE_FILE))) {
-            match ReplicatedLog::of_trace(&trace, write.as_ref()) {
+            match ReplicatedLog::of_trace(&trace, write.as_ref(), room) {
                 Ok(log) if log.is_traced => return Some(log),
                 Ok(log) => notes = log.notes,
                 Err(error) => notes.push(format!("The trace is left out, since it can't be read: {error}.")),
@@ -73,12 +74,12 @@ impl ReplicatedLog {
                 )])
             }),
             notes,
-            frames: packed(frames),
+            frames: packed(frames, room),
             ..ReplicatedLog::default()
         })
     }
 
-    fn of_trace(trace: &Path, write: Option<&MissedWrite<'_>>) -> io::Result<ReplicatedLog> {
+    fn of_trace(trace: &Path, write: Option<&MissedWrite<'_>>, room: usize) -> io::Result<ReplicatedLog> {
         let mut log = ReplicatedLog::default();
         match read_json::<Circumstances>(&trace.with_file_name(CIRCUMSTANCES_FILE)) {
             Ok(stored) => log.invariants = stored.map_or(Vec::new(), |it| it.broken_invariants),
@@ -114,14 +115,9 @@ impl ReplicatedLog {
             is_traced: frames.kept.iter().any(|it| !it.nodes.is_empty()),
             term_word: frames.term_word(),
             events: frames.events,
-            frames: packed(frames.kept),
+            frames: packed(frames.kept, room),
             ..log
         })
-    }
-
-    /// About how much of the page it takes.
-    pub(super) fn bytes(&self) -> usize {
-        self.frames.len()
     }
 }
 
@@ -138,7 +134,7 @@ fn each_line(path: &Path, mut take: impl FnMut(&[u8])) -> io::Result<()> {
 }
 
 /// As many frames as fit, each with the states that differ from the one before.
-fn packed(mut frames: Vec<Frame>) -> String {
+fn packed(mut frames: Vec<Frame>, room: usize) -> String {
     loop {
         let mut before: &[_] = &[];
         let rows = Vec::from_iter(frames.iter().map(|it| {
@@ -162,7 +158,7 @@ fn packed(mut frames: Vec<Frame>) -> String {
         }));
         // Numbers and strings always have a JSON form.
         let text = columns::compress(&serde_json::to_string(&rows).unwrap_or_default());
-        if text.len() <= BYTES_MAX {
+        if text.len() <= room.clamp(BYTES_MIN, BYTES_MAX) {
             return text;
         }
         let lowest = frames.iter().map(|it| it.rank).min();
