@@ -19,7 +19,7 @@ RUN cargo build --release --locked
 
 FROM debian:bookworm-slim
 RUN apt-get update -qq \
-    && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends etcd-server iproute2 iptables \
+    && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends etcd-server etcd-client iproute2 iptables \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --uid 1000 --create-home partita && mkdir /runs && chown partita /runs
 COPY --from=build /src/target/release/partita /usr/local/bin/partita

@@ -12,6 +12,7 @@ mod lease_keepalive;
 mod members;
 mod mvcc_client;
 mod mvcc_translation;
+mod procedures;
 mod register_client;
 mod side_load;
 mod status_observer;
@@ -28,7 +29,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use partita_history::object::{ACCOUNTS, MULTI_LIST, MULTI_REGISTER, MVCC, REGISTER};
-use partita_target::{ClusterOptions, EventLogs, MemberFacts, SnapshotEvidence, Url};
+use partita_target::{ClusterOptions, EventLogs, MemberFacts, ProcedureFacts, SnapshotEvidence, Url};
 use serde::Deserialize;
 
 use tokio::time::Instant;
@@ -137,6 +138,14 @@ impl Target for Etcd {
         reads_locally: true,
         // Not `EmptyDisks`: a member that lost its disk has forgotten its votes.
         administers: &[Capability::Members, Capability::Leadership, Capability::Snapshots],
+        named_faults: &["lost-disk"],
+        // The lease would not outlast them.
+        procedures: ProcedureFacts {
+            restores: !self.is_leased,
+            restores_online: false,
+            forces_new_cluster: !self.is_leased,
+            commands: Some(&procedures::EtcdProcedures),
+        },
         is_maintained: true,
         ends_when_removed: true,
         members: MemberFacts { has_learners: true, can_move: true, can_grow_from_one: true, ..MemberFacts::default() },

@@ -72,7 +72,7 @@ pub static ALL: &[&dyn Target] =
 static OTHERS: &[&dyn Target] = &[
     &etcd::PLAIN,
     &etcd::LEASED,
-    &zookeeper::ZooKeeper,
+    &zookeeper::PLAIN,
     &redis_sentinel::RedisSentinel,
     &mariadb::SERVER,
     &mariadb::GALERA,

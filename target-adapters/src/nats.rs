@@ -110,7 +110,8 @@ impl Target for Nats {
         takes_padded_values: true,
         // Monitoring has a port of its own, and servers gossip their addresses.
         needs_own_addresses: true,
-        administers: &[Capability::Members, Capability::Leadership],
+        administers: &[Capability::Members, Capability::Leadership, Capability::EmptyDisks],
+        named_faults: &["lost-disk"],
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {

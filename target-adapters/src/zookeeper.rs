@@ -4,29 +4,36 @@ mod client;
 mod errors;
 mod executable;
 mod jute;
+mod members;
 mod replica_znodes;
 mod session;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::ZooKeeperClient;
+use members::{Reconfigurer, ServerIds};
 use partita_history::object::REGISTER;
-use partita_target::{EventLogs, SnapshotEvidence};
+use partita_target::{ClusterOptions, EventLogs, SnapshotEvidence};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::client_skeleton::{Driver, within};
 use crate::constant_methods_macro::facts;
 use crate::{
-    BoxFuture, Client, ClientError, ClientOptions, Contents, Node, Observer, Options, Program, Start, Status,
-    Target, lock, tcp,
+    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, Contents, Node, Observer,
+    Options, Program, Start, Status, Target, lock, tcp,
 };
 
 /// Apache ZooKeeper. It has no downgrades: nothing promises that an older server reads the data of a newer one.
-pub(crate) struct ZooKeeper;
+pub(crate) struct ZooKeeper {
+    /// Only a cluster whose members change has them.
+    ids: Option<Arc<ServerIds>>,
+}
+
+pub(crate) const PLAIN: ZooKeeper = ZooKeeper { ids: None };
 
 /// ZooKeeper's timeouts are in ticks. Without network latency they can be short, and a test of half a minute must see many
 /// elections.
@@ -44,6 +51,8 @@ impl Target for ZooKeeper {
         objects: &[REGISTER],
         takes_padded_values: true,
         reads_locally: true,
+        administers: &[Capability::Members],
+        named_faults: &["membership"],
         // Leaders are elected over a port of their own.
         needs_own_addresses: true,
         snapshot_evidence: Some(SnapshotEvidence::Log("Getting a snapshot from leader")),
@@ -55,13 +64,32 @@ impl Target for ZooKeeper {
         },
     }
 
+    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+        Some(Arc::new(ZooKeeper {
+            ids: options.changes_members.then(Arc::default),
+        }))
+    }
+
+    fn administrator(
+        &self,
+        cluster: &[Node],
+        timeout: Duration,
+    ) -> Result<Option<Box<dyn Administrator>>, ClientError> {
+        Ok(Some(Box::new(Reconfigurer {
+            cluster: cluster.to_vec(),
+            ids: self.ids.clone().unwrap_or_default(),
+            timeout,
+            asked: 0.into(),
+        })))
+    }
+
     fn locate(&self, options: &Options) -> Result<Program, String> {
         executable::locate(options.binary.as_deref())
     }
 
     fn prepare(&self, cluster: &[Node], node: &Node, data: &Path) -> io::Result<()> {
-        let number = |node: &Node| 1 + cluster.iter().position(|other| other == node).unwrap_or(0);
-        std::fs::write(data.join("myid"), format!("{}\n", number(node)))?;
+        let ids = self.ids.clone().unwrap_or_default();
+        std::fs::write(data.join("myid"), format!("{}\n", ids.of(index(cluster, node))))?;
         let mut lines = vec![
             format!("dataDir={}", data.display()),
             format!("tickTime={TICK_MS}"),
@@ -72,14 +100,16 @@ impl Target for ZooKeeper {
             "maxClientCnxns=0".into(),
             "maxSessionTimeout=60000".into(),
             "admin.enableServer=false".into(),
-            "4lw.commands.whitelist=srvr".into(),
+            format!(
+                "4lw.commands.whitelist=srvr{}",
+                if self.ids.is_some() { ",conf" } else { "" }
+            ),
             "standaloneEnabled=false".into(),
             "skipACL=yes".into(),
         ];
-        lines.extend(cluster.iter().map(|other| {
-            let (ip, port) = (other.peer.ip(), other.peer.port());
-            format!("server.{}={ip}:{port}:{}", number(other), port + 1)
-        }));
+        // The server then rewrites this file, so it is on only where it is needed.
+        lines.extend(self.ids.as_ref().map(|_| "reconfigEnabled=true".into()));
+        lines.extend((0..cluster.len()).map(|it| ids.line(cluster, it)));
         std::fs::write(data.join("zoo.cfg"), lines.join("\n") + "\n")
     }
 
@@ -87,11 +117,14 @@ impl Target for ZooKeeper {
         &self,
         program: &Program,
         _: &Options,
-        _: &[Node],
-        _: &Node,
+        cluster: &[Node],
+        node: &Node,
         data: &Path,
-        _: Start,
+        start: Start,
     ) -> Vec<String> {
+        if let Some(ids) = self.ids.as_ref().filter(|_| start == Start::Joining) {
+            ids.renew(index(cluster, node), cluster.len());
+        }
         let java = executable::java(&program.path);
         let words = std::iter::once(java.get_program()).chain(java.get_args());
         let mut command: Vec<String> = words.map(|word| word.to_string_lossy().into_owned()).collect();
@@ -124,6 +157,7 @@ impl Target for ZooKeeper {
         timeout: Duration,
     ) -> Result<Box<dyn Observer>, ClientError> {
         Ok(Box::new(ZooKeeperObserver {
+            lists_members: self.ids.is_some(),
             leads: Mutex::new(vec![None; cluster.len()]),
             cluster: cluster.to_vec(),
             source,
@@ -132,7 +166,12 @@ impl Target for ZooKeeper {
     }
 }
 
+fn index(cluster: &[Node], node: &Node) -> usize {
+    cluster.iter().position(|it| it == node).unwrap_or(0)
+}
+
 struct ZooKeeperObserver {
+    lists_members: bool,
     cluster: Vec<Node>,
     source: Option<IpAddr>,
     timeout: Duration,
@@ -142,8 +181,11 @@ struct ZooKeeperObserver {
 
 impl ZooKeeperObserver {
     async fn status_of(&self, node: usize) -> Result<Status, String> {
-        let answer = within(self.timeout, self.ask(self.cluster[node].control)).await?;
-        let mut status = status(&answer)?;
+        let ask = |command| within(self.timeout, self.ask(self.cluster[node].control, command));
+        let mut status = status(&ask("srvr").await?)?;
+        if self.lists_members {
+            status.members = members::listed(&self.cluster, &ask("conf").await?);
+        }
         let mut leads = lock(&self.leads);
         leads[node] = (status.role == "leader").then_some(status.term);
         // A follower does not say whom it follows. It follows someone, so that must be the newest leader.
@@ -158,10 +200,10 @@ impl ZooKeeperObserver {
         Ok(status)
     }
 
-    /// The response to the four-letter command `srvr`.
-    async fn ask(&self, at: SocketAddr) -> io::Result<String> {
+    /// The response to a four-letter command.
+    async fn ask(&self, at: SocketAddr, command: &str) -> io::Result<String> {
         let mut stream = tcp::connect(at, self.source).await?;
-        stream.write_all(b"srvr").await?;
+        stream.write_all(command.as_bytes()).await?;
         let mut answer = String::new();
         stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer).await?;
         Ok(answer)
@@ -227,7 +269,7 @@ mod tests {
         let cluster = crate::tests::cluster();
         let data = std::env::temp_dir().join(format!("partita-zookeeper-{}", std::process::id()));
         std::fs::create_dir_all(&data).unwrap();
-        ZooKeeper.prepare(&cluster, &cluster[1], &data).unwrap();
+        PLAIN.prepare(&cluster, &cluster[1], &data).unwrap();
         let read = |name: &str| std::fs::read_to_string(data.join(name)).unwrap();
         assert_eq!(read("myid"), "2\n");
         assert!(read("zoo.cfg").contains("\nserver.2=10.0.0.2:7000:7001\n"));

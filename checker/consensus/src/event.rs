@@ -25,6 +25,8 @@ pub(crate) enum Kind {
     Launch,
     /// Partita has deleted or damaged a node's data.
     Wipe,
+    /// Partita takes the cluster back to an earlier state.
+    Rewind,
     #[default]
     #[serde(other)]
     Other,
@@ -150,7 +152,7 @@ impl Event {
         let is_ascending = self.entries().is_sorted_by(|a, b| a.index < b.index);
         let stores = self.term.is_some() || self.vote.is_some() || self.changes_log();
         Some(match self.kind {
-            Other => return None,
+            Other | Rewind => return None,
             Launch | Wipe => return self.node.is_none().then_some("`node`"),
             _ if self.by.is_nobody() => "`n`",
             _ if !is_ascending => "`entries` with rising indexes",

@@ -66,7 +66,7 @@ pub(crate) fn of(event: &Event) -> Evidence {
             Kind::Apply => APPLY | given(event.after.is_some(), AFTER),
             Kind::Capture => CAPTURE,
             Kind::Members => MEMBERS,
-            Kind::Launch | Kind::Wipe | Kind::Other => 0,
+            Kind::Launch | Kind::Wipe | Kind::Rewind | Kind::Other => 0,
         }
 }
 

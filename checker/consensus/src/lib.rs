@@ -61,6 +61,8 @@ pub struct Report {
     pub untraced: Vec<String>,
     /// The line at which the check ended, what is wrong with it, and the cure.
     pub malformed: Option<(u64, String)>,
+    /// The line at which the check ended because of a restore or a forced new cluster. Those break every promise of a node.
+    pub rewound: Option<u64>,
 }
 
 /// Checks a trace, line by line.
@@ -72,6 +74,7 @@ pub struct Checker {
     lines: u64,
     events: u64,
     malformed: Option<(u64, String)>,
+    rewound: Option<u64>,
     /// That of the last line.
     transition: Option<(Name, Transition)>,
 }
@@ -85,6 +88,7 @@ impl Default for Checker {
             lines: 0,
             events: 0,
             malformed: None,
+            rewound: None,
             transition: None,
         }
     }
@@ -96,11 +100,12 @@ impl Checker {
     pub fn line(&mut self, line: &[u8]) {
         self.lines += 1;
         self.transition = None;
-        if self.malformed.is_some() {
+        if self.malformed.is_some() || self.rewound.is_some() {
             return;
         }
         match Event::of_line(self.lines, line) {
             Ok(None) => {}
+            Ok(Some(event)) if event.kind == Kind::Rewind => self.rewound = Some(event.line),
             Ok(Some(event)) if matches!(event.kind, Kind::Launch | Kind::Wipe) => {
                 self.cluster.restart(&event)
             }
@@ -162,6 +167,7 @@ impl Checker {
     #[doc(hidden)]
     pub fn shows_truncations(&self) -> bool {
         self.malformed.is_none()
+            && self.rewound.is_none()
             && self.cluster.is_raft()
             && self.cluster.has(evidence::START | evidence::LOG)
     }
@@ -189,6 +195,7 @@ impl Checker {
                 .map(|it| it.0.clone())
                 .collect(),
             malformed: self.malformed.clone(),
+            rewound: self.rewound,
             ..Report::default()
         };
         for invariant in invariants::ALL.iter().filter(|it| it.applies(cluster)) {

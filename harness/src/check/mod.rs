@@ -22,6 +22,7 @@ pub(crate) mod likely_slips;
 pub(crate) mod liveness;
 pub(crate) mod node_record;
 mod restore_maelstrom_polls;
+pub(crate) mod rewinds;
 mod run_settings;
 pub(crate) mod trace_file;
 mod unread_columns;
@@ -103,12 +104,15 @@ pub(crate) fn check<'a>(
     let refused = |error| Failure::Usage(input.explain(error).context(format!("`{}`", file.display())));
     let doubtful_reads = run_settings::doubtful_final_reads(file, run.final_reads_began);
     let unconverged = run_settings::fact(file, NOT_CONVERGED);
+    let rewinds = rewinds::Rewind::of_run(run_settings::directory(file), history).map_err(Failure::Usage)?;
+    let branch = &*rewinds::deciding_branch(Check::new(history, model, options), &rewinds, &stop)
+        .map_err(Failure::Usage)?;
     let judge = |model, wants_permanent_loss| {
         let check = Check {
             wants_findings,
             wants_permanent_loss,
             unsettled: unconverged.as_deref(),
-            ..Check::new(history, model, options)
+            ..Check::new(branch, model, options)
         };
         let judged = check.judge(&stop)?;
         let verdict = judged.analysis().verdict;

@@ -81,7 +81,15 @@ pub(crate) enum Event {
         term: u64,
         line: String,
         is_guess: bool,
+        /// How many had ended before the line.
+        #[serde(default)]
+        rewinds: usize,
     },
+    /// A procedure begins that may undo what was acknowledged from `kept_until` on. Like the next, it is about all nodes.
+    Rewinding {
+        kept_until: u64,
+    },
+    Rewound {},
     /// The next three are from its trace or its log. The time is when that was read, and 0 if it was written before the load.
     Candidate {
         term: u64,

@@ -16,6 +16,8 @@ pub(crate) enum LeftOut {
     NotDurable,
     /// It may find no connection, and would then make the run not exercised.
     MayMiss,
+    /// The target gets it only by name.
+    Unnamed,
     /// The plan was made before the fault joined its set.
     Newer,
     /// This target, network or machine can't have it.
@@ -32,6 +34,7 @@ impl LeftOut {
             Self::MayMiss => {
                 "it needs clients that keep their connections; if yours do, name it in --nemesis"
             }
+            Self::Unnamed => "this target gets it only if you name it in --nemesis",
             Self::Newer => "the plan is older than this fault",
             Self::Impossible(why) => why,
         }
@@ -52,7 +55,13 @@ impl From<LeftOut> for String {
 
 impl From<String> for LeftOut {
     fn from(text: String) -> LeftOut {
-        let fixed = [Self::Unpromised, Self::NotDurable, Self::MayMiss, Self::Newer];
+        let fixed = [
+            Self::Unpromised,
+            Self::NotDurable,
+            Self::MayMiss,
+            Self::Unnamed,
+            Self::Newer,
+        ];
         let found = fixed.into_iter().find(|reason| reason.as_str() == text);
         found.unwrap_or(Self::Impossible(text))
     }

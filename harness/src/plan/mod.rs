@@ -42,6 +42,7 @@ mod nodes;
 mod option_error;
 pub(crate) mod option_values;
 mod placement;
+pub(crate) mod procedures;
 mod request;
 mod resolve;
 mod schedule_syntax;
@@ -376,6 +377,7 @@ impl Plan {
     fn constraints(&self, obstacle: Obstacle) -> Constraints<'_> {
         Constraints {
             lives_flip_bits: self.has_lives() && self.can_flip_bits(),
+            bears_rewinds: self.bears_rewinds(),
             nodes: &self.nodes,
             target: self.target,
             network: self.network,
@@ -484,7 +486,10 @@ impl Plan {
     /// Whether a fault is planned that changes the members.
     pub(crate) fn changes_members(&self) -> bool {
         let mut faults = self.entries.iter().copied().chain(self.guided_faults());
-        faults.any(|fault| fault.facts().needs == Some(fault::Capability::Members))
+        faults.any(|fault| {
+            fault.facts().needs == Some(fault::Capability::Members)
+                || procedures::replaces_members(fault, self.target)
+        })
     }
 
     /// Is a fault planned that changes the clocks of nodes?

@@ -10,8 +10,8 @@ use partita_targets::{Capability, Target};
 
 use super::nemesis_syntax::{DEFAULT, NONE, named};
 use super::{
-    Clock, FAULTS_MAX, LeftOut, Placement, Plan, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, unknown,
-    unpromised,
+    Clock, FAULTS_MAX, LeftOut, Placement, Plan, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, procedures,
+    unknown, unpromised,
 };
 
 const TOO_MANY: &str = "that would be too many faults: raise --nemesis-interval, or lower --time-limit";
@@ -32,6 +32,7 @@ pub(super) struct Constraints<'a> {
     pub(super) has_other_program: bool,
     /// Whether `bit-rot` is a step of lives, for which one node is enough.
     pub(super) lives_flip_bits: bool,
+    pub(super) bears_rewinds: bool,
     pub(super) clock: Clock,
     pub(super) placement: &'a Placement,
     pub(super) obstacle: Obstacle,
@@ -121,13 +122,18 @@ impl Constraints<'_> {
             Some(network) => return Some(fault::why_unsupported_network(fault, network)),
             None => {}
         }
-        let lacking = fault
-            .facts()
-            .needs
-            .filter(|need| !self.target.facts().administers.contains(need));
+        if procedures::rewinds(fault)
+            && let Some(why) = procedures::why_not(fault, self.target, self.placement, self.bears_rewinds)
+        {
+            return Some(why);
+        }
+        let lacking = fault.facts().needs.filter(|need| {
+            !self.target.facts().administers.contains(need)
+                && !procedures::replaces_members(fault, self.target)
+        });
         if lacking == Some(Capability::EmptyDisks) && self.target.facts().definition.is_some() {
             return Some(
-                "a definition can't enable it: the node would lose its data but stay a member".into(),
+                "it needs the calls that change members, or survives_lost_disk = true under [change]".into(),
             );
         }
         let call = lacking.map(|need| match need {
@@ -238,6 +244,8 @@ impl Constraints<'_> {
                         .then_some(LeftOut::NotDurable)
                         .or(may_miss.then_some(LeftOut::MayMiss));
                     let why = spared.or_else(|| self.lacks(fault, None).map(LeftOut::Impossible));
+                    let why =
+                        why.or(procedures::needs_naming(fault, self.target).then_some(LeftOut::Unnamed));
                     let kind = match why {
                         Some(why) => Err(why),
                         None => self.as_promised(fault)?.ok_or(LeftOut::Unpromised),

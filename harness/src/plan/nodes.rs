@@ -130,6 +130,7 @@ impl Plan {
         });
         options.hosts = hosts.collect();
         options.has_twins = self.has_twins();
+        options.changes_members = self.changes_members();
         options
     }
 

@@ -80,6 +80,7 @@ pub(crate) enum CheckKind {
     Settle,
     /// Nodes at the same log position have the same state.
     Replicas,
+    RestoredState,
     /// In the end, all nodes list the same members.
     Members,
     /// No term had two leaders.
@@ -108,7 +109,7 @@ pub(crate) enum CheckKind {
 }
 
 impl CheckKind {
-    const ALL: [Self; 28] = [
+    const ALL: [Self; 29] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,
@@ -120,6 +121,7 @@ impl CheckKind {
         Self::Recovery,
         Self::Settle,
         Self::Replicas,
+        Self::RestoredState,
         Self::Members,
         Self::Leaders,
         Self::Outage,
@@ -153,6 +155,7 @@ impl CheckKind {
             Self::Recovery => "recovery",
             Self::Settle => "settle",
             Self::Replicas => "replicas",
+            Self::RestoredState => "restored-state",
             Self::Members => "members",
             Self::Leaders => "leaders",
             Self::Outage => "max-outage",

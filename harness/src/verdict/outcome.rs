@@ -90,7 +90,7 @@ impl Held {
         Held { remedy, ..self }
     }
 
-    fn has_observed(&self) -> bool {
+    pub(crate) fn has_observed(&self) -> bool {
         self.observed.iter().any(|it| it.count > 0)
     }
 

@@ -66,6 +66,7 @@ mod pages;
 mod plain_stories;
 mod planted;
 mod postgres;
+mod procedures;
 mod races;
 mod raft_guide;
 mod recorders;

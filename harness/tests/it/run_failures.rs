@@ -26,8 +26,8 @@ fn unknown_names_are_answered_with_the_valid_ones() {
             "target `paxos` has no known call to change its members",
         ),
         (
-            &["etcd", "--nemesis", "lost-disk"],
-            "target `etcd` has no known call to take back a member that lost its disk",
+            &["paxos", "--nemesis", "lost-disk"],
+            "target `paxos` has no known call to take back a member that lost its disk",
         ),
         (
             &["zookeeper", "--nemesis", "kill,transfer:any"],

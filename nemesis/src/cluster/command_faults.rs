@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use parking_lot::Mutex;
-use partita_target::{FaultCommands, ProcessEnv};
+use partita_target::{FaultCommands, ProcessEnv, StepCommand};
 
 use super::{Cluster, ClusterError};
 use crate::fault_evidence::Evidence;
@@ -56,11 +56,7 @@ struct State {
 
 impl Applied {
     fn run(&self, words: &[String]) -> Result<(), String> {
-        match run(words, &self.commands.surroundings, &self.log) {
-            Ok((status, _)) if status.success() => Ok(()),
-            Ok((status, output)) => Err(format!("`{}` ended with {status}{output}", words.join(" "))),
-            Err(error) => Err(format!("`{}`: {error}", words.join(" "))),
-        }
+        succeed(words, &self.commands.surroundings, &self.log)
     }
 
     /// Asks the probe until it says that the fault is in force, or that it is not.
@@ -90,7 +86,21 @@ impl Applied {
     }
 }
 
+/// The error has the command and the end of its output.
+fn succeed(words: &[String], surroundings: &ProcessEnv, log: &Path) -> Result<(), String> {
+    match run(words, surroundings, log) {
+        Ok((status, _)) if status.success() => Ok(()),
+        Ok((status, output)) => Err(format!("`{}` ended with {status}{output}", words.join(" "))),
+        Err(error) => Err(format!("`{}`: {error}", words.join(" "))),
+    }
+}
+
 impl Cluster {
+    /// Runs a command of a procedure. Blocks the calling thread.
+    pub(crate) fn run_for(&self, node: usize, (words, surroundings): &StepCommand) -> Result<(), String> {
+        succeed(words, surroundings, &self.folder(node).join(LOG))
+    }
+
     /// Injects a fault into a node by its commands, and probes it. Blocks the calling thread.
     pub(crate) fn inject_by_commands(&self, fault: u64, node: usize, commands: FaultCommands) -> Evidence {
         let applied = Arc::new(Applied {

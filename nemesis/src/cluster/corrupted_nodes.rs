@@ -69,6 +69,10 @@ impl CorruptedNodes {
             .collect()
     }
 
+    pub(crate) fn has(&self, node: usize) -> bool {
+        self.0.lock().corrupted.contains(&node)
+    }
+
     /// This node certainly is a member.
     pub(crate) fn note_member(&self, node: usize) {
         self.0.lock().removed.remove(&node);

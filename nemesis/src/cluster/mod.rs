@@ -113,6 +113,7 @@ pub struct Cluster {
     /// The faults that the user's commands injected.
     commands: InForce,
     pub(crate) corrupted: CorruptedNodes,
+    pub(crate) procedure_turn: tokio::sync::RwLock<()>,
     /// The nodes that stay down after an exit with 0.
     may_finish: Mutex<BTreeSet<usize>>,
     trace: std::sync::OnceLock<std::fs::File>,
@@ -215,6 +216,7 @@ impl Cluster {
             corrupted: CorruptedNodes::default(),
             may_finish: Mutex::default(),
             trace: Default::default(),
+            procedure_turn: Default::default(),
             changes: Mutex::default(),
             slow_exits: Mutex::default(),
             last_hit: Mutex::default(),

@@ -40,6 +40,14 @@ impl Cluster {
         file.write_all(format!("{}\n", serde_json::json!({"e": event, "node": self.name(node)})).as_bytes())
     }
 
+    /// Tells the trace that the cluster is taken back to an earlier state.
+    #[doc(hidden)]
+    pub fn note_rewind(&self) -> io::Result<()> {
+        self.trace
+            .get()
+            .map_or(Ok(()), |mut it| it.write_all(b"{\"e\":\"rewind\"}\n"))
+    }
+
     /// Notes that a node need not remember anything, since its data was deleted or damaged.
     pub(crate) fn note_wipe(&self, node: usize) -> io::Result<()> {
         self.changes

@@ -2,7 +2,13 @@
 
 use std::time::Duration;
 
-use partita_target::{BoxFuture, Changed, CommandFault, FaultCommands, Maintenance, MemberFacts, Status};
+use partita_target::{
+    BoxFuture, Changed, CommandFault, FaultCommands, Maintenance, MemberFacts, ProcedureStep, Status,
+    StepCommand,
+};
+use tokio::time::Instant;
+
+use crate::CommandSpec;
 
 /// The operator of a cluster, who can change it, and restart its nodes. Nodes are given by their index in the cluster. Every
 /// call has a timeout.
@@ -54,6 +60,17 @@ pub trait Administrator: Send + Sync {
     fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {
         let _ = leader;
         Box::pin(async { false })
+    }
+
+    /// Whether a member that has lost its disk must be removed and added again.
+    #[doc(hidden)]
+    fn replaces_lost_disks(&self) -> bool {
+        false
+    }
+
+    #[doc(hidden)]
+    fn rewinder(&self) -> Option<&dyn Rewinder> {
+        None
     }
 
     /// Removes a member.
@@ -119,6 +136,28 @@ pub trait Administrator: Send + Sync {
     /// Stops a node that is not a member, deletes its data, and starts it so that it waits until it is added. Later restarts do
     /// the same. Returns its pid.
     fn start_anew(&self, node: usize) -> BoxFuture<'_, Result<i32, String>>;
+}
+
+/// An operator who can take the cluster back to an earlier state.
+#[doc(hidden)]
+pub trait Rewinder: Sync {
+    fn restores_online(&self) -> bool;
+
+    fn commands(&self, step: ProcedureStep, node: usize) -> Result<Vec<StepCommand>, String>;
+
+    /// The command of a member, or of a survivor that is forced to be a cluster.
+    fn member_command(&self, node: usize, is_forced: bool) -> Result<CommandSpec, String>;
+
+    fn may_begin(&self) -> Result<(), String>;
+
+    /// From now on, what was acknowledged after that moment may be gone.
+    fn begin(&self, kept_until: Instant);
+
+    /// No node serves the old state any more. These nodes are no members of the new cluster.
+    fn end(&self, absent: &[usize]);
+
+    /// A step has failed and left no cluster, for which the system is not to blame.
+    fn fail(&self, why: &str);
 }
 
 /// The leader that a majority of all nodes reports, and the highest term in which they do.

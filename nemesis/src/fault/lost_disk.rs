@@ -1,22 +1,27 @@
-//! Nodes restart with an empty disk under their old identity, and the others are not told.
+//! Nodes lose their disks.
 //!
-//! The node loses what it promised. Most protocols don't survive that; those that do have a recovery procedure, which needs a
-//! majority that still has its data.
+//! Such a node has lost what it promised. A few systems take it back under its old identity, which needs a majority that still has its
+//! data. In the others, the operator must remove the member and add a new one.
 
+use partita_generator::possible_fault::FaultRole;
 use partita_history::counted;
+use tokio::time::Instant;
 
 use super::bit_rot::{CORRUPTING_NODES, CORRUPTING_SHAPES, corruptible};
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use super::{Capability, Category};
+use super::member_changes::{HEALING, MemberChanges};
+use super::{Capability, Category, Context};
+use crate::fault_evidence::Evidence;
 
 pub(super) const LOST_DISK: Builtin = Builtin {
     name: "lost-disk",
     summary: "Kills nodes and deletes all of their data. A run always hits the same minority. Healing restarts them with \
-              empty disks.",
+              empty disks, as new members if the system needs that.",
     nodes_were: "killed and lost its data",
     isolates: true,
+    roles: &[FaultRole::DiskLoss],
     shapes: CORRUPTING_SHAPES,
     least_nodes: CORRUPTING_NODES,
     needs: Some(Capability::EmptyDisks),
@@ -28,6 +33,18 @@ pub(super) const LOST_DISK: Builtin = Builtin {
 async fn inject(hit: Hit<'_>) -> Injection {
     let (cluster, administrator, victims) = (hit.cluster, hit.administrator()?, corruptible(&hit)?);
     let mut evidence = Killed::all(cluster, &victims).wait(cluster).await;
+    if administrator.replaces_lost_disks() {
+        for &node in &victims {
+            match administrator.park(node).await {
+                Ok(_) => evidence.note(format!("{} has lost its files", cluster.name(node))),
+                Err(why) => evidence.doubt(format!(
+                    "the data of {} could not be deleted: {why}",
+                    cluster.name(node)
+                )),
+            }
+        }
+        return Ok(hit.injected(victims, evidence, replace));
+    }
     for &node in &victims {
         let name = cluster.name(node);
         match administrator.wipe(node).await {
@@ -40,4 +57,15 @@ async fn inject(hit: Hit<'_>) -> Injection {
         }
     }
     Ok(hit.injected(victims, evidence, kill::restart))
+}
+
+async fn replace(context: Context, nodes: Vec<usize>) -> Evidence {
+    let Some(administrator) = context.administrator.as_deref() else {
+        return Evidence::default();
+    };
+    let mut changes = MemberChanges::new(&context, administrator);
+    changes
+        .replace_all(&nodes, Instant::now() + HEALING * nodes.len() as u32)
+        .await;
+    changes.evidence
 }

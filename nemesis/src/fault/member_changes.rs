@@ -296,8 +296,19 @@ impl<'a> MemberChanges<'a> {
         }
     }
 
+    /// Makes new members of these nodes, whether or not they are still members.
+    pub(super) async fn replace_all(&mut self, nodes: &[usize], deadline: Instant) {
+        self.absent = nodes.iter().map(|&it| (it, Absence::Uncertain)).collect();
+        self.rejoin.in_turn = 2 * nodes.len() > self.context.cluster.len();
+        // One of them may be a learner that an earlier attempt has left, and etcd takes no second learner.
+        for &node in nodes {
+            self.make_sure_of_removal(node, deadline).await;
+        }
+        self.add_all(deadline).await;
+    }
+
     /// A removed node must lose its data, and a member must keep it. So it must be certain which it is.
-    pub(super) async fn make_sure_of_removal(&mut self, node: usize, deadline: Instant) {
+    async fn make_sure_of_removal(&mut self, node: usize, deadline: Instant) {
         let administrator = self.administrator;
         if self.absence(node) == Some(Absence::Uncertain)
             && self

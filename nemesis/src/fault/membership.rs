@@ -206,20 +206,14 @@ pub async fn restore_members(context: &Context) -> Vec<String> {
     );
     loop {
         if let Some(missing) = missing(all, &context.observer.look().await) {
-            changes.absent = missing
-                .into_iter()
-                .map(|node| (node, Absence::Uncertain))
-                .collect();
-            if changes.absent.is_empty() {
+            // One that has lost its disk may still be listed.
+            let is_parked = |node| context.cluster.command(node).is_some_and(|it| it.is_stand_in());
+            let absent = Vec::from_iter((0..all.len()).filter(|&it| missing.contains(&it) || is_parked(it)));
+            if absent.is_empty() {
                 return changes.evidence.notes;
             }
-            changes.rejoin.in_turn = 2 * changes.absent.len() > all.len();
-            deadline = deadline.max(began + HEALING * changes.absent.len() as u32);
-            // One of them may be a learner that an earlier attempt has left, and etcd takes no second learner.
-            for (node, _) in changes.absent.clone() {
-                changes.make_sure_of_removal(node, deadline).await;
-            }
-            changes.add_all(deadline).await;
+            deadline = deadline.max(began + HEALING * absent.len() as u32);
+            changes.replace_all(&absent, deadline).await;
         }
         if Instant::now() >= deadline || !context.cluster.unexpected_exits().is_empty() {
             return changes.evidence.notes;

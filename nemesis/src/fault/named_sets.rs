@@ -75,13 +75,15 @@ mod tests {
     #[test]
     fn sets_hold_what_they_say_and_no_fault_has_their_names() {
         assert!(SETS.iter().all(|set| crate::fault::find(set.name).is_none()));
-        assert!(names("calm").is_empty() && names("all").len() == ALL.len() - 5);
+        assert!(names("calm").is_empty() && names("all").len() == ALL.len() - 7);
         for fault in [
             "twins",
             "strict-power-cut",
             "file-damage",
             "failed-call",
             "firewall",
+            "restore",
+            "new-cluster",
         ] {
             assert!(SETS.iter().all(|set| !names(set.name).contains(fault)));
         }

@@ -81,6 +81,8 @@ fn may_be_in_sets(fault: &dyn Fault) -> bool {
         && !facts.needs_strict_disks
         && !facts.breaks_promises
         && !facts.roles.is_some_and(|roles| {
-            roles.contains(&FaultRole::FailedCall) || roles.contains(&FaultRole::Firewall)
+            [FaultRole::FailedCall, FaultRole::Firewall, FaultRole::Rewind]
+                .iter()
+                .any(|it| roles.contains(it))
         })
 }

@@ -30,6 +30,25 @@ pub struct CommandSpec {
 }
 
 impl CommandSpec {
+    /// A process that does nothing. While it takes a node's place, no fault can start the node's program.
+    #[doc(hidden)]
+    pub fn stand_in() -> CommandSpec {
+        let idle = CommandSpec {
+            program: "sleep".into(),
+            args: vec![i32::MAX.to_string()],
+            ..CommandSpec::default()
+        };
+        CommandSpec {
+            other: Some(Box::new(idle.clone())),
+            ..idle
+        }
+    }
+
+    pub(crate) fn is_stand_in(&self) -> bool {
+        let idle = CommandSpec::stand_in();
+        self.program == idle.program && self.args == idle.args
+    }
+
     /// The signal that asks the program to exit.
     pub(crate) fn signal_to_end(&self) -> Signal {
         let own = self.stop_signal.map(Signal::try_from);

@@ -259,6 +259,11 @@ impl ScheduledFault {
             // The one before took longer than planned: the cluster must still work again before the next.
             let _ = stopped_before(&mut stop, Instant::now() + RECOVERY_PAUSE).await;
         }
+        let among_procedures = tokio::select! {
+            biased;
+            turn = fault::procedure::take_turn(context, fault) => turn,
+            () = stopped(&mut stop) => None,
+        };
         if *stop.borrow() {
             // The stop came during the wait for other faults. A fault injected now would hit the end of the run.
             return self.skip(began, "the run ended before it began".into());
@@ -337,6 +342,7 @@ impl ScheduledFault {
                     .await;
             }
         }
+        drop(among_procedures);
         context.cluster.end_milestones(self.planned.id);
         context.cluster.until_over(&self.strikes).await;
     }

@@ -30,7 +30,9 @@ pub(super) fn source(waiting: &PlannedFault, schedule: &[PlannedFault], context:
             Milestone::Restarted => {
                 fault.facts().crash_rank > 0 || roles(fault).contains(&FaultRole::CleanRestart)
             }
-            _ => fault.facts().needs == Some(Capability::Members),
+            _ => {
+                fault.facts().needs == Some(Capability::Members) && !roles(fault).contains(&FaultRole::Rewind)
+            }
         })
     };
     let later = schedule

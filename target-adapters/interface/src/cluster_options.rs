@@ -39,6 +39,9 @@ pub struct ClusterOptions {
     /// Partita's own program.
     #[doc(hidden)]
     pub own_program: PathBuf,
+    /// Whether a planned fault removes or adds members.
+    #[doc(hidden)]
+    pub changes_members: bool,
 }
 
 /// How the delays of messages vary around their mean.

@@ -127,6 +127,8 @@ pub mod keys;
 mod node_role;
 #[doc(hidden)]
 pub mod padding;
+#[doc(hidden)]
+mod procedures;
 mod recorded_message;
 mod relay;
 #[doc(hidden)]
@@ -154,6 +156,8 @@ pub use diagnostics::Remark;
 pub use node_role::Restart;
 pub use node_role::Role;
 pub use partita_history::{Outcome, Value};
+#[doc(hidden)]
+pub use procedures::{ProcedureCommands, ProcedureFacts, ProcedureStep, StepCommand, StepPlace};
 pub use recorded_message::{
     ASSERTIONS_VARIABLE, CLIENT_NAMES, LOG_START_FILE, LOG_TIMES, LOST_MESSAGES, MESSAGES, RecordedMessage,
 };

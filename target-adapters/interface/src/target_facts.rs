@@ -94,6 +94,11 @@ pub struct TargetFacts<'a> {
     /// How nodes become members.
     #[doc(hidden)]
     pub members: MemberFacts,
+    #[doc(hidden)]
+    pub procedures: crate::ProcedureFacts<'a>,
+    /// The faults that it supports, but that a set does not give it. Hunts draw them all the same.
+    #[doc(hidden)]
+    pub named_faults: &'a [&'a str],
     /// How a node tells that it has installed a snapshot, if it is known to.
     #[doc(hidden)]
     pub snapshot_evidence: Option<SnapshotEvidence<'a>>,
@@ -326,6 +331,8 @@ impl Default for TargetFacts<'_> {
             has_stable_leader: false,
             ignores_sanitizers: false,
             forbidden_logs: &[],
+            procedures: Default::default(),
+            named_faults: &[],
             unstable_with: None,
             roles_call_each_other: false,
             has_client_program: false,

@@ -6,11 +6,23 @@ use std::panic::RefUnwindSafe;
 use partita_target::NodeCommand;
 
 use super::DefinedTarget;
+use super::template::Template;
 use crate::{Node, ProcessEnv};
 
 impl NodeCommand for DefinedTarget {
     fn expanded(&self, cluster: &[Node], node: &Node) -> (Vec<String>, ProcessEnv) {
         let command = self.definition.diagnostics.as_deref().unwrap_or_default();
+        self.for_harness(command, cluster, node)
+    }
+}
+
+impl DefinedTarget {
+    pub(super) fn for_harness(
+        &self,
+        command: &[Template],
+        cluster: &[Node],
+        node: &Node,
+    ) -> (Vec<String>, ProcessEnv) {
         let spec = self.command_spec(command, cluster, node);
         let surroundings = ProcessEnv {
             directory: Some(spec.folder),

@@ -30,6 +30,7 @@ mod multiplexed_program_client;
 mod parse;
 mod placeholders;
 mod pointer_fit;
+mod procedures;
 mod program_client;
 mod program_response;
 mod request_log;
@@ -72,8 +73,8 @@ use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;
 use crate::drop_root::AS_USER;
 use crate::{
-    Administrator, BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, FaultCommands, Node,
-    Observer, Options, ProcessEnv, Program, Remark, Role, Start, Target, lock,
+    Administrator, BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, Compatibility,
+    FaultCommands, Node, Observer, Options, ProcessEnv, Program, Remark, Role, Start, Target, lock,
 };
 
 /// A target that a file defines. Clones share their state.
@@ -328,6 +329,8 @@ impl Target for DefinedTarget {
         administers: self.definition.changes.capabilities,
         ends_when_removed: self.definition.changes.ends_when_removed,
         members: self.definition.changes.members,
+        procedures: self.procedure_facts(),
+        named_faults: &self.definition.named_faults,
         snapshot_evidence: self.definition.status.as_ref().and_then(validated::StatusSpec::snapshot_evidence),
         has_atomic_checksums: self.definition.sum.as_ref().is_some_and(|it| it.is_atomic),
         roles: self.definition.placeholders.roles,
@@ -374,6 +377,13 @@ impl Target for DefinedTarget {
             ..ClusterState::default()
         });
         Some(Arc::new(DefinedTarget { state, ..*self }))
+    }
+
+    fn compatibility(&self, _: &Program, _: &Program) -> Compatibility {
+        match self.definition.changes.can_roll_back {
+            true => Compatibility::FULL,
+            false => Compatibility::FORWARD,
+        }
     }
 
     fn exchanges(&self) -> Vec<(String, String)> {

@@ -199,6 +199,12 @@ impl Source<'_> {
             has_replicas: true,
             has_stable_leader: tables.run.stable_leader,
             ignores_sanitizers: tables.run.sanitizers == Some(false),
+            named_faults: tables
+                .run
+                .named_faults
+                .iter()
+                .map(|it| &*it.clone().leak())
+                .collect(),
             forbidden_logs: tables
                 .run
                 .forbidden_logs

@@ -215,6 +215,8 @@ pub(super) struct Run {
     pub(super) sanitizers: Option<bool>,
     #[serde(default, alias = "forbidden-logs")]
     pub(super) forbidden_logs: Vec<Text>,
+    #[serde(default)]
+    pub(super) named_faults: Vec<String>,
     #[serde(alias = "value-size")]
     pub(super) value_size: Option<String>,
     pub(super) consistency: Option<String>,
@@ -334,6 +336,19 @@ pub(super) struct Changes {
     pub(super) ends_when_removed: bool,
     pub(super) starts_after_add: bool,
     pub(super) new_address: bool,
+    pub(super) survives_lost_disk: bool,
+    pub(super) rolls_back: bool,
+    pub(super) backup: Option<Command>,
+    pub(super) restore: Option<Command>,
+    pub(super) restores_online: bool,
+    pub(super) new_cluster: NewCluster,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewCluster {
+    pub(super) command: Option<Command>,
+    pub(super) arguments: Option<Command>,
 }
 
 #[derive(Deserialize)]

@@ -53,6 +53,7 @@ pub(super) struct Definition {
     pub(super) has_stable_leader: bool,
     pub(super) ignores_sanitizers: bool,
     pub(super) forbidden_logs: Vec<String>,
+    pub(super) named_faults: Vec<&'static str>,
     pub(super) roles_call_each_other: bool,
     pub(super) works_in_background: bool,
     pub(super) url: Option<Url>,
@@ -253,6 +254,13 @@ pub(super) struct Changes {
     pub(super) snapshot: Option<ChangeSpec>,
     pub(super) ends_when_removed: bool,
     pub(super) members: MemberFacts,
+    pub(super) can_roll_back: bool,
+    pub(super) backup: Option<Vec<Template>>,
+    pub(super) restore: Option<Vec<Template>>,
+    pub(super) restores_online: bool,
+    /// The command and the arguments of `new_cluster`.
+    pub(super) force: Option<Vec<Template>>,
+    pub(super) forcing_arguments: Option<Vec<Template>>,
     /// The capabilities that these calls give.
     pub(super) capabilities: &'static [Capability],
 }

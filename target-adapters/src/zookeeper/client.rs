@@ -153,7 +153,7 @@ impl ZooKeeperClient {
 /// The error of a request whose outcome the server did not state.
 fn failed(kind: OpCode, why: String) -> OpError {
     match kind {
-        OpCode::Create | OpCode::SetData => OpError::Indefinite(why),
+        OpCode::Create | OpCode::SetData | OpCode::Reconfig => OpError::Indefinite(why),
         OpCode::GetData | OpCode::GetChildren | OpCode::Sync => OpError::Definite(why),
     }
 }

@@ -22,6 +22,7 @@ pub(super) enum OpCode {
     SetData = 5,
     GetChildren = 8,
     Sync = 9,
+    Reconfig = 16,
 }
 
 /// What a server answers: the code of its error, 0 if there is none, and the record that follows.

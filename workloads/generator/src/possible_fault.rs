@@ -48,6 +48,10 @@ pub enum FaultRole {
     FailedCall,
     /// It closes a node to connections from the others, and leaves it its own.
     Firewall,
+    /// A procedure that takes the cluster back to an earlier state.
+    Rewind,
+    /// A node comes back with an empty disk.
+    DiskLoss,
 }
 
 /// What the number in a setting measures.

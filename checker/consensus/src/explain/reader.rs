@@ -54,6 +54,11 @@ impl Reader {
             return None;
         };
         let event = event?;
+        if event.kind == Kind::Rewind {
+            // Terms and positions may come again.
+            (self.cluster.terms, self.cluster.entries) = Default::default();
+            return None;
+        }
         if matches!(event.kind, Kind::Launch | Kind::Wipe) {
             self.cluster.restart(&event);
             return Some(Happened {

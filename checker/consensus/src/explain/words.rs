@@ -129,7 +129,7 @@ pub(super) fn event(
             let voters = event.voters.as_ref().map(|it| cluster.listed(it));
             format!("uses the voters [{}], from {last}", voters.unwrap_or_default())
         }
-        Kind::Other => String::new(),
+        Kind::Rewind | Kind::Other => String::new(),
     };
     text.extend(event.prev.map(|it| format!(", after {}", position(reader, it))));
     text.extend(

@@ -71,6 +71,7 @@ fn add_others(run: &Path, cluster: ClusterChecks, results: &mut CheckResults, no
         (CheckKind::Consensus, cluster.consensus),
         (Processes, cluster.exits.filter(|_| !stored.is_empty())),
         (Replicas, cluster.replicas),
+        (CheckKind::RestoredState, cluster.restored_state),
         (Members, cluster.members),
         (Leaders, cluster.leaders),
     ] {

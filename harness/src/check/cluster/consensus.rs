@@ -7,6 +7,7 @@ use partita_history::{clock, printable};
 
 use crate::check::circumstances::BrokenInvariant;
 use crate::check::node_record::{Event, NodeRecord};
+use crate::check::rewinds::eras;
 use crate::check::trace_file::Trace;
 use crate::verdict::{CheckOutcome, Held};
 
@@ -34,7 +35,7 @@ pub(crate) fn check(
             .flat_map(|trace| trace.report.violations.iter().map(|it| told(trace, it, harm))),
     );
     let (header, mut note) = (&record.header, None);
-    for (node, fall) in falls(record) {
+    for (node, fall) in eras(record).iter().flat_map(|it| falls(it)) {
         let Fall {
             invariant,
             number,
@@ -184,6 +185,11 @@ fn without_violation(Trace { name, report, .. }: &Trace, mut gaps: Vec<String>) 
     }
     gaps.extend(
         (!unchecked.is_empty()).then(|| format!("the invariants whose events the trace lacks: {unchecked}")),
+    );
+    gaps.extend(
+        report
+            .rewound
+            .map(|it| format!("the trace from line {it} on, where a procedure took the cluster back")),
     );
     let untraced = report.untraced.first().map(|it| {
         format!(

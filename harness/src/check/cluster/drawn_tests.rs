@@ -36,6 +36,7 @@ fn judged(seed: u64, bug: Option<Bug>) -> Vec<String> {
                     term,
                     line,
                     is_guess: true,
+                    rewinds: 0,
                 },
             ));
         }

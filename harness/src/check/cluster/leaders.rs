@@ -76,7 +76,9 @@ pub(super) fn check(record: &NodeRecord) -> Option<CheckOutcome> {
     for Entry { node, event, .. } in &record.entries {
         match event {
             Event::Status(status) if header.one_leader_by_status => leaders.note_status(node, status),
-            Event::Elected { term, line, is_guess } => leaders.note_logged(node, *term, line, *is_guess),
+            Event::Elected {
+                term, line, is_guess, ..
+            } => leaders.note_logged(node, *term, line, *is_guess),
             _ => {}
         }
     }
@@ -313,6 +315,7 @@ mod tests {
                 term,
                 line: line.into(),
                 is_guess,
+                rewinds: 0,
             };
             assert!(told([(1, won(3, false)), (2, won(4, false))]).starts_with("valid"));
             let quoted = format!(

@@ -13,6 +13,7 @@ pub(crate) mod replica_agreement;
 mod replica_story;
 mod replica_trail;
 mod replicas;
+mod restored_state;
 
 use std::path::Path;
 
@@ -21,6 +22,7 @@ use partita_history::History;
 
 use super::circumstances::BrokenInvariant;
 use super::node_record::NodeRecord;
+use super::rewinds::{Rewind, eras};
 use super::trace_file::Trace;
 use crate::verdict::CheckOutcome;
 
@@ -33,15 +35,37 @@ pub(crate) struct ClusterChecks {
     pub(crate) leaders: Option<CheckOutcome>,
     pub(crate) members: Option<CheckOutcome>,
     pub(crate) replicas: Option<CheckOutcome>,
+    pub(crate) restored_state: Option<CheckOutcome>,
     pub(crate) replicas_differ_since: Option<u64>,
+}
+
+/// Which result of several eras counts. One of them may be too short to show anything.
+fn severity(outcome: &Option<CheckOutcome>) -> u8 {
+    match outcome {
+        Some(CheckOutcome::Invalid(_)) => 4,
+        Some(CheckOutcome::Unknown(_)) => 3,
+        Some(CheckOutcome::Weak(_)) => 2,
+        Some(CheckOutcome::Held(it)) if it.has_observed() => 1,
+        _ => 0,
+    }
 }
 
 impl ClusterChecks {
     pub(crate) fn of(record: &NodeRecord, history: &History) -> ClusterChecks {
-        let (replicas, replicas_differ_since) = replicas::check(record, history);
+        let eras = eras(record);
+        // What the others lack is compared in the last, which `max_by_key` prefers among equals.
+        let of_replicas = eras.iter().map(|it| replicas::check(it, history));
+        let (replicas, replicas_differ_since) = of_replicas
+            .max_by_key(|it| severity(&it.0).max(1))
+            .unwrap_or_default();
         ClusterChecks {
             exits: exits::check(record, history),
-            leaders: leaders::check(record),
+            leaders: eras
+                .iter()
+                .map(|it| leaders::check(it))
+                .max_by_key(severity)
+                .flatten(),
+            restored_state: restored_state::check(&Rewind::all_in(record), history),
             members: members::check(record),
             replicas,
             replicas_differ_since,

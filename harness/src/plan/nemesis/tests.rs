@@ -41,7 +41,7 @@ fn refused(nemesis: &[&str], obstacle: Obstacle) -> String {
 
 #[test]
 fn what_a_target_has_no_call_for_is_refused_by_name_and_left_out_of_all() {
-    for target in ["zookeeper", "paxos"] {
+    for target in ["redis-sentinel", "paxos"] {
         for fault in [
             "membership",
             "membership:replace",

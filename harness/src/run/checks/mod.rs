@@ -41,7 +41,7 @@ use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, Doubt, EndReas
 type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
-const CHECKS: [(CheckKind, Check); 30] = [
+const CHECKS: [(CheckKind, Check); 31] = [
     (CheckKind::Answers, unparsed_read_responses::check),
     (CheckKind::Answers, |run| {
         run.observed.sql_control.clone().map(CheckOutcome::Undecided)
@@ -58,6 +58,9 @@ const CHECKS: [(CheckKind, Check); 30] = [
     (CheckKind::Answers, unfit_pointers::check),
     (CheckKind::Settle, work_settled::check),
     (CheckKind::Replicas, replicas),
+    (CheckKind::RestoredState, |run| {
+        run.observed.cluster.restored_state.clone()
+    }),
     (CheckKind::Members, |run| run.observed.cluster.members.clone()),
     (CheckKind::Leaders, |run| run.observed.cluster.leaders.clone()),
     (CheckKind::Outage, |run| liveness::check(run, CheckKind::Outage)),

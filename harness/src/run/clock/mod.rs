@@ -141,6 +141,12 @@ impl RunClock {
 
     /// Starts the online checker. Only in real time does it get a thread, whose alarm may come at any moment.
     pub(crate) fn online_checker(&self, plan: &Plan) -> anyhow::Result<(Tap, OnlineChecker)> {
+        if plan.has_rewinds() {
+            return Ok(online_checker::idle(
+                plan.models[0],
+                "a procedure may undo writes",
+            ));
+        }
         online_checker::start(
             plan.models[0],
             &plan.checker_options(),

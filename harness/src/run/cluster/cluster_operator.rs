@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use partita_nemesis::fault::Administrator;
+use partita_nemesis::fault::{Administrator, Rewinder};
 use partita_nemesis::{Cluster, CommandSpec};
 use partita_target::MemberFacts;
 use partita_targets::{
@@ -16,8 +16,9 @@ use partita_targets::{
 
 use super::program_fingerprints::Programs;
 use super::supervision::Restarter;
-use crate::plan::Plan;
+use crate::plan::{Plan, procedures};
 use crate::run::observe::assertions;
+use crate::run::observe::recorder::Recorder;
 use crate::run::{directory, lock};
 
 /// How long one change may take. It may have to wait for an election.
@@ -46,6 +47,20 @@ pub(crate) struct Launcher {
     /// Whether a node's data is copied before its first start, for later lives.
     pub(crate) keeps_first_data: bool,
     pub(crate) restarter: Restarter,
+    pub(crate) rewinds: Mutex<Rewinds>,
+}
+
+/// The restores and forced new clusters so far.
+#[derive(Default)]
+pub(crate) struct Rewinds {
+    /// It is there once the load begins.
+    pub(super) recorder: Option<Arc<Recorder>>,
+    /// Whether one has begun and not ended.
+    pub(super) is_open: bool,
+    /// How long each node's log was at the end of each.
+    pub(super) log_lengths: Vec<Vec<u64>>,
+    /// The step that has left no cluster.
+    pub(crate) failure: Option<String>,
 }
 
 impl Launcher {
@@ -179,8 +194,8 @@ pub(crate) struct Operator {
     /// It is replaced when a node moves.
     administrator: Mutex<Option<Arc<dyn targets::Administrator>>>,
     may_truncate_logs: bool,
-    cluster: Arc<Cluster>,
-    launcher: Arc<Launcher>,
+    pub(super) cluster: Arc<Cluster>,
+    pub(super) launcher: Arc<Launcher>,
     /// The nodes that may have been removed since their last start with an empty disk.
     perhaps_removed: Mutex<BTreeSet<usize>>,
 }
@@ -316,17 +331,19 @@ impl Administrator for Operator {
     }
 
     fn park(&self, node: usize) -> BoxFuture<'_, Result<i32, String>> {
-        let mut idle = CommandSpec {
-            program: "sleep".into(),
-            args: vec![i32::MAX.to_string()],
-            ..CommandSpec::default()
-        };
-        idle.other = Some(Box::new(idle.clone()));
         Box::pin(async move {
-            self.restart_empty(node, idle)
+            self.restart_empty(node, CommandSpec::stand_in())
                 .await
                 .map_err(|error| format!("{error:#}"))
         })
+    }
+
+    fn replaces_lost_disks(&self) -> bool {
+        procedures::replaces_lost_disks(&*self.launcher.target)
+    }
+
+    fn rewinder(&self) -> Option<&dyn Rewinder> {
+        Some(self)
     }
 
     fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {

@@ -20,6 +20,7 @@ pub(crate) mod padding_trial;
 pub(crate) mod program_fingerprints;
 pub(crate) mod recording;
 pub(crate) mod replica_progress;
+mod rewinds;
 pub(crate) mod setup;
 pub(crate) mod startup;
 pub(crate) mod supervision;

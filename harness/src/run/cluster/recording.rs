@@ -1,7 +1,7 @@
 //! What goes into the [record of the nodes](crate::check::node_record) before the load, and when all is over.
 
 use std::fs::File;
-use std::io::BufReader;
+use std::io::{BufReader, Read};
 
 use anyhow::Context;
 use partita_nemesis::NodeChange;
@@ -10,6 +10,7 @@ use regex::bytes::Regex;
 use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::check::node_record::{Event, Header};
+use crate::run::lock;
 use crate::run::observe::logged_elections;
 
 pub(crate) fn begin(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<()> {
@@ -63,10 +64,15 @@ pub(crate) fn finish(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result
         let Some(log) = run.deployment.log(cluster, node).filter(|it| it.exists()) else {
             continue;
         };
-        let read =
-            File::open(&log).and_then(|it| logged_elections::read(BufReader::new(it), pattern.as_ref()));
-        for event in read.with_context(|| format!("can't read {}", log.display()))? {
-            live.recorder.node(cluster.name(node), event);
+        // Terms may begin anew at each rewind.
+        let ends = Vec::from_iter(lock(&live.launcher.rewinds).log_lengths.iter().map(|it| it[node]));
+        let cannot = || format!("can't read {}", log.display());
+        let (mut text, mut done) = (BufReader::new(File::open(&log).with_context(cannot)?), 0);
+        for (rewinds, end) in ends.into_iter().chain([u64::MAX]).enumerate() {
+            let part = (&mut text).take(end.saturating_sub(std::mem::replace(&mut done, end)));
+            for event in logged_elections::read(part, pattern.as_ref(), rewinds).with_context(cannot)? {
+                live.recorder.node(cluster.name(node), event);
+            }
         }
     }
     written(live)

@@ -160,6 +160,7 @@ pub(crate) async fn start_nodes(
         nodes: Arc::new(nodes(run, cluster)),
         current_nodes: nodes(run, cluster).into(),
         directory: run.directory.clone(),
+        rewinds: Default::default(),
         trace: trace::path(run.plan, &run.directory),
         collects_assertions: assertions::are_collected(run.plan),
         tracing_environment: run.plan.tracing_environment(),
@@ -441,6 +442,7 @@ impl LiveCluster {
         if let Some(trace) = trace::path(plan, &run.directory) {
             recorder.keep_time_in(&trace).context("can't open the trace")?;
         }
+        crate::run::lock(&launcher.rewinds).recorder = Some(Arc::clone(&recorder));
         let zero = cluster.time_of_day();
         cluster.begin_load();
         observed.began = Some(recorder.moment(0).into_std());

@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 
 use super::explanation::Explained;
 use crate::check::late_work::{Correction, FinalReads};
+use crate::check::rewinds::{Rewind, deciding_branch};
 use crate::check::{before_kill, likely_slips};
 use crate::os::checker_budget::CheckerBudget;
 use crate::run::cluster::setup::RunContext;
@@ -78,11 +79,11 @@ impl OfflineChecker {
         );
         let options = run.plan.checker_options();
         let limit = Duration::from_millis(run.plan.checker_time_ms);
-        let path = run.directory.join("history.jsonl");
+        let directory = run.directory.clone();
         let (progress, times) = (run.progress.clone(), run.times.clone());
         let work = move || {
             let lap = times.lap("reading back");
-            let history = match read_history(&path) {
+            let history = match read_history(&directory.join("history.jsonl")) {
                 Ok(history) => Arc::new(history),
                 Err(error) => return drop(send_judged.send(Err(error))),
             };
@@ -90,10 +91,17 @@ impl OfflineChecker {
             let lap = times.lap(CHECK);
             let budget = CheckerBudget::begin(limit, options.memory_bytes_max);
             let stop = || budget.is_spent();
+            let rewinds = Rewind::of_run(&directory, &history);
+            let branch = match rewinds
+                .and_then(|it| deciding_branch(Check::new(&history, models[0], &options), &it, &stop))
+            {
+                Ok(branch) => branch,
+                Err(error) => return drop(send_judged.send(Err(error))),
+            };
             let check = Check {
                 wants_permanent_loss: true,
                 unsettled: unsettled.as_deref(),
-                ..Check::new(&history, models[0], &options)
+                ..Check::new(&branch, models[0], &options)
             };
             let judged = check.judge(&stop);
             let echoes = has_users_client
@@ -117,8 +125,8 @@ impl OfflineChecker {
                 // Each has the whole budget, so that a slow check does not leave the next undecided.
                 let budget = CheckerBudget::begin(limit, options.memory_bytes_max);
                 let (analysis, found) =
-                    partita_checker::check_with_findings(&history, model, &options, &|| budget.is_spent())?;
-                let correction = correction(Check::new(&history, model, &options), analysis.verdict);
+                    partita_checker::check_with_findings(&branch, model, &options, &|| budget.is_spent())?;
+                let correction = correction(Check::new(&branch, model, &options), analysis.verdict);
                 findings.push(correction.applied_to_findings(found));
                 Ok(budget.with_cause(correction.applied(analysis)))
             });
@@ -152,6 +160,7 @@ impl OfflineChecker {
                 budget.with_cause(of_first.applied(analysis))
             });
             drop(lap);
+            drop(branch);
             drop(history);
             let _ = send_explained.send((analysis, findings));
         };

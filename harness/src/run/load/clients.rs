@@ -163,6 +163,9 @@ async fn work_under_faults(
     }
     driver?;
     saved?;
+    if let Some(why) = &lock(&live.launcher.rewinds).failure {
+        bail!("a step of a procedure has failed, and no cluster is left: {why}");
+    }
     if let Some(error) = recorder.broken() {
         bail!("can't write the history: {error}");
     }

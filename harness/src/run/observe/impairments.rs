@@ -55,9 +55,14 @@ fn of_fault(
         return all;
     }
 
+    // Positions before and after it can't be compared.
+    if fault.is_some_and(crate::plan::procedures::rewinds) {
+        return vec![of_all(value.started..u64::MAX)];
+    }
     // A node may stay damaged although it runs. And only their own probe can tell that members or a user's fault are restored.
     let changes_members = facts.needs == Some(Capability::Members);
-    let needs_probe = changes_members || !fault.is_some_and(fault::is_built_in);
+    let is_replaced = fault.is_some_and(|it| crate::plan::procedures::replaces_members(it, plan.target));
+    let needs_probe = changes_members || is_replaced || !fault.is_some_and(fault::is_built_in);
     let took = |it: &FaultEvent| it.value.outcome == Some(FaultOutcome::Took);
     let over = healed.filter(|it| !facts.is_harsh && !facts.breaks_promises && (took(it) || !needs_probe));
     let mut own = of_all(value.started..over.map_or(u64::MAX, |it| it.time));
@@ -84,6 +89,12 @@ fn of_fault(
             ..own.clone()
         });
     }
+    // Members change while it is healed, and with them what a majority is.
+    all.extend(
+        healed
+            .filter(|_| is_replaced)
+            .map(|it| of_all(it.value.started..own.during.end)),
+    );
     all.push(own);
     all
 }

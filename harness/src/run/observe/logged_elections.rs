@@ -20,7 +20,7 @@ pub(crate) fn term(pattern: &Regex, line: &[u8]) -> Option<u64> {
 }
 
 /// The first line for each term. The first group of the target's `pattern` is the term. Without a pattern, the lines are guessed.
-pub(crate) fn read(log: impl BufRead, pattern: Option<&Regex>) -> io::Result<Vec<Event>> {
+pub(crate) fn read(log: impl BufRead, pattern: Option<&Regex>, rewinds: usize) -> io::Result<Vec<Event>> {
     let mut by_term = BTreeMap::new();
     for line in log.split(b'\n') {
         let line = line?;
@@ -34,6 +34,7 @@ pub(crate) fn read(log: impl BufRead, pattern: Option<&Regex>) -> io::Result<Vec
                 term,
                 line: format!("{:.LINE_MAX$}", text.trim()),
                 is_guess: pattern.is_none(),
+                rewinds,
             });
         }
     }
@@ -62,7 +63,7 @@ mod tests {
                 .facts();
             let pattern = Regex::new(facts.election_log.unwrap()).unwrap();
             let log = format!("8e9e became follower at term 2\n{won}\n{won}\n");
-            let found = |pattern| read(log.as_bytes(), pattern).unwrap();
+            let found = |pattern| read(log.as_bytes(), pattern, 0).unwrap();
             assert!(
                 matches!(
                     found(Some(&pattern))[..],

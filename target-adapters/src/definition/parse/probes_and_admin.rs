@@ -166,6 +166,12 @@ impl Source<'_> {
                 "`add_learner` and `promote` work only together: add the other",
             ));
         }
+        if let (Some(alone), None) | (None, Some(alone)) = (&table.backup, &table.restore) {
+            return Err(self.wrong(
+                alone.span(),
+                "`backup` and `restore` work only together: add the other",
+            ));
+        }
         let has_learners = table.promote.is_some();
         let id = tables
             .status
@@ -181,6 +187,7 @@ impl Source<'_> {
             ),
             (Capability::Leadership, table.transfer.is_some()),
             (Capability::Snapshots, table.snapshot.is_some()),
+            (Capability::EmptyDisks, table.survives_lost_disk),
         ];
         let capabilities = has
             .into_iter()
@@ -193,6 +200,12 @@ impl Source<'_> {
             remove: self.change(table.remove.as_ref(), of_member)?,
             transfer: self.change(table.transfer.as_ref(), of_member)?,
             snapshot: self.change(table.snapshot.as_ref(), of_member)?,
+            can_roll_back: table.rolls_back,
+            backup: self.optional_command(table.backup.as_ref(), words)?,
+            restore: self.optional_command(table.restore.as_ref(), words)?,
+            restores_online: table.restores_online,
+            force: self.optional_command(table.new_cluster.command.as_ref(), words)?,
+            forcing_arguments: self.optional_command(table.new_cluster.arguments.as_ref(), words)?,
             ends_when_removed: table.ends_when_removed,
             members: MemberFacts {
                 has_learners,

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::super::executable::{self, JAR};
 use super::super::jute::Writer;
 use super::super::session::{OpCode, Session};
-use super::super::{ZooKeeper, status};
+use super::super::{PLAIN, status};
 use super::{ERRORS, is_definite};
 use crate::tcp::tests::{Process, free_address, node_at, program as find};
 use crate::{Options, Start, Target};
@@ -93,12 +93,12 @@ async fn errors_are_as_the_table_has_them_on_an_unpacked_archive() {
     let data = folder.path().join("data");
     std::fs::create_dir(&data).unwrap();
     let cluster = [node];
-    ZooKeeper.prepare(&cluster, &cluster[0], &data).unwrap();
+    PLAIN.prepare(&cluster, &cluster[0], &data).unwrap();
     let settings = std::fs::read_to_string(data.join("zoo.cfg")).unwrap();
     let settings = settings.replace("skipACL=yes", "enforceQuota=true");
     std::fs::write(data.join("zoo.cfg"), settings).unwrap();
     let options = Options::default();
-    let command = ZooKeeper.command(&located, &options, &cluster, &cluster[0], &data, Start::Member);
+    let command = PLAIN.command(&located, &options, &cluster, &cluster[0], &data, Start::Member);
     let words: Vec<_> = command[1..].iter().map(String::as_str).collect();
     let _server = Process::start(Path::new(&command[0]), &words, &data);
     let deadline = Instant::now() + wait_limit();
@@ -109,7 +109,7 @@ async fn errors_are_as_the_table_has_them_on_an_unpacked_archive() {
         }
         sleep(std::time::Duration::from_millis(50)).await;
     };
-    let observer = ZooKeeper.observer(&cluster, None, wait_limit()).unwrap();
+    let observer = PLAIN.observer(&cluster, None, wait_limit()).unwrap();
     assert_eq!(observer.status(0).await.unwrap().role, "leader");
     assert!(status("").is_err());
 

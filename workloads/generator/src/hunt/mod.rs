@@ -40,6 +40,7 @@ mod late_messages;
 mod lives;
 mod long_faults;
 mod minority_faults;
+mod procedures;
 pub mod random_schedule;
 mod reactive;
 pub mod rota;

@@ -57,6 +57,8 @@ pub struct SearchSpace {
     pub flipped_bit: Option<PossibleFault>,
     /// The fault that only the theme of liveness has.
     pub firewall: Option<PossibleFault>,
+    /// The faults that may take a node away during a procedure, the best first.
+    pub beside_procedures: Vec<String>,
     /// What is known of the liveness of the system, if it has majorities.
     pub liveness: Option<Liveness>,
     /// Numbers of clients, the default first.

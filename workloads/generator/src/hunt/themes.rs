@@ -13,7 +13,7 @@ use super::waste::RARER;
 use super::{application_schedules as application, churn_schedules as churn, disk_schedules as disk};
 use super::{
     consensus_schedules as consensus, crash_schedule, fixed_first_schedule, laggard, late_messages, lives,
-    long_faults, minority_faults, reactive, turns,
+    long_faults, minority_faults, procedures, reactive, turns,
 };
 use crate::milestone::Milestone;
 use crate::possible_fault::FaultRole;
@@ -221,6 +221,14 @@ const THEMES: &[Theme] = {
             weight: Seconds(&[(Cluster, 4), (RandomFaults, 1)]),
             opens: false,
             schedule: laggard::draw,
+        },
+        // etcd 3.4.13 panics at a second forced cluster, and NATS 2.9 lets an empty node elect a laggard.
+        Theme {
+            name: "procedures",
+            needs: procedures::is_possible,
+            weight: Seconds(&[(Cluster, 3), (Disk, 3), (Application, 2)]),
+            opens: false,
+            schedule: procedures::draw,
         },
     ]
 };

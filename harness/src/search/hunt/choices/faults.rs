@@ -7,7 +7,7 @@ use partita_generator::hunt::search_space::Focus;
 use partita_generator::possible_fault::{FaultRole, PossibleFault};
 use partita_nemesis::fault;
 
-use crate::plan::{BIT_ROT, LeftOut, Plan, failpoints, node_names};
+use crate::plan::{BIT_ROT, LeftOut, Plan, failpoints, node_names, procedures};
 use crate::search::hunt::FAULTS;
 
 /// The sets with which the user leaves the choice of faults to the hunt.
@@ -67,15 +67,18 @@ pub(super) fn of_cluster(plan: &Plan, nodes: usize) -> anyhow::Result<(usize, Ve
             request.nodes = Some(node_names(nodes));
         }
     })?;
-    // For a definition, sets leave out the faults of connections, as they may find none. Themes can use them all the same.
+    // For a definition, sets leave out the faults of connections, as they may find none. Themes can use them all the same,
+    // and also those that a plain run gets only by name.
     let is_users = |name: &str| plan.target.facts().faults.iter().any(|own| own.name == name);
     let may_miss = resized
         .left_out
         .keys()
         .filter(|name| !is_users(name) && !plan.is_unpromised(name))
         .filter_map(|name| fault::find(name));
-    let may_miss =
-        may_miss.filter(|it| it.facts().needs_connections && fault::roles(*it).contains(&FaultRole::Storm));
+    let may_miss = may_miss.filter(|it| {
+        it.facts().needs_connections && fault::roles(*it).contains(&FaultRole::Storm)
+            || plan.target.facts().named_faults.contains(&it.name()) && !plan.placement.is_attached()
+    });
     let named = may_miss.filter_map(|it| {
         resized
             .varied(|request| request.nemesis = vec![it.name().into()])
@@ -145,6 +148,24 @@ pub(super) fn firewall(plan: &Plan) -> Option<PossibleFault> {
     let name = is_added.then(|| beyond_sets(plan, FaultRole::Firewall))??.name;
     let fault = fault::find_with(plan.target.facts().faults, &name)?;
     Some(fault::possible(fault, fault.shapes().first().map(|it| it.name)))
+}
+
+/// A procedure is tried on a cluster that is not healthy, too. Somebody's cluster gets only what was named.
+pub(super) fn beside_procedures(plan: &Plan) -> Vec<String> {
+    let has_procedure = |it: &dyn fault::Fault| {
+        let facts = plan.target.facts();
+        // The hunts of the built-in targets that have `lost-disk` in their sets keep to the faults that were asked for.
+        let loses_disk = fault::roles(it).contains(&FaultRole::DiskLoss)
+            && (facts.definition.is_some() || facts.named_faults.contains(&it.name()));
+        procedures::rewinds(it) || loses_disk
+    };
+    let may_add = plan.asked_by_name().any(has_procedure) && !plan.placement.is_attached();
+    let is_possible = |name: &str| !plan.is_unpromised(name) && plan.nodes.len() >= 3;
+    let names = ["partition", "kill"].into_iter();
+    names
+        .filter(|it| is_possible(it) && (may_add || plan.asked().contains(&(it, None))))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// No set has it for a single node, but a store with checksums has asked for it.

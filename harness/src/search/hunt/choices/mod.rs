@@ -90,6 +90,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         flipped_bit: faults::flipped_bit(plan).filter(|_| lives.is_some()),
         aimed: faults::aimed(plan),
         firewall: faults::firewall(plan),
+        beside_procedures: faults::beside_procedures(plan),
         // In virtual time, the long faults measure as much.
         liveness: (plan.without_majorities().is_none() && (plan.promises_liveness() || !is_waiting_cheap))
             .then(|| Liveness {

@@ -74,12 +74,13 @@ fn has_lives_without_map(plan: &Plan) -> bool {
 
 /// `None` if the workload does not fit the options.
 fn with_workload(plan: &Plan, workload: &dyn Workload) -> Option<Plan> {
+    let rewinds = plan.asked_by_name().any(crate::plan::procedures::rewinds);
     let plan = plan.varied(|request| {
         (request.workload, request.model) = (Some(workload.name().to_owned()), None);
         // Those of an episode are chosen for its workload.
         (request.nemesis, request.faults) = Default::default();
     });
-    plan.ok()
+    plan.ok().filter(|it| !rewinds || it.bears_rewinds())
 }
 
 /// The workloads that fit besides the plan's own, without those that ask nothing that another doesn't.

@@ -1,0 +1,197 @@
+//! After a [rewind](crate::check::rewinds), the state must be one that existed: if it has a write, it has all that were acknowledged before
+//! that one began. A model can't tell, since it judges each key alone.
+
+use std::collections::BTreeMap;
+
+use partita_history::{FaultPhase, History, Operation, Outcome, Value, clock, printable};
+
+use crate::check::rewinds::{FAULTS, Rewind};
+use crate::verdict::{CheckOutcome, Held};
+
+fn ended(operation: &Operation<'_>) -> u64 {
+    operation.completed.map_or(u64::MAX, |it| it.time)
+}
+
+/// The value that it puts into a register or a list.
+fn written<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
+    match operation.f {
+        "write" | "append" => Some(operation.input),
+        "cas" => operation.input.items().get(1),
+        _ => None,
+    }
+}
+
+/// A write from just before the rewind, and a read after it.
+type Seen<'a> = (Operation<'a>, Operation<'a>);
+
+/// The operations on one key.
+#[derive(Default)]
+struct Key<'a> {
+    /// `None` for a value that was written more than once.
+    writes: BTreeMap<&'a Value, Option<Operation<'a>>>,
+    reads: Vec<Operation<'a>>,
+}
+
+impl<'a> Key<'a> {
+    /// Whether the state that this read came from has that write; `None` if a later write may hide it.
+    fn has(&self, (write, read): &Seen<'a>) -> Option<bool> {
+        let value = written(write)?;
+        match read.output {
+            found if write.f == "append" => Some(found.items().contains(value)),
+            Value::Null => Some(false),
+            found if found == value => Some(true),
+            found => {
+                let other = self.writes.get(found)?.as_ref()?;
+                (other.outcome == Outcome::Ok && ended(other) < write.invoked.time).then_some(false)
+            }
+        }
+    }
+
+    /// Each write that the rewind may have undone, with the first read after it. A later one can't show more, if the key meets its model.
+    fn around(&self, rewind: &Rewind, next: u64) -> Vec<Seen<'a>> {
+        let read = self
+            .reads
+            .iter()
+            .find(|it| it.invoked.time > rewind.switch.end && ended(it) < next);
+        let is_open = |it: &&Operation<'_>| {
+            it.outcome == Outcome::Ok && (rewind.kept_until..rewind.switch.start).contains(&ended(it))
+        };
+        self.writes
+            .values()
+            .flatten()
+            .filter(is_open)
+            .filter_map(|it| Some((*it, *read?)))
+            .collect()
+    }
+}
+
+pub(super) fn check(rewinds: &[Rewind], history: &History) -> Option<CheckOutcome> {
+    let (last, mut keys) = (rewinds.last()?, BTreeMap::<_, Key<'_>>::new());
+    for operation in history.operations().filter(|it| it.outcome != Outcome::Fail) {
+        let key = keys.entry(operation.key).or_default();
+        if let Some(value) = written(&operation) {
+            key.writes
+                .entry(value)
+                .and_modify(|it| *it = None)
+                .or_insert(Some(operation));
+        } else if operation.f == "read" && operation.outcome == Outcome::Ok {
+            key.reads.push(operation);
+        }
+    }
+    let mut counts = [0, 0];
+    for (at, rewind) in rewinds.iter().enumerate() {
+        let next = rewinds.get(at + 1).map_or(u64::MAX, |it| it.switch.start);
+        // One that began before the rewind ahead of this one may have been undone by that.
+        let since = rewinds[..at].last().map_or(0, |it| it.switch.end);
+        let (mut kept, mut lost) = (Vec::new(), Vec::new());
+        for key in keys.values() {
+            for seen in key
+                .around(rewind, next)
+                .into_iter()
+                .filter(|it| it.0.invoked.time > since)
+            {
+                match key.has(&seen) {
+                    Some(true) => kept.push(seen),
+                    Some(false) => lost.push(seen),
+                    None => {}
+                }
+            }
+        }
+        counts = [counts[0] + kept.len(), counts[1] + lost.len()];
+        let worst = kept
+            .iter()
+            .max_by_key(|it| it.0.invoked.time)
+            .zip(lost.iter().min_by_key(|it| ended(&it.0)));
+        if let Some((kept, lost)) = worst.filter(|(kept, lost)| ended(&lost.0) < kept.0.invoked.time) {
+            return Some(CheckOutcome::Invalid(mixed(rewind, kept, lost)));
+        }
+    }
+    if last.switch.end == u64::MAX {
+        let healed = history.faults.iter().find(|it| {
+            FAULTS.contains(&&*it.f) && it.value.phase == FaultPhase::Healed && it.time >= last.switch.start
+        });
+        return Some(CheckOutcome::Undecided(format!(
+            "nothing after {} is judged, since a procedure began then that may or may not have taken effect: {}",
+            clock(last.switch.start, 1),
+            healed.map_or("it did not end".into(), |it| printable(&it.value.evidence))
+        )));
+    }
+    let note = format!(
+        "Of the writes that might be undone, reads showed {} to be kept and {} to be gone",
+        counts[0], counts[1]
+    );
+    Some(
+        Held::new(
+            "no read showed a state that mixes two moments",
+            "after",
+            rewinds.len() as u64,
+            "procedure",
+        )
+        .with_note(Some(note))
+        .into(),
+    )
+}
+
+fn mixed(rewind: &Rewind, kept: &Seen<'_>, lost: &Seen<'_>) -> String {
+    let named = |it: &Operation<'_>| {
+        format!(
+            "the write of {} to key {}",
+            written(it).unwrap_or(&Value::Null),
+            it.key.unwrap_or(&Value::Null)
+        )
+    };
+    let text = format!(
+        "the state from which the cluster went on at {} never existed. A read at {} shows that it has {}, which began at {}. But a read at {} \
+         shows that it lacks {}, which had been acknowledged before that, at {}",
+        clock(rewind.switch.end, 3),
+        clock(ended(&kept.1), 3),
+        named(&kept.0),
+        clock(kept.0.invoked.time, 3),
+        clock(ended(&lost.1), 3),
+        named(&lost.0),
+        clock(ended(&lost.0), 3),
+    );
+    printable(&text).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::rewinds::tests::{RESTORE, history};
+
+    #[test]
+    fn a_later_write_is_never_kept_without_an_earlier_one() {
+        let registers = "10 write x 1, 30 write x 2, 40 write y 3";
+        let lists = "10 append x 1, 30 append x 2, 40 append x 3";
+        for (writes, reads, is_mixed) in [
+            (registers, "70 read x 1, 80 read y null", false),
+            (registers, "70 read x 2, 80 read y null", false),
+            (registers, "70 read x 2, 80 read y 3", false),
+            (registers, "70 read x 1, 80 read y 3", true),
+            (registers, "65 write x 4, 70 read x 4, 80 read y 3", false),
+            (registers, "65 write y 3, 70 read x 1, 80 read y 3", false),
+            (registers, "55 read y 3, 70 read x 1", false),
+            (lists, "70 read x [1,2]", false),
+            (lists, "70 read x [1,3]", true),
+        ] {
+            let outcome = check(&RESTORE, &history(&format!("{writes}, {reads}"))).unwrap();
+            assert_eq!(
+                matches!(outcome, CheckOutcome::Invalid(_)),
+                is_mixed,
+                "{reads}: {outcome:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_run_does_not_pass_if_its_restore_never_ended() {
+        let open = Rewind {
+            kept_until: 20,
+            switch: 50..u64::MAX,
+        };
+        assert!(matches!(
+            check(&[open], &history("10 write x 1")),
+            Some(CheckOutcome::Undecided(_))
+        ));
+    }
+}

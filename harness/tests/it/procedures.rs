@@ -1,0 +1,178 @@
+//! What operators do: restores, forced new clusters, new disks and rollbacks.
+
+use std::fs;
+use std::process::Output;
+
+use crate::longer_runs::{exited_with, until_enough};
+use crate::support::{json, partita, printed, root, turn};
+
+/// Its data is a log of appends, so a backup is a copy of that file.
+const SERVER: &str = r#"
+import http.server, json, os, sys
+host, port, path = sys.argv[1:]
+log = open(path, "a", buffering=1)
+class Lists(http.server.BaseHTTPRequestHandler):
+    def answer(self, value):
+        self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(value), value.encode()))
+    def do_POST(self):
+        log.write(f"{self.path} {int(self.rfile.read(int(self.headers['Content-Length'])))}\n")
+        self.answer("{}")
+    def do_GET(self):
+        self.answer(json.dumps([int(value) for key, value in map(str.split, open(path)) if key == self.path]))
+http.server.HTTPServer((host, int(port)), Lists).serve_forever()
+"#;
+
+const DEFINITION: &str = r#"
+node.command = "python3 -S server.py {host} {port} {data}/log"
+list = { append = { post = "/{key}", body = "{value}" }, read = { get = "/{key}" } }
+run = { nodes = 1, concurrency = 2, rate = 60 }
+change = { backup = "sh backup.sh {data}/log {shared}/backup", restore = "cp {shared}/backup {data}/log" }
+"#;
+
+/// Restores the store from what this script makes of its log, `$1`. Also returns what `check` says of that run.
+fn restored(backup: &str, definition: &str, code: i32) -> [String; 2] {
+    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    // `grown N` waits for so many more writes, however slow the machine is.
+    let grown = "log=$1; grown() { n=$(($(wc -l <$log) + $1)); while [ $(wc -l <$log) -lt $n ]; do sleep 0.05; done; }";
+    for (name, text) in [
+        ("server.py", SERVER),
+        ("kv.toml", definition),
+        ("backup.sh", &format!("{grown}; exec >$2; {backup}")),
+        (
+            "s.toml",
+            "[[schedule]]\nfaults = ['restore']\nat_ms = 1500\nfor_ms = 300",
+        ),
+    ] {
+        fs::write(home.path().join(name), text).unwrap();
+    }
+    let output = |line: &str| {
+        partita(&Vec::from_iter(line.split(' ')))
+            .current_dir(home.path())
+            .output()
+            .unwrap()
+    };
+    let run = until_enough(|factor| {
+        exited_with(
+            code,
+            output(&format!(
+                "run kv.toml --schedule s.toml --time-limit {}s --json",
+                6 * factor
+            )),
+        )
+    });
+    let again = output(&format!("check {}", json(&run)["run_dir"].as_str().unwrap()));
+    assert!(
+        code > 1 || again.status.code() == Some(code),
+        "{}",
+        printed(&again)
+    );
+    [printed(&run), printed(&again)]
+}
+
+#[test]
+fn a_restore_may_undo_what_came_after_its_backup() {
+    let [run, again] = restored("cat $1; grown 5", DEFINITION, 0);
+    assert!(
+        run.contains("to be gone") && !run.contains(" 0 to be gone"),
+        "{run}"
+    );
+    assert!(again.contains("restored-state"), "{again}");
+}
+
+#[test]
+fn a_backup_that_omits_an_acknowledged_write_is_invalid() {
+    let [run, _] = restored("tail -n +2 $1", DEFINITION, 1);
+    assert!(run.contains("not linearizable"), "{run}");
+}
+
+#[test]
+fn a_backup_that_mixes_two_moments_is_invalid() {
+    for told in restored("cat $1; grown 8; tail -n 1 $1", DEFINITION, 1) {
+        assert!(
+            told.contains("existed") && !told.contains("not linearizable"),
+            "{told}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "second tier: the step is repeated for a quarter of a minute"]
+fn a_step_that_fails_shows_its_command_and_output_and_convicts_nobody() {
+    let [run, _] = restored(
+        "cat $1",
+        &DEFINITION.replace("cp {shared}/backup", "cp no-such-backup"),
+        255,
+    );
+    assert!(
+        run.contains("`cp no-such-backup") && run.contains("cp: "),
+        "{run}"
+    );
+}
+
+fn passed(target: &str, fault: &str) -> Output {
+    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    fs::write(
+        home.path().join("s.toml"),
+        format!("[[schedule]]\nfaults = ['{fault}']\nat_ms = 2000\nfor_ms = 1000"),
+    )
+    .unwrap();
+    let run = until_enough(|factor| {
+        let limit = format!("{}s", 10 * factor);
+        let arguments = [
+            "run",
+            target,
+            "--nodes",
+            "3",
+            "--rate",
+            "50",
+            "--schedule",
+            "s.toml",
+            "--time-limit",
+            &limit,
+            "--json",
+        ];
+        exited_with(0, partita(&arguments).current_dir(home.path()).output().unwrap())
+    });
+    assert_eq!(
+        json(&run)["faults"][fault.split(':').next().unwrap()]["healed"],
+        1,
+        "{}",
+        printed(&run)
+    );
+    run
+}
+
+#[test]
+#[ignore = "second tier: another system"]
+fn etcd_survives_each_procedure() {
+    if ["etcd", "etcdctl"].iter().any(|it| which::which(it).is_err()) {
+        return partita_skip::skip_without("etcd (apt-get install etcd-server etcd-client)", false);
+    }
+    for fault in ["restore", "new-cluster:leader", "lost-disk:one"] {
+        let told = printed(&passed("etcd", fault));
+        assert_eq!(
+            told.contains("restored-state"),
+            fault != "lost-disk:one",
+            "{told}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "second tier: another system"]
+fn a_definition_forces_a_new_cluster_without_a_wrapper() {
+    if which::which("etcd").is_err() {
+        return partita_skip::skip_without("etcd (apt-get install etcd-server)", false);
+    }
+    let definition = root().join("target-adapters/definitions/etcd-gateway.toml:members");
+    passed(definition.to_str().unwrap(), "new-cluster:leader");
+}
+
+#[test]
+#[ignore = "second tier: another system"]
+fn zookeeper_replaces_its_leader() {
+    if !std::path::Path::new("/usr/share/java/zookeeper.jar").exists() {
+        return partita_skip::skip_without("ZooKeeper (apt-get install zookeeper)", false);
+    }
+    passed("zookeeper", "membership:remove-leader");
+}
