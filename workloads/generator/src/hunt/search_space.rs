@@ -41,6 +41,8 @@ pub struct SearchSpace {
     pub names: Vec<String>,
     /// Whether faults can be drawn during an episode.
     pub may_guide: bool,
+    /// Whether the nodes' own steps are checked, as in a trace.
+    pub checks_invariants: bool,
     /// What the hunt is mostly about.
     pub focus: Focus,
     /// Whether nodes tell when they have installed a snapshot.

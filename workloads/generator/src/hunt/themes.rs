@@ -26,6 +26,7 @@ const ELECTION_MS_MIN: u64 = 200;
 const RANDOM: &str = "random";
 const LIVES: &str = "lives";
 const LIVENESS: &str = "liveness";
+const REACTIVE: &str = "reactive";
 const CRASH_POINTS: &str = "crash-points";
 const ERROR_POINTS: &str = "error-points";
 
@@ -113,7 +114,7 @@ const THEMES: &[Theme] = {
         },
         // A vote that is not stored shows only if its node restarts within that term.
         Theme {
-            name: "reactive",
+            name: REACTIVE,
             needs: reactive::is_possible,
             weight: Seconds(&[(Cluster, 8), (RandomFaults, 3)]),
             opens: false,
@@ -134,6 +135,14 @@ const THEMES: &[Theme] = {
             weight: Seconds(&[(Cluster, 4), (RandomFaults, 1)]),
             opens: false,
             schedule: consensus::members,
+        },
+        // ZooKeeper serves a node from a log on disk that has a hole, where it had itself got a snapshot.
+        Theme {
+            name: "laggard",
+            needs: laggard::is_possible,
+            weight: Seconds(&[(Cluster, 3), (RandomFaults, 1)]),
+            opens: false,
+            schedule: laggard::draw,
         },
         // A random kill hardly ever falls between two particular calls to the disk, as `unlinks-log` needs.
         Theme {
@@ -214,14 +223,6 @@ const THEMES: &[Theme] = {
             opens: false,
             schedule: late_messages::draw,
         },
-        // ZooKeeper serves a node from a log on disk that has a hole, where it had itself got a snapshot.
-        Theme {
-            name: "laggard",
-            needs: laggard::is_possible,
-            weight: Seconds(&[(Cluster, 4), (RandomFaults, 1)]),
-            opens: false,
-            schedule: laggard::draw,
-        },
         // etcd 3.4.13 panics at a second forced cluster, and NATS 2.9 lets an empty node elect a laggard.
         Theme {
             name: "procedures",
@@ -245,10 +246,12 @@ pub fn possible(space: &SearchSpace) -> impl Iterator<Item = &'static str> {
     drawn.map(|(name, _)| name)
 }
 
-/// Whether a theme that works through a list has come to its end. It then gives way to the others.
-fn has_tried_all(theme: &str, rota: &Rota, earlier: &EarlierEpisodes, space: &SearchSpace) -> bool {
+/// Whether a theme has little to find, as when it has come to the end of its list.
+fn gives_way(theme: &str, rota: &Rota, earlier: &EarlierEpisodes, space: &SearchSpace) -> bool {
     match theme {
         LIVENESS => minority_faults::has_tried_all(space, rota.turns(theme)),
+        // It provokes single wrong steps, such as a second vote, which seldom reach a client.
+        REACTIVE => !space.checks_invariants,
         CRASH_POINTS => earlier.has_visited_all.0,
         ERROR_POINTS => earlier.has_visited_all.1,
         _ => false,
@@ -265,7 +268,7 @@ fn shares(
     let is_possible = |theme: &Theme| (theme.needs)(space) && (theme.name == LIVES || !space.has_only_lives);
     let factor = |theme: &Theme| match is_possible(theme) {
         false => 0.0,
-        true if !(theme.needs)(useful) || has_tried_all(theme.name, rota, earlier, space) => {
+        true if !(theme.needs)(useful) || gives_way(theme.name, rota, earlier, space) => {
             1.0 / f64::from(RARER)
         }
         true => 1.0,

@@ -141,7 +141,14 @@ fn each_kind_of_hunt_soon_has_all_its_themes() {
         ),
         (
             of_five(),
-            "common-bugs reactive late-messages members laggard snapshots crash-points random",
+            "common-bugs late-messages members snapshots laggard crash-points random reactive",
+        ),
+        (
+            SearchSpace {
+                checks_invariants: true,
+                ..of_five()
+            },
+            "common-bugs reactive late-messages members snapshots laggard crash-points random",
         ),
     ] {
         let expected = Vec::from_iter(expected.split(' '));
@@ -230,6 +237,12 @@ fn each_theme_brings_about_what_its_bug_needs() {
     );
     let changes = of("members", "membership");
     assert_eq!(changes[0].seed, changes[1].seed, "one node leaves twice");
+    let last = with_theme(&with_damage(), "members").next().unwrap().faults.pop();
+    assert_eq!(
+        last.unwrap().fault,
+        "membership",
+        "nothing restarts the last to join"
+    );
 
     let (outages, snapshots) = (
         [of("storm", "partition"), of("storm", "pause")].concat(),
