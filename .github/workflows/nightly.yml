@@ -1,5 +1,5 @@
 # Runs nightly.toml every night in four shards, each followed by a hunt that goes on where that of the last night ended
-# (docs/hunting.md). Keeps reports and logs, and shows the results on the job's page.
+# (docs/reference/hunting.md). Keeps reports and logs, and shows the results on the job's page.
 #
 # Permissions: only to read the repository. The summary and the artifacts need none.
 # Partita itself needs neither root nor secrets; network namespaces come from a user namespace, which Ubuntu 24.04
@@ -139,7 +139,7 @@ jobs:
           path: night
           retention-days: 30
 
-  # Revisions and watches, on a current etcd: releases of 3.4, which distributions ship, have known bugs (docs/real-bugs.md).
+  # Revisions and watches, on a current etcd: releases of 3.4, which distributions ship, have known bugs (docs/reference/real-bugs.md).
   etcd:
     needs: build
     runs-on: ubuntu-24.04
@@ -320,7 +320,7 @@ jobs:
           rustup update stable --no-self-update
           cargo +stable test --release --locked -p partita-checker --lib
 
-  # The challenges of docs/challenges.md at full length, and a planted bug for each workload.
+  # The challenges of docs/systems/challenges.md at full length, and a planted bug for each workload.
   challenges:
     needs: build
     runs-on: ubuntu-24.04

@@ -9,7 +9,11 @@ use partita_checker::{Model, Options, Verdict, assert_linearizable, check};
 #[test]
 fn the_histories_in_the_docs_are_valid() {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs");
-    let pages = ["checking.md", "histories.md", "transactions.md"];
+    let pages = [
+        "systems/checking.md",
+        "reference/histories.md",
+        "systems/transactions.md",
+    ];
     let page = pages
         .map(|name| std::fs::read_to_string(docs.join(name)).unwrap())
         .concat();

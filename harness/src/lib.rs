@@ -1,5 +1,5 @@
 //! Tests whether a replicated system is linearizable under faults. This is the `partita` command as a library, for adapters
-//! written in Rust. A system can also be described in a file, without any Rust: see `docs/your-own-system.md`.
+//! written in Rust. A system can also be described in a file, without any Rust: see `docs/cluster/connect.md`.
 //!
 //! Write a [`Target`] for your system; the front page of [`target`] has a skeleton. Then there are two ways
 //! to use it. `harness/examples/own-store/` is a whole crate with both.
@@ -49,7 +49,7 @@
     expect(dead_code, unused_imports, reason = "the other commands use them")
 )]
 
-// The table "The harness" in `docs/architecture.md` says what belongs in each folder.
+// The table "The harness" in `docs/internals/architecture.md` says what belongs in each folder.
 #[cfg(target_os = "linux")]
 mod cargo_test_api;
 mod check;

@@ -1,4 +1,4 @@
-//! One line of a trace, as `docs/traces.md` describes it.
+//! One line of a trace, as `docs/reference/traces.md` describes it.
 
 use std::fmt;
 use std::hash::{DefaultHasher, Hasher as _};
@@ -104,7 +104,7 @@ impl Event {
             }
             Err(error) => {
                 let cure = match error.is_data() {
-                    true => "see docs/traces.md for the members of each event",
+                    true => "see docs/reference/traces.md for the members of each event",
                     false => {
                         "write each line as one JSON object, with one call, to a file that is open for appending"
                     }
@@ -123,7 +123,7 @@ impl Event {
         event.drop_foreign_members();
         match event.lacks() {
             Some(member) => Err(format!(
-                "an event of this kind needs {member}; add it, as docs/traces.md shows"
+                "an event of this kind needs {member}; add it, as docs/reference/traces.md shows"
             )),
             None => Ok(event),
         }

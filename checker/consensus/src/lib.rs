@@ -1,6 +1,6 @@
 //! Checks the invariants of consensus on what the nodes of any implementation report. It is internal to Partita.
 //!
-//! A [`Checker`] reads a trace (`docs/traces.md`) in one pass, with bounded memory. [`samples`] does what is possible without one.
+//! A [`Checker`] reads a trace (`docs/reference/traces.md`) in one pass, with bounded memory. [`samples`] does what is possible without one.
 //!
 //! | module | job |
 //! |---|---|

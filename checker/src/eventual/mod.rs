@@ -1,7 +1,7 @@
 //! Eventual consistency: a read may be late, but nothing is invented, and in the end nothing is missing anywhere.
 //!
 //! The models `eventual-set`, `eventual-counter`, `eventual-queue`, `eventual-register` and `eventual-list` run these checks.
-//! The functions here also give their figures. `docs/eventual-consistency.md` has the rules.
+//! The functions here also give their figures. `docs/reference/eventual-consistency.md` has the rules.
 //!
 //! ```
 //! use partita_checker::eventual::{self, Fate};

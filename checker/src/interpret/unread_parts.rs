@@ -135,7 +135,10 @@ pub(super) fn members(history: &mut History, model: &Model) -> Result<(), ModelM
     judge(
         unread,
         history,
-        &format!("write it as the model `{}` has it (docs/{page}.md)", model.name),
+        &format!(
+            "write it as the model `{}` has it (docs/reference/{page}.md)",
+            model.name
+        ),
     )
 }
 

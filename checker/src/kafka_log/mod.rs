@@ -1,6 +1,6 @@
 //! Checks logs in Kafka's style: clients send messages to keys, get offsets back, and poll the keys assigned to them.
 //!
-//! Histories and the names of anomalies are those of Jepsen's `jepsen.tests.kafka`; `docs/logs.md` describes both. Offsets
+//! Histories and the names of anomalies are those of Jepsen's `jepsen.tests.kafka`; `docs/reference/logs.md` describes both. Offsets
 //! are only compared and sorted, so their size costs nothing.
 
 mod anomalies;

@@ -1,4 +1,4 @@
-//! Monitors: near-linear algorithms for special cases of linearizability (docs/algorithms.md).
+//! Monitors: near-linear algorithms for special cases of linearizability (docs/internals/algorithms.md).
 //!
 //! In general, finding an order of the operations takes a search. But often the results give the order away: if each value is written
 //! only once, a read names the write that it saw. A monitor uses such a precondition. Where that does not hold it says so, and the

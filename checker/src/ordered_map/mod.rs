@@ -1,4 +1,4 @@
-//! Checks the calls on a whole store against an ordered map. `docs/storage-engines.md` has the calls and the promises.
+//! Checks the calls on a whole store against an ordered map. `docs/systems/storage-engines.md` has the calls and the promises.
 //!
 //! A scan or a batch spans keys, so the history is not split by the map's keys. It is split by the keys of its operations, each of
 //! which names one life of the store.

@@ -1,4 +1,4 @@
-//! Checks stores with one order of revisions, such as etcd, and their watches. `docs/revisions.md` describes the histories.
+//! Checks stores with one order of revisions, such as etcd, and their watches. `docs/reference/revisions.md` describes the histories.
 //!
 //! The revisions give the order of all writes, so the changes are put into one log, which is replayed, and which each watch is
 //! compared with. Only the writes behind revisions that nobody was told are searched for.

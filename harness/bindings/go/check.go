@@ -2,7 +2,7 @@
 //
 // Porcupine judges each history, in this process. If timeouts keep it busy, a search of this package takes turns with it. That
 // search also finds the story, and the partita command draws it, if it is on PATH or named by the environment variable
-// PARTITA. The manual is docs/scripts.md.
+// PARTITA. The manual is docs/systems/scripts.md.
 package partita
 
 import (

@@ -22,7 +22,7 @@ const drawnMax = 12
 // The report offers the command that wrote it, which can't work once the test has ended.
 var command = regexp.MustCompile(`("command":")(?:\\.|[^"\\])*|  reproduce +partita check [^<]*(</pre>)`)
 
-// report lets the command draw the end of an attempt. To the command we are a script with a check (docs/script-protocol.md).
+// report lets the command draw the end of an attempt. To the command we are a script with a check (docs/reference/script-protocol.md).
 func report(model porcupine.Model, operations []porcupine.Operation, order []int, culprit int, opening, story string) (string, error) {
 	drawn := around(operations, order, culprit)
 	events, hasSpareRows := asEvents(model, drawn)

@@ -1,4 +1,4 @@
-"""Registers on the Raft library PySyncObj, behind HTTP. docs/raft.md is the guide.
+"""Registers on the Raft library PySyncObj, behind HTTP. docs/cluster/connect.md is the guide.
 
 Usage: server.py ADDRESS PEER_ADDRESS DIRECTORY BATCH_BYTES PEER...
 """

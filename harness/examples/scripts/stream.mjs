@@ -1,4 +1,4 @@
-// The model of stream.py, in the bare protocol (docs/script-protocol.md).
+// The model of stream.py, in the bare protocol (docs/reference/script-protocol.md).
 import { createInterface } from "node:readline";
 
 /** The next state, and the result that the operation must have. */

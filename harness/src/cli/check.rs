@@ -345,12 +345,12 @@ fn total(verdict: Verdict, checked: &[CheckedFile<'_>]) -> String {
     )
 }
 
-/// What `--witness` writes (docs/FORMATS.md).
+/// What `--witness` writes (docs/reference/formats.md).
 fn in_json(witnesses: &[Witness]) -> serde_json::Value {
     serde_json::json!({ "format": partita_reports::run::FORMAT, "witnesses": witnesses })
 }
 
-/// The one object that `--json` prints (docs/FORMATS.md).
+/// The one object that `--json` prints (docs/reference/formats.md).
 fn json(verdict: Verdict, checked: &[CheckedFile<'_>]) -> serde_json::Value {
     let files: Vec<_> = checked
         .iter()

@@ -62,7 +62,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(Verdict::Valid)
 }
 
-/// For a program (docs/FORMATS.md).
+/// For a program (docs/reference/formats.md).
 fn json(findings: &[Finding], faults: &[FaultSupport]) -> serde_json::Value {
     let findings = findings.iter().map(|finding| {
         serde_json::json!({

@@ -83,7 +83,7 @@ const EXAMPLES: [(&str, &[&str], &str); 8] = [
             "matrix nightly.toml",
             "matrix --on lab1,lab2   # whole tests on each machine",
         ],
-        "docs/ci.md has a sample file.",
+        "docs/reference/matrix.md has a sample file.",
     ),
     (
         "new",

@@ -23,7 +23,7 @@ pub(super) struct Arguments {
     /// Only this list; or a target or a definition, such as kafka or ./mykv.toml, to see what can be tested
     #[arg(value_parser = Kinds)]
     kind: Option<String>,
-    /// Print JSON (docs/FORMATS.md)
+    /// Print JSON (docs/reference/formats.md)
     #[arg(long)]
     json: bool,
 }
@@ -170,7 +170,7 @@ fn text(only: Option<&str>, columns: Option<usize>) -> String {
     out
 }
 
-/// For a program (docs/FORMATS.md).
+/// For a program (docs/reference/formats.md).
 fn json(only: Option<&str>) -> serde_json::Value {
     let kinds = listed(only).into_iter().map(|(kind, rows)| {
         let rows = rows.into_iter().map(|(name, summary)| {

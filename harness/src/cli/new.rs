@@ -105,7 +105,7 @@ impl Language {
             ],
             Language::Cpp | Language::Java => {
                 return Err(usage!(
-                    "only `--from embedded` comes in C++ and Java. A server of your own can be in any language (docs/your-own-system.md)"
+                    "only `--from embedded` comes in C++ and Java. A server of your own can be in any language (docs/cluster/connect.md)"
                 ));
             }
         };
@@ -176,7 +176,7 @@ fn write_definition(folder: &Path, files: &[(&str, &str)]) -> Result<String, Fai
 fn copy(folder: &Path, shipped: &Shipped) -> Result<(), Failure> {
     let definition = write_definition(folder, shipped.files())?;
     print(&format!(
-        "{definition} is a copy of `{}`. Change it as docs/definitions.md says, and run it:\n  {}\n",
+        "{definition} is a copy of `{}`. Change it as docs/reference/definitions.md says, and run it:\n  {}\n",
         shipped.name(),
         own_executable::command(&["run".to_owned(), definition.clone()]),
     ));
@@ -226,7 +226,7 @@ fn embedded(folder: &Path, language: Language) -> Result<(), Failure> {
         ),
         Language::Node | Language::Shell => {
             return Err(usage!(
-                "`--from embedded` comes in Python, Go, Rust, C++ and Java only. A server of your own can be in any language (docs/storage-engines.md)"
+                "`--from embedded` comes in Python, Go, Rust, C++ and Java only. A server of your own can be in any language (docs/systems/storage-engines.md)"
             ));
         }
     };
@@ -234,7 +234,7 @@ fn embedded(folder: &Path, language: Language) -> Result<(), Failure> {
     print(&format!(
         "{definition} puts {store} behind HTTP. This makes all its calls, crashes it, fails its writes, and should find nothing:\n  {}\n\
          Its variant `unsynced` acknowledges commits before they are synced. This finds the loss:\n  {}\n\
-         Then put your own engine where {} says YOUR ENGINE GOES HERE. What comes next: docs/storage-engines.md\n",
+         Then put your own engine where {} says YOUR ENGINE GOES HERE. What comes next: docs/systems/storage-engines.md\n",
         hunt(&definition),
         hunt(&format!("{definition}:unsynced")),
         folder.join(files[1].0).display(),
@@ -250,7 +250,7 @@ fn hunt(target: &str) -> String {
 fn sql(folder: &Path, language: Language) -> Result<(), Failure> {
     if !matches!(language, Language::Python) {
         return Err(usage!(
-            "`--from sql` comes in Python only. Your own programs can be in any language (docs/definitions.md)"
+            "`--from sql` comes in Python only. Your own programs can be in any language (docs/reference/definitions.md)"
         ));
     }
     let files = [
@@ -262,7 +262,7 @@ fn sql(folder: &Path, language: Language) -> Result<(), Failure> {
     print(&format!(
         "{definition} runs SQLite as a node. This interleaves transactions on it, and should find nothing:\n  {}\n\
          Its variant `duckdb` needs Python's package of that name:\n  {}\n\
-         Then put your own engine where {} says YOUR ENGINE GOES HERE. What comes next: docs/sql.md\n",
+         Then put your own engine where {} says YOUR ENGINE GOES HERE. What comes next: docs/systems/sql.md\n",
         hunt(&definition),
         hunt(&format!("{definition}:duckdb")),
         folder.join(files[1].0).display(),
@@ -273,7 +273,7 @@ fn sql(folder: &Path, language: Language) -> Result<(), Failure> {
 fn application(folder: &Path, language: Language) -> Result<(), Failure> {
     if !matches!(language, Language::Python) {
         return Err(usage!(
-            "`--from application` comes in Python only. Your own programs can be in any language (docs/applications.md)"
+            "`--from application` comes in Python only. Your own programs can be in any language (docs/systems/applications.md)"
         ));
     }
     let files = [
@@ -287,7 +287,7 @@ fn application(folder: &Path, language: Language) -> Result<(), Failure> {
     let definition = write_definition(folder, &files)?;
     print(&format!(
         "{definition} describes a shop that can charge an order twice. This finds that, and needs Redis:\n  {}\n\
-         Then change the line below THE BUG in {} as it says, and hunt again. What comes next: docs/applications.md\n",
+         Then change the line below THE BUG in {} as it says, and hunt again. What comes next: docs/systems/applications.md\n",
         own_executable::command(&["hunt".to_owned(), definition.clone()]),
         folder.join(files[1].0).display(),
     ));
@@ -303,8 +303,8 @@ fn system(folder: &Path, language: Language) -> Result<(), Failure> {
     print(&format!(
         "{} is a key-value server with a bug. This finds it:\n  {}\n\
          Then change the line below THE BUG as it says, and run it again.\n\
-         Next, put your own server into {definition} (docs/your-own-system.md), try it, and hunt:\n  {}\n  {}\n\
-         For Raft or another consensus protocol, also uncomment the tables at the end of that file (docs/raft.md).\n",
+         Next, put your own server into {definition} (docs/cluster/connect.md), try it, and hunt:\n  {}\n  {}\n\
+         For Raft or another consensus protocol, also uncomment the tables at the end of that file (docs/cluster/consensus.md).\n",
         folder.join(files[1].0).display(),
         own_executable::command(&run),
         own_executable::command(&["check-target".to_owned(), definition.clone()]),
@@ -343,7 +343,7 @@ fn script(folder: &Path, language: Language, part: Part) -> Result<(), Failure> 
         Language::Node | Language::Rust | Language::Shell | Language::Cpp | Language::Java => {
             return Err(usage!(
                 "`--with` writes scripts in Python and Go only: give `--language python` or `--language go`. \
-                 A script of your own can be in any language (docs/script-protocol.md)"
+                 A script of your own can be in any language (docs/reference/script-protocol.md)"
             ));
         }
     };
@@ -365,7 +365,7 @@ fn script(folder: &Path, language: Language, part: Part) -> Result<(), Failure> 
     };
     print(&format!(
         "{script} is a script to start from. This passes:\n  {passes}\nThis finds a violation:\n  {fails}\n\
-         What comes next: docs/scripts.md\n"
+         What comes next: docs/systems/scripts.md\n"
     ));
     Ok(())
 }
@@ -394,7 +394,7 @@ fn node(folder: &Path, language: Language, workload: &MaelstromWorkload) -> Resu
         Language::Node | Language::Rust | Language::Shell | Language::Cpp | Language::Java => {
             return Err(usage!(
                 "`--workload` writes nodes in Python and Go only: give `--language python` or `--language go`. \
-                 A node of your own can be in any language (docs/maelstrom.md)"
+                 A node of your own can be in any language (docs/systems/maelstrom.md)"
             ));
         }
     };
@@ -423,7 +423,7 @@ fn node(folder: &Path, language: Language, workload: &MaelstromWorkload) -> Resu
     };
     print(&format!(
         "{source} is a node for the workload {name}. Alone, it passes:\n{build}  {}\n\
-         {limit}What comes next: docs/challenges.md\n",
+         {limit}What comes next: docs/systems/challenges.md\n",
         test("1"),
     ));
     Ok(())

@@ -236,7 +236,7 @@ fn announce(plan: &Plan, programs: &Programs, summary: &Summary, directory: &Pat
     ));
 }
 
-/// The one object that `--json` prints (docs/FORMATS.md).
+/// The one object that `--json` prints (docs/reference/formats.md).
 fn json(summary: &Summary, directory: &Path) -> serde_json::Value {
     let anomalies: Vec<_> = summary.checks.iter().flat_map(|check| &check.anomalies).collect();
     let checks = summary.checks.iter().map(|check| {

@@ -123,7 +123,7 @@ fn of_scenario(arguments: &Arguments, scenario: Scenario) -> Result<Verdict, Fai
     Ok(Verdict::Invalid)
 }
 
-/// For a program (docs/FORMATS.md).
+/// For a program (docs/reference/formats.md).
 fn json_of_scenario(
     before: &Scenario,
     small: &Scenario,
@@ -181,7 +181,7 @@ fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(Verdict::Invalid)
 }
 
-/// For a program (docs/FORMATS.md), with the number of operations after and before.
+/// For a program (docs/reference/formats.md), with the number of operations after and before.
 fn json_of_history((left, before): (usize, usize), anomaly: &Anomaly, file: &Path) -> serde_json::Value {
     let members = serde_json::json!({
         "anomaly": anomaly.name,

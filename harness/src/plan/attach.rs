@@ -71,7 +71,7 @@ pub(super) fn settle(options: &mut RunRequest, target: &dyn Target) -> anyhow::R
         // The cluster would pull the default from a public registry, and run it with privileges.
         _ if engines.contains("kubectl") && options.agent_image.is_none() => {
             bail!(
-                "pods need --agent-image: an image of this Partita that the cluster can pull (docs/containers.md)"
+                "pods need --agent-image: an image of this Partita that the cluster can pull (docs/systems/elsewhere.md)"
             )
         }
         _ if options.attach.is_empty() => return Ok(None),

@@ -72,7 +72,7 @@ impl Constraints<'_> {
         if !is_told {
             bail!(
                 "when = \"{name}\": target `{}` does not tell of that here: it takes {source}, and files are followed only on this \
-                 machine (docs/schedules.md)",
+                 machine (docs/reference/schedules.md)",
                 self.target.name()
             );
         }

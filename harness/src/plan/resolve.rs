@@ -175,7 +175,7 @@ pub(crate) fn fitting_workloads(
         (false, _) => Ok(others),
         (true, None) => bail!(
             "no workload fits target `{}`: check the names of its objects and functions, or give a script with --workload or \
-             in [run] (docs/scripts.md)",
+             in [run] (docs/systems/scripts.md)",
             target.name()
         ),
         (true, Some(workload)) => bail!(
@@ -234,7 +234,7 @@ fn check_fit(workload: &dyn Workload, target: &dyn Target) -> anyhow::Result<()>
     if let Some(missing) = missing_function(workload, target) {
         if Load::of(workload) == Load::Sql {
             bail!(
-                "workload `sql` needs SQL sessions, which target `{}` does not have (docs/sql.md)",
+                "workload `sql` needs SQL sessions, which target `{}` does not have (docs/systems/sql.md)",
                 target.name()
             );
         }

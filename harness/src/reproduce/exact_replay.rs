@@ -179,7 +179,7 @@ fn difference(parting: &Parting, is_repeated: Option<bool>, folder: &Path) -> St
     match is_repeated {
         Some(false) => format!(
             "does not repeat: {parting}. The nodes depend on something that the seed does not decide, such as a file outside their \
-             directories; see docs/virtual-time.md. The other runs are in {folder}"
+             directories; see docs/reference/virtual-time.md. The other runs are in {folder}"
         ),
         Some(true) => format!(
             "differs from the first, though a third run repeats the second: {parting}. A node may depend on a file that the \

@@ -1,4 +1,4 @@
-//! The six steps of a run, numbered as in "How data flows" in `docs/architecture.md`. Step 1, the plan, is done.
+//! The six steps of a run, numbered as in "How data flows" in `docs/internals/architecture.md`. Step 1, the plan, is done.
 //!
 //! They are the same for every [load] and every [clock](super::clock).
 

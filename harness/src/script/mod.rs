@@ -1,4 +1,4 @@
-//! A user's model, check or workload, as a program that speaks JSON lines (`docs/script-protocol.md`).
+//! A user's model, check or workload, as a program that speaks JSON lines (`docs/reference/script-protocol.md`).
 //!
 //! - [`launch`]: starts the program. [`connection`]: asks it, and says why no answer came.
 //! - [`checker`]: its model and its check. [`workload`]: its generator. [`modules`]: the files that must go with it.

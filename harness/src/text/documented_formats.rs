@@ -1,4 +1,4 @@
-//! Checks what Partita writes against `docs/FORMATS.md`: all documented members, no others, and their types.
+//! Checks what Partita writes against `docs/reference/formats.md`: all documented members, no others, and their types.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ pub(crate) fn assert_documented(form: &str, value: &Value) {
     tables().check(form, form, value, &mut wrong);
     assert!(
         wrong.is_empty(),
-        "docs/FORMATS.md doesn't describe what is written:\n{}\nin {value:#}",
+        "docs/reference/formats.md doesn't describe what is written:\n{}\nin {value:#}",
         wrong.join("\n")
     );
 }

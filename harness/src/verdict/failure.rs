@@ -79,7 +79,7 @@ impl Failure {
         with_causes(error)
     }
 
-    /// The one object that `--json` prints in place of a result (docs/FORMATS.md).
+    /// The one object that `--json` prints in place of a result (docs/reference/formats.md).
     pub(crate) fn json(&self) -> serde_json::Value {
         let message = self.message();
         let verdict = match self {

@@ -1,4 +1,4 @@
-"""What the shop promises: every order that it accepts is charged exactly once. docs/scripts.md has more promises."""
+"""What the shop promises: every order that it accepts is charged exactly once. docs/systems/scripts.md has more promises."""
 
 import partita
 

@@ -227,7 +227,7 @@ fn the_docs_list_everything_that_is_registered() {
 #[test]
 fn packages_of_targets_are_documented_and_installed_by_ci() {
     let read = |path: &str| std::fs::read_to_string(root().join(path)).unwrap();
-    let (page, ci) = (read("docs/targets.md"), read(".ci/run"));
+    let (page, ci) = (read("docs/systems/targets.md"), read(".ci/run"));
     let packages = ci
         .lines()
         .find_map(|line| line.strip_prefix("packages="))
@@ -240,7 +240,7 @@ fn packages_of_targets_are_documented_and_installed_by_ci() {
         let mut rows = page.lines().filter(|line| line.starts_with("| "));
         assert!(
             rows.any(|row| row.replace(':', "-").contains(&name) && row.contains(&quoted)),
-            "docs/targets.md does not say that {name} needs {quoted}"
+            "docs/systems/targets.md does not say that {name} needs {quoted}"
         );
         let mut installed = packages.trim_matches('"').split(' ');
         assert!(installed.any(|installed| installed == package), "{package}");

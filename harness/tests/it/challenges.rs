@@ -1,4 +1,4 @@
-//! The nodes of docs/challenges.md: our examples, a bug in each, and the starters that `partita new --workload` writes.
+//! The nodes of docs/systems/challenges.md: our examples, a bug in each, and the starters that `partita new --workload` writes.
 
 use std::fs;
 use std::path::Path;
@@ -25,7 +25,7 @@ const WORKLOADS: [(&str, &str); 10] = [
 /// What a row refers to in other crates, in the docs and in these tests exists, and agrees with it.
 #[test]
 fn each_row_of_maelstroms_workloads_is_whole() {
-    let page = std::fs::read_to_string(root().join("docs/maelstrom.md")).unwrap();
+    let page = std::fs::read_to_string(root().join("docs/systems/maelstrom.md")).unwrap();
     let documented = String::from_iter(page.lines().filter_map(|line| line.split('|').nth(1)));
     for row in partita_targets::maelstrom_workloads::ALL {
         let name = row.name;
@@ -53,7 +53,7 @@ fn each_row_of_maelstroms_workloads_is_whole() {
         );
         assert!(
             documented.contains(&format!("`{name}`")),
-            "docs/maelstrom.md lacks {name}"
+            "docs/systems/maelstrom.md lacks {name}"
         );
         assert!(
             WORKLOADS.iter().any(|(tested, _)| *tested == name),

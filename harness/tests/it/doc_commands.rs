@@ -277,7 +277,7 @@ fn commands_in_the_docs_work_as_they_stand() {
     symlink(env!("CARGO_BIN_EXE_partita"), programs.path().join("partita")).unwrap();
     let mut pages = crate::support::manual_pages();
     // `raft_guide` runs the commands of this page, with its hunts.
-    pages.retain(|page| !page.ends_with("docs/raft.md"));
+    pages.retain(|page| !page.ends_with("docs/cluster/consensus.md"));
     pages.extend(["README.md", "CONTRIBUTING.md"].map(|name| root().join(name)));
     let failures: Vec<String> = std::thread::scope(|scope| {
         let tried = pages.iter().map(|page| {

@@ -161,7 +161,7 @@ fn a_server_that_already_runs_is_tested_as_the_environment_says() {
             "--time-limit",
             "4s",
         ]);
-        // SERIALIZABLE is not what is tested here, and PostgreSQL has a rare bug at that level (docs/real-bugs.md).
+        // SERIALIZABLE is not what is tested here, and PostgreSQL has a rare bug at that level (docs/reference/real-bugs.md).
         command.args([
             "--isolation",
             "repeatable-read",

@@ -1,4 +1,4 @@
-//! docs/raft.md: its commands lead from a bug of PySyncObj to a hunt that passes, and `partita new` writes a definition of its form.
+//! docs/cluster/consensus.md: its commands lead from a bug of PySyncObj to a hunt that passes, and `partita new` writes a definition of its form.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -18,7 +18,7 @@ const MILD_HUNT: &str = "--json --jobs 1 --shrink-time 0s --nemesis snapshot --m
                          --nodes 3 --rate 50 --concurrency 10";
 
 fn guide() -> Page {
-    Page::read(&root().join("docs/raft.md"))
+    Page::read(&root().join("docs/cluster/consensus.md"))
 }
 
 fn definition() -> String {

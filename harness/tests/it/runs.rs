@@ -292,7 +292,7 @@ fn zookeeper_is_a_target() {
     let output = command(&[]);
     let outcome = json(&output);
     // On a busy machine its leader may answer a read before it has applied what a follower has acknowledged already
-    // (docs/real-bugs.md).
+    // (docs/reference/real-bugs.md).
     let anomalies = outcome["anomalies"].as_array().unwrap();
     let is_known = !anomalies.is_empty() && anomalies.iter().all(|found| found["name"] == "stale read");
     let expected = i32::from(is_known);

@@ -26,15 +26,7 @@ pub(crate) fn root() -> PathBuf {
 
 /// The pages in `docs/`, and in the folders below it.
 pub(crate) fn manual_pages() -> Vec<PathBuf> {
-    let entries = |folder: PathBuf| {
-        Vec::from_iter(
-            std::fs::read_dir(folder)
-                .unwrap()
-                .map(|entry| entry.unwrap().path()),
-        )
-    };
-    let pages = |path: PathBuf| if path.is_dir() { entries(path) } else { vec![path] };
-    entries(root().join("docs")).into_iter().flat_map(pages).collect()
+    crate::doc_links::files(&root().join("docs"), &["md"])
 }
 
 /// The built command with these arguments, and with a [seed](crate::seeds) if it would draw one.
@@ -165,7 +157,7 @@ pub(crate) fn json(output: &Output) -> serde_json::Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", printed(output)))
 }
 
-/// Checks a run's output and files against docs/FORMATS.md.
+/// Checks a run's output and files against docs/reference/formats.md.
 pub(crate) fn assert_run_documented(told: &serde_json::Value) {
     let directory = Path::new(told["run_dir"].as_str().unwrap());
     let read = |name: &str| std::fs::read_to_string(directory.join(name)).unwrap();

@@ -1,4 +1,4 @@
-//! Turns the steps of a core into the lines of `docs/traces.md`. It is internal to Partita.
+//! Turns the steps of a core into the lines of `docs/reference/traces.md`. It is internal to Partita.
 //!
 //! What a node has stored is read from its records and never from the core, so that a core which writes too little shows.
 

@@ -1,4 +1,4 @@
-//! Appends the node's events to the file that `PARTITA_TRACE` names (`docs/traces.md`).
+//! Appends the node's events to the file that `PARTITA_TRACE` names (`docs/reference/traces.md`).
 
 use std::fs::File;
 use std::io::Write as _;

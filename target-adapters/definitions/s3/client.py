@@ -1,4 +1,4 @@
-"""Serves all clients of an S3 endpoint, through boto3. The protocol is in docs/definitions.md."""
+"""Serves all clients of an S3 endpoint, through boto3. The protocol is in docs/reference/definitions.md."""
 
 import json
 import os

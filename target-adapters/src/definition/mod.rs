@@ -1,4 +1,4 @@
-//! Targets that are described by a TOML definition file (`docs/definitions.md`).
+//! Targets that are described by a TOML definition file (`docs/reference/definitions.md`).
 //!
 //! - [`toml_schema`], [`compose_schema`]: the file's syntax. [`parse`]: validates it, and builds a [`validated`].
 //! - [`template`]: strings with placeholders. [`placeholders`]: the values for a node. [`saved_values`]: those from answers.

@@ -1,4 +1,4 @@
-//! The serde types of a definition file. Their meaning is in `docs/definitions.md`.
+//! The serde types of a definition file. Their meaning is in `docs/reference/definitions.md`.
 
 use std::collections::BTreeMap;
 use std::fmt;

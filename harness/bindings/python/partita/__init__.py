@@ -1,4 +1,4 @@
-"""Partita for Python: write a model, a check or a workload, and use it in a test. The manual is docs/scripts.md."""
+"""Partita for Python: write a model, a check or a workload, and use it in a test. The manual is docs/systems/scripts.md."""
 
 from .command import NotValid, Result, check, run
 from .history import Call, History

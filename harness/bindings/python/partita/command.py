@@ -29,7 +29,7 @@ class Result:
     story: str
     report: Path | None
     json: dict[str, Any]
-    """All that `--json` printed (docs/FORMATS.md)."""
+    """All that `--json` printed (docs/reference/formats.md)."""
 
 
 class NotValid(AssertionError):

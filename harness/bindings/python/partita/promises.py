@@ -1,4 +1,4 @@
-"""Promises that most applications make, each with the calls that test it (docs/scripts.md).
+"""Promises that most applications make, each with the calls that test it (docs/systems/scripts.md).
 
 The `partita` command carries this file too, and runs it in the namespace of script.py.
 """

@@ -1,4 +1,4 @@
-"""Models, checks and workloads in Python, and the loop that serves them to Partita (docs/script-protocol.md).
+"""Models, checks and workloads in Python, and the loop that serves them to Partita (docs/reference/script-protocol.md).
 
 The `partita` command carries this file, so a script can import these names although the package is not installed. It must
 import nothing but the standard library.

@@ -175,7 +175,7 @@ fn without_violation(Trace { name, report, .. }: &Trace, mut gaps: Vec<String>) 
     let unchecked = Vec::from_iter(unchecked).join("; ");
     if report.events == 0 {
         return CheckOutcome::Undecided(
-            "no node wrote to the trace; let each append to the file in PARTITA_TRACE (docs/invariants.md)"
+            "no node wrote to the trace; let each append to the file in PARTITA_TRACE (docs/cluster/trace.md)"
                 .into(),
         );
     } else if report.checked.is_empty() {

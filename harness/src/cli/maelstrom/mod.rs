@@ -69,7 +69,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         )),
         Command::Doc(_) => {
             print(
-                "Partita generates no documents: see `partita maelstrom test --help`, and docs/maelstrom.md.\n",
+                "Partita generates no documents: see `partita maelstrom test --help`, and docs/systems/maelstrom.md.\n",
             );
             Ok(Verdict::Valid)
         }

@@ -162,7 +162,7 @@ pub(crate) fn text(a: &Side, b: &Side, letter: &str) -> String {
     out
 }
 
-/// For a program: each of the others beside the first (docs/FORMATS.md).
+/// For a program: each of the others beside the first (docs/reference/formats.md).
 pub(crate) fn json(base: &Side, others: &[Side]) -> serde_json::Value {
     let comparisons = others.iter().map(|side| {
         let lines = lines(base, side);

@@ -174,7 +174,7 @@ fn advice(tried: &[Attempt]) -> &'static str {
     } else if is_unknown(Cause::Status(302)) || is_unknown(Cause::Status(303)) {
         "; if a redirect means success, say where it leads, as in done = \"location:/orders/\"; if it asks for a login, add [client] login"
     } else if is_unknown(Cause::Status(401)) || is_unknown(Cause::Status(403)) {
-        "; the client may need [client] login, or a token against CSRF (docs/definitions.md#sessions)"
+        "; the client may need [client] login, or a token against CSRF (docs/reference/definitions.md#sessions)"
     } else if is_unknown(Cause::Status(400)) {
         "; HTTP 400 often means that the request is wrong: compare what was sent with what the system expects"
     } else if any(&|it| it.outcome == Outcome::Info && matches!(cause(it), Some(Cause::Status(_)))) {

@@ -56,7 +56,7 @@ type op struct {
 
 type object = map[string]any
 
-// main speaks the protocol (docs/script-protocol.md): one line of JSON in, and one out.
+// main speaks the protocol (docs/reference/script-protocol.md): one line of JSON in, and one out.
 func main() {
 	requests, answers := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	for requests.More() {

@@ -143,7 +143,7 @@ impl Rows {
         drop(self.rows);
         let mut unread = columns.into_unread(&mut history.passed_over.marks);
         unread.renumber(&numbers);
-        let remedy = "--columns OURS=THEIRS uses it, if it is one of ours (docs/histories.md)";
+        let remedy = "--columns OURS=THEIRS uses it, if it is one of ours (docs/reference/histories.md)";
         unread
             .judge_columns(&mut history, remedy, |_| true)
             .map_err(|(op, message)| ReadError::at(lines[op], message))?;

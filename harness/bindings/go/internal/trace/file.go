@@ -1,4 +1,4 @@
-// Package trace writes the format of docs/traces.md for the wrappers of Raft libraries.
+// Package trace writes the format of docs/reference/traces.md for the wrappers of Raft libraries.
 package trace
 
 import (

@@ -112,7 +112,7 @@ impl Lanes {
         let refused = lanes[0]
             .probe()
             .await
-            .context("a statement that every test case needs has failed; if the database spells it otherwise, give --forms (docs/sql.md)")?;
+            .context("a statement that every test case needs has failed; if the database spells it otherwise, give --forms (docs/systems/sql.md)")?;
         lock(&self.ledger).tally.refused = refused.into_iter().map(|it| (it.form, it.error)).collect();
         let control = lanes[0].control().await;
         lock(&self.ledger).control = match &control {
