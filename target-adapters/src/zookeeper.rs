@@ -109,7 +109,10 @@ impl Target for ZooKeeper {
         ];
         // The server then rewrites this file, so it is on only where it is needed.
         lines.extend(self.ids.as_ref().map(|_| "reconfigEnabled=true".into()));
-        lines.extend((0..cluster.len()).map(|it| ids.line(cluster, it)));
+        lines.extend((0..cluster.len()).map(|it| match self.ids {
+            Some(_) => ids.dynamic_line(cluster, it),
+            None => ids.line(cluster, it),
+        }));
         std::fs::write(data.join("zoo.cfg"), lines.join("\n") + "\n")
     }
 

@@ -11,6 +11,10 @@ use super::session::{OpCode, Session};
 use crate::client_skeleton::within;
 use crate::{Administrator, BoxFuture, Change, Changed, Node, lock};
 
+/// The leader checks these before it proposes a change (`PrepRequestProcessor.pRequest2Txn`).
+const NO_QUORUM: i32 = -13;
+const IN_PROGRESS: i32 = -14;
+
 /// A node that joins with an empty disk gets a new id. Under its old one, it could form a quorum with a member that has missed its removal.
 #[derive(Default)]
 pub(super) struct ServerIds(Mutex<BTreeMap<usize, usize>>);
@@ -30,6 +34,11 @@ impl ServerIds {
     pub(super) fn line(&self, cluster: &[Node], node: usize) -> String {
         let peer = cluster[node].peer;
         format!("server.{}={peer}:{}", self.of(node), peer.port() + 1)
+    }
+
+    /// A reconfiguration refuses a member that does not name its port for clients.
+    pub(super) fn dynamic_line(&self, cluster: &[Node], node: usize) -> String {
+        format!("{};{}", self.line(cluster, node), cluster[node].client_listen)
     }
 }
 
@@ -73,6 +82,13 @@ impl Reconfigurer {
             });
         match within(self.timeout, session.ask(OpCode::Reconfig, texts.long(-1))).await {
             Ok(reply) if reply.error == 0 => Changed::Done,
+            Ok(reply) if reply.error == NO_QUORUM => {
+                Changed::Rejected("too few of the new members are connected and up to date".into())
+            }
+            Ok(reply) if reply.error == IN_PROGRESS => {
+                Changed::Rejected("another change is under way".into())
+            }
+            Ok(reply) if errors::is_definite(reply.error) => Changed::Rejected(errors::describe(reply.error)),
             Ok(reply) => Changed::Unknown(errors::describe(reply.error)),
             Err(why) => Changed::Unknown(why),
         }
@@ -82,7 +98,9 @@ impl Reconfigurer {
 impl Administrator for Reconfigurer {
     fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
         match change {
-            Change::Add(node) => Box::pin(self.reconfigure(Some(self.ids.line(&self.cluster, node)), None)),
+            Change::Add(node) => {
+                Box::pin(self.reconfigure(Some(self.ids.dynamic_line(&self.cluster, node)), None))
+            }
             Change::Remove(node) => Box::pin(self.reconfigure(None, Some(self.ids.of(node).to_string()))),
             Change::Transfer(_) | Change::Snapshot(_) => {
                 Box::pin(async { Changed::Rejected("the target has no such call".into()) })
