@@ -72,6 +72,15 @@ impl ReplicaProgress {
         self.nodes.iter().all(|node| matches!(node.position, Ok(1..)))
     }
 
+    /// The position that all nodes have, if that is past 0.
+    pub(crate) fn common(&self) -> Option<u64> {
+        let furthest = self.furthest().filter(|&it| it > 0)?;
+        self.nodes
+            .iter()
+            .all(|node| node.position == Ok(furthest))
+            .then_some(furthest)
+    }
+
     /// The nodes that were never past 0, although another was. Nobody can tell whether they have caught up.
     pub(crate) fn without_position(&self) -> Vec<String> {
         let has_positions = self.nodes.iter().any(|node| node.highest > 0);

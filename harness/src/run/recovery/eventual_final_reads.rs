@@ -143,11 +143,18 @@ impl Rounds {
     }
 
     /// Repeats rounds until the nodes have converged, or have shown nothing new for as long as `patience`. `is_complete` says
-    /// whether the history so far lacks nothing. Returns the number of rounds, and how they ended.
-    async fn repeat(&self, patience: Duration, mut is_complete: impl AsyncFnMut() -> bool) -> (u32, End) {
+    /// whether the history so far lacks nothing. `position` is the one that all nodes report, if there is one. Returns the number
+    /// of rounds, and how they ended.
+    async fn repeat(
+        &self,
+        patience: Duration,
+        mut is_complete: impl AsyncFnMut() -> bool,
+        position: impl Fn() -> Option<u64>,
+    ) -> (u32, End) {
         let start = Instant::now();
         let (mut before, mut changed, mut looks_converged) = (None, start, false);
         let (mut rounds, mut pause) = (0, PAUSE_MIN);
+        let (mut stood, mut progressed) = (None, start);
         loop {
             sleep(if looks_converged { PAUSE_MAX } else { pause }).await;
             (rounds, pause) = (rounds + 1, PAUSE_MAX.min(pause * 2));
@@ -162,8 +169,12 @@ impl Rounds {
             } else if looks_converged {
                 return (rounds, End::Converged(changed - start));
             }
+            // Reads that mix replicas which differ give new answers for ever, although no node has anything left to apply.
+            let stands = (position(), seen.1);
+            if stood.replace(stands) != Some(stands) || stands.0.is_none() {
+                progressed = lock(&self.0).progressed;
+            }
             // The round that decides must have begun after the time was up, or a node would get less than it is owed.
-            let progressed = lock(&self.0).progressed;
             let end = match progressed > began {
                 true => (began - start >= patience.saturating_mul(CHANGING_FACTOR)).then_some(End::Changing),
                 false => (began - progressed >= patience).then_some(End::Apart),
@@ -297,7 +308,9 @@ pub(crate) async fn wait(run: &RunContext<'_>, live: &LiveCluster, rounds: &Roun
             agreed = (Instant::now(), sent());
             is_complete(run)
         };
-        rounds.repeat(patience, is_complete).await
+        rounds
+            .repeat(patience, is_complete, || live.status.progress().common())
+            .await
     };
     let idle_rate = (sent() - agreed.1) as f64 / agreed.0.elapsed().max(PAUSE_MAX).as_secs_f64();
     let seconds = start.elapsed().as_secs();
@@ -350,7 +363,12 @@ mod tests {
     use super::*;
 
     /// Runs rounds of one read against nodes whose answers in turn are given; the last is repeated, and none is a failure.
-    async fn rounds(answers: &[&[Option<i64>]], complete: i64, patience: Duration) -> (Rounds, u32, End) {
+    async fn rounds(
+        answers: &[&[Option<i64>]],
+        complete: i64,
+        patience: Duration,
+        position: Option<u64>,
+    ) -> (Rounds, u32, End) {
         let read = Op::new("read", "c".into(), Value::Null);
         let rounds = Rounds::of(vec![read], answers.len(), 0);
         let (mut generator, mut rng) = (rounds.clone(), random(0, ""));
@@ -369,7 +387,7 @@ mod tests {
             }
         };
         let (count, end) = tokio::select! {
-            ended = rounds.repeat(patience, async || last.get() == Some(complete)) => ended,
+            ended = rounds.repeat(patience, async || last.get() == Some(complete), || position) => ended,
             () = nodes => unreachable!("they answer for ever"),
         };
         (rounds, count, end)
@@ -379,7 +397,7 @@ mod tests {
     async fn rounds_end_when_all_nodes_are_complete_and_stay_so() {
         let long = Duration::from_secs(600);
         let ended = async |answers| {
-            let (_, count, end) = rounds(answers, 5, long).await;
+            let (_, count, end) = rounds(answers, 5, long, None).await;
             (count, matches!(end, End::Converged(_)))
         };
         let (quick, retried, incomplete, by_accident) = tokio::join!(
@@ -403,13 +421,14 @@ mod tests {
         // A slow machine may reach the limit before it has seen two rounds.
         for factor in partita_skip::doubling_factors().take(4) {
             let short = factor * Duration::from_millis(300);
-            let (swaps, behind, apart, mute) = tokio::join!(
-                rounds(&swapping, 6, short * 5),
-                rounds(&slow, 6, short),
-                rounds(&[&[Some(5)], &[Some(4)]], 6, short),
-                rounds(&[&[Some(5)], &[None]], 5, short)
+            let (swaps, behind, level, apart, mute) = tokio::join!(
+                rounds(&swapping, 6, short * 5, None),
+                rounds(&slow, 6, short, None),
+                rounds(&slow, 6, short * 5, Some(7)),
+                rounds(&[&[Some(5)], &[Some(4)]], 6, short, None),
+                rounds(&[&[Some(5)], &[None]], 5, short, None)
             );
-            if [swaps.2, behind.2, apart.2] == [End::Apart, End::Changing, End::Apart] {
+            if [swaps.2, behind.2, level.2, apart.2] == [End::Apart, End::Changing, End::Apart, End::Apart] {
                 return assert!(lock(&mute.0.0).nodes[1].is_silent);
             }
         }
