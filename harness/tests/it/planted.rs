@@ -60,7 +60,7 @@ fn the_table_and_the_stores_have_the_same_bugs() {
     for (name, bug) in bugs() {
         let words = Vec::from_iter(bug["hunt"].as_str().unwrap().split(' '));
         let exists = match words[..] {
-            _ if bug.get("install").is_some() || ["etcd", "zookeeper"].contains(&words[0]) => {
+            _ if bug.get("install").is_some() || ["etcd", "nats", "zookeeper"].contains(&words[0]) => {
                 bug.get("reason").is_some()
             }
             [_, "--defect", defect, ..] => defect == name && defects.contains(&format!("{name} (")),

@@ -34,16 +34,16 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         space.clusters.iter().map(|it| it.0).filter(|&it| it >= 3).min(),
     );
     let nodes = nodes.unwrap_or(space.clusters.first()?.0);
-    let (faults, loads) = match procedure.is(FaultRole::Rewind) {
-        true => (repeated(rng, space, procedure, turn)?, ROUNDS),
-        false => (beside_laggards(rng, space, &procedure.name, nodes)?, 2),
+    let faults = match procedure.is(FaultRole::Rewind) {
+        true => repeated(rng, space, procedure, turn)?,
+        false => beside_laggards(rng, space, &procedure.name, nodes)?,
     };
     let (concurrency, rate) = space.usual_load()?;
     Some(Schedule {
         nodes,
         concurrency,
         rate: rate.min(turn.random.rate),
-        time_limit_ms: Some(loads * space.load_ms),
+        time_limit_ms: Some(ROUNDS * space.load_ms),
         faults: numbered(faults),
         ..turn.random.clone()
     })
@@ -90,10 +90,11 @@ fn beside_laggards(
     names.shuffle(rng);
     let (emptied, others) = names.split_first()?;
     let (laggards, rest) = others.split_at(others.len() / 2);
+    // A laggard may have been the leader, and the others must have time to replace it and to write.
     let (away, lost_ms, back_ms) = (
         space.beside_procedures.first()?,
-        space.load_ms / 2,
-        space.load_ms * 6 / 10,
+        space.load_ms,
+        space.load_ms * 11 / 10,
     );
     let mut faults = vec![planned(rng, procedure, emptied, lost_ms..back_ms)];
     let lagging = space.beside_procedures.choose(rng)?;
@@ -104,7 +105,7 @@ fn beside_laggards(
     );
     faults.extend(
         rest.iter()
-            .map(|it| planned(rng, away, it, lost_ms..space.load_ms * 19 / 10)),
+            .map(|it| planned(rng, away, it, lost_ms..space.load_ms * 27 / 10)),
     );
     Some(faults)
 }
