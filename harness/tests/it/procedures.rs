@@ -146,7 +146,8 @@ fn passed(target: &str, fault: &str) -> Output {
 #[ignore = "second tier: another system"]
 fn etcd_survives_each_procedure() {
     if ["etcd", "etcdctl"].iter().any(|it| which::which(it).is_err()) {
-        return partita_skip::skip_without("etcd (apt-get install etcd-server etcd-client)", false);
+        partita_skip::skip_without("etcd (apt-get install etcd-server etcd-client)", false);
+        return;
     }
     for fault in ["restore", "new-cluster:leader", "lost-disk:one"] {
         let told = printed(&passed("etcd", fault));
@@ -162,7 +163,8 @@ fn etcd_survives_each_procedure() {
 #[ignore = "second tier: another system"]
 fn a_definition_forces_a_new_cluster_without_a_wrapper() {
     if which::which("etcd").is_err() {
-        return partita_skip::skip_without("etcd (apt-get install etcd-server)", false);
+        partita_skip::skip_without("etcd (apt-get install etcd-server)", false);
+        return;
     }
     let definition = root().join("target-adapters/definitions/etcd-gateway.toml:members");
     passed(definition.to_str().unwrap(), "new-cluster:leader");
@@ -172,7 +174,8 @@ fn a_definition_forces_a_new_cluster_without_a_wrapper() {
 #[ignore = "second tier: another system"]
 fn zookeeper_replaces_its_leader() {
     if !std::path::Path::new("/usr/share/java/zookeeper.jar").exists() {
-        return partita_skip::skip_without("ZooKeeper (apt-get install zookeeper)", false);
+        partita_skip::skip_without("ZooKeeper (apt-get install zookeeper)", false);
+        return;
     }
     passed("zookeeper", "membership:remove-leader");
 }

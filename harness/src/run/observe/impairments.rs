@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use partita_generator::possible_fault::FaultRole;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History};
 use partita_nemesis::fault::{self, Capability};
 
@@ -64,7 +65,10 @@ fn of_fault(
     let is_replaced = fault.is_some_and(|it| crate::plan::procedures::replaces_members(it, plan.target));
     let needs_probe = changes_members || is_replaced || !fault.is_some_and(fault::is_built_in);
     let took = |it: &FaultEvent| it.value.outcome == Some(FaultOutcome::Took);
-    let over = healed.filter(|it| !facts.is_harsh && !facts.breaks_promises && (took(it) || !needs_probe));
+    // A node that came back empty must not vote until a majority has taught it, and nothing says when that is.
+    let stays_empty = !is_replaced && fault.is_some_and(|it| fault::roles(it).contains(&FaultRole::DiskLoss));
+    let may_last = facts.is_harsh || facts.breaks_promises || stays_empty;
+    let over = healed.filter(|it| !may_last && (took(it) || !needs_probe));
     let mut own = of_all(value.started..over.map_or(u64::MAX, |it| it.time));
 
     let node = |name: &str| plan.nodes.iter().position(|it| it == name);
