@@ -220,6 +220,30 @@ fn settings_of(fault: &dyn Fault) -> String {
     }
 }
 
+/// The settings that no fault declares, since they take any text or hold for all faults.
+const FURTHER_SETTINGS: [(&str, &str); 5] = [
+    (
+        "functions",
+        "of stall: the functions in which threads are held; names such as \"flush, Log.append\", or \"*\" for all",
+    ),
+    (
+        "event",
+        "of stall, kill, power-cut, strict-power-cut, reset, hold: what the fault waits for; a text such as \"log: election won\", \"function: flush\" or \"request: POST /pay\"",
+    ),
+    (
+        "failpoint",
+        "of any built-in fault: the call to the disk that it waits for; a text such as \"before write of *.wal\"",
+    ),
+    (
+        "milestone",
+        "of any fault: the moment of another fault, or the event of a node, that it waits for; a word such as \"caught-up\" or \"voted\"",
+    ),
+    (
+        "counts_from",
+        "of any fault: from when its length counts; one of \"probe\", \"start\"",
+    ),
+];
+
 /// All settings, each with the faults that have it.
 fn settings() -> Vec<(String, String)> {
     let mut found: Vec<(Setting, Vec<&str>)> = Vec::new();
@@ -236,7 +260,8 @@ fn settings() -> Vec<(String, String)> {
         let text = format!("of {}: {summary}; {allowed}", faults.join(", "));
         (setting.name.to_owned(), text)
     };
-    found.into_iter().map(row).collect()
+    let further = FURTHER_SETTINGS.map(|(name, text)| (name.to_owned(), text.to_owned()));
+    found.into_iter().map(row).chain(further).collect()
 }
 
 /// Says so if not every network can do the fault.
@@ -424,5 +449,15 @@ mod tests {
             settings.contains("of loss, duplicate, reorder, corrupt: percentage of packets"),
             "{settings}"
         );
+    }
+
+    #[test]
+    fn settings_that_no_fault_declares_are_listed_with_an_example_that_works() {
+        for (name, summary) in FURTHER_SETTINGS {
+            assert!(text("settings", None).contains(&format!("\n  {name} ")));
+            let example = partita_generator::settings::Value::Text(summary.split('"').nth(1).unwrap().into());
+            let settings = [(name, example)].into_iter().collect();
+            assert_eq!(fault::check(fault::find("stall").unwrap(), &settings), Ok(()));
+        }
     }
 }
