@@ -30,7 +30,7 @@ pub(super) struct Arguments {
     /// Copy the definition of this target instead, to change it; `embedded` is a sample that puts an embedded store behind HTTP, in Python, Go, Rust, C++ or Java, `sql` one with an embedded SQL database, and `application` one with a queue, a worker and two services
     #[arg(long, value_name = "TARGET", value_parser = originals(), conflicts_with = "workload")]
     from: Option<Original>,
-    /// Write a script instead, in Python or Go: a model, a check or a workload of your own
+    /// Write a script instead, in Python or Go: a model, a check or a workload of your own. `schemas` writes or renews the JSON Schemas of definitions, schedules, suppressions and traces
     #[arg(long, value_name = "PART", value_enum, conflicts_with_all = ["from", "workload"])]
     with: Option<Part>,
 }
@@ -41,6 +41,7 @@ enum Part {
     Model,
     Check,
     Workload,
+    Schemas,
 }
 
 /// What `--from` copies.
@@ -80,6 +81,20 @@ macro_rules! template {
         )
     };
 }
+
+macro_rules! schema {
+    ($file:literal) => {
+        ($file, include_str!(concat!("../../schemas/", $file)))
+    };
+}
+
+/// They keep to draft 4, which is the one that Taplo supports.
+static SCHEMAS: [Template; 4] = [
+    schema!("definition.schema.json"),
+    schema!("schedule.schema.json"),
+    schema!("suppressions.schema.json"),
+    schema!("trace.schema.json"),
+];
 
 impl Language {
     /// The definition, the server, and what else is needed.
@@ -127,7 +142,7 @@ fn workloads() -> impl TypedValueParser<Value = &'static MaelstromWorkload> {
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     if let Some(part) = arguments.with {
-        return script(&arguments.folder, arguments.language, part).map(|()| Verdict::Valid);
+        return write_part(&arguments.folder, arguments.language, part).map(|()| Verdict::Valid);
     }
     match (arguments.from, arguments.workload) {
         (Some(Original::Embedded), _) => embedded(&arguments.folder, arguments.language)?,
@@ -168,9 +183,29 @@ fn write_definition(folder: &Path, files: &[(&str, &str)]) -> Result<String, Fai
     partita_targets::check_name(&name).map_err(|wrong| usage!(wrong))?;
     let definition = format!("{name}.toml");
     let mut files: Vec<(&str, &str)> = files.to_vec();
-    files[0].0 = &definition;
+    let [schema, ..] = SCHEMAS;
+    let text = format!("#:schema ./{}\n{}", schema.0, files[0].1);
+    files[0] = (&definition, &text);
+    if !folder.join(schema.0).exists() {
+        files.push(schema);
+    }
     write(folder, &files, None)?;
     Ok(folder.join(&definition).display().to_string())
+}
+
+/// Replaces older copies, since those don't know the keys of this release.
+fn schemas(folder: &Path) -> Result<(), Failure> {
+    for (file, text) in SCHEMAS {
+        let path = folder.join(file);
+        fs::create_dir_all(folder)
+            .and_then(|()| fs::write(&path, text))
+            .map_err(|error| usage!("`{}` can't be written: {error}", path.display()))?;
+        print(&format!("{}\n", path.display()));
+    }
+    print(
+        "Name a schema in the first line of a TOML file, and your editor completes its keys:\n  #:schema ./schedule.schema.json\n",
+    );
+    Ok(())
 }
 
 fn copy(folder: &Path, shipped: &Shipped) -> Result<(), Failure> {
@@ -313,8 +348,9 @@ fn system(folder: &Path, language: Language) -> Result<(), Failure> {
     Ok(())
 }
 
-fn script(folder: &Path, language: Language, part: Part) -> Result<(), Failure> {
+fn write_part(folder: &Path, language: Language, part: Part) -> Result<(), Failure> {
     let (python, go, histories): (Template, Template, &[Template]) = match part {
+        Part::Schemas => return schemas(folder),
         Part::Model => (
             template!("script/model", "model.py"),
             template!("script/model", "model.go"),

@@ -75,6 +75,7 @@ mod run_checks;
 mod run_failures;
 mod runs;
 mod same_in_all_formats;
+mod schemas;
 mod scripts;
 mod seeds;
 mod serving;

@@ -1,4 +1,4 @@
-//! The serde types of a definition file. Their meaning is in `docs/reference/definitions.md`.
+//! The serde types of a definition file. Their meaning is in `harness/schemas/definition.schema.json`.
 
 use std::collections::BTreeMap;
 use std::fmt;
