@@ -1,4 +1,4 @@
-//! The architecture: which crates and modules may depend on which, and that the docs list everything that is registered.
+//! The architecture: which crates and modules may depend on which.
 
 mod imports;
 
@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::{partita, root};
+use crate::support::root;
 
 /// Every crate, its folder, and the crates of ours that it may use. The harness may use all.
 const CRATES: &[(&str, &str, &[&str])] = &[
@@ -201,47 +201,13 @@ fn pure_crates_are_pure() {
 }
 
 #[test]
-fn the_docs_list_everything_that_is_registered() {
-    let pages = crate::support::manual_pages().into_iter();
-    let pages = pages.map(|page| std::fs::read_to_string(page).unwrap());
-    let pages: String = pages.collect();
-    let rows = pages.lines().filter(|line| line.starts_with("| `"));
-    let first_cells: String = rows.filter_map(|row| row.split('|').nth(1)).collect();
-    let listed = partita(&["list"]).output().unwrap();
-    let listed = String::from_utf8(listed.stdout).unwrap();
-    let names: Vec<_> = listed
-        .lines()
-        .filter_map(|line| line.strip_prefix("  "))
-        .filter_map(|line| line.split("  ").next())
-        .map(str::trim)
-        .collect();
-    assert!(names.len() >= 20, "{listed}");
-    for name in names {
-        assert!(
-            first_cells.contains(&format!("`{name}`")),
-            "no page in docs/ has a row for `{name}`"
-        );
-    }
-}
-
-#[test]
-fn packages_of_targets_are_documented_and_installed_by_ci() {
-    let read = |path: &str| std::fs::read_to_string(root().join(path)).unwrap();
-    let (page, ci) = (read("docs/systems/targets.md"), read(".ci/run"));
+fn ci_installs_the_packages_of_targets() {
+    let ci = std::fs::read_to_string(root().join(".ci/run")).unwrap();
     let packages = ci
         .lines()
         .find_map(|line| line.strip_prefix("packages="))
         .unwrap();
-    for target in partita_targets::ALL {
-        let (name, Some(package)) = (target.name(), target.facts().package) else {
-            continue;
-        };
-        let [name, quoted] = [name, package].map(|word| format!("`{word}`"));
-        let mut rows = page.lines().filter(|line| line.starts_with("| "));
-        assert!(
-            rows.any(|row| row.replace(':', "-").contains(&name) && row.contains(&quoted)),
-            "docs/systems/targets.md does not say that {name} needs {quoted}"
-        );
+    for package in partita_targets::ALL.iter().filter_map(|it| it.facts().package) {
         let mut installed = packages.trim_matches('"').split(' ');
         assert!(installed.any(|installed| installed == package), "{package}");
     }

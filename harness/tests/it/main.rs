@@ -35,6 +35,7 @@ mod fault_pacing;
 mod foreign_histories;
 #[path = "../../src/text/documented_formats.rs"]
 mod formats;
+mod generated_pages;
 mod groups;
 mod history_formats;
 mod hosts;
