@@ -1,7 +1,7 @@
 //! Defaults that users set: the folder of runs in `PARTITA_RUNS_DIR`, and options of commands in `partita.toml`:
 //!
 //! ```toml
-//! runs-dir = "/data/runs"     # for commands that have --runs-dir, and for hunts; the environment beats it
+//! runs-dir = "/data/runs"     # for commands that have --runs-dir; the environment beats it
 //!
 //! [run]
 //! target = "etcd"

@@ -71,9 +71,12 @@ pub(super) struct Arguments {
     /// How long to repeat a violation and look for a smaller plan [default: 5m; with --keep-going, 2m each and a third of the budget in all]
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     shrink_time: Option<Duration>,
-    /// The hunt's directory. If it holds a hunt with the same options, that one is resumed
-    #[arg(long, default_value = "runs/hunt-TIME")]
-    dir: PathBuf,
+    /// The hunt's directory. If it holds a hunt with the same options, that one is resumed [default: runs/hunt-TIME]
+    #[arg(long)]
+    dir: Option<PathBuf>,
+    /// Where to create the hunt's directory, unless --dir names it
+    #[arg(long, default_value = "runs")]
+    runs_dir: PathBuf,
     /// Resume the hunt in this directory, with its options
     #[arg(long, value_name = "DIR", conflicts_with_all = ["planned", "dir"])]
     resume: Option<PathBuf>,
@@ -127,17 +130,25 @@ impl clap::Args for Given {
     }
 }
 
+impl Arguments {
+    fn directory(&self) -> PathBuf {
+        self.dir
+            .clone()
+            .unwrap_or_else(|| self.runs_dir.join("hunt-TIME"))
+    }
+}
+
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let ended = hunt(arguments);
     if let Err(failure) = &ended {
         add_to_step_summary(for_ci::failure(failure));
     }
-    if arguments.shard.is_some() && HuntDir::exists(&arguments.dir) {
+    if arguments.shard.is_some() && HuntDir::exists(&arguments.directory()) {
         if let Err(failure) = &ended {
             let result = json_result(Verdict::HarnessFailure, json!({"reason": failure.message()}));
-            files::write(&arguments.dir, RESULT, &result.to_string())?;
+            files::write(&arguments.directory(), RESULT, &result.to_string())?;
         }
-        send_results::linger(&arguments.dir, arguments.linger.unwrap_or_default());
+        send_results::linger(&arguments.directory(), arguments.linger.unwrap_or_default());
     }
     ended
 }
@@ -209,7 +220,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
     let request = request(arguments).map_err(Failure::Usage)?;
     let hunt = match (&arguments.resume, arguments.like.as_ref().zip(arguments.shard)) {
         (Some(directory), _) => resume(directory),
-        (None, Some((like, shard))) => begin_shard(&arguments.dir, like, shard),
+        (None, Some((like, shard))) => begin_shard(&arguments.directory(), like, shard),
         (None, None) => {
             // Bad options are reported before anything is written.
             let names_faults = arguments.plan.is_some() || given.contains("nemesis");
@@ -226,7 +237,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
                 })?;
             }
             let (directory, varied) = (
-                hunt::stamped(&arguments.dir),
+                hunt::stamped(&arguments.directory()),
                 hunt::varied(&plan, &request, given),
             );
             let known = known::read(&known::file(plan.target_as_named())).map_err(Failure::Usage)?;

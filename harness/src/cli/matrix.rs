@@ -41,6 +41,9 @@ pub(super) struct Arguments {
     /// The directory to create for the results [default: runs/night-TIME]
     #[arg(long, conflicts_with = "resume")]
     dir: Option<PathBuf>,
+    /// Where to create the directory of the results, unless --dir names it
+    #[arg(long, default_value = "runs")]
+    runs_dir: PathBuf,
     /// Continue the matrix run in this directory, which was interrupted
     #[arg(long, value_name = "DIR")]
     resume: Option<PathBuf>,
@@ -93,7 +96,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                         }
                     }
                 };
-                let dir = in_new_directory(given, |directory| {
+                let dir = in_new_directory(given, &arguments.runs_dir, |directory| {
                     Ok(on_machines::run(
                         machines,
                         &work,
@@ -104,7 +107,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                 })?;
                 return finish(arguments, &dir);
             }
-            in_new_directory(given, |directory| {
+            in_new_directory(given, &arguments.runs_dir, |directory| {
                 NightDir::create(directory, matrix::earlier::take_over(night, directory))
                     .map_err(Failure::Usage)
             })?
@@ -149,9 +152,10 @@ fn finish(arguments: &Arguments, dir: &NightDir) -> Result<Verdict, Failure> {
     Ok(verdict)
 }
 
-/// Makes a night in the given directory, which must not exist, or else in one that is named after the time.
+/// Makes a night in the given directory, which must not exist, or else in one below `runs` that is named after the time.
 pub(super) fn in_new_directory(
     given: Option<&Path>,
+    runs: &Path,
     make: impl FnOnce(&Path) -> Result<NightDir, Failure>,
 ) -> Result<NightDir, Failure> {
     if let Some(directory) = given {
@@ -163,10 +167,15 @@ pub(super) fn in_new_directory(
             Err(_) => make(directory),
         };
     }
-    let (runs, name) = (Path::new("runs"), format!("night-{}", stamp(SystemTime::now())));
+    let name = format!("night-{}", stamp(SystemTime::now()));
     let directory = std::fs::create_dir_all(runs)
         .and_then(|()| files::create_unique(runs, &name))
-        .map_err(|error| usage!("can't create `runs/{name}`: {error}; name another directory with --dir"))?;
+        .map_err(|error| {
+            usage!(
+                "can't create `{}`: {error}; name another directory with --dir",
+                runs.join(&name).display()
+            )
+        })?;
     // This removes it only if it is empty.
     make(&directory).inspect_err(|_| drop(std::fs::remove_dir(&directory)))
 }

@@ -18,13 +18,16 @@ pub(super) struct Arguments {
     /// The directory to create for the matrix run [default: runs/night-TIME]
     #[arg(long)]
     dir: Option<PathBuf>,
+    /// Where to create the directory of the results, unless --dir names it
+    #[arg(long, default_value = "runs")]
+    runs_dir: PathBuf,
     /// Print one JSON object on standard output, and nothing else
     #[arg(long)]
     json: bool,
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let merged = in_new_directory(arguments.dir.as_deref(), |directory| {
+    let merged = in_new_directory(arguments.dir.as_deref(), &arguments.runs_dir, |directory| {
         let shards = arguments.shards.iter().map(|shard| NightDir::read(shard));
         shards
             .collect::<anyhow::Result<_>>()

@@ -26,12 +26,11 @@ const TIME_ZERO: &str = "1970-01-01T00:00:00Z";
 /// How often the unchanged state of an active node is repeated in `metrics.jsonl`, in nanoseconds.
 const METRIC_EVERY_NS: u64 = 10_000_000;
 
-/// The default folder of runs, as for `partita run`.
-const RUNS: &str = "runs";
-
 /// An empty directory for a run. If it was created for the run and is still empty, it is removed when this is dropped.
 pub(crate) struct RunDirectory {
     pub(crate) path: PathBuf,
+    /// The folder of runs, which has the link `latest`.
+    runs: PathBuf,
     is_new: bool,
 }
 
@@ -48,12 +47,16 @@ impl RunDirectory {
     ///
     /// # Errors
     /// When it is not empty, or not writable.
-    pub(crate) fn create(path: Option<&Path>, protocol: &str) -> anyhow::Result<RunDirectory> {
+    pub(crate) fn create(path: Option<&Path>, runs: &Path, protocol: &str) -> anyhow::Result<RunDirectory> {
         let Some(path) = path else {
             let name = format!("{}-{protocol}-simulated", stamp(SystemTime::now()));
-            let path = fs::create_dir_all(RUNS).and_then(|()| files::create_unique(Path::new(RUNS), &name));
-            let path = path.with_context(|| format!("can't create a directory in `{RUNS}`"))?;
-            return Ok(RunDirectory { path, is_new: true });
+            let path = fs::create_dir_all(runs).and_then(|()| files::create_unique(runs, &name));
+            let path = path.with_context(|| format!("can't create a directory in `{}`", runs.display()))?;
+            return Ok(RunDirectory {
+                path,
+                runs: runs.to_owned(),
+                is_new: true,
+            });
         };
         let (shown, is_new) = (path.display(), !path.exists());
         fs::create_dir_all(path).with_context(|| format!("--report: can't create `{shown}`"))?;
@@ -65,12 +68,16 @@ impl RunDirectory {
         let written = File::create(&probe).and_then(|_| fs::remove_file(&probe));
         written.with_context(|| format!("--report: can't write to `{shown}`"))?;
         let path = path.to_owned();
-        Ok(RunDirectory { path, is_new })
+        Ok(RunDirectory {
+            path,
+            runs: runs.to_owned(),
+            is_new,
+        })
     }
 
     /// Whether `runs/latest` points here once the run is written.
     pub(crate) fn is_latest(&self) -> bool {
-        self.is_new && self.path.starts_with(RUNS)
+        self.is_new && self.path.starts_with(&self.runs)
     }
 
     /// Writes a traced run with its verdict and report, and returns the path of the report. `command` repeats the run.
@@ -114,8 +121,8 @@ impl RunDirectory {
         };
         let report = verdict::conclude(&path, summary, history, results, &findings)?;
         if self.is_latest() {
-            files::point_latest(Path::new(RUNS), &path)
-                .with_context(|| format!("can't create `{RUNS}/latest`"))?;
+            files::point_latest(&self.runs, &path)
+                .with_context(|| format!("can't create `{}/latest`", self.runs.display()))?;
         }
         Ok(report)
     }
@@ -296,7 +303,7 @@ mod tests {
         let run = simulation.replay(&scenario, true).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let directory = folder.path().join("run");
-        let create = || RunDirectory::create(Some(&directory), protocol);
+        let create = || RunDirectory::create(Some(&directory), Path::new("runs"), protocol);
         let report = create()
             .unwrap()
             .write(simulation.workload, &scenario, &run, "the command".to_owned());

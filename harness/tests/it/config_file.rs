@@ -175,3 +175,32 @@ fn color_is_used_on_terminals_and_on_request() {
     assert!(is_colored(&["--color", "always", "no-such-command"], None));
     assert!(!is_colored(&["list", "--json", "--color", "always"], None));
 }
+
+#[test]
+fn every_command_that_stores_runs_obeys_the_folder_of_runs() {
+    let user = User::new();
+    line(&user.says(
+        "a",
+        &["simulate", "raft", "--seed", "1", "--report", "--runs-dir", "out"],
+    ));
+    assert!(user.0.path().join("a/out/latest/report.html").is_file());
+    // Nothing can be created below a file, so these end at once, and say where they tried.
+    user.write("a/taken", "");
+    user.write(
+        "a/night.toml",
+        "[[runs]]\ntargets = ['raft']\nworkloads = ['register']\nfaults = ['kill']\n",
+    );
+    for words in [
+        &["hunt", "--time-budget", "1s"][..],
+        &["matrix", "night.toml"],
+        &["merge", "shard"],
+    ] {
+        let by_flag = user.command("a", words).args(["--runs-dir", "taken"]).output();
+        let by_variable = user.command("a", words).env("PARTITA_RUNS_DIR", "taken").output();
+        for output in [by_flag, by_variable] {
+            let text = printed(&output.unwrap());
+            assert!(text.contains("taken/"), "{words:?}: {text}");
+        }
+    }
+    assert!(!user.0.path().join("a/runs").exists());
+}

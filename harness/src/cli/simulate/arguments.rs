@@ -90,9 +90,12 @@ pub(in crate::cli) struct Arguments {
     #[arg(long, value_name = "FILE")]
     pub(super) svg: Option<PathBuf>,
     /// Write that run, with its HTML report, to this directory, which must be new or empty; without a name, to a new one
-    /// below `runs`
+    /// below --runs-dir
     #[arg(long, value_name = "DIR", num_args = 0..=1)]
     pub(super) report: Option<Option<PathBuf>>,
+    /// Where to create the run directory, unless --report names it
+    #[arg(long, default_value = "runs")]
+    pub(super) runs_dir: PathBuf,
     /// Number of seeds that run at the same time [default: one per core]
     #[arg(long)]
     pub(super) jobs: Option<NonZeroUsize>,

@@ -112,7 +112,7 @@ fn plan(arguments: &Arguments, common: &RunRequest, seed: u64) -> anyhow::Result
 /// The folder of the run that is kept, and its name if the user has chosen one.
 fn place_of_report(arguments: &Arguments) -> anyhow::Result<(PathBuf, Option<String>)> {
     let Some(Some(path)) = &arguments.report else {
-        return Ok(("runs".into(), None));
+        return Ok((arguments.runs_dir.clone(), None));
     };
     let path = std::path::absolute(path)?;
     let name = path.file_name().and_then(|name| name.to_str());

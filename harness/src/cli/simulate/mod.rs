@@ -81,7 +81,7 @@ impl<'a> Job<'a> {
             check_writable(file)?;
         }
         let report = arguments.report.as_ref();
-        let report = report.map(|path| RunDirectory::create(path.as_deref(), protocol));
+        let report = report.map(|path| RunDirectory::create(path.as_deref(), &arguments.runs_dir, protocol));
         Ok(Job {
             arguments,
             simulation,
