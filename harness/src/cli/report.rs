@@ -1,6 +1,7 @@
 //! `partita report RUN`: writes the report of a run again, or a bug report.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::anyhow;
 use partita_checker::Verdict;
@@ -15,6 +16,9 @@ pub(super) struct Arguments {
     /// The run directory
     #[arg(default_value = "runs/latest")]
     run: PathBuf,
+    /// Open the report in a browser: the program in BROWSER, or else the system's
+    #[arg(long)]
+    open: bool,
     /// Print the summary as Markdown instead of the path of the report
     #[arg(long)]
     markdown: bool,
@@ -40,7 +44,34 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     } else {
         print(&format!("{}\n", path.display()));
     }
+    if arguments.open {
+        open(&path)?;
+    }
     Ok(Verdict::Valid)
+}
+
+fn open(report: &Path) -> Result<(), Failure> {
+    let usual = if cfg!(target_os = "macos") {
+        "open"
+    } else {
+        "xdg-open"
+    };
+    let browser = std::env::var_os("BROWSER")
+        .filter(|it| !it.is_empty())
+        .unwrap_or_else(|| usual.into());
+    // The tab should keep its run when `runs/latest` moves on.
+    let ended = report
+        .canonicalize()
+        .and_then(|report| Command::new(&browser).arg(report).status());
+    let why = match ended {
+        Ok(status) if status.success() => return Ok(()),
+        Ok(status) => status.to_string(),
+        Err(error) => error.to_string(),
+    };
+    Err(usage!(
+        "`{}` could not open the report: {why}; set BROWSER to your browser's program",
+        browser.display()
+    ))
 }
 
 #[cfg(target_os = "linux")]

@@ -204,3 +204,19 @@ fn every_command_that_stores_runs_obeys_the_folder_of_runs() {
     }
     assert!(!user.0.path().join("a/runs").exists());
 }
+
+#[test]
+fn the_last_report_opens_in_the_users_browser() {
+    let user = User::new();
+    line(&user.says("a", &["simulate", "raft", "--seed", "1", "--report"]));
+    let open = |browser| {
+        user.command("a", &["report", "--open"])
+            .env("BROWSER", browser)
+            .output()
+            .unwrap()
+    };
+    assert!(line(&open("cat")).contains("</html>"));
+    for browser in ["false", "no-such-browser"] {
+        assert!(printed(&open(browser)).contains("set BROWSER"), "{browser}");
+    }
+}
