@@ -5,9 +5,12 @@ use clap::{Arg, Command};
 
 /// The commands, by heading.
 const COMMANDS: [(&str, &str); 4] = [
-    ("Test", "run check maelstrom new check-target"),
-    ("Study a result", "serve replay shrink report compare verify"),
-    ("Test harder", "hunt simulate matrix merge calibrate"),
+    ("Test, hunt and debug", "run hunt report"),
+    (
+        "Set up further tests",
+        "new check-target matrix merge maelstrom simulate calibrate",
+    ),
+    ("Study a result", "replay shrink serve compare check verify"),
     ("Look up and maintain", "list doctor man clean completions"),
 ];
 
@@ -15,11 +18,11 @@ const COMMANDS: [(&str, &str); 4] = [
 const COMMON: [(&str, &str); 8] = [
     (
         "run",
-        "workload nemesis time-limit nodes rate consistency binary seed json",
+        "workload nemesis schedule time-limit nodes rate max-outage binary seed plan virtual-time json",
     ),
     (
         "hunt",
-        "time-budget keep-going workload nemesis nodes binary jobs resume json",
+        "time-budget keep-going dir workload nemesis nodes max-outage binary seed virtual-time jobs resume json",
     ),
     (
         "check",
@@ -61,7 +64,10 @@ const EXAMPLES: [(&str, &[&str], &str); 8] = [
     ),
     (
         "hunt",
-        &["hunt etcd --workload watch --time-budget 1h"],
+        &[
+            "hunt etcd --workload watch --time-budget 1h",
+            "hunt ./mykv.toml --keep-going --dir hunt   # each night, going on from the last",
+        ],
         "Without --keep-going, it stops at the first new violation, and shrinks it. --time-limit is the length of one run.",
     ),
     (
@@ -110,7 +116,7 @@ const OPTIONS: [(&str, &str); 14] = [
     ),
     (
         "What clients ask",
-        "workload reads isolation rate concurrency clients operation-timeout",
+        "workload reads isolation rate concurrency operation-timeout",
     ),
     (
         "The mix of operations",
@@ -145,7 +151,7 @@ const OPTIONS: [(&str, &str); 14] = [
     ("The checker", "checker-time checker-memory engine"),
     (
         "Output",
-        "runs-dir dir keep keep-failures witness order minimize trace svg print-command json log-net-send log-net-recv quiet",
+        "runs-dir dir keep keep-failures keep-data witness order minimize trace svg print-command json log-net-send log-net-recv quiet",
     ),
 ];
 
@@ -258,6 +264,7 @@ mod tests {
         for line in [
             "hunt --time 1m",
             "simulate raft --time-limit 1m",
+            "simulate raft --clients 2",
             "check h --time 1s --memory 1GiB",
         ] {
             crate::cli::command()

@@ -102,7 +102,7 @@ pub(crate) struct Arguments {
 enum Verb {
     /// Run one test: a cluster under faults, a verdict, a report
     Run(Box<run::Arguments>),
-    /// Check recorded histories
+    /// Check recorded histories, without a cluster
     Check(check::Arguments),
     /// Test a node with the command line of Maelstrom
     ///
@@ -110,9 +110,9 @@ enum Verb {
     Maelstrom(maelstrom::Arguments),
     /// Create a sample system of your own, or a node for Maelstrom, to start from
     New(new::Arguments),
-    /// Verify the definition of your own system, and show what can be tested
+    /// Try out the definition of your own system, and show what can be tested
     CheckTarget(check_target::Arguments),
-    /// Check a linearization that `check --witness` wrote
+    /// Confirm the proof of a pass that `check --witness` wrote
     Verify(verify::Arguments),
     /// Simulate one of the built-in protocols in one process, with clients and faults
     Simulate(simulate::Arguments),
@@ -120,9 +120,9 @@ enum Verb {
     Replay(replay::Arguments),
     /// Find the fewest faults, nodes, clients and operations that still fail
     Shrink(shrink::Arguments),
-    /// Write the report of a run again
+    /// Write or open the report of a run, to see what went wrong
     Report(report::Arguments),
-    /// Search for a violation with many short runs under overlapping faults
+    /// Search for bugs with many short runs, at your desk or nightly in CI
     Hunt(Box<hunt::Arguments>),
     /// Run a matrix of tests: many runs and one verdict
     Matrix(matrix::Arguments),

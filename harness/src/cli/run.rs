@@ -36,8 +36,8 @@ pub(super) struct Arguments {
     /// Print one JSON object on standard output, and nothing else
     #[arg(long)]
     json: bool,
-    /// (internal) Keep the nodes' data after a valid run, too
-    #[arg(long, hide = true)]
+    /// Keep the nodes' data after a valid run, too
+    #[arg(long)]
     keep_data: bool,
     /// (internal) Use what earlier runs have learnt, from this `corpus.json`
     #[arg(long, hide = true, requires = "plan")]

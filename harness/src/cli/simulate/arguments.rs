@@ -41,7 +41,7 @@ pub(in crate::cli) struct Arguments {
     #[arg(long, conflicts_with_all = ["seed", "scenario"])]
     pub(super) until_found: bool,
     /// Find bugs sooner: short runs with short timeouts, and faults right after the steps of nodes. Each seed draws
-    /// --nodes, --clients and --faulty, unless they are given
+    /// --nodes, --concurrency and --faulty, unless they are given
     #[arg(long, conflicts_with = "scenario")]
     pub(super) guided: bool,
     /// Run this seed only
@@ -57,7 +57,7 @@ pub(in crate::cli) struct Arguments {
     #[arg(long)]
     pub(super) spares: Option<usize>,
     /// Number of clients that work at the same time
-    #[arg(long)]
+    #[arg(long = "concurrency", alias = "clients")]
     pub(super) clients: Option<usize>,
     /// How long faults occur, on the clock of the run; in a short run they follow each other faster
     #[arg(long, value_parser = units::duration)]
@@ -144,7 +144,7 @@ impl Arguments {
         };
         ensure!(
             options.nodes > 0 && options.clients > 0,
-            "--nodes and --clients must be at least 1"
+            "--nodes and --concurrency must be at least 1"
         );
         Ok((simulation, options))
     }
@@ -233,7 +233,7 @@ impl Arguments {
         );
         add("nodes", self.nodes.map(|it| it.to_string()));
         add("spares", self.spares.map(|it| it.to_string()));
-        add("clients", self.clients.map(|it| it.to_string()));
+        add("concurrency", self.clients.map(|it| it.to_string()));
         add("faulty", self.faulty.map(milliseconds));
         add("calm", self.calm.map(milliseconds));
         add("lease-reads", self.lease_reads.map(|it| it.to_string()));
