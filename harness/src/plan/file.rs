@@ -8,9 +8,10 @@ use partita_generator::faults::PlannedFault;
 use partita_nemesis::fault::Set;
 use serde::Deserialize;
 
+use super::kind::Load;
 use super::request::FORMAT;
 use super::{FAULTS_MAX, ON_THIS_MACHINE, Plan, RunRequest};
-use crate::registry::name_lookup::is_sql;
+use crate::registry::name_lookup::{self, is_sql};
 use crate::registry::target_and_fault_lookup;
 use crate::verdict::failure::Failure;
 
@@ -36,7 +37,8 @@ impl RunRequest {
 
     /// Reads a `plan.toml`. A definition lies beside it, and so may the programs of a bug report.
     fn read(path: &Path) -> anyhow::Result<RunRequest> {
-        let mut request = RunRequest::parse_file(&std::fs::read_to_string(path)?)?;
+        let text = std::fs::read_to_string(path)?;
+        let mut request = RunRequest::parse_file(&text)?;
         // A smaller plan keeps these paths, and `runs/latest` will lead to another run.
         let folder = std::path::absolute(path)?.with_file_name("").canonicalize()?;
         let path = &folder.join(path.file_name().unwrap_or_default());
@@ -59,7 +61,22 @@ impl RunRequest {
                 *argument = file.display().to_string();
             }
         }
+        // The default set would count as not exercised in a plan that was written by hand. Stored plans have the key.
+        if !toml::de::DeTable::parse(&text)?.get_ref().contains_key("nemesis") && request.lists_its_faults() {
+            request.name_faults();
+        }
         Ok(request)
+    }
+
+    /// Test cases draw their faults from `nemesis` as they go, and a schedule names its own.
+    fn lists_its_faults(&self) -> bool {
+        let usual = || {
+            let target = target_and_fault_lookup::target(&self.target).ok()?;
+            super::resolve::usual_workload(target, !self.attach.is_empty()).ok()
+        };
+        let workload = self.workload.clone().or_else(|| usual().map(str::to_owned));
+        let workload = workload.and_then(|name| name_lookup::workload(&name).ok());
+        self.schedule.is_empty() && workload.is_none_or(|it| Load::of(it) == Load::Clients)
     }
 
     /// A plan from a CI job names files in that job's checkout. Those that are missing are looked for in the working directory.
@@ -390,6 +407,27 @@ mod tests {
             // An error in a fault has the line of the fault or of the key.
             let near = (at.saturating_sub(3)..=at).any(|line| error.contains(&format!("line {line},")));
             assert!(near, "{error}");
+        }
+    }
+
+    #[test]
+    fn a_plan_without_a_nemesis_asks_for_the_faults_that_it_lists() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let asked = |rest: &str| {
+            std::fs::write(&file, format!("format = 1\ntarget = 'raft'\nseed = 1\n{rest}")).unwrap();
+            RunRequest::read(file.path()).unwrap().nemesis
+        };
+        assert!(asked("").is_empty());
+        let kill =
+            "faults = [{ id = 0, fault = 'kill', shape = 'one', at_ms = 100, for_ms = 100, seed = 1 }]";
+        assert_eq!(asked(kill), ["kill:one"]);
+        assert_eq!(Plan::read(file.path()).unwrap().faults.len(), 1);
+        for rest in [
+            "nemesis = ['standard']",
+            "workload = 'short-lives'",
+            "workload = 'sql'",
+        ] {
+            assert_eq!(asked(rest), ["standard"], "{rest}");
         }
     }
 }
