@@ -10,7 +10,7 @@ use super::http_client::ResponseMatcher;
 use super::http_transport::Transport;
 use super::placeholders::ID;
 use super::{DefinedTarget, error_heuristics, extract_from_response, validated};
-use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node, lock};
+use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node, Target as _, lock};
 
 /// How long to wait before another node is asked.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -94,6 +94,13 @@ impl DefinedAdministrator {
 
     /// Adds a node by this call.
     async fn join(&self, node: usize, how: &Option<validated::ChangeSpec>) -> Changed {
+        if how.as_ref().is_some_and(|it| it.query.has(ID)) {
+            // The known id may be that of the removed member. Without an answer there is none, and nothing is sent.
+            lock(&self.target.state.ids).remove(&node);
+            if let Ok(observer) = self.target.observer(&self.cluster, None, self.timeout) {
+                let _ = observer.status(node).await;
+            }
+        }
         let (changed, _) = self.make(Change::Add(node), how, None).await;
         if changed == Changed::Done {
             lock(&self.target.state.removed).remove(&node);

@@ -207,3 +207,30 @@ fn a_first_node_that_joins_again_does_not_bootstrap_again() {
         assert_eq!(std::fs::read_to_string(data.join("mode")).unwrap(), mode);
     }
 }
+
+#[tokio::test]
+async fn a_node_is_added_under_the_id_that_it_gives_now() {
+    let (cluster, seen) = nodes(|request| match request {
+        "n3 GET /status" => (503, ""),
+        _ => (200, r#"{"id": 77, "leads": false}"#),
+    })
+    .await;
+    let text = format!(
+        "{READ}\n[status]\nget = '/status'\nleads = '/leads'\nid = '/id'\n[change]\nadd.post = '/add/{{id}}'"
+    );
+    let target = read(&text).unwrap();
+    lock(&target.state.ids).extend([(1, "old".into()), (2, "old".into())]);
+    let add = async |node, timeout| {
+        let administrator = DefinedAdministrator::new(target.clone(), &cluster, timeout).unwrap();
+        administrator.change(Change::Add(node)).await
+    };
+    assert_eq!(add(1, wait_limit()).await, Changed::Done);
+    assert!(matches!(
+        add(2, Duration::from_millis(100)).await,
+        Changed::Rejected(_)
+    ));
+    lock(&seen).retain(|it| it.contains("POST"));
+    assert_eq!(*lock(&seen), ["n1 POST /add/77"]);
+    let refusal = read(&format!("{text}\nstarts_after_add = true")).err().unwrap();
+    assert!(refusal.contains("{id}"), "{refusal}");
+}

@@ -178,8 +178,13 @@ impl Source<'_> {
             .as_ref()
             .and_then(|it| it.get_ref().id.as_ref())
             .map(|_| ID);
-        // A node that has yet to join may have no id.
         let of_member = &[words, id.as_slice()].concat();
+        // A node that does not run yet can't give its id.
+        let of_new = if table.starts_after_add {
+            words
+        } else {
+            &of_member[..]
+        };
         let has = [
             (
                 Capability::Members,
@@ -194,8 +199,8 @@ impl Source<'_> {
             .filter_map(|(capability, has)| has.then_some(capability));
         Ok(Changes {
             capabilities: capabilities.collect::<Vec<_>>().leak(),
-            add: self.change(table.add.as_ref(), words)?,
-            add_learner: self.change(table.add_learner.as_ref(), words)?,
+            add: self.change(table.add.as_ref(), of_new)?,
+            add_learner: self.change(table.add_learner.as_ref(), of_new)?,
             promote: self.change(table.promote.as_ref(), of_member)?,
             remove: self.change(table.remove.as_ref(), of_member)?,
             transfer: self.change(table.transfer.as_ref(), of_member)?,
