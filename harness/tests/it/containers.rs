@@ -27,6 +27,10 @@ fn exercise(bed: &Bed, run: &str, agents: &str) {
     };
     assert_run_documented(&survives("partition,pause,kill", 40));
     assert!(bed.shell("cat runs/latest/nodes/n1/node.log").contains("raft"));
+    assert!(
+        bed.shell("zcat -f runs/latest/faults.jsonl*")
+            .contains("answers as start ")
+    );
     survives("reject,delay,loss,duplicate,reorder,corrupt,rate,hold", 45);
     assert!(bed.finds(&format!(
         "{run} --reads local --nemesis partition:isolate-leader --rate 200"

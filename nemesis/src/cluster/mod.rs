@@ -197,6 +197,11 @@ impl Cluster {
         Ok(Arc::new(Cluster::new(sandbox, names, folders, nodes, network)))
     }
 
+    /// As in `pid 4711`, or for a container `start 2`.
+    pub(crate) fn process_name(&self, node: usize, pid: i32) -> String {
+        format!("{} {pid}", self.node(node).word_for_pid())
+    }
+
     pub(crate) fn new(
         sandbox: &Sandbox,
         names: Vec<String>,

@@ -404,6 +404,10 @@ fn end(child: Option<Child>) {
 }
 
 impl Node for ContainerNode {
+    fn word_for_pid(&self) -> &'static str {
+        "start"
+    }
+
     fn handle(&self, request: Request) -> Result<Response, String> {
         let may_block = |request| {
             Ok(match request {

@@ -34,7 +34,7 @@ pub(super) async fn stop(cluster: &Cluster, nodes: &[usize]) -> Evidence {
     let (began, grace) = (tokio::time::Instant::now(), cluster.grace());
     let mut evidence = Evidence::default();
     for (node, pid) in asked {
-        let who = format!("{} (pid {pid})", cluster.name(node));
+        let who = format!("{} ({})", cluster.name(node), cluster.process_name(node, pid));
         match cluster.wait_for_exit(node, pid, grace).await {
             Some(ProcessState::Killed(exit)) if exit.signal() != Some(9) => {
                 let ms = began.elapsed().as_millis();

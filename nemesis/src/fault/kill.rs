@@ -78,7 +78,7 @@ impl Killed {
         let mut evidence = Evidence::default();
         for &(node, pid) in &self.0 {
             let Some(pid) = pid else { continue };
-            let who = format!("{} (pid {pid})", cluster.name(node));
+            let who = format!("{} ({})", cluster.name(node), cluster.process_name(node, pid));
             match cluster.wait_for_exit(node, pid, EXIT_TIMEOUT).await {
                 Some(ProcessState::Killed(exit)) if exit.signal() == Some(9) => {
                     evidence.note(format!("{who} ended by signal 9 and is gone"));
@@ -126,14 +126,14 @@ pub(super) async fn restart(context: Context, nodes: Vec<usize>) -> Evidence {
     }
     let began = Instant::now();
     for (node, pid) in up {
-        let name = cluster.name(node);
+        let (name, process) = (cluster.name(node), cluster.process_name(node, pid));
         if wait_for_answer(&context, node, pid, began).await {
             let ms = began.elapsed().as_millis();
-            evidence.note(format!("{name} answers as pid {pid} after {ms} ms"));
+            evidence.note(format!("{name} answers as {process} after {ms} ms"));
         } else {
             let state = cluster.status(node);
             evidence.doubt(format!(
-                "{name} (pid {pid}) does not answer: its process is {state}"
+                "{name} ({process}) does not answer: its process is {state}"
             ));
         }
     }

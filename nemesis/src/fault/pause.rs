@@ -48,7 +48,11 @@ async fn heal(context: Context, pids: BTreeMap<usize, i32>) -> Evidence {
     }
     let mut evidence = probe(cluster, kept, false).await;
     for (node, pid) in lost {
-        evidence.note(format!("{} (pid {pid}) was killed meanwhile", cluster.name(node)));
+        evidence.note(format!(
+            "{} ({}) was killed meanwhile",
+            cluster.name(node),
+            cluster.process_name(node, pid)
+        ));
     }
     evidence
 }

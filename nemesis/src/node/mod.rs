@@ -40,6 +40,11 @@ pub(crate) trait Node: fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// What people should call the number that tells its processes apart.
+    fn word_for_pid(&self) -> &'static str {
+        "pid"
+    }
+
     /// Whether it ends with the run.
     fn is_ours(&self) -> bool {
         true
