@@ -23,7 +23,7 @@ function anomalyView(anomaly, strips) {
   const light = (id, on) => { const group = groups.get(id); if (group) group.classList.toggle("lit", on); };
   const label = (id) => {
     const operation = find(id);
-    return operation ? [make("b", {}, operation.label), ` · client ${operation.process}`] : [`operation ${id}`];
+    return operation ? [make("b", {}, operation.label), ` · ${processName(operation.process)}`] : [`operation ${id}`];
   };
   const brief = (id) => { const operation = find(id); return operation ? operation.short : `operation ${id}`; };
 

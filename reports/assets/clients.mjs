@@ -29,7 +29,7 @@ export function drawClients({ svg, x, left }, panel, operations) {
   svg.append(draw("text", { x: left, y: panel.top - 9, "font-size": 12, "font-weight": 600 }, title));
   clients.filter(() => height >= 8).forEach((client, lane) => {
     const place = { x: left - 8, y: panel.top + (lane + 0.8) * height, "text-anchor": "end" };
-    svg.append(draw("text", { ...place, class: "faint", "font-size": Math.min(height, 11) }, `client ${client}`));
+    svg.append(draw("text", { ...place, class: "faint", "font-size": Math.min(height, 11) }, processName(client)));
   });
   for (const i of rows) {
     const node = nameOf(lists.node, operations.node[i]);
@@ -43,7 +43,7 @@ export function drawClients({ svg, x, left }, panel, operations) {
     svg.append(draw("rect", {
       class: `bar ${["ok", "fail"][outcome[i]] ?? "info"}`, click, x: x(begin[i]), y: panel.top + clients.indexOf(process[i]) * height,
       width: Math.max(x(ended(i)) - x(begin[i]), 3), height: height * 0.75,
-    }, draw("title", {}, `client ${process[i]}${node && ` via ${node}`}: ${call}`)));
+    }, draw("title", {}, `${processName(process[i])}${node && ` via ${node}`}: ${call}`)));
   }
   return true;
 }

@@ -32,6 +32,13 @@ function draw(tag, attributes, ...children) {
   return fillIn(document.createElementNS(SVG, tag), attributes, children);
 }
 
+/** A run records the restarts of a store under this number, which is no client's. */
+const RESTARTER = "1000000000";
+
+function processName(process, prefix = "client ") {
+  return String(process) === RESTARTER ? "restarts" : prefix + process;
+}
+
 function counted(count, noun, many) {
   return `${whole(count)} ${count === 1 ? noun : many || `${noun}s`}`;
 }

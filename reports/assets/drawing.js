@@ -2,7 +2,7 @@
 // partial linearization, and the role of each node.
 
 function describe(operation, timed) {
-  const parts = [operation.label, `client ${operation.process}`];
+  const parts = [operation.label, processName(operation.process)];
   if (operation.node) parts.push(`node ${operation.node}`);
   const [from, to] = operation.time;
   if (!timed) parts.push(operation.at[1] === null ? `from event ${operation.at[0]}, never ended` : `event ${operation.at[0]} to ${operation.at[1]}`);
@@ -30,7 +30,7 @@ function anomalyFigure(anomaly, { width, partial, folded, strips, upTo, choose }
   if (core.length === 0) return make("p", { class: "soft small" }, "The operations are not in the history.");
   const processes = anomaly.lanes.filter((process) => !folded || core.some((operation) => operation.process === process));
   const nodes = nodesOf(anomaly, core, strips);
-  const names = [...processes.map((lane) => `client ${lane}`), ...nodes.map((strip) => strip.node)];
+  const names = [...processes.map((lane) => processName(lane)), ...nodes.map((strip) => strip.node)];
   const left = 14 + Math.min(140, Math.max(...names.map((name) => measure(name, 12, 600)), 40));
   const layout = placeMoments(anomaly, core, width, left);
   const total = Math.max(width, layout.right + 12);
@@ -55,7 +55,7 @@ function anomalyFigure(anomaly, { width, partial, folded, strips, upTo, choose }
   for (const [process, lane] of lanes) {
     svg.append(
       draw("line", { class: "axis", x1: 0, x2: total, y1: lane.end, y2: lane.end }),
-      draw("text", { x: 10, y: lane.bar + 12, "font-size": 12, "font-weight": lane.main ? 600 : 400, class: `lane ${lane.main ? "" : "faint"}` }, `client ${process}`),
+      draw("text", { x: 10, y: lane.bar + 12, "font-size": 12, "font-weight": lane.main ? 600 : 400, class: `lane ${lane.main ? "" : "faint"}` }, processName(process)),
     );
   }
   const bars = new Map();

@@ -4,6 +4,7 @@ declare function make<K extends keyof HTMLElementTagNameMap>(tag: K, attributes:
 declare function draw(tag: string, attributes: object, ...children: unknown[]): SVGElement;
 declare function visible(text: string): string;
 declare function counted(count: number, noun: string): string;
+declare function processName(process: number): string;
 declare function whole(count: number): string;
 declare function clock(seconds: number): string;
 declare function clamp(value: number, low: number, high: number): number;

@@ -17,7 +17,7 @@ function fillOperation(operations, cells, i) {
   const texts = [
     meta.timed ? clock(begin[i], digits) : whole(begin[i]),
     outcome[i] === 3 ? "" : meta.timed ? ((end[i] - begin[i]) * 1000).toFixed(digits - 3) : whole(end[i] - begin[i]),
-    String(operations.process[i]), nameOf(lists.node, operations.node[i]), lists.f[operations.f[i]], nameOf(lists.key, operations.key[i]), actText(operations, i),
+    processName(operations.process[i], ""), nameOf(lists.node, operations.node[i]), lists.f[operations.f[i]], nameOf(lists.key, operations.key[i]), actText(operations, i),
     OUTCOMES[outcome[i]],
   ];
   cells.forEach((cell, place) => { cell.textContent = visible(texts[place]); });
@@ -51,7 +51,7 @@ function matches(operations, wanted, i) {
   if (wanted.keys !== null && wanted.keys[key[i]] === 0) return false;
   if (wanted.from !== null && (outcome[i] === 3 ? false : end[i] < wanted.from)) return false;
   if (wanted.to !== null && begin[i] > wanted.to) return false;
-  if (wanted.process !== null && String(process[i]) !== wanted.process) return false;
+  if (wanted.process !== null && processName(process[i], "") !== wanted.process) return false;
   if (wanted.step && !wanted.step.test(actText(operations, i))) return false;
   if (wanted.text === "") return true;
   const { lists } = operations;
@@ -176,7 +176,7 @@ function operationDetail(operations, i) {
   const { lists, meta, begin, end, outcome } = operations;
   const id = operations.ids ? operations.ids[i] : i;
   const facts = [
-    ["operation", whole(id)], ["client", String(operations.process[i])], ["node", nameOf(lists.node, operations.node[i])],
+    ["operation", whole(id)], ["client", processName(operations.process[i], "")], ["node", nameOf(lists.node, operations.node[i])],
     ["request", `${lists.f[operations.f[i]]} ${nameOf(lists.key, operations.key[i])} ${operations.input.kind[i] === NULL ? "" : valueText(operations, operations.input, i)}`],
     ["outcome", OUTCOMES[outcome[i]]], ["response", outcome[i] === 0 ? valueText(operations, operations.output, i) : ""],
     ["saw", outcome[i] === 0 || operations.output.kind[i] === NULL || operations.output.kind[i] === SAME ? "" : valueText(operations, operations.output, i)], ["error", nameOf(lists.error, operations.error[i])],

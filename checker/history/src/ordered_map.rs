@@ -10,6 +10,18 @@ use crate::object::ORDERED_MAP;
 pub const RESTART: &str = "restart";
 /// The same after a clean close.
 pub const REOPEN: &str = "reopen";
+/// The process number under which a run records both. No client gets that far.
+#[doc(hidden)]
+pub const RESTARTER: u64 = 1_000_000_000;
+
+/// What people call a process: `client 4`, or `restarts` for [`RESTARTER`].
+#[doc(hidden)]
+pub fn process_name(process: u64) -> String {
+    match process {
+        RESTARTER => "restarts".to_owned(),
+        client => format!("client {client}"),
+    }
+}
 /// Makes a call that must change nothing. Its parameter `call` is the user's name for it.
 pub const MAINTAIN: &str = "maintain";
 

@@ -90,7 +90,7 @@ impl Involved {
 /// On a line: `client 2 (via n1): read x -> 100, 0.020 s to 0.060 s`.
 impl fmt::Display for Involved {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "client {}", self.process)?;
+        f.write_str(&partita_history::ordered_map::process_name(self.process))?;
         if let Some(node) = &self.node {
             write!(f, " (via {node})")?;
         }

@@ -124,6 +124,8 @@ fn a_life_that_goes_wrong_shrinks_to_its_calls_and_the_variable_that_matters() {
     }
     let report = fs::read_to_string(shrunk["report"].as_str().unwrap()).unwrap();
     assert!(report.contains("the first start has mistake=skips-deletes"));
+    let drawing = fs::read_to_string(run.join("small-run/anomaly.svg")).unwrap();
+    assert!(drawing.contains(">restarts<"), "{drawing}");
     let cause = fs::read_to_string(run.join("small-run/cause.json")).unwrap();
     assert_documented("cause.json", &serde_json::from_str(&cause).unwrap());
     let original = fs::read_to_string(run.join("report.html")).unwrap();

@@ -120,7 +120,13 @@ fn bars(
     for (lane, process) in layout.lanes.iter().enumerate() {
         let y = TOP + LANE * (lane + 1) as f64 - 8.0;
         let _ = writeln!(out, "<path class=\"line\" d=\"M0 {y}H{width}\"/>");
-        text(out, "strong", 14.0, y - 13.0, &format!("client {process}"));
+        text(
+            out,
+            "strong",
+            14.0,
+            y - 13.0,
+            &partita_history::ordered_map::process_name(*process),
+        );
     }
     for (id, operation) in operations {
         let (x1, x2, y) = layout.place(operation);

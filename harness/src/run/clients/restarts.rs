@@ -5,14 +5,11 @@
 
 use std::sync::Arc;
 
-use partita_history::ordered_map::{BYPASS_LOG, RESTART};
+use partita_history::ordered_map::{BYPASS_LOG, RESTART, RESTARTER};
 use partita_history::{EventType, OpEvent, Value};
 use partita_nemesis::Cluster;
 
 use crate::plan::Plan;
-
-/// The process number under which restarts are recorded. No client gets that far.
-const RESTARTER: u64 = 1_000_000_000;
 
 pub(crate) struct Restarts {
     cluster: Arc<Cluster>,
