@@ -260,12 +260,20 @@ fn why(run: &Run) -> Vec<String> {
     why
 }
 
+/// Stored runs have the older name of `list`, which people would take for the model of transactions.
+fn workload(run: &Run) -> String {
+    match run.summary.workload.as_str() {
+        "list-append" => "list".to_owned(),
+        name => name.to_owned(),
+    }
+}
+
 fn brief(run: &Run) -> Vec<String> {
     let summary = &run.summary;
     let nodes = summary.nodes.len() as u64;
     let brief = [
         Some(summary.target.clone()),
-        Some(summary.workload.clone()),
+        Some(workload(run)),
         summary
             .defect
             .as_ref()
@@ -328,7 +336,7 @@ fn facts(run: &Run) -> Vec<(&str, String)> {
     let mut facts = vec![
         ("run", summary.run.clone()),
         ("target", summary.target.clone()),
-        ("workload", summary.workload.clone()),
+        ("workload", workload(run)),
         (
             "deliberate bug",
             summary.defect.clone().unwrap_or_else(|| "none".to_owned()),

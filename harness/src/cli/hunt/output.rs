@@ -13,7 +13,7 @@ use super::super::shrink;
 use super::super::terminal::is_verbose;
 use super::units::counted;
 use crate::os::own_executable::command;
-use crate::registry::name_lookup::is_sql;
+use crate::registry::name_lookup::{is_sql, spelling};
 use crate::search::hunt::Hunt;
 use crate::search::hunt::coverage::ObservationKind;
 use crate::search::hunt::run_episodes::Episode;
@@ -105,7 +105,10 @@ pub(super) fn line(corpus: &Corpus, passed: Duration, episode: &Episode<'_>, has
             let parts = [
                 Some(verdict.to_string()),
                 schedule.theme.as_ref().map(|it| format!("strategy {it}")),
-                schedule.workload.as_ref().map(|it| format!("workload {it}")),
+                schedule
+                    .workload
+                    .as_ref()
+                    .map(|it| format!("workload {}", spelling("workloads", it))),
                 has_replicas.then(|| counted(schedule.nodes as u64, "node")),
                 (!faults.is_empty()).then(|| faults.join(", ")),
                 (is_verbose() && has_replicas).then(|| counted(*new as u64, "new observation")),

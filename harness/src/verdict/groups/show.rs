@@ -75,7 +75,7 @@ impl Case {
         printable(&format!(
             "{}, in workload {}: {needs}",
             self.name(),
-            self.workload
+            crate::registry::name_lookup::spelling("workloads", &self.workload)
         ))
         .into_owned()
     }

@@ -265,3 +265,16 @@ fn news_come_first_with_a_rate_and_a_link_to_the_finding() {
         assert!(page.contains(part), "{part}: {page}");
     }
 }
+
+#[test]
+fn a_finding_names_its_workload_as_the_user_does() {
+    let found = Case {
+        workload: "list-append".into(),
+        ..case("lost write", "kill")
+    };
+    assert!(
+        found.headline().contains("in workload list: "),
+        "{}",
+        found.headline()
+    );
+}

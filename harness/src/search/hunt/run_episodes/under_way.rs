@@ -6,6 +6,7 @@ use partita_checker::Verdict;
 use partita_generator::hunt::rota::Lasted;
 
 use super::{Hunting, Planned, REPLAY, Ran};
+use crate::registry::name_lookup::spelling;
 use crate::search::hunt::busy_machine;
 use crate::verdict::EndReason;
 
@@ -43,7 +44,7 @@ impl Hunting<'_> {
         let name = match &planned.schedule.theme {
             Some(theme) => theme,
             None if planned.number == REPLAY => "an earlier finding",
-            None => planned.plan.workload.name(),
+            None => spelling("workloads", planned.plan.workload.name()),
         };
         let UnderWay { episodes, begun } = &mut self.under_way;
         *begun += 1;
