@@ -4,6 +4,7 @@ Usage: server.py ADDRESS PEER_ADDRESS DIRECTORY BATCH_BYTES PEER...
 """
 
 import json
+import os
 import sys
 import zlib
 from collections.abc import Callable
@@ -20,6 +21,7 @@ from urllib.parse import unquote
 import pysyncobj  # type: ignore[import-not-found]
 
 ADDRESS, PEER_ADDRESS, DIRECTORY, BATCH_BYTES, *PEERS = sys.argv[1:]
+TRACE = os.environ.get("PARTITA_TRACE")
 PARTNER = "partner_node_status_server_"
 TICK_SECONDS = 0.02
 TIMEOUT_SECONDS = 2
@@ -58,6 +60,31 @@ class Registers(pysyncobj.SyncObjConsumer):  # type: ignore[misc]
         # A node loads its own snapshot before it knows a leader.
         if raft.getStatus()["leader"] is not None:
             self.snapshots_installed += 1
+
+
+def trace(kind: str, **members: object) -> None:
+    if TRACE:
+        event = {"n": PEER_ADDRESS, "node": os.environ["PARTITA_NODE"], "e": kind, **members}
+        with open(TRACE, "ab", buffering=0) as file:
+            file.write(json.dumps(event).encode() + b"\n")
+
+
+class TracedTransport(pysyncobj.transport.TCPTransport):  # type: ignore[misc]
+    """Reports each message before it leaves."""
+
+    def send(self, node: Any, message: dict[str, Any]) -> Any:
+        match message:
+            case {"type": "request_vote", "term": term}:
+                trace("ask", term=term, last=[message["last_log_index"], message["last_log_term"]])
+            case {"type": "response_vote", "term": term}:
+                trace("grant", term=term, to=node.id)
+            case {"type": "append_entries", "term": term, "entries": batch} if batch and message["prevLogIdx"]:
+                entries = [[index, its_term, zlib.crc32(command)] for command, index, its_term in batch]
+                prev = [message["prevLogIdx"], message["prevLogTerm"]]
+                trace("propose", term=term, commit=message["commit_index"], prev=prev, entries=entries)
+            case {"type": "append_entries", "term": term}:
+                trace("propose", term=term, commit=message["commit_index"])
+        return super().send(node, message)
 
 
 def submit(call: Callable[..., None], *arguments: str) -> tuple[int, str]:
@@ -152,7 +179,7 @@ settings = pysyncobj.SyncObjConf(
     journalFile=f"{DIRECTORY}/log",
     useFork=False,
 )
-raft = pysyncobj.SyncObj(PEER_ADDRESS, PEERS, settings, consumers=[registers])
+raft = pysyncobj.SyncObj(PEER_ADDRESS, PEERS, settings, consumers=[registers], transportClass=TracedTransport)
 status = tick()
 host, port = ADDRESS.rsplit(":", 1)
 Thread(target=Server((host, int(port)), Handler).serve_forever, daemon=True).start()
