@@ -1,5 +1,5 @@
 # Hunts in your system every night. Copy this to .github/workflows/partita.yml, and fill in `env` and the step "Build your system".
-# The manual is Partita's docs/reference/matrix.md.
+# The manual is Partita's docs/nightly/ci.md.
 name: partita
 
 on:

@@ -1,5 +1,5 @@
 # Hunts in your system every night. Copy this into .gitlab-ci.yml, fill in `variables`, and create a pipeline schedule.
-# The manual is Partita's docs/reference/matrix.md.
+# The manual is Partita's docs/nightly/ci.md.
 partita:
   image: debian:12
   timeout: 2h

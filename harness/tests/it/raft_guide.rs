@@ -1,5 +1,7 @@
-//! docs/cluster/consensus.md: its commands lead from a bug of PySyncObj to a hunt that passes, and `partita new` writes a definition of its form.
+//! The manual's chapters on PySyncObj: their commands lead from a bug to a hunt that passes, and `partita new` writes a definition of
+//! their form.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -17,8 +19,25 @@ const SUPPRESSIONS: &str = "myraft/myraft.known.toml";
 const MILD_HUNT: &str = "--json --jobs 1 --shrink-time 0s --nemesis snapshot --max-outage 10m \
                          --nodes 3 --rate 50 --concurrency 10";
 
+const CHAPTERS: [&str; 6] = [
+    "docs/cluster/connect.md",
+    "docs/cluster/consensus.md",
+    "docs/cluster/faults.md",
+    "docs/cluster/trace.md",
+    "docs/nightly/hunt.md",
+    "docs/nightly/known-bugs.md",
+];
+
+/// The chapters as one page, with only the commands that concern the example.
 fn guide() -> Page {
-    Page::read(&root().join("docs/cluster/consensus.md"))
+    let mut guide = Page::default();
+    for chapter in CHAPTERS {
+        let page = Page::read(&root().join(chapter));
+        guide.commands.extend(page.commands);
+        guide.samples.extend(page.samples);
+    }
+    guide.commands.retain(|line| line.contains("myraft"));
+    guide
 }
 
 fn definition() -> String {
@@ -110,20 +129,37 @@ fn the_commands_find_a_bug_and_pass_once_it_is_suppressed() {
         );
     }
     fs::write(home.join(SUPPRESSIONS), guide.sample(SUPPRESSIONS).unwrap()).unwrap();
-    for finding in findings(home, last_hunt, 0) {
+    // A retry must not continue the hunt before it.
+    for finding in findings(home, &last_hunt.replace(" --dir hunt", ""), 0) {
         assert_eq!(finding["status"], "known", "{finding:#}");
     }
 }
 
 #[test]
 fn the_guide_shows_the_whole_definition() {
-    let samples = guide().samples.into_iter();
-    let parts = samples.filter(|(language, text)| language == "toml" && !text.contains(SUPPRESSIONS));
-    let shown: String = parts.map(|(_, text)| text).collect();
-    assert_eq!(
-        shown.parse::<toml::Table>().unwrap(),
-        definition().parse::<toml::Table>().unwrap()
-    );
+    let mut shown = BTreeMap::<String, toml::Table>::new();
+    for (_, text) in guide().samples {
+        if let Some(part) = text.strip_prefix("# myraft/myraft.toml\n") {
+            for (name, keys) in tables(part) {
+                shown.entry(name).or_default().extend(keys);
+            }
+        }
+    }
+    assert_eq!(shown, tables(&definition()));
+}
+
+fn tables(text: &str) -> BTreeMap<String, toml::Table> {
+    toml::from_str(text).unwrap()
+}
+
+#[test]
+fn the_python_in_the_guide_is_that_of_the_example() {
+    let server = fs::read_to_string(root().join("harness/examples/pysyncobj/server.py")).unwrap();
+    let guide = guide();
+    let samples = guide.samples.iter().filter(|(language, _)| language == "python");
+    for line in samples.flat_map(|(_, text)| text.lines()) {
+        assert!(server.contains(line), "{line}");
+    }
 }
 
 /// The headers of a definition's tables, from `[status]` on.
