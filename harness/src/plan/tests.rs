@@ -333,6 +333,10 @@ fn the_commands_in_the_reports_of_findings_give_plans() {
     let findings = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/real-bugs");
     for folder in list(&findings) {
         for report in list(&folder).filter(|it| it.extension().is_some_and(|it| it == "md")) {
+            // A README's commands need installed systems, so `doc_commands` has them.
+            if report.ends_with("README.md") {
+                continue;
+            }
             let text = std::fs::read_to_string(&report).unwrap().replace("\\\n", " ");
             let Some((_, command)) = text.split_once("partita run ") else {
                 assert!(

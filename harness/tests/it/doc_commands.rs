@@ -23,6 +23,7 @@ const NOT_RUN: &[(&str, &str)] = &[
     ("cargo +nightly fuzz", "it needs another compiler"),
     ("./etcd-3", "it needs releases of etcd that Debian doesn't have"),
     ("./apache-zookeeper-", "it needs ZooKeeper's own archive"),
+    ("myraft", "`raft_guide` runs it"),
     ("partita serve", "it never ends; `serving` tests it"),
     ("--attach ", "it needs a cluster that runs; `attached` tests it"),
     ("--hosts ", "it needs other machines; `hosts` tests it"),
@@ -276,8 +277,8 @@ fn commands_in_the_docs_work_as_they_stand() {
     let programs = tempfile::tempdir().unwrap();
     symlink(env!("CARGO_BIN_EXE_partita"), programs.path().join("partita")).unwrap();
     let mut pages = crate::support::manual_pages();
-    // `raft_guide` runs the commands of this page, with its hunts.
-    pages.retain(|page| !page.ends_with("docs/cluster/consensus.md"));
+    let stories = crate::doc_links::files(&root().join("harness/examples/real-bugs"), &["md"]);
+    pages.extend(stories.into_iter().filter(|page| page.ends_with("README.md")));
     pages.extend(["README.md", "CONTRIBUTING.md"].map(|name| root().join(name)));
     let failures: Vec<String> = std::thread::scope(|scope| {
         let tried = pages.iter().map(|page| {
