@@ -162,6 +162,10 @@ impl Event {
             Ack | Commit | Members if self.last.is_none() => "`last`",
             Members if self.voters.is_none() => "`voters`",
             Apply if self.entry.is_none() => "`entry`",
+            // 0 is where an empty log ends, so a node that applies it would seem to apply an entry twice.
+            Apply if self.entries().iter().any(|it| it.index == 0) => {
+                "an index above 0, so a log that begins at 0 needs 1 more in every index"
+            }
             Capture if self.index.is_none() => "`index`",
             _ => return None,
         })

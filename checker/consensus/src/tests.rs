@@ -161,6 +161,12 @@ fn a_torn_line_ends_the_check_unless_it_is_the_last() {
 }
 
 #[test]
+fn a_log_that_begins_at_0_is_refused() {
+    let report = report(&lines("a apply entry=[0,1,5] after=0"));
+    assert!(report.malformed.unwrap().1.contains("above 0"));
+}
+
+#[test]
 fn no_number_is_too_large_or_too_small() {
     let whole =
         after_beginning("b capture index=2; b stored snapshot=[2,2] delete=[1,2] voters=['a']").concat();
