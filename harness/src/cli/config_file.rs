@@ -1,7 +1,7 @@
 //! Defaults that users set: the folder of runs in `PARTITA_RUNS_DIR`, and options of commands in `partita.toml`:
 //!
 //! ```toml
-//! runs-dir = "/data/runs"     # for commands that have --runs-dir; the environment beats it
+//! runs-dir = "/data/runs"     # for runs and hunts; the environment beats it
 //!
 //! [run]
 //! target = "etcd"
@@ -31,6 +31,8 @@ const FILE: &str = "partita.toml";
 const VARIABLE: &str = "PARTITA_RUNS_DIR";
 /// The default folder of runs.
 const RUNS: &str = "runs";
+/// Scripts look for the results of these commands in `runs`, whatever folder is set for all others. Only their own option moves them.
+const STAY_IN_RUNS: [&str; 3] = ["matrix", "merge", "simulate"];
 
 /// The user's defaults.
 #[derive(Default)]
@@ -77,7 +79,12 @@ impl Defaults {
             let table = file.table()?;
             for (name, value) in table.get_ref() {
                 if let DeValue::Table(options) = value.get_ref() {
-                    command = file.of_command(command, name, options, self.runs.is_some())?;
+                    command = file.of_command(
+                        command,
+                        name,
+                        options,
+                        self.runs.is_some() && !STAY_IN_RUNS.contains(&name.get_ref().as_ref()),
+                    )?;
                 } else if is(name.get_ref(), "runs-dir") {
                     let path = value.get_ref().as_str();
                     let path = path.ok_or_else(|| file.error(value.span(), "`runs-dir` must be a path"))?;
@@ -100,7 +107,10 @@ impl Defaults {
             });
         let words = words.collect();
         Ok((
-            command.mut_subcommands(|its| its.mut_args(|arg| placed(arg, &runs))),
+            command.mut_subcommands(|its| match STAY_IN_RUNS.contains(&its.get_name()) {
+                true => its,
+                false => its.mut_args(|arg| placed(arg, &runs)),
+            }),
             words,
         ))
     }

@@ -196,13 +196,13 @@ fn every_command_that_stores_runs_obeys_the_folder_of_runs() {
         &["merge", "shard"],
     ] {
         let by_flag = user.command("a", words).args(["--runs-dir", "taken"]).output();
-        let by_variable = user.command("a", words).env("PARTITA_RUNS_DIR", "taken").output();
-        for output in [by_flag, by_variable] {
-            let text = printed(&output.unwrap());
-            assert!(text.contains("taken/"), "{words:?}: {text}");
-        }
+        let text = printed(&by_flag.unwrap());
+        assert!(text.contains("taken/"), "{words:?}: {text}");
     }
     assert!(!user.0.path().join("a/runs").exists());
+    let mut released = user.command("a", &["simulate", "raft", "--seed", "1", "--report"]);
+    released.env("PARTITA_RUNS_DIR", "taken").output().unwrap();
+    assert!(user.0.path().join("a/runs/latest/report.html").is_file());
 }
 
 #[test]
