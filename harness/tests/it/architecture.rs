@@ -431,7 +431,7 @@ const CYCLES: &[(&str, &str, &str)] = &[
     ),
     (
         "target-adapters/interface",
-        "administrator command_fault target target_facts upgrade_support",
+        "administrator command_fault procedures target target_facts upgrade_support",
         "they are one interface: `Target` returns these types, whose released methods take a `Target` or its `Program`",
     ),
 ];

@@ -145,8 +145,10 @@ fn passed(target: &str, fault: &str) -> Output {
 #[test]
 #[ignore = "second tier: another system"]
 fn etcd_survives_each_procedure() {
-    if ["etcd", "etcdctl"].iter().any(|it| which::which(it).is_err()) {
-        partita_skip::skip_without("etcd (apt-get install etcd-server etcd-client)", false);
+    if partita_skip::skip_without(
+        "etcd (apt-get install etcd-server etcd-client)",
+        ["etcd", "etcdctl"].iter().all(|it| which::which(it).is_ok()),
+    ) {
         return;
     }
     for fault in ["restore", "new-cluster:leader", "lost-disk:one"] {
@@ -162,8 +164,7 @@ fn etcd_survives_each_procedure() {
 #[test]
 #[ignore = "second tier: another system"]
 fn a_definition_forces_a_new_cluster_without_a_wrapper() {
-    if which::which("etcd").is_err() {
-        partita_skip::skip_without("etcd (apt-get install etcd-server)", false);
+    if partita_skip::skip_without("etcd (apt-get install etcd-server)", which::which("etcd").is_ok()) {
         return;
     }
     let definition = root().join("target-adapters/definitions/etcd-gateway.toml:members");
@@ -173,8 +174,10 @@ fn a_definition_forces_a_new_cluster_without_a_wrapper() {
 #[test]
 #[ignore = "second tier: another system"]
 fn zookeeper_replaces_its_leader() {
-    if !std::path::Path::new("/usr/share/java/zookeeper.jar").exists() {
-        partita_skip::skip_without("ZooKeeper (apt-get install zookeeper)", false);
+    if partita_skip::skip_without(
+        "ZooKeeper (apt-get install zookeeper)",
+        std::path::Path::new("/usr/share/java/zookeeper.jar").exists(),
+    ) {
         return;
     }
     passed("zookeeper", "membership:remove-leader");

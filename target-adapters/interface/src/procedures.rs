@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::panic::RefUnwindSafe;
 use std::path::Path;
 
-use crate::{Node, ProcessEnv, Program};
+use crate::{Node, ProcessEnv};
 
 /// The procedures that a target has.
 #[derive(Clone, Copy, Debug, Default)]
@@ -27,7 +27,7 @@ pub enum ProcedureStep {
 
 /// Where a step is taken.
 pub struct StepPlace<'a> {
-    pub program: &'a Program,
+    pub program: &'a Path,
     pub cluster: &'a [Node],
     pub node: &'a Node,
     pub data: &'a Path,

@@ -25,7 +25,7 @@ fn tool(server: &Path, names: &[&str]) -> Result<PathBuf, String> {
 impl ProcedureCommands for EtcdProcedures {
     fn of_step(&self, step: ProcedureStep, place: &StepPlace<'_>) -> Result<Vec<StepCommand>, String> {
         let command = |names: &[&str], arguments: &[&str]| {
-            let mut words = vec![tool(&place.program.path, names)?.display().to_string()];
+            let mut words = vec![tool(place.program, names)?.display().to_string()];
             words.extend(arguments.iter().map(|&it| it.to_owned()));
             Ok::<_, String>((words, ProcessEnv::default()))
         };

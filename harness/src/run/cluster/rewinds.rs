@@ -38,7 +38,7 @@ impl Rewinder for Operator {
             .as_ref()
             .filter(|_| self.cluster.keeps_other_program(node));
         let place = StepPlace {
-            program: upgraded.unwrap_or(&programs.first),
+            program: &upgraded.unwrap_or(&programs.first).path,
             cluster: &nodes,
             node: &nodes[node],
             data: &launcher.data(node),
