@@ -17,7 +17,7 @@ use std::time::Duration;
 use client::ZooKeeperClient;
 use members::{Reconfigurer, ServerIds};
 use partita_history::object::REGISTER;
-use partita_target::{ClusterOptions, EventLogs, SnapshotEvidence};
+use partita_target::{ClusterOptions, EventLogs, MemberFacts, SnapshotEvidence};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::client_skeleton::{Driver, within};
@@ -52,7 +52,10 @@ impl Target for ZooKeeper {
         takes_padded_values: true,
         reads_locally: true,
         administers: &[Capability::Members],
-        named_faults: &["membership"],
+        named_faults: &["membership", "lost-disk"],
+        // A server stores the members that it hears of, and refuses to start again unless it is among them (`QuorumPeer.start`).
+        ends_when_removed: true,
+        members: MemberFacts { starts_after_add: true, ..MemberFacts::default() },
         // Leaders are elected over a port of their own.
         needs_own_addresses: true,
         snapshot_evidence: Some(SnapshotEvidence::Log("Getting a snapshot from leader")),
@@ -120,14 +123,11 @@ impl Target for ZooKeeper {
         &self,
         program: &Program,
         _: &Options,
-        cluster: &[Node],
-        node: &Node,
+        _: &[Node],
+        _: &Node,
         data: &Path,
-        start: Start,
+        _: Start,
     ) -> Vec<String> {
-        if let Some(ids) = self.ids.as_ref().filter(|_| start == Start::Joining) {
-            ids.renew(index(cluster, node), cluster.len());
-        }
         let java = executable::java(&program.path);
         let words = std::iter::once(java.get_program()).chain(java.get_args());
         let mut command: Vec<String> = words.map(|word| word.to_string_lossy().into_owned()).collect();

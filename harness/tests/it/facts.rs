@@ -149,7 +149,7 @@ fn a_wrapper_with_the_older_methods_has_the_targets_facts() {
         (expected.takes_padded_values, expected.stages) = (false, None);
         (expected.url, expected.least_nodes) = (None, 1);
         (expected.has_client_program, expected.election_log) = (false, None);
-        expected.event_logs = Default::default();
+        (expected.event_logs, expected.procedures, expected.named_faults) = Default::default();
         (
             expected.has_monotonic_status,
             expected.has_durable_term,

@@ -24,7 +24,7 @@ impl ServerIds {
         lock(&self.0).get(&node).copied().unwrap_or(node + 1)
     }
 
-    pub(super) fn renew(&self, node: usize, nodes: usize) {
+    fn renew(&self, node: usize, nodes: usize) {
         let mut ids = lock(&self.0);
         let highest = ids.values().copied().max().unwrap_or(nodes);
         ids.insert(node, highest + 1);
@@ -101,7 +101,13 @@ impl Administrator for Reconfigurer {
             Change::Add(node) => {
                 Box::pin(self.reconfigure(Some(self.ids.dynamic_line(&self.cluster, node)), None))
             }
-            Change::Remove(node) => Box::pin(self.reconfigure(None, Some(self.ids.of(node).to_string()))),
+            Change::Remove(node) => Box::pin(async move {
+                let changed = self.reconfigure(None, Some(self.ids.of(node).to_string())).await;
+                if changed == Changed::Done {
+                    self.ids.renew(node, self.cluster.len());
+                }
+                changed
+            }),
             Change::Transfer(_) | Change::Snapshot(_) => {
                 Box::pin(async { Changed::Rejected("the target has no such call".into()) })
             }

@@ -111,7 +111,7 @@ pub(super) fn check(rewinds: &[Rewind], history: &History) -> Option<CheckOutcom
             FAULTS.contains(&&*it.f) && it.value.phase == FaultPhase::Healed && it.time >= last.switch.start
         });
         return Some(CheckOutcome::Undecided(format!(
-            "nothing after {} is judged, since a procedure began then that may or may not have taken effect: {}",
+            "no operation after {} is judged, since a procedure began then that may or may not have taken effect: {}",
             clock(last.switch.start, 1),
             healed.map_or("it did not end".into(), |it| printable(&it.value.evidence))
         )));
