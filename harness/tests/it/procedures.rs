@@ -1,6 +1,7 @@
 //! What operators do: restores, forced new clusters, new disks and rollbacks.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::process::Output;
 
 use crate::longer_runs::{exited_with, until_enough};
@@ -107,6 +108,44 @@ fn a_step_that_fails_shows_its_command_and_output_and_convicts_nobody() {
         run.contains("`cp no-such-backup") && run.contains("cp: "),
         "{run}"
     );
+}
+
+#[test]
+fn a_definition_loses_a_disk_and_rolls_an_upgrade_back() {
+    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let definition = DEFINITION.replace("{port} {data}", "{port} {shared}").replace(
+        "change = {",
+        "change = { survives_lost_disk = true, rolls_back = true,",
+    );
+    let schedule = "schedule = [{ faults = ['lost-disk:n2'], at_ms = 500, for_ms = 200 }, \
+                    { faults = ['upgrade:n1'], at_ms = 500, for_ms = 200 }]";
+    for (name, text) in [
+        ("server.py", &*format!("print('started', flush=True){SERVER}")),
+        ("kv.toml", &definition),
+        ("s.toml", schedule),
+        ("newer", "#!/bin/sh\necho newer\nexec python3 \"$@\"\n"),
+    ] {
+        fs::write(home.path().join(name), text).unwrap();
+    }
+    fs::set_permissions(home.path().join("newer"), PermissionsExt::from_mode(0o755)).unwrap();
+    until_enough(|factor| {
+        let line = format!(
+            "run kv.toml --nodes 3 --binary-b ./newer --schedule s.toml --time-limit {}s",
+            5 * factor
+        );
+        exited_with(
+            0,
+            partita(&Vec::from_iter(line.split(' ')))
+                .current_dir(home.path())
+                .output()
+                .unwrap(),
+        )
+    });
+    let read = |name| fs::read_to_string(home.path().join("runs/latest").join(name)).unwrap();
+    let log = read("nodes/n1/node.log");
+    let starts = Vec::from_iter(log.lines().filter(|it| ["started", "newer"].contains(it)));
+    assert_eq!(starts, ["started", "newer", "started", "started"]);
+    assert!(read("faults.jsonl").contains("n2 has lost"));
 }
 
 fn passed(target: &str, fault: &str) -> Output {

@@ -107,9 +107,13 @@ impl Launcher {
         node: usize,
         start: Start,
     ) -> anyhow::Result<CommandSpec> {
-        let (options, nodes) = (&self.programs.options, &lock(&self.current_nodes).clone());
+        let (mut options, nodes) = (self.programs.options.clone(), &lock(&self.current_nodes).clone());
+        // A definition keeps the program of its own command, unless the options name one.
+        if program.path != self.programs.first.path {
+            options.binary = Some(program.path.clone());
+        }
         let data = self.data(node);
-        let command = target.command(program, options, nodes, &nodes[node], &data, start);
+        let command = target.command(program, &options, nodes, &nodes[node], &data, start);
         let [program, arguments @ ..] = command.as_slice() else {
             bail!("the target has no command")
         };

@@ -22,6 +22,8 @@ mod stall_requests;
 mod supervised;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::File;
+use std::io::Read;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -352,8 +354,8 @@ fn kill(process: &Process, disk: Option<&Arc<Disk>>) -> Option<i32> {
     pid
 }
 
-/// Whether the kernel reports this command for the process. For a script, the executable is the interpreter, and the script's
-/// path is an argument.
+/// Whether the kernel reports this command for the process. A script counts while its process lives, since it may have
+/// replaced itself with any program.
 fn runs(pid: i32, command: &CommandSpec) -> bool {
     let line = procfs::command(pid);
     let program = command.program.to_string_lossy();
@@ -363,6 +365,15 @@ fn runs(pid: i32, command: &CommandSpec) -> bool {
     };
     line.ends_with(&command.args.join(" "))
         && (line.split(' ').any(|word| word == program) || is_executable())
+        || is_script(&command.program)
+}
+
+fn is_script(program: &Path) -> bool {
+    let (file, mut start) = (
+        which::which(program).ok().and_then(|it| File::open(it).ok()),
+        [0; 2],
+    );
+    file.is_some_and(|mut it| it.read_exact(&mut start).is_ok()) && start == *b"#!"
 }
 
 /// Blocks until the condition holds. False on timeout.
