@@ -72,13 +72,10 @@ impl ReplicaProgress {
         self.nodes.iter().all(|node| matches!(node.position, Ok(1..)))
     }
 
-    /// The position that all nodes have, if that is past 0.
-    pub(crate) fn common(&self) -> Option<u64> {
-        let furthest = self.furthest().filter(|&it| it > 0)?;
-        self.nodes
-            .iter()
-            .all(|node| node.position == Ok(furthest))
-            .then_some(furthest)
+    /// The position of each node, if every one is past 0.
+    pub(crate) fn positions(&self) -> Option<Vec<u64>> {
+        let of = |node: &Replica| node.position.clone().ok().filter(|&it| it > 0);
+        self.nodes.iter().map(of).collect()
     }
 
     /// The nodes that were never past 0, although another was. Nobody can tell whether they have caught up.

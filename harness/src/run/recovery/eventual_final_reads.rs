@@ -143,13 +143,13 @@ impl Rounds {
     }
 
     /// Repeats rounds until the nodes have converged, or have shown nothing new for as long as `patience`. `is_complete` says
-    /// whether the history so far lacks nothing. `position` is the one that all nodes report, if there is one. Returns the number
+    /// whether the history so far lacks nothing. `positions` are those of the nodes, if all report one. Returns the number
     /// of rounds, and how they ended.
     async fn repeat(
         &self,
         patience: Duration,
         mut is_complete: impl AsyncFnMut() -> bool,
-        position: impl Fn() -> Option<u64>,
+        positions: impl Fn() -> Option<Vec<u64>>,
     ) -> (u32, End) {
         let start = Instant::now();
         let (mut before, mut changed, mut looks_converged) = (None, start, false);
@@ -169,11 +169,12 @@ impl Rounds {
             } else if looks_converged {
                 return (rounds, End::Converged(changed - start));
             }
-            // Reads that mix replicas which differ give new answers for ever, although no node has anything left to apply.
-            let stands = (position(), seen.1);
-            if stood.replace(stands) != Some(stands) || stands.0.is_none() {
+            // Reads that mix replicas which differ give new answers for ever, although no node applies anything.
+            let stands = (positions(), seen.1);
+            if stands.0.is_none() || stood.as_ref() != Some(&stands) {
                 progressed = lock(&self.0).progressed;
             }
+            stood = Some(stands);
             // The round that decides must have begun after the time was up, or a node would get less than it is owed.
             let end = match progressed > began {
                 true => (began - start >= patience.saturating_mul(CHANGING_FACTOR)).then_some(End::Changing),
@@ -309,7 +310,7 @@ pub(crate) async fn wait(run: &RunContext<'_>, live: &LiveCluster, rounds: &Roun
             is_complete(run)
         };
         rounds
-            .repeat(patience, is_complete, || live.status.progress().common())
+            .repeat(patience, is_complete, || live.status.progress().positions())
             .await
     };
     let idle_rate = (sent() - agreed.1) as f64 / agreed.0.elapsed().max(PAUSE_MAX).as_secs_f64();
@@ -387,7 +388,7 @@ mod tests {
             }
         };
         let (count, end) = tokio::select! {
-            ended = rounds.repeat(patience, async || last.get() == Some(complete), || position) => ended,
+            ended = rounds.repeat(patience, async || last.get() == Some(complete), || position.map(|it| vec![it; 2])) => ended,
             () = nodes => unreachable!("they answer for ever"),
         };
         (rounds, count, end)
