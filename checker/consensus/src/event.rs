@@ -323,6 +323,15 @@ impl Voters {
         self.0.iter().flatten()
     }
 
+    /// Half of the voters meet every majority that elects a leader, and MicroRaft commits with that (Howard et al., "Flexible Paxos").
+    /// But one of two is a single copy.
+    pub(crate) fn can_commit(&self, has: impl Fn(&Name) -> bool) -> bool {
+        match &self.0[..] {
+            [group] if group.len() > 2 => 2 * group.iter().filter(|it| has(it)).count() >= group.len(),
+            _ => self.have_quorum(has),
+        }
+    }
+
     pub(crate) fn have_quorum(&self, agrees: impl Fn(&Name) -> bool) -> bool {
         self.0
             .iter()

@@ -96,7 +96,7 @@ pub(crate) fn shortfall(cluster: &Cluster, event: &Event, index: u64) -> Option<
         };
         if possible
             .iter()
-            .any(|it| it.have_quorum(|it| has(it, needed)) || it.each().all(|it| has(it, index)))
+            .any(|it| it.can_commit(|it| has(it, needed)) || it.each().all(|it| has(it, index)))
         {
             return None;
         }

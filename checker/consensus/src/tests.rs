@@ -161,6 +161,19 @@ fn a_torn_line_ends_the_check_unless_it_is_the_last() {
 }
 
 #[test]
+fn half_of_four_voters_may_commit() {
+    let grown = "a stored entries=[[3,2,['a','b','c','d']]]; b stored entries=[[3,2,['a','b','c','d']]]; b ack term=2 last=3
+                 a commit last=3; a stored entries=[[4,2,40]]";
+    for (accepted, is_broken) in [
+        ("b stored entries=[[4,2,40]]; b ack term=2 last=4", false),
+        ("", true),
+    ] {
+        let report = report(&after_beginning(&format!("{grown}; {accepted}; a commit last=4")));
+        assert_eq!(!report.violations.is_empty(), is_broken, "{accepted}");
+    }
+}
+
+#[test]
 fn a_log_that_begins_at_0_is_refused() {
     let report = report(&lines("a apply entry=[0,1,5] after=0"));
     assert!(report.malformed.unwrap().1.contains("above 0"));

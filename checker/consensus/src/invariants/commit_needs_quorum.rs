@@ -1,5 +1,5 @@
 //! An entry counts as committed only once a majority of the voters has accepted it, in Raft together with an entry of the leader's
-//! own term (Raft, section 5.4.2). Learners don't count.
+//! own term (Raft, section 5.4.2). Learners don't count, and [half may be enough](crate::event::Voters::can_commit).
 
 use std::collections::BTreeMap;
 
@@ -71,7 +71,7 @@ fn check_slot(acceptors: &mut Acceptors, &Step { cluster, event, .. }: &Step<'_>
             .contents
             .get(at)
             .is_none_or(|it| it.0 == entry.content)
-            && voters.have_quorum(|it| nodes.contains(it) || cluster.is_untraced(it))
+            && voters.can_commit(|it| nodes.contains(it) || cluster.is_untraced(it))
     });
     (!is_chosen && !window::has_forgotten(acceptors, ENTRIES, &first)).then(|| {
         let what = format!(
