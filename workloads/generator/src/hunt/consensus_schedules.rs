@@ -165,11 +165,11 @@ pub(super) fn snapshots(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> O
         space,
         faults: Vec::new(),
     };
-    // A system may keep thousands of entries. If nothing tells when a lag is long enough, every other episode has a single long one.
-    let is_long = !space.sees_snapshots && !turn.number.is_multiple_of(2);
-    for round in 0..if is_long { 1 } else { ROUNDS } {
+    // A system may keep thousands of entries. If nothing tells when a lag is long enough, every other episode ends with a long one.
+    let is_long = !space.sees_snapshots && turn.number.is_multiple_of(2);
+    for round in 0..ROUNDS {
         let at_ms = episode.round_ms(round);
-        let for_ms = if is_long {
+        let for_ms = if is_long && round + 1 == ROUNDS {
             space.load_ms * LONG_LAG_PERCENT / 100
         } else {
             0
