@@ -29,7 +29,11 @@ pub(super) fn main(system: &Arguments) -> Result<Verdict, Failure> {
         .open
         .iter()
         .map(|it| format!("  NO RESULT with {}\n", partita_history::printable(it)));
-    let trials = String::from_iter(passed.chain(open));
+    let kept = check
+        .kept
+        .iter()
+        .map(|it| format!("  the nodes' logs are below {}\n", it.display()));
+    let trials = String::from_iter(passed.chain(open).chain(kept));
     if !trials.is_empty() {
         print(&format!(
             "\nthe workload, with one client that asks each node\n{trials}"

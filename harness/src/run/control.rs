@@ -171,7 +171,7 @@ impl Trial {
         let ending = self
             .attempt(plan, &folder, is_cancelled)
             .unwrap_or_else(|it| Ending::Open(format!("{it:#}")));
-        if !matches!(ending, Ending::Failed(_)) {
+        if matches!(ending, Ending::Passed(_)) || is_cancelled() {
             let _ = files::remove(&folder);
         }
         ending

@@ -25,6 +25,7 @@ fn says(mistake: (&str, &str), line: &str, code: i32, phrases: &[&str]) {
         .unwrap();
         let output = partita(&Vec::from_iter(line.split(' ')))
             .current_dir(&folder)
+            .env("TMPDIR", folder.path())
             .output()
             .unwrap();
         let told = Vec::from_iter(printed(&exited_with(code, output)?).split_whitespace()).join(" ");
@@ -95,6 +96,6 @@ fn a_trial_with_a_failed_assertion_has_not_passed() {
         ("python3", &command),
         "check-target kv.toml",
         0,
-        &["NO RESULT with no fault", "sums fit"],
+        &["NO RESULT with no fault", "sums fit", "logs are below"],
     );
 }

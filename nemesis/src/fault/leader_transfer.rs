@@ -73,7 +73,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     };
     let note = format!("before, a majority named {before}; the answer was: {answer}; {seen}");
     let mut injected = hit.result(vec![asked], Evidence::new(is_certain, note), nothing_to_heal);
-    injected.what = format!("{from} to {}", wanted.unwrap_or("whichever it chose"));
+    injected.what = format!("{from} to {}", wanted.unwrap_or("any other node"));
     if asked != leader {
         injected.what = format!("{}, asked at {}", injected.what, hit.cluster.name(asked));
     }

@@ -4,6 +4,7 @@ pub(crate) mod caller;
 mod follow_workload;
 pub(crate) mod try_each_function;
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -60,6 +61,8 @@ pub(crate) struct TargetCheck {
     /// The trials of the control that have passed, and those that have shown nothing. A correct system may turn a change down.
     pub(crate) passed: Vec<String>,
     pub(crate) open: Vec<String>,
+    /// The folders of the trials that have not passed.
+    pub(crate) kept: Vec<PathBuf>,
     /// A plan with every fault that is possible.
     pub(crate) possible: Plan,
     client_errors: String,
@@ -107,12 +110,17 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
     })?;
     let mut seen = run.runtime.block_on(try_each_function::attempt(&run));
-    let (mut passed, mut open) = (Vec::new(), Vec::new());
+    let (mut passed, mut open, mut kept) = (Vec::new(), Vec::new(), Vec::new());
     if let Ok(seen) = &mut seen
         && seen.tried.iter().all(|it| it.expected.is_none())
     {
-        for trial in control::trials(&plan) {
-            match trial.run(&plan, &run.directory, &|| run.progress.is_interrupted()) {
+        for (number, trial) in (1..).zip(control::trials(&plan)) {
+            let directory = folder.join(format!("trial-{number}"));
+            let ending = trial.run(&plan, &directory, &|| run.progress.is_interrupted());
+            if !matches!(ending, Ending::Passed(_)) && directory.exists() {
+                kept.push(directory);
+            }
+            match ending {
                 Ending::Passed(of_trace) => {
                     let of_trace = of_trace.filter(|_| passed.is_empty()).map(|it| format!("; {it}"));
                     passed.push(format!("{}{}", trial.what, of_trace.unwrap_or_default()));
@@ -131,14 +139,20 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         }
     }
     let client_errors = client_errors(&run.directory);
+    kept.retain(|_| !run.progress.is_interrupted());
     // What can't be removed is in nobody's way.
-    let _ = std::fs::remove_dir_all(&folder);
+    let _ = match kept.is_empty() {
+        true => std::fs::remove_dir_all(&folder),
+        // A definition may hold secrets.
+        false => std::fs::set_permissions(&folder, PermissionsExt::from_mode(0o700)),
+    };
     let version = run.programs.first.version.clone();
     Ok(TargetCheck {
         version,
         seen: seen?,
         passed,
         open,
+        kept,
         possible,
         client_errors,
     })

@@ -126,7 +126,9 @@ fn work(summary: &HuntSummary<'_>) -> String {
     let (corpus, mut text) = (summary.corpus, String::new());
     if summary.session.before > 0 {
         let before = counted(summary.session.before, "earlier run");
-        text += &format!("  resumed: the totals below include {before}, and the verdict does not\n");
+        text += &format!(
+            "  resumed: the totals of operations and faults include {before}; the verdict and what was reached do not\n"
+        );
     }
     text += &format!("  succeeded: {}", counted(corpus.operations, "operation"));
     text.extend((corpus.lives > 0).then(|| format!(", in {}", counted(corpus.lives, "test case"))));
