@@ -107,10 +107,7 @@ fn members_that_change_when_applied_count_from_then_on() {
             .len()
     };
     assert_eq!(
-        [
-            broken(""),
-            broken("a members last=[3,2] voters=['a','b','c','d']")
-        ],
+        [broken(""), broken("a members last=[3,2] voters=['a','c']")],
         [0, 1]
     );
 }

@@ -228,8 +228,8 @@ mod tests {
     fn the_stored_names_stay_and_are_read_back() {
         let ends = ["time limit", "interrupted", "violation", "all was done"];
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
-        let checks = "linearizability answers values invariants consensus assertions logs processes recovery settle replicas members leaders \
-                      max-outage replica-progress stable-leader availability \
+        let checks = "linearizability answers values invariants consensus assertions logs processes recovery settle replicas restored-state \
+                      members leaders max-outage replica-progress stable-leader availability \
                       max-msgs-per-op max-median-latency max-stable-latency crash-states disks exercised faults rate functions snapshots \
                       breakpoints";
         let checks: Vec<CheckKind> = checks.split(' ').map(|name| name.to_owned().into()).collect();

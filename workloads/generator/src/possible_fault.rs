@@ -159,6 +159,8 @@ pub(crate) mod tests {
             "delay" => (&[Slowdown], 0),
             "stall" => (&[ThreadStall], 0),
             "stop" => (&[CleanRestart], 0),
+            "restore" => (&[Rewind], 0),
+            "lost-disk" => (&[DiskLoss], 0),
             "bit-rot" => (&[FileDamage], 0),
             _ => (&[], 0),
         };

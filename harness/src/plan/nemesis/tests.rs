@@ -69,7 +69,7 @@ fn what_a_target_has_no_call_for_is_refused_by_name_and_left_out_of_all() {
     }
     let plan = ask("viewstamped", &["all"], |_| None).unwrap();
     assert!(plan.left_out.keys().eq(["compact", "defragment", "upgrade"]));
-    assert_eq!(plan.asked().len(), fault::ALL.len() - 8, "nor those in no set");
+    assert_eq!(plan.asked().len(), fault::ALL.len() - 10, "nor those in no set");
     assert!(plan.faults.iter().any(|fault| fault.fault == "membership"));
 }
 

@@ -43,7 +43,11 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         nodes,
         concurrency,
         rate: rate.min(turn.random.rate),
-        time_limit_ms: Some(ROUNDS * space.load_ms),
+        time_limit_ms: faults
+            .iter()
+            .map(|it| it.at_ms + it.for_ms)
+            .chain([ROUNDS * space.load_ms])
+            .max(),
         faults: numbered(faults),
         ..turn.random.clone()
     })

@@ -79,6 +79,13 @@ pub(crate) fn of_five() -> SearchSpace {
     }
 }
 
+fn with_procedure(name: &str) -> SearchSpace {
+    let mut space = of_five();
+    space.clusters[0].1.push(possible(name, &["one"]));
+    space.beside_procedures = vec!["partition".into(), "kill".into()];
+    space
+}
+
 /// The next episode, which takes two seconds longer than its load.
 pub(crate) fn drawn(
     rota: &mut Rota,
@@ -116,7 +123,7 @@ fn each_kind_of_hunt_soon_has_all_its_themes() {
         (space(Focus::RandomFaults), "common-bugs random random random"),
         (
             space(Focus::Cluster),
-            "common-bugs members snapshots crash-points random races storm functions members snapshots crash-points situations error-points",
+            "common-bugs members snapshots crash-points random races storm functions members crash-points situations error-points",
         ),
         (
             with_damage(),
@@ -173,6 +180,8 @@ fn every_theme_is_drawn_and_its_faults_fit_into_its_episode() {
             with_damage(),
             with_lives(),
             of_five(),
+            with_procedure("restore"),
+            with_procedure("lost-disk"),
             application(),
             in_virtual_time(),
             promised,
@@ -264,6 +273,23 @@ fn each_theme_brings_about_what_its_bug_needs() {
         (kill.seed, kill.at_ms, kill.id + 1),
         (cut.seed, cut.at_ms, cut.id)
     );
+}
+
+#[test]
+fn an_empty_node_comes_back_to_a_laggard_while_the_third_node_is_away() {
+    let schedule = with_theme(&with_procedure("lost-disk"), "procedures")
+        .next()
+        .unwrap();
+    let [laggard, empty, third] = &schedule.faults[..] else {
+        panic!("{schedule:?}")
+    };
+    assert_eq!(
+        BTreeSet::from([laggard, empty, third].map(|it| &it.shape)).len(),
+        3
+    );
+    assert_eq!((&*empty.fault, empty.at_ms), ("lost-disk", third.at_ms));
+    assert_eq!(laggard.at_ms + laggard.for_ms, empty.at_ms + empty.for_ms);
+    assert!(third.for_ms > empty.for_ms + 10_000);
 }
 
 #[test]
