@@ -224,10 +224,7 @@ pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
         let seed = episode.add(&fault.name, shape, first_ms, CRASH_MS).seed;
         episode.add(&fault.name, shape, second_ms, AWAY_MS).seed = seed;
         episode.strike(second_ms, &[RestartAll], at(MemberRemoved, None));
-        // A restart repairs what is wrong only in a node's memory, so none follows the last change.
-        rounds = 2..ROUNDS - 1;
-        let last_ms = episode.round_ms(rounds.end);
-        episode.add(&fault.name, shape, last_ms, AWAY_MS);
+        rounds.start = 2;
     } else if let Some(shape) = fault.shape(|it| it.name == "grow") {
         // A sole voter has nobody to make up for what it forgets.
         let at_ms = episode.round_ms(0);

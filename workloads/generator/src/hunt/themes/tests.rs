@@ -246,12 +246,6 @@ fn each_theme_brings_about_what_its_bug_needs() {
     );
     let changes = of("members", "membership");
     assert_eq!(changes[0].seed, changes[1].seed, "one node leaves twice");
-    let last = with_theme(&with_damage(), "members").next().unwrap().faults.pop();
-    assert_eq!(
-        last.unwrap().fault,
-        "membership",
-        "nothing restarts the last to join"
-    );
 
     let (outages, snapshots) = (
         [of("storm", "partition"), of("storm", "pause")].concat(),
