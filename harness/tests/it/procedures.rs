@@ -77,6 +77,7 @@ fn a_restore_may_undo_what_came_after_its_backup() {
         run.contains("to be gone") && !run.contains(" 0 to be gone"),
         "{run}"
     );
+    assert!(run.contains("outages, from the first restore"), "{run}");
     assert!(again.contains("restored-state"), "{again}");
 }
 

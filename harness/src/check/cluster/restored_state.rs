@@ -127,6 +127,7 @@ pub(super) fn check(rewinds: &[Rewind], history: &History) -> Option<CheckOutcom
             rewinds.len() as u64,
             "procedure",
         )
+        .skipping(["outages, from the first restore or forced new cluster on".to_owned()])
         .with_note(Some(note))
         .into(),
     )
