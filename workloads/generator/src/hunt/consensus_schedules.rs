@@ -30,6 +30,9 @@ const AWAY_MS: u64 = 1_000;
 const LOST_ELECTIONS: u64 = 3;
 /// Of so many episodes of members, one has only changes that are given up.
 const GIVEN_UP_ONE_IN: u64 = 3;
+/// The most requests a second while the log is to keep changes of members. A system under test may take a snapshot every hundred
+/// entries, and need twenty seconds for a member to leave, join and leave again.
+const LOG_KEEPING_RATE: f64 = 5.0;
 
 /// What can be done at a milestone.
 #[derive(Clone, Copy)]
@@ -264,7 +267,8 @@ pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
         episode.strike_after(at_ms, &[Elect, Restart, RestartAll], MemberAdded);
     }
     let (concurrency, usual) = space.usual_load()?;
-    let rate = space.idle_rate().filter(|_| keeps_log).unwrap_or(usual);
+    let idle = space.idle_rate().filter(|_| keeps_log);
+    let rate = idle.map_or(usual, |it| it.min(LOG_KEEPING_RATE));
     Some(episode.into_schedule(turn, *nodes, (concurrency, rate)))
 }
 

@@ -132,7 +132,7 @@ const THEMES: &[Theme] = {
         Theme {
             name: "members",
             needs: |it| it.has(FaultRole::Rejoin),
-            weight: Seconds(&[(Cluster, 4), (RandomFaults, 1)]),
+            weight: Seconds(&[(Cluster, 6), (RandomFaults, 1)]),
             opens: false,
             schedule: consensus::members,
         },

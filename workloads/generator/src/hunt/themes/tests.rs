@@ -123,11 +123,11 @@ fn each_kind_of_hunt_soon_has_all_its_themes() {
         (space(Focus::RandomFaults), "common-bugs random random random"),
         (
             space(Focus::Cluster),
-            "common-bugs members snapshots crash-points random races storm functions members crash-points situations error-points",
+            "common-bugs members snapshots crash-points random members races storm functions members crash-points situations error-points",
         ),
         (
             with_damage(),
-            "common-bugs members snapshots crash-points random damage races storm",
+            "common-bugs members snapshots crash-points random damage members races storm",
         ),
         (
             space(Focus::Disk),
@@ -144,18 +144,18 @@ fn each_kind_of_hunt_soon_has_all_its_themes() {
         (with_lives(), "lives common-bugs lives crash-points lives lives"),
         (
             in_virtual_time(),
-            "common-bugs long-faults members snapshots crash-points random races",
+            "common-bugs long-faults members snapshots crash-points random members races",
         ),
         (
             of_five(),
-            "common-bugs late-messages members snapshots laggard crash-points random reactive",
+            "common-bugs members late-messages snapshots laggard crash-points random reactive",
         ),
         (
             SearchSpace {
                 checks_invariants: true,
                 ..of_five()
             },
-            "common-bugs reactive late-messages members snapshots laggard crash-points random",
+            "common-bugs reactive members late-messages snapshots laggard crash-points random",
         ),
     ] {
         let expected = Vec::from_iter(expected.split(' '));
@@ -370,4 +370,13 @@ fn some_removals_are_asked_of_a_leader_that_is_cut_off_and_are_not_repeated() {
         );
         assert!((round[0].at_ms + 1..round[0].at_ms + round[0].for_ms).contains(&round[1].at_ms));
     }
+}
+
+#[test]
+fn too_little_is_written_for_a_snapshot_before_changes_of_members_are_replayed() {
+    let first_rate = |space: &SearchSpace| with_theme(space, "members").next().unwrap().rate;
+    let mut space = of_five();
+    assert!(20.0 * first_rate(&space) <= 100.0);
+    space.rates = vec![70.0];
+    assert_eq!(first_rate(&space), 70.0, "the user's rate holds");
 }
