@@ -306,6 +306,8 @@ impl Hunting<'_> {
     /// `None` if no episode would end near the budget.
     fn draw(&mut self) -> anyhow::Result<Option<Planned>> {
         let (budget, may_overrun) = (self.how.budget, self.may_overrun());
+        // A strategy that once took longer than the whole budget would otherwise be passed over in every later night.
+        let is_first = !self.has_drawn && self.hunt.session.tally.finished == 0;
         self.has_drawn = true;
         let mut skipped = 0;
         loop {
@@ -320,7 +322,12 @@ impl Hunting<'_> {
                     charge: None,
                 }));
             }
-            let fitting = self.hunt.schedule(number, budget.for_episode_ms());
+            let left_ms = if is_first {
+                u64::MAX
+            } else {
+                budget.for_episode_ms()
+            };
+            let fitting = self.hunt.schedule(number, left_ms);
             let Some((schedule, charge)) =
                 fitting.or_else(|| may_overrun.then(|| self.hunt.schedule(number, u64::MAX))?)
             else {
