@@ -62,6 +62,44 @@ fn hunt_local_reads(factor: u32) -> Result<(), String> {
 }
 
 #[test]
+fn a_night_runs_the_strategy_that_is_due_although_it_outlasts_the_budget() {
+    let _turn = turn();
+    let home = tempfile::tempdir().unwrap();
+    let (hunt, state) = (home.path().join("hunt"), home.path().join("hunt/corpus.json"));
+    let night = |jobs: &str| -> serde_json::Value {
+        let options =
+            "hunt raft --nodes 3 --nemesis kill,pause --time-limit 4s --time-budget 1s --seed 1 --jobs";
+        let output = partita(&Vec::from_iter(options.split(' ').chain([jobs, "--dir"])))
+            .arg(&hunt)
+            .output()
+            .unwrap();
+        assert!(
+            matches!(output.status.code(), Some(0 | 3)),
+            "{}",
+            printed(&output)
+        );
+        serde_json::from_slice(&std::fs::read(&state).unwrap()).unwrap()
+    };
+    let mut corpus = night("1");
+    // All other strategies would end in time, and none of them is due.
+    for (name, account) in corpus["effort"]["themes"].as_object_mut().unwrap() {
+        let (owed_ms, percent) = if name == "random" {
+            (0, 100_000)
+        } else {
+            (1_000_000, 0)
+        };
+        *account = serde_json::json!({"turns": 1, "owed_ms": owed_ms, "percent": percent});
+    }
+    std::fs::remove_dir_all(&hunt).unwrap();
+    std::fs::create_dir(&hunt).unwrap();
+    std::fs::write(&state, corpus.to_string()).unwrap();
+    // With two jobs, the second run begins before the time is over.
+    let rota = night("2")["effort"]["themes"].take();
+    let episodes = ["common-bugs", "random"].map(|name| &rota[name]["episodes"]);
+    assert_eq!(episodes, [1, 1], "{rota}");
+}
+
+#[test]
 fn a_hunt_resumes_only_with_its_own_options() {
     let _turn = turn();
     let home = tempfile::tempdir().unwrap();

@@ -128,7 +128,8 @@ struct Hunting<'a> {
     found: Option<Finding>,
     /// The plans of earlier findings that are yet to run, the next last.
     replays: Vec<Plan>,
-    has_drawn: bool,
+    /// How many episodes were drawn since the hunt was started or resumed.
+    drawn: usize,
     under_way: UnderWay,
     room: Option<Room>,
     unshrunk: findings::Unshrunk,
@@ -151,7 +152,7 @@ impl Episodes<'_> {
             is_first_due: hunt.dir.is_carried_over && !hunt.plan.is_sql(),
             found: None,
             replays: hunt.replays(),
-            has_drawn: false,
+            drawn: 0,
             under_way: UnderWay::default(),
             room: self.jobs.is_none().then(|| Room::new(runs.clone())),
             unshrunk: Default::default(),
@@ -220,7 +221,7 @@ impl Search for Hunting<'_> {
             0 => self.began.elapsed() >= budget.total,
             _ => budget.left().is_zero(),
         };
-        if is_late && (self.has_drawn || budget.total.is_zero()) {
+        if is_late && (self.drawn > 0 || budget.total.is_zero()) {
             return Ok(None);
         }
         let planned = match self.replay() {
@@ -283,11 +284,6 @@ impl Search for Hunting<'_> {
 }
 
 impl Hunting<'_> {
-    /// Whether an episode may begin that can't end in time. A hunt must have a result, however short its budget is.
-    fn may_overrun(&self) -> bool {
-        !self.has_drawn || self.hunt.session.tally.finished == 0
-    }
-
     /// The next plan of an earlier finding. They get at most half of the budget.
     fn replay(&mut self) -> Option<Planned> {
         let (budget, rota) = (self.how.budget, &self.hunt.dir.corpus.effort.rota);
@@ -305,10 +301,13 @@ impl Hunting<'_> {
 
     /// `None` if no episode would end near the budget.
     fn draw(&mut self) -> anyhow::Result<Option<Planned>> {
-        let (budget, may_overrun) = (self.how.budget, self.may_overrun());
+        let budget = self.how.budget;
+        // A hunt must have a result, however short its budget is.
+        let may_overrun = self.hunt.session.tally.finished == 0;
         // A strategy that once took longer than the whole budget would otherwise be passed over in every later night.
-        let is_first = !self.has_drawn && self.hunt.session.tally.finished == 0;
-        self.has_drawn = true;
+        // In a night that was carried over, it comes after the episode that looks for common bugs.
+        let ignores_budget = self.drawn <= usize::from(self.hunt.dir.is_carried_over);
+        self.drawn += 1;
         let mut skipped = 0;
         loop {
             let number = if self.is_first_due { FIRST } else { self.number };
@@ -322,7 +321,7 @@ impl Hunting<'_> {
                     charge: None,
                 }));
             }
-            let left_ms = if is_first {
+            let left_ms = if ignores_budget {
                 u64::MAX
             } else {
                 budget.for_episode_ms()
