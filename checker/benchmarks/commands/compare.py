@@ -46,6 +46,7 @@ MILLION = 1_000_000
 SERIAL, SNAPSHOTS = Transactions(100_000, 1000), Transactions(100_000, 1000, snapshots=True)
 SKEWED = Transactions(100_000, 1000, skewed=True)
 MAP_MODELS = ["ordered-map", "acknowledged-ordered-map", "prefix-ordered-map"]
+PYTHON_MODEL = str(Path(__file__).with_name("register.py"))
 ROWS = [
     Row("list-append, 1,000,000", Transactions(MILLION, 100, lists=True)),
     Row("list-append, 1,000,000, one long fork", Transactions(MILLION, 100, lists=True, long_fork=True), is_valid=False),
@@ -69,6 +70,8 @@ ROWS = [
     Row("register, 1,000,000, EDN", Registers(MILLION), suffix="edn"),
     Row("register, 1,000,000, Jepsen's text", Registers(MILLION), suffix="txt"),
     Row("register, 5 values, 10,000", Registers(10_000, values=5), peer="porcupine"),
+    Row("model in Python: register, 5 values, 10,000", Registers(10_000, values=5), peer="porcupine", model=PYTHON_MODEL),
+    Row("model in Python: register, 10,000", Registers(10_000), peer="porcupine", model=PYTHON_MODEL),
     Row("10,000 keys of 100 operations, 5 values", Registers(MILLION, keys=10_000, values=5), peer="porcupine"),
     Row("1,000,000 keys of 2 operations", Registers(2 * MILLION, keys=MILLION), peer="porcupine"),
     Row("ordered map, one client, 1,000,000, 10,000 keys", Maps(MILLION, 10_000), model="ordered-map"),
