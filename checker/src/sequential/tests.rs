@@ -12,6 +12,7 @@ use super::{Objects, Op, unique_registers};
 use crate::interruption::Interruption;
 use crate::per_key_specification::KeySpecifications;
 use crate::search::Budget;
+use crate::specification::Specification;
 use crate::tests::model_generator::{self, Shape};
 use crate::{Analysis, InitialState, Model, ObjectLevel, Options, Verdict, check_with_witness, verify};
 
@@ -60,9 +61,26 @@ fn a_client_that_misses_its_own_addition_is_found_in_a_large_set() {
 }
 
 /// Tries every order of these operations, straight from the definition.
-fn has_order(history: &History, model: &Model, left: &[OpId], states: &[(Option<&Value>, Value)]) -> bool {
-    let specification = (model.specification)(&Options::default());
-    let class = |id| specification.classify(&history.operation(id)).unwrap();
+fn has_order(history: &History, model: &Model, left: &[OpId]) -> bool {
+    // What a step allows may depend on the key's whole history, as it does for a write whose tag is not known.
+    let specifications = history.by_key().into_iter().map(|(key, ids)| {
+        let plain = (model.specification)(&Options::default());
+        (key, plain.informed_by(history, &ids).unwrap_or(plain))
+    });
+    has_order_after(history, &Vec::from_iter(specifications), left, &[])
+}
+
+fn has_order_after(
+    history: &History,
+    specifications: &[(Option<&Value>, Box<dyn Specification>)],
+    left: &[OpId],
+    states: &[(Option<&Value>, Value)],
+) -> bool {
+    let specification = |id| {
+        let key = history.operation(id).key;
+        &specifications.iter().find(|it| it.0 == key).unwrap().1
+    };
+    let class = |id| specification(id).classify(&history.operation(id)).unwrap();
     let is_needed = |&id: &OpId| history.operation(id).deadline().is_some() && class(id).is_some();
     !left.iter().any(is_needed)
         || left.iter().any(|&id| {
@@ -70,14 +88,14 @@ fn has_order(history: &History, model: &Model, left: &[OpId], states: &[(Option<
             let is_earlier =
                 |other: &OpId| *other < id && history.operation(*other).process == operation.process;
             let state = states.iter().rfind(|(key, _)| *key == operation.key);
-            let state = state.map_or_else(|| specification.initial(), |(_, state)| state.clone());
-            let next = class(id).and_then(|class| specification.step(&state, &class));
+            let state = state.map_or_else(|| specification(id).initial(), |(_, state)| state.clone());
+            let next = class(id).and_then(|class| specification(id).step(&state, &class));
             let rest: Vec<OpId> = left.iter().copied().filter(|&other| other != id).collect();
             !left.iter().filter(|other| is_earlier(other)).any(is_needed)
                 && next.is_some_and(|next| {
-                    has_order(
+                    has_order_after(
                         history,
-                        model,
+                        specifications,
                         &rest,
                         &[states, &[(operation.key, next)]].concat(),
                     )
@@ -200,7 +218,7 @@ fn compare(name: &str, count: u64, key: impl Fn(&mut ChaCha8Rng, usize) -> Histo
         assert_ne!(analysis.verdict, Verdict::Unknown, "{context}");
         assert_eq!(
             analysis.verdict != Verdict::Invalid,
-            has_order(&history, model, &all, &[]),
+            has_order(&history, model, &all),
             "{context}"
         );
         // The whole check stops at the first method that decides, so each is also asked by itself.
@@ -245,7 +263,7 @@ fn compare(name: &str, count: u64, key: impl Fn(&mut ChaCha8Rng, usize) -> Histo
             assert_eq!(false_part(&objects, &story), None, "{context}");
         }
         for anomaly in &analysis.anomalies {
-            assert!(!has_order(&history, model, &anomaly.operations, &[]), "{context}");
+            assert!(!has_order(&history, model, &anomaly.operations), "{context}");
             failed += 1;
         }
         late += u32::from(analysis.reason.contains("though not linearizable"));
