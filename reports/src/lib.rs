@@ -53,6 +53,8 @@ mod markdown;
 pub mod markup;
 mod missed_operation;
 mod missing_failover;
+#[doc(hidden)]
+pub mod node_record;
 mod old_run_formats;
 mod report;
 #[doc(hidden)]

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, OpId, Operation};
+use partita_history::fault_span::Injection;
+use partita_history::{History, OpId, Operation};
 
 use crate::engine::Object;
 use crate::specification::{Access, OpClass};
@@ -76,16 +77,11 @@ impl<'a> Explainer<'a> {
 /// operations open, and what is missing then may just be on its way.
 pub(crate) fn has_settled(history: &History, last: OpId) -> bool {
     let end = history.operation(last).invoked.time;
-    let in_phase = |phase| history.faults.iter().filter(move |it| it.value.phase == phase);
-    let healed = in_phase(FaultPhase::Healed).filter(|it| it.time <= end);
-    let healed: BTreeSet<u64> = healed.map(|it| it.value.id).collect();
-    let is_over = |it: &FaultEvent| {
-        it.value.started > end
-            || it.value.outcome == Some(FaultOutcome::Skipped)
-            || healed.contains(&it.value.id)
-    };
-    history.is_final(last)
-        || in_phase(FaultPhase::Injected).all(is_over) && history.rows().all(|it| it.completed().is_some())
+    let (over, open): (Vec<_>, Vec<_>) = history.applied_faults().partition(|it| it.possible().end <= end);
+    // Faults that share an id count as one.
+    let over = BTreeSet::from_iter(over.iter().map(|it| it.event.value.id));
+    let may_act = |it: &Injection<'_>| it.possible().contains(&end) && !over.contains(&it.event.value.id);
+    history.is_final(last) || !open.iter().any(may_act) && history.rows().all(|it| it.completed().is_some())
 }
 
 /// Whether one operation had ended when the other began.

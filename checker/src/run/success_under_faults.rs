@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use partita_history::format::is_no_such_key;
-use partita_history::{FaultOutcome, FaultPhase, History, Moment, Outcome, Row, Value};
+use partita_history::{History, Moment, Outcome, Row, Value};
 
 /// From each of these moments on, whether any fault is in force.
 type Changes = Vec<(u64, bool)>;
@@ -40,31 +40,25 @@ fn is_success(op: Row<'_>) -> bool {
         || op.error().is_some_and(|error| is_no_such_key(error, &key()))
 }
 
-/// A fault of ours lasts from its probe until its healing begins.
+/// A fault of ours counts while it certainly acts.
 fn own_faults(history: &History) -> Changes {
-    let mut events = Vec::new();
-    for event in history
-        .faults
-        .iter()
-        .filter(|it| it.value.outcome != Some(FaultOutcome::Skipped))
-    {
-        let (fault, started) = ((event.value.id, &event.f), event.value.started);
-        match event.value.phase {
-            FaultPhase::Planned => {}
-            FaultPhase::Injected => events.push((event.time, fault, true)),
-            FaultPhase::Healed => events.push((if started > 0 { started } else { event.time }, fault, false)),
-        }
+    let mut edges = Vec::new();
+    for fault in history.applied_faults() {
+        let certain = fault.certain();
+        edges.push((certain.start, fault.event.index, 1));
+        edges.extend(
+            fault
+                .healed
+                .map(|it| (certain.end.max(certain.start), it.index, -1)),
+        );
     }
-    events.sort_by_key(|it| it.0);
-    let mut in_force = BTreeSet::new();
-    let change = |(time, fault, begins)| {
-        match begins {
-            true => in_force.insert(fault),
-            false => in_force.remove(&fault),
-        };
-        (time, !in_force.is_empty())
+    edges.sort_by_key(|&(time, index, _)| (time, index));
+    let mut in_force = 0;
+    let change = |(time, _, step)| {
+        in_force += step;
+        (time, in_force > 0)
     };
-    events.into_iter().map(change).collect()
+    edges.into_iter().map(change).collect()
 }
 
 /// What an operation of Jepsen's nemesis does. Only its name tells.

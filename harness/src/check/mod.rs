@@ -20,12 +20,13 @@ pub(crate) mod input;
 pub(crate) mod late_work;
 pub(crate) mod likely_slips;
 pub(crate) mod liveness;
-pub(crate) mod node_record;
 mod restore_maelstrom_polls;
 pub(crate) mod rewinds;
 mod run_settings;
 pub(crate) mod trace_file;
 mod unread_columns;
+
+pub(crate) use partita_reports::node_record;
 
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -85,7 +85,12 @@ const CRATES: &[(&str, &str, &[&str])] = &[
     (
         "partita-reports",
         "reports",
-        &["partita-checker", "partita-consensus", "partita-history"],
+        &[
+            "partita-checker",
+            "partita-consensus",
+            "partita-history",
+            "partita-target",
+        ],
     ),
 ];
 

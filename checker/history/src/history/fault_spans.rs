@@ -1,10 +1,22 @@
 //! The [spans](crate::fault_span) of the faults in a history.
 
 use super::History;
-use crate::fault_span::{FaultSpan, FaultSpans};
+use crate::fault_span::{FaultSpan, FaultSpans, Injection};
 use crate::{FaultEvent, FaultPhase};
 
 impl History {
+    /// The faults that were applied, in the order of their injections. Those that were skipped are left out.
+    #[doc(hidden)]
+    pub fn applied_faults(&self) -> impl DoubleEndedIterator<Item = Injection<'_>> {
+        Injection::all(&self.faults).filter(Injection::was_applied)
+    }
+
+    /// The fault that this event injects.
+    #[doc(hidden)]
+    pub fn injection<'a>(&'a self, injected: &'a FaultEvent) -> Injection<'a> {
+        Injection::of(injected, &self.faults)
+    }
+
     /// The spans of the fault that this event injects.
     #[doc(hidden)]
     pub fn fault_spans(&self, injected: &FaultEvent) -> FaultSpans {
@@ -14,11 +26,7 @@ impl History {
         let own = later.next();
         let is_recorded = own.is_some();
         let by_events = || {
-            // A history of another tool may give all its faults one id.
-            let healed = self.faults.iter().find(|it| {
-                (it.value.id, it.value.phase, &it.f) == (value.id, FaultPhase::Healed, &injected.f)
-                    && it.time >= injected.time
-            });
+            let healed = self.injection(injected).healed;
             let cut = value.effect.iter().flat_map(|it| it.cut.clone());
             (cut.collect(), healed.map(FaultEvent::between))
         };

@@ -1,51 +1,72 @@
 //! `nodes.jsonl`: all that a run has learnt from its nodes, without any judgement. Times are on the run's clock.
 
+use std::error::Error;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 
-use anyhow::{Context, ensure};
 use partita_history::format;
-use partita_reports::compression;
-use partita_reports::run::{FORMAT, Metric, NODES_FILE};
-use partita_targets::{Checksum, Replica};
+use partita_target::{Checksum, Replica};
 use serde::{Deserialize, Serialize};
+
+use crate::compression;
+use crate::load_run::read_records;
+use crate::run::{FORMAT, Metric, NODES_FILE};
+
+/// Why the record could not be read or written.
+#[derive(Debug, thiserror::Error)]
+#[error("{what}")]
+pub struct RecordError {
+    what: String,
+    source: Cause,
+}
+
+type Cause = Box<dyn Error + Send + Sync>;
+
+impl RecordError {
+    fn new(what: String, source: impl Into<Cause>) -> RecordError {
+        RecordError {
+            what,
+            source: source.into(),
+        }
+    }
+}
 
 /// The first line: which nodes there are, and what the target says of them.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Header {
-    pub(crate) format: u32,
-    pub(crate) nodes: Vec<String>,
-    pub(crate) has_definition: bool,
-    pub(crate) is_attached: bool,
+pub struct Header {
+    pub format: u32,
+    pub nodes: Vec<String>,
+    pub has_definition: bool,
+    pub is_attached: bool,
     /// `None` if the record has no exits.
-    pub(crate) sees_exits: Option<bool>,
-    pub(crate) changes_members: bool,
+    pub sees_exits: Option<bool>,
+    pub changes_members: bool,
     /// Whether a term has at most one leader by the nodes' statuses, and by their logs.
-    pub(crate) one_leader_by_status: bool,
-    pub(crate) one_leader_by_logs: bool,
+    pub one_leader_by_status: bool,
+    pub one_leader_by_logs: bool,
     /// Whether terms and positions are those of a consensus, and all restarts are known.
-    pub(crate) follows_statuses: bool,
-    pub(crate) has_monotonic_status: bool,
-    pub(crate) has_durable_term: bool,
-    pub(crate) writes_trace: bool,
-    pub(crate) has_atomic_checksums: bool,
+    pub follows_statuses: bool,
+    pub has_monotonic_status: bool,
+    pub has_durable_term: bool,
+    pub writes_trace: bool,
+    pub has_atomic_checksums: bool,
     /// What the checksums stand for, such as "counts and sizes".
-    pub(crate) checksum_kind: String,
+    pub checksum_kind: String,
 }
 
 /// Any other line.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Entry {
-    pub(crate) time: u64,
-    pub(crate) node: String,
-    pub(crate) event: Event,
+pub struct Entry {
+    pub time: u64,
+    pub node: String,
+    pub event: Event,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Event {
+pub enum Event {
     Started {},
     /// Its data was deleted or damaged.
     Wiped {},
@@ -114,28 +135,28 @@ pub(crate) enum Event {
 /// A status. A number that the system does not have is 0.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Sample {
-    pub(crate) role: String,
-    pub(crate) term: u64,
-    pub(crate) leader: Option<String>,
-    pub(crate) commit: u64,
-    pub(crate) applied: u64,
-    pub(crate) members: Option<Vec<String>>,
+pub struct Sample {
+    pub role: String,
+    pub term: u64,
+    pub leader: Option<String>,
+    pub commit: u64,
+    pub applied: u64,
+    pub members: Option<Vec<String>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum ProbeOutcome {
+pub enum ProbeOutcome {
     Ok {},
     Fail { error: String },
     Info { error: String },
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct NodeRecord {
-    pub(crate) header: Header,
+pub struct NodeRecord {
+    pub header: Header,
     /// In the order of their times.
-    pub(crate) entries: Vec<Entry>,
+    pub entries: Vec<Entry>,
 }
 
 #[derive(Deserialize)]
@@ -148,32 +169,44 @@ impl NodeRecord {
     ///
     /// # Errors
     /// When it can't be read whole. The unfinished last line of a killed run is left out.
-    pub(crate) fn read(run: &Path) -> anyhow::Result<NodeRecord> {
-        let mut record = match compression::find(&run.join(NODES_FILE)) {
-            Some(path) => {
-                let read = || NodeRecord::parse(format::decompressed(BufReader::new(File::open(&path)?))?);
-                read().with_context(|| {
-                    format!(
-                        "can't read `{}`; to check only the history, name its file",
-                        path.display()
-                    )
-                })?
-            }
-            None => {
-                let metrics: Vec<Metric> =
-                    partita_reports::read_records(&run.join("metrics.jsonl"), &mut Vec::new())?;
-                NodeRecord {
-                    entries: metrics.into_iter().map(Entry::from).collect(),
-                    ..NodeRecord::default()
-                }
-            }
+    pub fn read(run: &Path) -> Result<NodeRecord, RecordError> {
+        if let Some(record) = NodeRecord::stored(run)? {
+            return Ok(record);
+        }
+        let metrics = read_records(&run.join("metrics.jsonl"), &mut Vec::new());
+        let metrics = metrics.map_err(|it| RecordError::new("can't read the statuses".into(), it))?;
+        Ok(NodeRecord::of_metrics(metrics))
+    }
+
+    /// None if the run has no such file.
+    pub(crate) fn stored(run: &Path) -> Result<Option<NodeRecord>, RecordError> {
+        let Some(path) = compression::find(&run.join(NODES_FILE)) else {
+            return Ok(None);
         };
-        record.entries.sort_by_key(|it| it.time);
-        Ok(record)
+        let read = || NodeRecord::parse(format::decompressed(BufReader::new(File::open(&path)?))?);
+        read().map(Some).map_err(|error| {
+            let what = format!(
+                "can't read `{}`; to check only the history, name its file",
+                path.display()
+            );
+            RecordError::new(what, error)
+        })
+    }
+
+    pub(crate) fn of_metrics(metrics: Vec<Metric>) -> NodeRecord {
+        let mut record = NodeRecord::default();
+        record.extend(metrics.into_iter().map(Entry::from));
+        record
+    }
+
+    /// Keeps the entries in the order of their times.
+    pub(crate) fn extend(&mut self, entries: impl IntoIterator<Item = Entry>) {
+        self.entries.extend(entries);
+        self.entries.sort_by_key(|it| it.time);
     }
 
     /// Adds to the record of a run whose recorder is done.
-    pub(crate) fn append(run: &Path, entries: &[Entry]) -> anyhow::Result<()> {
+    pub fn append(run: &Path, entries: &[Entry]) -> Result<(), RecordError> {
         let write = |it| {
             let line = serde_json::to_string(it)? + "\n";
             File::options()
@@ -184,37 +217,36 @@ impl NodeRecord {
         entries
             .iter()
             .try_for_each(write)
-            .with_context(|| format!("can't write `{NODES_FILE}`"))
+            .map_err(|it| RecordError::new(format!("can't write `{NODES_FILE}`"), it))
     }
 
-    fn parse(mut text: impl BufRead) -> anyhow::Result<NodeRecord> {
-        let (mut record, mut line) = (NodeRecord::default(), Vec::new());
+    fn parse(mut text: impl BufRead) -> Result<NodeRecord, Cause> {
+        let (mut record, mut entries, mut line) = (NodeRecord::default(), Vec::new(), Vec::new());
         for number in 1_u64.. {
             line.clear();
             text.read_until(b'\n', &mut line)?;
-            let place = || format!("line {number}");
+            let place = |error| RecordError::new(format!("line {number}"), error);
             if !line.ends_with(b"\n") {
                 break;
             } else if number == 1 {
-                record.header = serde_json::from_slice::<FirstLine>(&line)
-                    .with_context(place)?
-                    .cluster;
-                ensure!(record.header.format <= FORMAT, "its format needs a newer Partita");
+                record.header = serde_json::from_slice::<FirstLine>(&line).map_err(place)?.cluster;
+                if record.header.format > FORMAT {
+                    return Err("its format needs a newer Partita".into());
+                }
             } else {
-                record
-                    .entries
-                    .push(serde_json::from_slice(&line).with_context(place)?);
+                entries.push(serde_json::from_slice(&line).map_err(place)?);
             }
         }
+        record.extend(entries);
         Ok(record)
     }
 
-    pub(crate) fn of_node<'a>(&'a self, node: &'a str) -> impl DoubleEndedIterator<Item = &'a Entry> {
+    pub fn of_node<'a>(&'a self, node: &'a str) -> impl DoubleEndedIterator<Item = &'a Entry> {
         self.entries.iter().filter(move |it| it.node == node)
     }
 
     /// For each node, what `pick` takes from the first event that it wants; `None` unless every node has one.
-    pub(crate) fn of_each<'a, T>(&'a self, pick: impl Fn(&'a Event) -> Option<T>) -> Option<Vec<T>> {
+    pub fn of_each<'a, T>(&'a self, pick: impl Fn(&'a Event) -> Option<T>) -> Option<Vec<T>> {
         self.header.nodes.first()?;
         let first = |node: &'a String| self.of_node(node).find_map(|it| pick(&it.event));
         self.header.nodes.iter().map(first).collect()
@@ -242,10 +274,9 @@ impl From<Metric> for Entry {
     }
 }
 
-#[cfg(test)]
 impl NodeRecord {
-    /// A record of n1, n2 and n3. Each event has the number of its node, and comes 200 ms after the one before.
-    pub(crate) fn of_events(header: Header, events: impl IntoIterator<Item = (u8, Event)>) -> NodeRecord {
+    /// For tests: a record of n1, n2 and n3. Each event has the number of its node, and comes 200 ms after the one before.
+    pub fn of_events(header: Header, events: impl IntoIterator<Item = (u8, Event)>) -> NodeRecord {
         let entry = |(at, (node, event)): (u64, _)| Entry {
             time: at * 200_000_000,
             node: format!("n{node}"),
@@ -253,7 +284,7 @@ impl NodeRecord {
         };
         NodeRecord {
             header: Header {
-                nodes: crate::plan::node_names(3),
+                nodes: ["n1", "n2", "n3"].map(String::from).into(),
                 ..header
             },
             entries: (0..).zip(events).map(entry).collect(),
