@@ -22,18 +22,6 @@ pub(crate) fn began(fault: &FaultEvent) -> u64 {
     fault.between().0
 }
 
-/// The event of the same fault in another phase.
-pub(crate) fn phase_of<'a>(
-    faults: &'a [FaultEvent],
-    fault: &FaultEvent,
-    phase: FaultPhase,
-) -> Option<&'a FaultEvent> {
-    let wanted = (&fault.f, fault.value.id, phase);
-    faults
-        .iter()
-        .find(|it| (&it.f, it.value.id, it.value.phase) == wanted)
-}
-
 /// What happened to the nodes that a fault hit, to follow "n1 was": `killed`.
 pub(crate) fn were(fault: &FaultEvent) -> String {
     match &fault.value.effect {

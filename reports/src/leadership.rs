@@ -15,10 +15,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
 use partita_checker::run::Writes;
-use partita_history::{FaultEvent, FaultPhase, Operation, Outcome};
+use partita_history::fault_span::Injection;
+use partita_history::{FaultEvent, Operation, Outcome};
 
 use crate::anomaly_context::{self, NoMajority};
-use crate::history_queries::{began, injected, were};
+use crate::history_queries::{began, were};
 use crate::load_run::Run;
 use crate::roles::{RoleSamples, is_pause, leads};
 use crate::run::Metric;
@@ -140,10 +141,10 @@ impl<'a> Acknowledgements<'a> {
 
 /// The leaders up to `until`, in nanoseconds; none if no node ever reported that it leads.
 pub(crate) fn leadership(run: &Run, samples: &RoleSamples<'_>, until: u64) -> Option<LeaderHistory> {
-    let (faults, nodes) = (&run.history.faults, &run.summary.nodes);
+    let (faults, nodes) = (Vec::from_iter(run.history.applied_faults()), &run.summary.nodes);
     let acks = Acknowledgements::of(run);
     let mut by_node: BTreeMap<&str, Vec<&Metric>> = BTreeMap::new();
-    let metrics = samples.with_pauses(faults);
+    let metrics = samples.with_pauses(&run.history.faults);
     for metric in metrics.iter().filter(|metric| metric.time < until) {
         by_node.entry(&metric.node).or_default().push(metric);
     }
@@ -153,7 +154,7 @@ pub(crate) fn leadership(run: &Run, samples: &RoleSamples<'_>, until: u64) -> Op
     let mut reigns = Vec::new();
     for (node, said) in by_node {
         let cuts = anomaly_context::without_majority(&run.history, &nodes, node, until);
-        let own = reigns_of(node, &said, faults, &acks, until);
+        let own = reigns_of(node, &said, &faults, &acks, until);
         reigns.extend(own.into_iter().flat_map(|reign| outside(reign, &cuts, &acks)));
     }
     let reigns = without_replaced(deposed(reigns));
@@ -195,7 +196,7 @@ pub(crate) fn leadership(run: &Run, samples: &RoleSamples<'_>, until: u64) -> Op
 fn reigns_of(
     node: &str,
     said: &[&Metric],
-    faults: &[FaultEvent],
+    faults: &[Injection<'_>],
     acks: &Acknowledgements<'_>,
     until: u64,
 ) -> Vec<Reign> {
@@ -204,11 +205,10 @@ fn reigns_of(
     let mut heard = 0;
     // Since when it has not answered.
     let mut silent: Option<u64> = None;
-    let faults: Vec<&FaultEvent> = faults
-        .iter()
-        // Network faults leave the process running.
-        .filter(|fault| fault.value.links.is_empty() && fault.value.nodes.iter().any(|hit| hit == node))
-        .collect();
+    // Network faults leave the process running.
+    let is_on_it =
+        |it: &FaultEvent| it.value.links.is_empty() && it.value.nodes.iter().any(|hit| hit == node);
+    let faults = Vec::from_iter(faults.iter().copied().filter(|it| is_on_it(it.event)));
     // When a fault ended a leadership that was last seen at `heard`, and was known to be over at `known`.
     let hit = |heard: u64, known: u64| {
         let fault = hit(&faults, heard, known)?;
@@ -278,21 +278,16 @@ fn reigns_of(
 }
 
 /// The first of a node's faults that was being injected between two times.
-fn hit<'a>(faults: &[&'a FaultEvent], heard: u64, known: u64) -> Option<&'a FaultEvent> {
-    let injected = faults.iter().copied().filter(|fault| injected(fault));
+fn hit<'a>(faults: &[Injection<'a>], heard: u64, known: u64) -> Option<&'a FaultEvent> {
+    let injected = faults.iter().map(|it| it.event);
     let near = injected.filter(|fault| began(fault) <= known && fault.time >= heard);
     near.min_by_key(|fault| began(fault))
 }
 
 /// When the node was resumed between two times; `to` if that is unknown.
-fn healed(faults: &[&FaultEvent], from: u64, to: u64) -> u64 {
-    let healed = faults
-        .iter()
-        .filter(|fault| fault.value.phase == FaultPhase::Healed);
-    let times = healed
-        .map(|fault| began(fault))
-        .filter(|at| (from..=to).contains(at));
-    times.max().unwrap_or(to)
+fn healed(faults: &[Injection<'_>], from: u64, to: u64) -> u64 {
+    let ends = faults.iter().map(|it| it.certain().end);
+    ends.filter(|at| (from..=to).contains(at)).max().unwrap_or(to)
 }
 
 /// The parts of a leadership outside of these sorted intervals.

@@ -3,7 +3,7 @@
 use partita_checker::findings::Findings;
 use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultPhase, History};
 
-use crate::history_queries::{injected, phase_of};
+use crate::history_queries::injected;
 use crate::log_timestamps;
 use crate::run::Summary;
 
@@ -45,7 +45,10 @@ fn effect(faults: &[FaultEvent], fault: &FaultEvent) -> Option<FaultEffect> {
     let value = &fault.value;
     match fault.f.as_str() {
         "partition" | "reject" => {
-            let planned = phase_of(faults, fault, FaultPhase::Planned);
+            let own = (&fault.f, value.id, FaultPhase::Planned);
+            let planned = faults
+                .iter()
+                .find(|it| (&it.f, it.value.id, it.value.phase) == own);
             let links = value.links.iter().filter_map(|link| link.split_once('>'));
             Some(FaultEffect {
                 cut: links

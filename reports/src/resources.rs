@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use partita_checker::findings::Series;
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
+use partita_history::FaultEvent;
+use partita_history::fault_span::Injection;
 use serde::{Deserialize, Serialize};
 
 /// Its name in a run directory.
@@ -80,19 +81,13 @@ pub(crate) fn series(samples: &[Sample]) -> impl Iterator<Item = Series> {
 
 /// Says what grew with the faults and stayed until the process ended, if anything did.
 pub fn leaks(samples: &[Sample], events: &[FaultEvent]) -> Option<String> {
-    let mut faults = BTreeMap::new();
-    for event in events
-        .iter()
-        .filter(|it| it.value.phase != FaultPhase::Planned && it.value.outcome != Some(FaultOutcome::Skipped))
-    {
-        let fault = faults
-            .entry(event.value.id)
-            .or_insert((event.value.started, u64::MAX));
-        if event.value.phase == FaultPhase::Healed {
-            fault.1 = event.time + AFTERMATH;
-        }
-    }
-    let faults = Vec::from_iter(faults.into_values());
+    let applied = Injection::all(events).filter(Injection::was_applied);
+    let by_id = BTreeMap::from_iter(applied.map(|it| (it.event.value.id, it.possible())));
+    let faults = Vec::from_iter(
+        by_id
+            .values()
+            .map(|it| (it.start, it.end.saturating_add(AFTERMATH))),
+    );
     let mut processes = BTreeMap::<_, Vec<_>>::new();
     for sample in samples {
         processes

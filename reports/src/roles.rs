@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use partita_checker::run::RoleChange;
 pub(crate) use partita_checker::run::is_leader as leads;
+use partita_history::fault_span::Injection;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
 
 use crate::fault_names::PAUSES;
-use crate::history_queries::{began, phase_of};
 use crate::load_run::Run;
 use crate::log_timestamps;
 use crate::run::Metric;
@@ -102,9 +102,8 @@ impl RoleSamples<'_> {
     pub(crate) fn with_pauses(&self, faults: &[FaultEvent]) -> Vec<Metric> {
         let mut metrics = self.metrics.clone();
         let heard: BTreeSet<&str> = self.metrics.iter().map(|metric| metric.node.as_str()).collect();
-        for pause in faults.iter().filter(|fault| is_pause(fault)) {
-            let healed = phase_of(faults, pause, FaultPhase::Healed);
-            let during = pause.time..healed.map_or(u64::MAX, began);
+        for pause in Injection::all(faults).filter(|it| is_pause(it.event)) {
+            let (pause, during) = (pause.event, pause.certain());
             let nodes = &pause.value.nodes;
             // An answer stamped during the pause was given before it.
             metrics.retain(|metric| {

@@ -1,12 +1,12 @@
 //! Finds the faults that hit nodes before and between the operations of an anomaly, and in which order.
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, OpId};
+use partita_history::{FaultEvent, FaultOutcome, OpId};
 
 use super::claim::{Claim, Gist, Order};
 use super::context::Context;
 use crate::crash_between::{crash_between, ends_node};
 use crate::fault_names::STALL;
-use crate::history_queries::{began, ended, injected, phase_of, were};
+use crate::history_queries::{began, ended, injected, were};
 use crate::roles::is_pause;
 
 /// The most faults that are told of those between the operations.
@@ -160,14 +160,14 @@ impl<'r> Context<'r> {
 
     /// The culprit's node was down or paused while another answered the missed operation.
     pub(super) fn down_during(&self, of: OpId) -> Option<Gist<'r>> {
-        let (faults, end) = (&self.run.history.faults, ended(&self.operation(of)));
+        let end = ended(&self.operation(of));
         let fault = self.hits().rfind(|fault| {
             (ends_node(fault) || is_pause(fault))
                 && is_confirmed(fault)
                 && self.is_on(fault, self.culprit)
                 && !self.is_on(fault, of)
                 && self.order(fault, of) == Order::Before(of)
-                && phase_of(faults, fault, FaultPhase::Healed).is_some_and(|it| began(it) >= end)
+                && (end..u64::MAX).contains(&self.run.history.injection(fault).certain().end)
         })?;
         Some(Gist::Away {
             of,
@@ -177,16 +177,11 @@ impl<'r> Context<'r> {
 
     /// The confirmed faults on clocks that began before `until`, and that nobody had begun to heal at `since`.
     fn clock_faults(&self, until: u64, since: u64) -> impl Iterator<Item = &'r FaultEvent> + use<'r> {
-        let faults = &self.run.history.faults;
-        faults.iter().filter(move |fault| {
-            let is_healed =
-                || phase_of(faults, fault, FaultPhase::Healed).is_some_and(|it| began(it) < since);
-            injected(fault)
-                && is_confirmed(fault)
-                && !clocks(fault).is_empty()
-                && fault.time <= until
-                && !is_healed()
-        })
+        let faults = self.run.history.applied_faults();
+        faults
+            .filter(move |it| it.certain().start <= until && it.certain().end >= since)
+            .map(|it| it.event)
+            .filter(|fault| is_confirmed(fault) && !clocks(fault).is_empty())
     }
 
     pub(super) fn clock_claims(&self, first: OpId) -> Vec<Claim<'r>> {
@@ -200,7 +195,7 @@ impl<'r> Context<'r> {
         changes
             .take(BETWEEN_MAX)
             .map(|(fault, change)| {
-                let healed = phase_of(&self.run.history.faults, fault, FaultPhase::Healed).map(began);
+                let healed = Some(self.run.history.injection(fault).certain().end);
                 let healed = healed.filter(|&at| at < ended(&self.operation(self.culprit)));
                 Claim::Clock {
                     fault,

@@ -192,10 +192,7 @@ pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
 }
 
 fn is_during(run: &Run, fault: &FaultEvent, span: Range<u64>) -> bool {
-    let is_over = |it: &FaultEvent| {
-        (it.value.id, it.value.phase) == (fault.value.id, FaultPhase::Healed) && it.time < span.start
-    };
-    began(fault) <= span.end && !run.history.faults.iter().any(is_over)
+    began(fault) <= span.end && run.history.injection(fault).possible().end >= span.start
 }
 
 /// The changes of the leader between this time and the violation.

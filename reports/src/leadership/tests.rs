@@ -1,6 +1,6 @@
 use partita_history::{DirectedLink, Event, EventType, FaultEffect, FaultValue, OpEvent};
 
-use partita_history::FaultOutcome;
+use partita_history::{FaultOutcome, FaultPhase};
 
 use super::*;
 use crate::load_run::NodeLog;

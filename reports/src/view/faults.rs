@@ -1,6 +1,6 @@
 //! The data for the faults: bands on the timeline, lines among the logs, and a table of their phases.
 
-use partita_history::fault_span::Between;
+use partita_history::fault_span::{Between, Injection};
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, clock};
 use serde::Serialize;
 
@@ -9,7 +9,7 @@ use crate::cause::picture::stretch;
 use crate::clues::Clues;
 use crate::crash_between::ends_node;
 use crate::display;
-use crate::history_queries::{injected, phase_of};
+use crate::history_queries::injected;
 
 /// How many bands and how many rows are shown. The rest is counted, and is in `faults.jsonl`.
 const ROWS_MAX: usize = 1000;
@@ -57,26 +57,11 @@ impl Band {
     }
 }
 
-/// Each injection, with the event of its healing.
-fn injections(history: &History) -> impl Iterator<Item = (&FaultEvent, Option<&FaultEvent>)> {
-    let faults = &history.faults;
-    let injections = faults
-        .iter()
-        .enumerate()
-        .filter(|(_, it)| it.value.phase == FaultPhase::Injected);
-    injections.map(|(at, it)| {
-        (
-            it,
-            phase_of(&faults[at..], it, FaultPhase::Healed).filter(|_| injected(it)),
-        )
-    })
-}
-
 /// The spans of all injected faults, by their beginnings. One that was never healed lasts to the end of the run.
 pub(super) fn bands(history: &History, clues: &Clues, end_ns: u64) -> Vec<Band> {
     let evidence = |it: &FaultEvent| display::clip(&it.value.evidence, EVIDENCE_CHARS_MAX);
     let mut bands = Vec::new();
-    for (fault, healed) in injections(history).take(ROWS_MAX) {
+    for Injection { event: fault, healed } in Injection::all(&history.faults).take(ROWS_MAX) {
         for (span, what) in history.fault_spans(fault).described(&fault.value.what) {
             let (to, gone) = match injected(fault) {
                 true => span.lifted.unwrap_or((end_ns, end_ns)),
@@ -114,7 +99,7 @@ pub(super) fn bands(history: &History, clues: &Clues, end_ns: u64) -> Vec<Band> 
 /// no effect is listed before its cause.
 pub(super) fn lines(history: &History) -> Vec<(f64, String)> {
     let mut lines = Vec::new();
-    for (fault, healed) in injections(history) {
+    for Injection { event: fault, healed } in Injection::all(&history.faults) {
         let spans = history.fault_spans(fault);
         for (span, what) in spans.described(&fault.value.what) {
             let line = |phase: &str, (from, to): Between, probed: Option<&FaultEvent>| {

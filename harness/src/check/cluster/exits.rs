@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use partita_history::{FaultOutcome, FaultPhase, History, clock, counted, printable};
+use partita_history::{FaultOutcome, History, clock, counted, printable};
 
 use super::recovery_failure::last_losses;
 use crate::check::node_record::{Entry, Event, NodeRecord};
@@ -53,16 +53,13 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> Option<CheckOutco
 
 /// What was last done to a node in this time. For a crash, that names the crash point.
 fn last_fault(history: &History, node: &String, during: RangeInclusive<u64>) -> Option<String> {
-    let faults = history.faults.iter().rev();
-    let mut earlier = faults.filter(|it| it.value.phase == FaultPhase::Injected && during.contains(&it.time));
-    let (fault, were) = earlier.find_map(|fault| {
-        let were = &fault.value.effect.as_ref()?.nodes_were;
-        (fault.value.nodes.contains(node) && !were.is_empty()).then_some((fault, were))
+    let (fault, healed, were) = history.applied_faults().rev().find_map(|it| {
+        let (fault, were) = (it.event, &it.event.value.effect.as_ref()?.nodes_were);
+        let is_its = during.contains(&fault.time) && fault.value.nodes.contains(node) && !were.is_empty();
+        is_its.then_some((fault, it.healed, were))
     })?;
     // A restart that failed may have been crashed again, and only its record says where.
-    let mut own = history.faults.iter().filter(|it| it.value.id == fault.value.id);
-    let healed =
-        own.find(|it| it.value.phase == FaultPhase::Healed && it.value.outcome != Some(FaultOutcome::Took));
+    let healed = healed.filter(|it| it.value.outcome != Some(FaultOutcome::Took));
     let then = healed.map_or(String::new(), |it| {
         format!(", and then: {}", printable(&it.value.evidence))
     });

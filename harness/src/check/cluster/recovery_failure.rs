@@ -1,6 +1,6 @@
 //! One way in which a cluster did not recover, and its story: where, since when, after which fault, and with which error.
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, clock, printable};
+use partita_history::{FaultEvent, FaultPhase, History, clock, printable};
 
 /// How many characters of a panic are quoted.
 const PANIC_MAX: usize = 300;
@@ -48,7 +48,7 @@ impl RecoveryFailure {
     /// The story, as a clause.
     pub(crate) fn describe(&self, history: &History) -> String {
         let mut text = self.what.clone();
-        let suspect = self.suspect(&history.faults);
+        let suspect = self.suspect(history);
         // The last sign of life is often a little older than the fault.
         let since = self.since.max(self.since.and(suspect).map(|it| it.value.started));
         match (since, self.noticed) {
@@ -72,21 +72,20 @@ impl RecoveryFailure {
 
     /// The last fault that began before the failure was noticed. One that was not healed when things last worked comes first,
     /// and then one that hit the node.
-    fn suspect<'a>(&self, faults: &'a [FaultEvent]) -> Option<&'a FaultEvent> {
+    fn suspect<'a>(&self, history: &'a History) -> Option<&'a FaultEvent> {
         let noticed = self.noticed?;
-        let survived = faults
-            .iter()
-            .filter(|event| event.value.phase == FaultPhase::Healed && Some(event.time) < self.since);
-        let survived: std::collections::BTreeSet<u64> = survived.map(|event| event.value.id).collect();
-        let begun = faults.iter().filter(|FaultEvent { value, .. }| {
-            value.phase == FaultPhase::Injected
-                && value.outcome != Some(FaultOutcome::Skipped)
-                && value.started <= noticed
+        let begun = history
+            .applied_faults()
+            .filter(|it| it.possible().start <= noticed);
+        let last = begun.max_by_key(|it| {
+            let has_hit = it.event.value.nodes.iter().any(|node| self.nodes.contains(node));
+            (
+                Some(it.possible().end) >= self.since,
+                has_hit,
+                it.possible().start,
+            )
         });
-        begun.max_by_key(|FaultEvent { value, .. }| {
-            let has_hit = value.nodes.iter().any(|node| self.nodes.contains(node));
-            (!survived.contains(&value.id), has_hit, value.started)
-        })
+        last.map(|it| it.event)
     }
 }
 

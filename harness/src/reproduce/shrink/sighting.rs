@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::Anomaly;
-use partita_history::{FaultOutcome, FaultPhase, FaultValue};
+use partita_history::{FaultPhase, ReadError};
 use partita_reports::run::Summary;
-use serde::Deserialize;
 
 use crate::os::files;
 use crate::plan::Plan;
@@ -151,35 +150,23 @@ fn milliseconds(nanoseconds: u64) -> u64 {
 }
 
 /// The faults that were injected, by the lines of `faults.jsonl`. One that was never healed lasted until `end_ms`.
-fn spans(lines: &str, end_ms: u64) -> serde_json::Result<BTreeMap<u64, Span>> {
-    #[derive(Deserialize)]
-    struct Line {
-        time: u64,
-        value: FaultValue,
-    }
-    let (mut due, mut spans) = (BTreeMap::new(), BTreeMap::new());
-    for line in lines.lines() {
-        let Line { time, value } = serde_json::from_str(line)?;
-        let began_ms = milliseconds(value.started);
-        match value.phase {
-            FaultPhase::Planned => drop(due.insert(value.id, began_ms)),
-            FaultPhase::Injected if value.outcome == Some(FaultOutcome::Skipped) => {}
-            FaultPhase::Injected => {
-                let span = Span {
-                    due_ms: due.get(&value.id).copied().unwrap_or(began_ms),
-                    began_ms,
-                    ended_ms: end_ms.max(began_ms),
-                };
-                spans.insert(value.id, span);
-            }
-            FaultPhase::Healed => {
-                spans
-                    .entry(value.id)
-                    .and_modify(|span| span.ended_ms = milliseconds(time));
-            }
-        }
-    }
-    Ok(spans)
+fn spans(lines: &str, end_ms: u64) -> Result<BTreeMap<u64, Span>, ReadError> {
+    let history = partita_history::jsonl::read(lines.as_bytes(), false)?;
+    let planned = history
+        .faults
+        .iter()
+        .filter(|it| it.value.phase == FaultPhase::Planned);
+    let due = BTreeMap::from_iter(planned.map(|it| (it.value.id, milliseconds(it.value.started))));
+    let spans = history.applied_faults().map(|it| {
+        let (id, began_ms) = (it.event.value.id, milliseconds(it.possible().start));
+        let span = Span {
+            due_ms: due.get(&id).copied().unwrap_or(began_ms),
+            began_ms,
+            ended_ms: it.healed.map_or(end_ms.max(began_ms), |it| milliseconds(it.time)),
+        };
+        (id, span)
+    });
+    Ok(spans.collect())
 }
 
 fn requests(run: &Path, plan: &Plan, anomaly: Option<&Anomaly>) -> anyhow::Result<Vec<Request>> {
@@ -317,7 +304,7 @@ mod tests {
                 serde_json::json!({"id": id, "phase": phase, "outcome": outcome, "started": ms * 1_000_000});
             format!(
                 "{}\n",
-                serde_json::json!({"time": (ms + 50) * 1_000_000, "value": value})
+                serde_json::json!({"time": (ms + 50) * 1_000_000, "process": "nemesis", "type": "fault", "f": "kill", "value": value})
             )
         };
         let lines = [

@@ -1,9 +1,10 @@
 //! Decides, for each node, the disk of which crash is kept, and says which one that is.
 
+use std::ops::Range;
 use std::time::Instant;
 
 use partita_checker::Analysis;
-use partita_history::{FaultPhase, History, Operation, clock, printable};
+use partita_history::{History, Operation, clock, printable};
 use partita_nemesis::Cluster;
 use partita_reports::crash_between::{crash_between, write_and_read};
 use partita_reports::run::Summary;
@@ -75,18 +76,14 @@ fn choose(
             crash: None,
         };
     };
-    let mut healed = history
-        .faults
-        .iter()
-        .filter(|it| (it.value.id, it.value.phase) == (fault.value.id, FaultPhase::Healed));
-    let during = fault.value.started..=healed.next().map_or(u64::MAX, |it| it.time);
+    let Range { start, end } = history.injection(fault).possible();
     let which = match count {
         1 => "the crash".to_owned(),
         count => format!("one of {count} crashes"),
     };
     let [at, from, to] = [fault.time, *from, *to].map(|time| clock(time, 3));
     Choice {
-        number: crashes.iter().position(|time| during.contains(time)),
+        number: crashes.iter().position(|time| (start..=end).contains(time)),
         crash: Some(format!(
             "the `{}` at {at}, {which} between the {write} at {from} and the {read} at {to}",
             fault.f

@@ -3,42 +3,26 @@
 use std::collections::BTreeMap;
 
 use partita_generator::possible_fault::FaultRole;
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History};
+use partita_history::fault_span::Injection;
+use partita_history::{FaultEvent, FaultOutcome, History};
 use partita_nemesis::fault::{self, Capability};
 
 use crate::check::liveness::Impairment;
 use crate::plan::Plan;
 
 pub(crate) fn of(plan: &Plan, history: &History) -> Vec<Impairment> {
-    let in_phase = |phase| history.faults.iter().filter(move |it| it.value.phase == phase);
-    let healings = BTreeMap::from_iter(in_phase(FaultPhase::Healed).map(|it| (it.value.id, it)));
     let shapes = BTreeMap::from_iter(plan.faults.iter().map(|it| (it.id, it.shape.as_str())));
-    let of_fault = |it: &FaultEvent| {
-        let id = &it.value.id;
-        let began = history
-            .fault_spans(it)
-            .first
-            .first()
-            .map_or(it.value.started, |first| first.imposed.0);
-        of_fault(
-            plan,
-            shapes.get(id).unwrap_or(&""),
-            began,
-            it,
-            healings.get(id).copied(),
-        )
+    let of_fault = |it: Injection<'_>| {
+        let first = history.fault_spans(it.event).first;
+        let began = first.first().map_or(it.possible().start, |first| first.imposed.0);
+        of_fault(plan, shapes.get(&it.event.value.id).unwrap_or(&""), began, it)
     };
-    in_phase(FaultPhase::Injected).flat_map(of_fault).collect()
+    Injection::all(&history.faults).flat_map(of_fault).collect()
 }
 
 /// `began` is the time of its first step.
-fn of_fault(
-    plan: &Plan,
-    shape: &str,
-    began: u64,
-    injected: &FaultEvent,
-    healed: Option<&FaultEvent>,
-) -> Vec<Impairment> {
+fn of_fault(plan: &Plan, shape: &str, began: u64, injection: Injection<'_>) -> Vec<Impairment> {
+    let (injected, healed, possible) = (injection.event, injection.healed, injection.possible());
     let (value, fault) = (
         &injected.value,
         fault::find_with(plan.target.facts().faults, &injected.f),
@@ -52,13 +36,13 @@ fn of_fault(
     };
     let has_steps = fault.is_some_and(|it| it.shape_facts(shape).has_steps);
     let mut all = Vec::from_iter(has_steps.then(|| of_all(began..injected.time)));
-    if value.outcome == Some(FaultOutcome::Skipped) {
+    if !injection.was_applied() {
         return all;
     }
 
     // Positions before and after it can't be compared.
     if fault.is_some_and(crate::plan::procedures::rewinds) {
-        return vec![of_all(value.started..u64::MAX)];
+        return vec![of_all(possible.start..u64::MAX)];
     }
     // A node may stay damaged although it runs. And only their own probe can tell that members or a user's fault are restored.
     let changes_members = facts.needs == Some(Capability::Members);
@@ -68,8 +52,12 @@ fn of_fault(
     // A node that came back empty must not vote until a majority has taught it, and nothing says when that is.
     let stays_empty = !is_replaced && fault.is_some_and(|it| fault::roles(it).contains(&FaultRole::DiskLoss));
     let may_last = facts.is_harsh || facts.breaks_promises || stays_empty;
-    let over = healed.filter(|it| !may_last && (took(it) || !needs_probe));
-    let mut own = of_all(value.started..over.map_or(u64::MAX, |it| it.time));
+    let is_over = !may_last && (healed.is_some_and(took) || !needs_probe);
+    let mut own = of_all(if is_over {
+        possible
+    } else {
+        possible.start..u64::MAX
+    });
 
     let node = |name: &str| plan.nodes.iter().position(|it| it == name);
     let link = |link: &String| {
@@ -86,9 +74,9 @@ fn of_fault(
             own.nodes_were = value.effect.iter().map(|it| &*it.nodes_were).collect();
         }
     }
-    if let Some(healed) = healed.filter(|_| changes_members && took(injected) && !has_steps) {
+    if healed.is_some() && changes_members && took(injected) && !has_steps {
         all.push(Impairment {
-            during: injected.time..healed.value.started,
+            during: injection.certain(),
             are_removed: true,
             ..own.clone()
         });

@@ -34,15 +34,14 @@ pub(super) fn of(plan: &Plan, run: &Run) -> Spent {
 fn election_ms(event: &FaultEvent, run: &Run) -> Option<u64> {
     let (fault, began) = (&event.value, event.value.started);
     let deposes = fault::find(&event.f)?.facts().isolates && fault.roles.values().any(|it| it == "leader");
-    let healing = run
+    let until = run
         .history
-        .faults
-        .iter()
-        .find(|it| deposes && it.value.id == fault.id && it.value.phase == FaultPhase::Healed)?;
-    let mut meanwhile = run
-        .metrics
-        .iter()
-        .filter(|it| (began..healing.value.started).contains(&it.time));
+        .injection(event)
+        .healed
+        .filter(|_| deposes)?
+        .between()
+        .0;
+    let mut meanwhile = run.metrics.iter().filter(|it| (began..until).contains(&it.time));
     let led = meanwhile.find(|it| it.role.as_deref() == Some("leader") && !fault.nodes.contains(&it.node))?;
     Some((led.time - began) / 1_000_000)
 }
