@@ -54,6 +54,7 @@
 mod cargo_test_api;
 mod check;
 mod cli;
+mod judge;
 #[cfg(target_os = "linux")]
 mod maelstrom;
 mod nights;

@@ -18,6 +18,7 @@
 //!
 //! When a run is over, `history.jsonl`, `metrics.jsonl`, `nodes.jsonl` and `resources.jsonl` are compressed ([`crate::compression`]).
 
+mod run_file;
 mod weak_pass_advice;
 
 use std::collections::BTreeMap;
@@ -26,6 +27,7 @@ use partita_checker::run::FaultTally;
 use partita_checker::{Analysis, Verdict};
 use serde::{Deserialize, Serialize};
 
+pub use self::run_file::RunFile;
 #[expect(deprecated, reason = "its released path")]
 pub use crate::deprecated::count_faults;
 

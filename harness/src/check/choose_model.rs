@@ -1,11 +1,14 @@
 //! Chooses the model and the assumptions for a recorded history, and explains these choices with the options that
 //! change them.
 
+use std::path::PathBuf;
+
 use anyhow::anyhow;
 use partita_checker::interpret::{self, Alternative, Interpreted, ModelMismatch, Note};
 use partita_checker::{Analysis, InputError, Model, Options};
 use partita_history::{History, Value};
 
+use crate::judge::evidence::Evidence;
 use crate::text::units;
 
 /// At most this many processes are named.
@@ -23,6 +26,8 @@ pub(crate) struct Interpretation {
     pub(crate) extra_checks: Vec<&'static Model>,
     /// Whether all checks of that run are wanted, and not one model.
     pub(crate) has_all_checks: bool,
+    /// The directory and the evidence of that run, if it has stored any.
+    pub(crate) run: Option<(PathBuf, Evidence)>,
     pub(crate) options: Options,
     pub(crate) nothing_succeeded_under_faults: bool,
     /// How the history was interpreted, one sentence each.
@@ -90,6 +95,7 @@ impl Interpretation {
             model,
             extra_checks: Vec::new(),
             has_all_checks: false,
+            run: None,
             nothing_succeeded_under_faults: false,
             options,
             notes: Vec::new(),

@@ -107,12 +107,19 @@ pub(crate) struct UnpromisedKill {
 }
 
 impl Circumstances {
-    /// Most runs have no such file.
+    /// A run that was killed may have no such file, and most runs of earlier versions have none.
     pub(crate) fn read(run: &Path) -> anyhow::Result<Circumstances> {
         match run.join(FILE) {
             file if file.exists() => files::read_json(&file),
             _ => Ok(Circumstances::default()),
         }
+    }
+
+    /// Adds to those of a run that goes on. They are stored at once, since even a run that is killed needs them.
+    pub(crate) fn amend(run: &Path, change: impl FnOnce(&mut Circumstances)) -> anyhow::Result<()> {
+        let mut known = Circumstances::read(run)?;
+        change(&mut known);
+        known.write(run)
     }
 
     pub(crate) fn write(&self, run: &Path) -> anyhow::Result<()> {

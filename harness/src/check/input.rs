@@ -9,12 +9,15 @@ use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options, STRON
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
 
+use partita_reports::run::RunFile;
+
 use super::choose_model::Interpretation;
 use super::detect_jepsen_workload::StoredTest;
 use super::find_history::{self, Location};
 use super::initial::Initial;
 use super::restore_maelstrom_polls;
 use super::run_settings::RunSettings;
+use crate::judge::evidence::Evidence;
 use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup::{self, unknown};
 use crate::script;
@@ -70,6 +73,7 @@ struct Recorded {
     settings: RunSettings,
     /// Whether it is the complete history of a run.
     is_of_run: bool,
+    run: Option<(PathBuf, Evidence)>,
     /// What a store of Jepsen or Maelstrom says about it.
     stored: StoredTest,
 }
@@ -111,6 +115,7 @@ impl InputOptions {
             mut history,
             mut settings,
             is_of_run,
+            run,
             stored,
         } = recorded;
         stored.assign_nodes(&mut history)?;
@@ -166,7 +171,7 @@ impl InputOptions {
                 options,
             )?,
         };
-        input.has_all_checks = model.is_none();
+        (input.has_all_checks, input.run) = (model.is_none(), run);
         if input.has_all_checks {
             for name in settings.checks.iter().filter(|name| *name != input.model.name) {
                 match Model::by_name(name) {
@@ -232,6 +237,7 @@ impl InputOptions {
             history,
             settings: RunSettings::default(),
             is_of_run: false,
+            run: None,
             stored: StoredTest::default(),
         };
         let mut options = format::Options {
@@ -259,8 +265,11 @@ impl InputOptions {
             }
             Location::Clients(files) => return Ok(foreign(together(&files, &options)?)),
         };
-        let beside = |name: &str| file.with_file_name(name).exists();
-        options.cut_short = beside("plan.toml") && !beside("verdict.json");
+        let directory = file.parent().unwrap_or(Path::new(""));
+        let is_whole = find_history::name_of(&file).starts_with(RunFile::History.name());
+        let evidence = Evidence::of(directory)?;
+        options.cut_short =
+            RunFile::Plan.is_in(directory) && !RunFile::Verdict.is_in(directory) && evidence.is_none();
         if options.cut_short {
             say(&format!(
                 "{}: the run did not end; checking what was recorded",
@@ -275,10 +284,10 @@ impl InputOptions {
                 .push("the run did not end, so its history is incomplete".to_owned());
         }
         restore_maelstrom_polls::restore(&mut history, &file);
-        let settings = RunSettings::beside(&file);
-        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        let settings = RunSettings::beside(&file, evidence.as_ref());
         Ok(Recorded {
-            is_of_run: settings.model.is_some() && name.starts_with("history.jsonl"),
+            is_of_run: settings.model.is_some() && is_whole,
+            run: evidence.filter(|_| is_whole).map(|it| (directory.to_owned(), it)),
             stored: match settings.model {
                 Some(_) => StoredTest::default(),
                 None => StoredTest::beside(&file),

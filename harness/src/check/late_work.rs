@@ -11,9 +11,6 @@ use partita_history::{History, OpId, Operation, Outcome, Value};
 use super::circumstances::UnpromisedKill;
 use crate::script;
 
-/// The fact of a run that has [`Work::InDoubt`].
-pub(crate) const NOT_SETTLED: &str = "not settled";
-
 pub(crate) type Stop<'a> = &'a (dyn Fn() -> bool + Sync);
 
 /// What a run knows about the work in flight at its final reads.

@@ -20,6 +20,7 @@ pub(crate) mod input;
 pub(crate) mod late_work;
 pub(crate) mod likely_slips;
 pub(crate) mod liveness;
+mod of_run;
 mod restore_maelstrom_polls;
 pub(crate) mod rewinds;
 mod run_settings;
@@ -32,23 +33,26 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use partita_checker::findings::Findings;
-use partita_checker::{Analysis, Check, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
+use partita_checker::{Analysis, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
 use partita_history::format::unread;
+use partita_reports::run::Summary;
 
+use crate::judge::history::{self, Allowances, Checkers};
 use crate::os::checker_budget::CheckerBudget;
-use crate::script;
+
 use crate::text::units;
 use crate::verdict::failure::Failure;
-use crate::verdict::{CheckKind, CheckResults};
+use crate::verdict::{self, CheckKind, CheckResults};
 use choose_model::Interpretation;
 use circumstances::Circumstances;
-use late_work::Correction;
-
-/// The fact of a run that says why what its last reads lack may only be late.
-pub(crate) const NOT_CONVERGED: &str = "not converged";
+use late_work::Stop;
+use of_run::Results;
 
 /// How long to look for options that would make an invalid history valid.
 const ALTERNATIVES_MAX: Duration = Duration::from_secs(2);
+
+const TIME: Duration = Duration::from_secs(60);
+const MEMORY_BYTES: u64 = 4 << 30;
 
 /// The checker's algorithm and budgets.
 #[derive(clap::Args)]
@@ -56,12 +60,12 @@ pub(crate) struct Limits {
     /// The algorithm: a `monitor` (near-linear time), the `search`, or `auto`: a monitor where one applies
     #[arg(long, default_value = "auto", value_parser = ["auto", "monitor", "search"])]
     engine: String,
-    /// Give up on a file after this time; its verdict is then unknown
-    #[arg(long = "checker-time", alias = "time", default_value = "60s", value_parser = units::duration)]
-    time: Duration,
-    /// Memory limit of the checker
-    #[arg(long = "checker-memory", alias = "memory", value_name = "SIZE", default_value = "4GiB", value_parser = units::bytes)]
-    memory: u64,
+    /// Give up on a file after this time; its verdict is then unknown [default: 60s, or what a run had]
+    #[arg(long = "checker-time", alias = "time",  value_parser = units::duration)]
+    time: Option<Duration>,
+    /// Memory limit of the checker [default: 4GiB, or what a run had]
+    #[arg(long = "checker-memory", alias = "memory", value_name = "SIZE",  value_parser = units::bytes)]
+    memory: Option<u64>,
 }
 
 /// The result of checking one file.
@@ -91,142 +95,144 @@ pub(crate) fn check<'a>(
     limits: &Limits,
     wants_findings: bool,
 ) -> Result<(CheckedFile<'a>, Vec<Witness>), Failure> {
-    input.options.memory_bytes_max = limits.memory;
+    let of_run = input.run.as_ref().map(|it| &it.1.expected.checking);
+    let time = limits.time.or(of_run.map(|it| it.time)).unwrap_or(TIME);
+    let memory = (limits.memory.or(of_run.map(|it| it.memory_bytes))).unwrap_or(MEMORY_BYTES);
+    input.options.memory_bytes_max = memory;
     input.options.engine = match limits.engine.as_str() {
         "monitor" => Engine::Monitor,
         "search" => Engine::Search,
         _ => Engine::Auto,
     };
-    let run = Circumstances::read(run_settings::directory(file)).map_err(Failure::Usage)?;
-    input.model = script::with_key_prefix(input.model, &run.key_prefix);
-    let (history, model, options) = (&input.history, input.model, &input.options);
-    let budget = CheckerBudget::begin(limits.time, limits.memory);
+    let (history, options) = (&input.history, &input.options);
+    let budget = CheckerBudget::begin(time, memory);
     let stop = || budget.is_spent();
-    let refused = |error| Failure::Usage(input.explain(error).context(format!("`{}`", file.display())));
-    let doubtful_reads = run_settings::doubtful_final_reads(file, run.final_reads_began);
-    let unconverged = run_settings::fact(file, NOT_CONVERGED);
-    let rewinds = rewinds::Rewind::of_run(run_settings::directory(file), history).map_err(Failure::Usage)?;
-    let branch = &*rewinds::deciding_branch(Check::new(history, model, options), &rewinds, &stop)
-        .map_err(Failure::Usage)?;
-    let judge = |model, wants_permanent_loss| {
-        let check = Check {
-            wants_findings,
-            wants_permanent_loss,
-            unsettled: unconverged.as_deref(),
-            ..Check::new(branch, model, options)
-        };
-        let judged = check.judge(&stop)?;
-        let verdict = judged.analysis().verdict;
-        let correction = before_kill::correction(run.unpromised_kill.as_ref(), check, verdict, &stop)
-            .or_else(|| Some(doubtful_reads.as_ref()?.correction(check, verdict, &stop)))
-            .unwrap_or(Correction::Nothing);
-        Ok((judged, correction))
+    let checkers = Checkers {
+        models: [&[input.model], &input.extra_checks[..]].concat(),
+        options: options.clone(),
+        time,
+        wants_findings,
+        ends_explanation: &|_| stop(),
     };
-    // All that decides the exit code comes first: explanations and tables may use up the time.
-    let began = Instant::now();
-    let judged = judge(model, true).map_err(refused)?;
-    let valid_if = match judged.0.analysis().verdict {
-        Verdict::Invalid => unread_columns::try_meanings(input, &stop, began.elapsed()),
-        _ => Ok(Vec::new()),
+    let results = match &input.run {
+        Some((run, _)) if file.is_dir() && input.has_all_checks => of_run::judge(run, history, &checkers),
+        _ => check_history(file, input, &checkers, &stop),
     };
-    let valid_if =
-        valid_if.map_err(|error| Failure::Usage(error.context(format!("`{}`", file.display()))))?;
-    let others: Vec<_> = input
-        .extra_checks
-        .iter()
-        .map(|&model| judge(model, false))
-        .collect();
-    let mut findings = Vec::new();
-    let mut explain = |(judged, correction): (partita_checker::JudgedCheck<'_>, Correction)| {
-        let (analysis, witnesses, found) = judged.explain(&stop);
-        findings.extend(wants_findings.then(|| correction.applied_to_findings(found)));
-        (budget.with_cause(correction.applied(analysis)), witnesses)
-    };
-    let (mut analysis, witnesses) = explain(judged);
+    let mut results = results.map_err(|error| {
+        let error = error
+            .downcast()
+            .map_or_else(|other| other, |it| input.explain(it));
+        Failure::Usage(error.context(format!("`{}`", file.display())))
+    })?;
+    let first = &results.checks[0];
     let mut lints = match budget.is_out_of_memory() {
         true => Vec::new(),
-        false => partita_checker::lint(history, model, options),
+        false => partita_checker::lint(history, input.model, options),
     };
     // That a test could miss bugs is of no interest once it has found one.
-    lints.retain(|it| analysis.verdict != Verdict::Invalid || it.kind != FindingKind::NoConcurrency);
-    let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
-    if analysis.verdict == Verdict::Invalid {
-        notes.extend(valid_if);
-        notes.extend(
-            analysis
-                .anomalies
-                .iter()
-                .find_map(|it| likely_slips::timeout_as_success(history, it.culprit)),
-        );
-        if let Some(weaker) = model.at(ObjectLevel::Eventual).filter(|it| it.name != model.name)
-            && partita_checker::check(history, weaker, options, &stop)
-                .is_ok_and(|it| it.verdict == Verdict::Valid)
-        {
-            notes.push(
-                "it is valid with `--consistency eventual`, if the system promises only that".to_owned(),
-            );
-        }
-        let enough = Instant::now() + ALTERNATIVES_MAX;
-        notes.extend(input.alternatives(&|| stop() || Instant::now() >= enough));
+    lints.retain(|it| first.verdict != Verdict::Invalid || it.kind != FindingKind::NoConcurrency);
+    let mut notes = [&history.notes[..], &input.notes, &input.assumed(first)].concat();
+    if first.verdict == Verdict::Invalid {
+        notes.append(&mut results.valid_if);
+        notes.extend(other_readings(input, first, &stop));
     }
-    let mut other_checks = Vec::new();
-    let others: Vec<_> = others
-        .into_iter()
-        .map(|other| other.map(|judged| explain(judged).0))
-        .collect();
-    let is_violated = others
-        .iter()
-        .flatten()
-        .chain([&analysis])
-        .any(|it| it.verdict == Verdict::Invalid);
-    for (other, model) in others.into_iter().zip(&input.extra_checks) {
-        let mut other = match other {
-            // One check's refusal must not hide the violation that another found.
-            Err(error) if is_violated => {
-                notes.push(format!("`{}` could not check this history: {error}", model.name));
-                continue;
-            }
-            other => other.map_err(refused)?,
-        };
-        if other.verdict > analysis.verdict {
-            std::mem::swap(&mut other, &mut analysis);
-        }
-        other_checks.push(other);
-    }
-    let of_nodes = cluster::again::check(file, history, &analysis, input.has_all_checks, &mut notes)
-        .map_err(Failure::Usage)?;
-    for mut other in of_nodes.checks {
-        if other.verdict > analysis.verdict {
-            std::mem::swap(&mut other, &mut analysis);
-        }
-        other_checks.push(other);
-    }
+    notes.append(&mut results.notes);
     if !history.not_read().is_empty() {
         notes.push(unread::how_to_ignore(history));
     }
-    let mut weaknesses = [history.doubts.clone(), of_nodes.weaknesses].concat();
-    weaknesses.extend(likely_slips::keys_of_two_types(history));
+    let analysis = results
+        .checks
+        .remove(verdict::deciding(&results.checks, &results.target));
+    let mut weaknesses = [history.doubts.clone(), results.weaknesses].concat();
     if analysis.verdict != Verdict::Valid {
         notes.append(&mut weaknesses);
-    } else if input.nothing_succeeded_under_faults {
-        weaknesses.push("no operation succeeded while a fault was in force".to_owned());
-    }
-    if analysis.verdict == Verdict::Valid {
-        weaknesses.extend(likely_slips::all_overlap(history));
-        weaknesses.extend(likely_slips::only_echoes(history));
     }
     let checked = CheckedFile {
         file,
         operations: history.len(),
         analysis,
-        other_checks,
+        other_checks: results.checks,
         lints,
-        findings,
+        findings: results.findings,
         notes,
         not_read: history.not_read().to_vec(),
         weaknesses,
     };
-    Ok((checked, witnesses))
+    Ok((checked, results.witnesses))
+}
+
+/// Checks a history that is no run's, or is to be checked apart from its run. A run without evidence adds what it has stored.
+fn check_history(
+    file: &Path,
+    input: &Interpretation,
+    checkers: &Checkers<'_>,
+    stop: Stop<'_>,
+) -> anyhow::Result<Results> {
+    let (history, run) = (&input.history, run_settings::directory(file));
+    let (evidence, known) = (input.run.as_ref().map(|it| &it.1), Circumstances::read(run)?);
+    let allowances = match evidence {
+        Some(evidence) => Allowances::new(evidence, &known),
+        None => run_settings::allowances(run, known),
+    };
+    let began = Instant::now();
+    // All that decides the exit code comes first: explanations and tables may use up the time.
+    let (mut results, explained) = history::check(run, history, checkers, &allowances, |all, _| {
+        let mut results = Results::default();
+        let is_violated = all.iter().flatten().any(|it| it.verdict == Verdict::Invalid);
+        for (result, model) in all.into_iter().zip(&checkers.models) {
+            match result {
+                // One check's refusal must not hide the violation that another found.
+                Err(error) if is_violated && !results.checks.is_empty() => {
+                    (results.notes).push(format!("`{}` could not check this history: {error}", model.name));
+                }
+                result => results.checks.push(result?),
+            }
+        }
+        if results.checks[0].verdict == Verdict::Invalid {
+            results.valid_if = unread_columns::try_meanings(input, stop, began.elapsed())?;
+        }
+        Ok(results)
+    })?;
+    results.checks.splice(..1, explained.first);
+    (results.findings, results.witnesses) = (explained.findings, explained.witnesses);
+    let deciding = &results.checks[verdict::deciding(&results.checks, "")];
+    let of_nodes = cluster::again::check(file, history, deciding, input.has_all_checks, &mut results.notes)?;
+    results.checks.extend(of_nodes.checks);
+    if let Some(evidence) = evidence {
+        let undoubted = Summary {
+            checks: results.checks,
+            ..Summary::default()
+        };
+        results.checks = verdict::weigh(undoubted, &evidence.doubts).checks;
+    }
+    results.weaknesses = of_nodes.weaknesses;
+    results
+        .weaknesses
+        .extend(likely_slips::keys_of_two_types(history));
+    if results.checks.iter().all(|it| it.verdict == Verdict::Valid) {
+        let unserved = "no operation succeeded while a fault was in force";
+        (results.weaknesses).extend(input.nothing_succeeded_under_faults.then(|| unserved.to_owned()));
+        results.weaknesses.extend(likely_slips::all_overlap(history));
+        results.weaknesses.extend(likely_slips::only_echoes(history));
+    }
+    Ok(results)
+}
+
+/// Notes on what the author of an invalid history may have meant.
+fn other_readings(input: &Interpretation, analysis: &Analysis, stop: Stop<'_>) -> Vec<String> {
+    let (history, model) = (&input.history, input.model);
+    let mut anomalies = analysis.anomalies.iter();
+    let mut notes =
+        Vec::from_iter(anomalies.find_map(|it| likely_slips::timeout_as_success(history, it.culprit)));
+    if let Some(weaker) = model.at(ObjectLevel::Eventual).filter(|it| it.name != model.name)
+        && partita_checker::check(history, weaker, &input.options, stop)
+            .is_ok_and(|it| it.verdict == Verdict::Valid)
+    {
+        notes.push("it is valid with `--consistency eventual`, if the system promises only that".to_owned());
+    }
+    let enough = Instant::now() + ALTERNATIVES_MAX;
+    notes.extend(input.alternatives(&|| stop() || Instant::now() >= enough));
+    notes
 }
 
 /// Checks a trace that has no run around it.

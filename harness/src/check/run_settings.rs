@@ -7,12 +7,17 @@ use std::path::Path;
 
 use partita_checker::Model;
 use partita_checker::transactions::Level;
+use partita_reports::run::RunFile;
 use partita_workloads::ordered_map::has_lives;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use super::late_work::{FinalReads, NOT_SETTLED, Work};
-use crate::os::own_executable;
+use super::circumstances::Circumstances;
+use super::late_work::{FinalReads, Work};
+use crate::judge::evidence::Evidence;
+use crate::judge::history::Allowances;
+use crate::judge::work_in_flight::{NOT_CONVERGED, NOT_SETTLED};
+use crate::os::{files, own_executable};
 use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup;
 use crate::script;
@@ -70,28 +75,27 @@ pub(super) fn directory(path: &Path) -> &Path {
     path.parent().filter(|_| is_history).unwrap_or(path)
 }
 
-/// A fact of such a run.
-pub(super) fn fact(path: &Path, name: &str) -> Option<String> {
-    let run = directory(path);
-    let Summary { mut facts, .. } = serde_json::from_slice(&fs::read(run.join("verdict.json")).ok()?).ok()?;
-    facts.remove(name)
-}
-
-/// The final reads of such a run, if work may still have been in flight.
-pub(super) fn doubtful_final_reads(path: &Path, began_ns: Option<u64>) -> Option<FinalReads> {
-    let work = Work::InDoubt(fact(path, NOT_SETTLED)?);
-    // Runs of earlier versions have the time only in words.
-    let as_told = || {
-        fact(path, partita_reports::FINAL_READS_BEGAN)?
-            .strip_suffix(" ms")?
+/// What a run without evidence knows that can take a violation back. Earlier versions stored most of that only in words.
+pub(super) fn allowances(run: &Path, known: Circumstances) -> Allowances {
+    let Summary { mut facts, .. } = files::read_json(&RunFile::Verdict.of(run)).unwrap_or_default();
+    let began = facts.get(partita_reports::FINAL_READS_BEGAN);
+    let began = began.and_then(|it| {
+        it.strip_suffix(" ms")?
             .parse::<u64>()
             .ok()?
             .checked_mul(1_000_000)
-    };
-    Some(FinalReads {
-        began_ns: began_ns.or_else(as_told)?,
-        work,
-    })
+    });
+    let in_doubt = facts.remove(NOT_SETTLED).zip(known.final_reads_began.or(began));
+    Allowances {
+        key_prefix: known.key_prefix,
+        unpromised_kill: known.unpromised_kill,
+        final_reads: in_doubt.map(|(why, began_ns)| FinalReads {
+            began_ns,
+            work: Work::InDoubt(why),
+        }),
+        unsettled: facts.remove(NOT_CONVERGED),
+        has_users_client: false,
+    }
 }
 
 /// Whether the lives of a killed run have keys such as `life-1/k1`. Its plan does not say that they are on no map.
@@ -107,7 +111,7 @@ fn is_on_other_objects(history: &Path) -> bool {
 
 impl RunSettings {
     /// Reads the settings from the directory of a history file.
-    pub(crate) fn beside(history: &Path) -> RunSettings {
+    pub(crate) fn beside(history: &Path, evidence: Option<&Evidence>) -> RunSettings {
         let read = |name: &str| fs::read_to_string(history.with_file_name(name)).unwrap_or_default();
         let planned: PlanFile = toml::from_str(&read("plan.toml")).unwrap_or_default();
         let summary: Summary = serde_json::from_str(&read("verdict.json")).unwrap_or_default();
@@ -115,6 +119,9 @@ impl RunSettings {
         let is_of_history = |check: &&Check| !check.keys.is_empty() || Model::by_name(&check.model).is_some();
         let stored = summary.checks.iter().filter(is_of_history);
         let mut checks: Vec<String> = stored.map(|check| check.model.clone()).collect();
+        if let Some(evidence) = evidence {
+            checks.clone_from(&evidence.expected.checking.models);
+        }
         if checks.is_empty() {
             let workload = name_lookup::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
             let workload = workload.filter(|it| !has_lives(*it) || !is_on_other_objects(history));
@@ -146,6 +153,7 @@ impl RunSettings {
             }),
             consistency: isolation
                 .map(|it| it.consistency)
+                .or(evidence.map(|it| it.expected.checking.consistency))
                 .or(planned.consistency.and_then(Consistency::isolation)),
             isolation: planned.isolation,
         }
@@ -187,7 +195,7 @@ mod tests {
             consistency,
             isolation,
             ..
-        } = RunSettings::beside(&run.path().join("history.jsonl.zst"));
+        } = RunSettings::beside(&run.path().join("history.jsonl.zst"), None);
         (model.map(|model| model.name), consistency, isolation)
     }
 

@@ -4,11 +4,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::anyhow;
-use partita_checker::Verdict;
+use partita_checker::{Model, Verdict};
+use partita_reports::run::RunFile;
 use partita_reports::{LoadError, Report, Run};
 
 use super::{Failure, print};
+use crate::judge::evidence::Evidence;
+use crate::judge::history::Checkers;
 use crate::verdict::failure::usage;
+use crate::{judge, verdict};
 
 /// Arguments of `report`.
 #[derive(clap::Args)]
@@ -31,6 +35,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    judge_if_unjudged(&arguments.run).map_err(Failure::Usage)?;
     let run = crate::verdict::secrets::load_hidden(&arguments.run).map_err(failure)?;
     let report = Report::of(&run);
     let path = report.write().map_err(failure)?;
@@ -48,6 +53,29 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         open(&path)?;
     }
     Ok(Verdict::Valid)
+}
+
+/// A run that was ended while it was checked has its evidence, and no verdict. Scripts are never run, so their runs stay so.
+fn judge_if_unjudged(run: &Path) -> anyhow::Result<()> {
+    if RunFile::Verdict.is_in(run) || !RunFile::Evidence.is_in(run) {
+        return Ok(());
+    }
+    let checking = Evidence::read(run)?.expected.checking;
+    let models = Option::from_iter(checking.models.iter().map(|it| Model::by_name(it)));
+    let Some((models, history)) = models.zip(partita_reports::history(run)?) else {
+        return Ok(());
+    };
+    let checkers = Checkers {
+        models,
+        options: checking.options(),
+        time: checking.time,
+        wants_findings: true,
+        ends_explanation: &|took| took >= checking.time,
+    };
+    let judgement = judge::judge(run, &history, &checkers, |_| {})?;
+    judgement.write_measurements(run)?;
+    partita_reports::write_findings(run, &judgement.findings)?;
+    verdict::write(run, &judgement.summary)
 }
 
 fn open(report: &Path) -> Result<(), Failure> {

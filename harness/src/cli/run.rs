@@ -11,14 +11,15 @@ use partita_nemesis::sandbox::{self, EnterError};
 use partita_reports::run::Summary;
 
 use super::{Failure, config_file, last_run, say, terminal};
+use crate::judge::evidence::Identity;
+use crate::judge::gossip_stats::Figures;
 use crate::maelstrom::store::Store;
 use crate::os::files;
 use crate::plan::{Plan, RunRequest, Until};
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory::Location;
-use crate::run::observe::gossip_stats::Figures;
-use crate::run::virtual_time::departures::Departures;
+
 use crate::run::{controller, phases};
 use crate::search::hunt::saved_state::Corpus;
 
@@ -169,34 +170,21 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
         runs: results.runs_dir,
         name: results.name,
     };
-    let run = RunContext::new(plan, programs, sandbox, location, began, quiet, on_interrupt)?;
+    let mut run = RunContext::new(plan, programs, sandbox, location, began, quiet, on_interrupt)?;
+    run.ignores_config = config_file::change_runs();
     if let Some(store) = results.store {
         store.begin(&run.directory, &plan.nodes)?;
     }
     last_run::remember(&run.directory);
-    let mut summary = run.summary();
-    if config_file::change_runs() {
-        summary.command.push_str(" --no-config");
-    }
     if !quiet {
-        announce(plan, &run.programs, &summary, &run.directory);
+        announce(plan, &run.programs, &run.identity(None), &run.directory);
     }
     let runtime = run.clock.runtime(&run.runtime);
-    let mut departures = Departures::default();
-    let mut execute = || runtime.block_on(phases::execute(&run, &mut summary, &mut departures));
+    let execute = || runtime.block_on(phases::execute(&run));
     let ran = match results.store {
         Some(store) => store.logs.during(&run, execute),
         None => execute(),
     };
-    if plan.is_sql() && summary.verdict == Verdict::Invalid {
-        // The stored plan now has the life that has failed.
-        let file = run.directory.join("plan.toml");
-        if let Ok(stored) = Plan::read(&file)
-            && stored.sql_life.is_some()
-        {
-            summary.command = stored.command(&file);
-        }
-    }
     let output = output::Output {
         run: &run,
         json: results.json,
@@ -207,11 +195,11 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
         no_report: results.no_report,
         store: results.store,
     };
-    output.finish(summary, ran, &departures).map_err(Failure::Harness)
+    output.finish(ran).map_err(Failure::Harness)
 }
 
 /// Says what is about to run, and where its results will be.
-fn announce(plan: &Plan, programs: &Programs, summary: &Summary, directory: &Path) {
+fn announce(plan: &Plan, programs: &Programs, run: &Identity, directory: &Path) {
     for (node, container) in &programs.containers {
         say(&format!("{node} is {container}"));
     }
@@ -230,8 +218,8 @@ fn announce(plan: &Plan, programs: &Programs, summary: &Summary, directory: &Pat
     }
     say(&format!(
         "{}\nnetwork {}\nwriting to {}",
-        summary.command,
-        summary.network,
+        run.command,
+        run.network,
         directory.display()
     ));
 }

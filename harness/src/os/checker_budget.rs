@@ -42,6 +42,13 @@ fn used() -> Option<(u64, u64)> {
     ))
 }
 
+/// Whether there is still time, for a check that only steers a run.
+pub(crate) fn until(limit: Duration) -> impl Fn() -> bool + Sync {
+    // A deadline that overflows is no limit.
+    let deadline = Instant::now().checked_add(limit);
+    move || deadline.is_none_or(|deadline| Instant::now() < deadline)
+}
+
 impl CheckerBudget {
     pub(crate) fn begin(time: Duration, memory: u64) -> CheckerBudget {
         let (resident, address_space) = used().unwrap_or_default();

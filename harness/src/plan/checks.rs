@@ -1,11 +1,11 @@
 //! Chooses the checks of a run's history, from its workload and `--consistency`.
 
 use anyhow::Context;
-use partita_checker::{InitialState, Model, ObjectLevel};
+use partita_checker::{Model, ObjectLevel};
 use partita_targets::Target;
 use partita_workloads::Workload;
 
-use super::{Plan, RunRequest};
+use super::RunRequest;
 use crate::registry::consistency::Consistency;
 
 /// The workload and its checks at the level asked for. Without one, the target's default is filled in if it concerns the workload.
@@ -33,20 +33,4 @@ pub(super) fn at_level(
         _ => workload,
     };
     Ok((workload, level.apply(&models, &what)?))
-}
-
-impl Plan {
-    /// What both checkers assume, and how much the offline one may spend.
-    pub(crate) fn checker_options(&self) -> partita_checker::Options {
-        partita_checker::Options {
-            // A run begins with empty nodes, or with keys of its own.
-            before: InitialState::nothing(),
-            memory_bytes_max: self.checker_memory_bytes,
-            consistency: self
-                .consistency
-                .and_then(Consistency::isolation)
-                .unwrap_or_default(),
-            ..partita_checker::Options::default()
-        }
-    }
 }

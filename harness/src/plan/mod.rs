@@ -23,6 +23,7 @@ mod attach_syntax;
 mod checks;
 mod cold_keys;
 mod command_line;
+mod expected;
 pub(crate) mod failpoints;
 mod fault_triggers;
 mod faults_by_role;
@@ -67,7 +68,7 @@ use anyhow::{Context, bail};
 use partita_checker::Model;
 use partita_generator::faults::{FaultKind, PlannedFault};
 use partita_generator::milestone::Milestone;
-use partita_history::History;
+
 use partita_nemesis::crash_points::CrashPoints;
 use partita_nemesis::fault::{self, Failpoint, Fault};
 use partita_nemesis::sandbox::NetworkChoice;
@@ -93,7 +94,7 @@ pub(crate) use self::schedule_syntax::ScheduleTable;
 pub(crate) use self::target_defaults::LONGEST_MS;
 pub(crate) use self::until::Until;
 pub(crate) use self::value_size::ValueSize;
-use crate::registry::name_lookup::{built_in_workload, unknown};
+use crate::registry::name_lookup::unknown;
 use crate::verdict::failure::Failure;
 
 /// Few enough that a node that was away for some seconds needs a snapshot, at the default rate.
@@ -354,23 +355,6 @@ impl Plan {
         self.faults
             .iter()
             .filter_map(|it| Milestone::awaited(&it.settings))
-    }
-
-    /// A message for each function with too few ok operations.
-    pub(crate) fn shortfalls(&self, history: &History) -> Vec<String> {
-        let least = self.min_ok.map_or(partita_workloads::OK_MIN, u64::from);
-        if self.is_sql() {
-            return Vec::from_iter(self.too_few_sql_lives(history, least));
-        }
-        if partita_workloads::ordered_map::is_on_map(self.workload) || self.has_lives() {
-            return partita_workloads::shortfalls_on_map(history, least);
-        }
-        // A user's workload may call a function only after the load.
-        let load_ns = match built_in_workload(self.workload.name()) {
-            Some(_) => u64::MAX,
-            None => self.time_limit_ms.saturating_mul(1_000_000),
-        };
-        partita_workloads::too_few_in_load(self.workload.functions(), history, least, load_ns)
     }
 
     /// What decides which faults are possible.

@@ -3,7 +3,7 @@
 use anyhow::{Context, bail, ensure};
 use partita_checker::sql::{self, Life, Shrinking};
 use partita_checker::transactions::Level;
-use partita_history::History;
+
 use partita_nemesis::fault::{self, Fault};
 use partita_sql_workload::Forms;
 use partita_targets::Target;
@@ -91,7 +91,7 @@ impl Plan {
     }
 
     pub(crate) fn sql_level(&self) -> sql::Level {
-        sql::level(self.checker_options().consistency).unwrap_or(sql::Level::Serializable)
+        sql::level(self.checking().options().consistency).unwrap_or(sql::Level::Serializable)
     }
 
     pub(crate) fn sql_forms(&self, dialect: &str) -> anyhow::Result<Forms> {
@@ -182,17 +182,10 @@ impl Plan {
     /// Leaves out of its request the levels that are the defaults.
     pub(super) fn omit_sql_levels(&self, request: &mut RunRequest) {
         let promises = self.sql_promises();
-        let is_promised = promises.contains(&(self.isolation, self.checker_options().consistency));
+        let is_promised = promises.contains(&(self.isolation, self.checking().options().consistency));
         request.consistency = self.consistency.filter(|_| !is_promised);
         let usual = promises.first().and_then(|it| it.0);
         request.isolation = self.isolation.filter(|it| Some(*it) != usual).map(str::to_owned);
-    }
-
-    pub(super) fn too_few_sql_lives(&self, history: &History, least: u64) -> Option<String> {
-        let judged = sql::Lives::of(history).ok()?.tally.judged();
-        (self.sql_life.is_none() && judged < least).then(|| {
-            format!("the number of test cases that were judged is {judged} (the least for a pass is {least})")
-        })
     }
 
     /// The request for this life alone.

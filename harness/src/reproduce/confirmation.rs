@@ -6,9 +6,10 @@ use partita_history::History;
 use partita_reports::run::Summary;
 
 use super::exact_replay::{self, REAL_TIME};
+use crate::judge;
 use crate::run::cluster::setup::RunContext;
 use crate::run::control;
-use crate::run::finish::explanation::PendingExplanation;
+use crate::run::finish::judging::Judging;
 use crate::run::virtual_time::departures::Departures;
 use crate::verdict::{self, CheckKind, Doubt};
 
@@ -20,35 +21,31 @@ pub(crate) struct Confirmation<'a> {
 }
 
 impl Confirmation<'_> {
-    /// Calls `on_verdict` as soon as the verdict is final, and returns the explanation.
+    /// Calls `on_verdict` as soon as the verdict is final, and returns it with its explanation.
     pub(crate) fn settle(
         &self,
-        summary: &mut Summary,
-        pending: PendingExplanation,
+        judging: Judging,
         on_verdict: impl Fn(&Summary) -> anyhow::Result<()>,
-    ) -> anyhow::Result<(History, Vec<Findings>)> {
+    ) -> anyhow::Result<(Summary, History, Vec<Findings>)> {
+        let (run, early) = (self.run, judging.verdict.summary.clone());
         let departures = self
             .departures
-            .filter(|it| summary.verdict == Verdict::Invalid && it.cast_doubt());
-        let doubt = self.control(summary)?;
-        let weigh = |summary: &mut Summary| {
-            if doubt.is_some() {
-                verdict::weigh(summary, doubt.as_slice())
-            }
+            .filter(|it| early.verdict == Verdict::Invalid && it.cast_doubt());
+        let doubt = self.control(&early)?;
+        let doubted = |summary| match &doubt {
+            Some(doubt) => judge::add_doubt(&run.directory, summary, doubt),
+            None => Ok(summary),
         };
         if departures.is_none() {
-            // The explanation will replace the results of the history's checks.
-            let mut early = summary.clone();
-            weigh(&mut early);
-            on_verdict(&early)?;
+            on_verdict(&doubted(early)?)?;
         }
-        let explained = self.run.runtime.block_on(pending.wait(summary))?;
-        weigh(summary);
+        let (explained, history) = run.runtime.block_on(judging.finish(run))?;
+        let mut summary = doubted(explained.summary)?;
         if let Some(departures) = departures {
-            self.in_real_time(summary, departures);
-            on_verdict(summary)?;
+            summary = self.in_real_time(summary, departures)?;
+            on_verdict(&summary)?;
         }
-        Ok(explained)
+        Ok((summary, history, explained.findings))
     }
 
     fn control(&self, summary: &Summary) -> anyhow::Result<Option<Doubt>> {
@@ -59,7 +56,7 @@ impl Confirmation<'_> {
         }
         let _lap = run.times.lap("control");
         // The violation is on record, whatever happens now.
-        verdict::write(&run.directory, summary)?;
+        verdict::write(&run.directory, &run.facts.added_to(summary.clone()))?;
         run.progress.phase("trying the same with one client");
         let failed = control::explain(run.plan, &failed, &run.directory, &|| {
             run.progress.is_interrupted()
@@ -68,16 +65,18 @@ impl Confirmation<'_> {
     }
 
     /// Lets a violation stand only if real time shows it too.
-    fn in_real_time(&self, summary: &mut Summary, departures: &Departures) {
+    fn in_real_time(&self, summary: Summary, departures: &Departures) -> anyhow::Result<Summary> {
         let run = self.run;
         let _lap = run.times.lap(REAL_TIME);
         run.progress.phase("trying the same in real time");
-        let (text, is_confirmed) = exact_replay::run_in_real_time(&run.directory, summary, run.plan, &|| {
-            run.progress.is_interrupted()
-        });
-        summary.facts.insert(REAL_TIME.to_owned(), text);
-        if !is_confirmed {
-            verdict::weigh(summary, &[departures.doubt()]);
+        let (text, is_confirmed) =
+            exact_replay::run_in_real_time(&run.directory, &summary, run.plan, &|| {
+                run.progress.is_interrupted()
+            });
+        run.facts.note(REAL_TIME, text);
+        match is_confirmed {
+            true => Ok(summary),
+            false => judge::add_doubt(&run.directory, summary, &departures.doubt()),
         }
     }
 }

@@ -6,8 +6,8 @@ use super::clock::supervised;
 use super::cluster::program_fingerprints::Programs;
 use super::cluster::setup::RunContext;
 use super::cluster::startup;
-use super::finish::judgement::{ONLINE_CHECKER, ONLINE_CHECKER_WAIT};
-use super::observe::controller_observations::Observations;
+use super::finish::judging;
+use super::observe::seen::Seen;
 use super::phases::Test;
 use crate::plan::Plan;
 use crate::verdict::failure::Failure;
@@ -19,18 +19,23 @@ pub(crate) fn main(directory: PathBuf, is_impatient: bool, quiet: bool) -> Resul
     let programs = Programs::locate(&plan)?;
     partita_nemesis::virtual_servers::begin_test();
     let run = RunContext::supervised(&plan, programs, directory, quiet)?;
-    let mut observed = Observations::default();
-    let tested = run.runtime.block_on(control(&run, &mut observed));
-    Ok(supervised::hand_over(tested, observed)?)
+    let mut test = Test::default();
+    let seen = run.runtime.block_on(control(&run, &mut test));
+    Ok(supervised::hand_over(
+        run.surroundings(),
+        seen,
+        test.zero,
+        run.clock.failed_life(),
+    )?)
 }
 
-async fn control(run: &RunContext<'_>, observed: &mut Observations) -> anyhow::Result<bool> {
-    let (preparing, mut test) = (run.times.first("preparation"), Test::default());
-    let cluster = startup::connect(run, observed).await?;
-    let is_tested = test.conduct(run, &cluster, preparing, observed, |_| {}).await?;
-    if let Some(online) = test.stop_watching(observed).await?.filter(|_| is_tested) {
-        let found = online.finish(test.tap, ONLINE_CHECKER_WAIT).await?;
-        observed.fact(ONLINE_CHECKER, found.describe());
-    }
-    Ok(is_tested)
+async fn control(run: &RunContext<'_>, test: &mut Test) -> anyhow::Result<Option<Seen>> {
+    let preparing = run.times.first("preparation");
+    let cluster = startup::connect(run).await?;
+    let seen = test.conduct(run, &cluster, preparing).await?;
+    let Some((seen, (online, watched))) = seen.zip(test.stop_watching().await?) else {
+        return Ok(None);
+    };
+    judging::finish_online(run, online, test.tap.take()).await?;
+    Ok(Some(Seen { watched, ..seen }))
 }

@@ -5,9 +5,9 @@
 //! | [`cluster`] | starts the nodes, or attaches to them, and polls their status |
 //! | [`load`] | performs operations and injects faults: with [`clients`] and a schedule, or in lives |
 //! | [`recovery`] | heals all faults, waits for the cluster to serve, and reads everything once more |
-//! | [`finish`] | checks the whole history, stops the nodes, explains, and saves the evidence |
 //! | [`observe`] | records what is seen meanwhile |
-//! | [`checks`] | judges that, apart from the history: recovery, two leaders, replicas that differ |
+//! | [`watchers`] | follow the history, the assertions and the invariants, so that a run can stop at its first violation |
+//! | [`finish`] | stores the evidence, has it [judged](crate::judge), and stops the nodes |
 //! | [`clock`] | makes the time for all these steps: real, paused, or supervised with a separate [`controller`] |
 //! | [`virtual_time`] | what only the last two have, such as guided faults and timed logs |
 //! | [`directory`] | where the files of a run are |
@@ -16,7 +16,7 @@
 //! short run without faults, for the command of that name.
 
 pub(crate) mod check_target;
-mod checks;
+
 pub(crate) mod clients;
 mod clock;
 pub(crate) mod cluster;
@@ -31,6 +31,7 @@ pub(crate) mod progress;
 mod recovery;
 pub(crate) mod subprocess;
 pub(crate) mod virtual_time;
+mod watchers;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

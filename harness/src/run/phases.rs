@@ -1,6 +1,6 @@
 //! The six steps of a run, numbered as in "How data flows" in `docs/internals/architecture.md`. Step 1, the plan, is done.
 //!
-//! They are the same for every [load] and every [clock](super::clock).
+//! They are the same for every [load] and every [clock](super::clock). Steps 2 to 5 only record, and each returns what it has seen.
 
 use std::sync::Arc;
 
@@ -11,132 +11,142 @@ use partita_reports::run::Summary;
 use partita_targets::Remark;
 use tokio::task::JoinSet;
 
-use super::checks::online_checker::{OnlineChecker, Tap};
-use super::checks::unpromised_kill;
-use super::checks::watchers::Watchers;
 use super::cluster::recording;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::{self, LiveCluster};
-use super::finish::explanation::PendingExplanation;
-use super::finish::offline_checker::OfflineChecker;
-use super::finish::{after_verdict, evidence, judgement, last_look, teardown, used_files};
-use super::observe::controller_observations::Observations;
+use super::finish::judging::{self, Judging};
+use super::finish::{after_verdict, diagnostics, last_look, store_evidence, teardown, used_files};
 use super::observe::phase_timings::PhaseTimer;
-use super::observe::resources::Sampling;
-use super::observe::{actual_message_latency, hits, node_diagnostics, traffic};
+use super::observe::resources::{Hindrances, Sampling};
+use super::observe::seen::{Seen, TimeZero};
+use super::observe::{hits, node_diagnostics, traffic};
 use super::recovery::replica_catch_up;
 use super::virtual_time::departures::Departures;
+use super::watchers::Watchers;
+use super::watchers::online_checker::{OnlineChecker, Tap};
 use super::{load, recovery};
+use crate::judge;
+use crate::judge::evidence::{Nodes, Watched};
 use crate::plan::Load;
 use crate::verdict::EndReason;
 use crate::verdict::secrets::Secrets;
 
-/// Runs the plan and fills in the summary, up to the verdict, and the departures of virtual time.
-/// Returns `None` if the run was interrupted before clients began.
-///
-/// # Errors
-/// When the harness failed or the target did not start. No node outlives this call in either case.
-pub(crate) async fn execute(
-    run: &RunContext<'_>,
-    summary: &mut Summary,
-    departures: &mut Departures,
-) -> anyhow::Result<Option<PendingExplanation>> {
-    let mut observed = Observations::default();
+/// What has come of a run whose nodes are stopped.
+pub(crate) struct Ran {
+    /// The verdict, whose violations are not explained yet. After an error it may only say which run this is.
+    pub(crate) summary: Summary,
+    /// `None` if the run was interrupted before clients began. An error says that the harness failed or the target did not start.
+    pub(crate) judging: anyhow::Result<Option<Judging>>,
+    pub(crate) departures: Departures,
+}
 
+/// Runs the plan, up to the verdict. No node outlives this call.
+pub(crate) async fn execute(run: &RunContext<'_>) -> Ran {
     // 2. Hosts and network come up.
     let preparing = run.times.first("preparation");
-    let cluster = startup::connect(run, &mut observed).await?;
+    let cluster = match startup::connect(run).await {
+        Ok(cluster) => cluster,
+        Err(error) => {
+            return Ran {
+                summary: run.identity(None).into(),
+                judging: Err(error),
+                departures: Departures::default(),
+            };
+        }
+    };
 
     // 2. to 5. The cluster is tested. Whatever its nodes do after that is no part of the test.
-    let (mut test, mut offline) = (Test::default(), None);
-    let steps = async |observed: &mut Observations| {
-        let check = |observed: &Observations| offline = Some(OfflineChecker::begin(run, observed));
-        test.conduct(run, &cluster, preparing, observed, check).await
-    };
-    let tested = run
-        .clock
-        .during(run.surroundings(), &cluster, &mut observed, steps)
-        .await;
-    *departures = Departures::of(&cluster);
-    let writes = cluster.take_traffic().zip(observed.began);
+    let mut test = Test::default();
+    let steps = test.conduct(run, &cluster, preparing);
+    let (seen, clocks_zero) = run.clock.during(run.surroundings(), &cluster, steps).await;
+    let zero = clocks_zero.or(test.zero);
+    let departures = Departures::of(&cluster);
+    let writes = cluster.take_traffic().zip(zero);
+    let stalls = seen.iter().flatten().flat_map(|it| it.stalls.clone()).collect();
     let recorded = used_files::record_environment(run, &cluster).and(hits::write(
         &run.directory,
         &cluster,
-        &mut observed,
+        stalls,
+        zero,
     ));
-    let exits = teardown::record_exits(run, &cluster, &mut observed)
-        .and_then(|()| teardown::record_logged_errors(run, &cluster, &mut observed));
-    let online = test.stop_watching(&mut observed).await;
-    observed.disturbance = cluster
-        .disturbance()
-        .or_else(|| run.plan.long_cut_of_containers());
+    let ends = teardown::record_ends(run, &cluster, zero, seen.as_ref().ok().and_then(Option::as_ref));
+    let watched = test.stop_watching().await;
 
-    // 6. The checkers judge the history, and all results join to the worst. Whatever comes of that, the nodes are stopped.
-    let judged = async {
-        summary.facts.append(&mut observed.facts);
+    // 6. The evidence is stored, and the judge reads it. Whatever comes of that, the nodes are stopped.
+    let judging = async {
         last_look::check_agents(&cluster)?;
-        let (is_tested, (), online) = (tested?, exits.and(recorded)?, online?);
-        if !is_tested {
-            judgement::untested(run, &observed, summary);
-            return Ok(None);
-        }
-        let offline = offline.unwrap_or_else(|| OfflineChecker::begin(run, &observed))?;
-        judgement::judge(run, offline, online, test.tap, &mut observed, summary)
-            .await
-            .map(Some)
-    }
-    .await;
+        let (seen, ends, (), watched) = (seen?, ends?, recorded?, watched?);
+        let Some(mut seen) = seen else { return Ok(None) };
+        let (online, watched) = watched.unzip();
+        seen.watched = watched.unwrap_or(seen.watched);
+        run.progress.phase("checking");
+        let _lap = run.times.lap("verdict");
+        let history = store_evidence::store(run, &cluster, zero, seen, ends)?;
+        judging::begin(run, history, online, test.tap).await.map(Some)
+    };
+    let judging = judging.await;
+    let summary = match (&judging, run.plan.until) {
+        (Ok(Some(judging)), _) => judging.verdict.summary.clone(),
+        (Ok(None), Some(until)) => judge::untested(
+            run.identity(zero),
+            format!("the run was stopped at {until}, as was asked"),
+        ),
+        (Ok(None), None) => judge::untested(
+            run.identity(zero),
+            "the run was interrupted while its nodes started".into(),
+        ),
+        (Err(_), _) => run.identity(zero).into(),
+    };
     // Naming them takes time, and nobody reads those of a pass.
-    if let Some(((writes, origin), began)) =
+    if let Some(((writes, origin), zero)) =
         writes.filter(|_| summary.verdict == Verdict::Invalid && cluster.len() > 1)
     {
-        let secrets = Secrets::of(&after_verdict::verdict_only(&run.directory, summary));
-        if let Err(error) = traffic::write(
-            &run.directory,
-            &cluster,
-            writes,
-            (began - origin).as_nanos() as i64,
-            &secrets,
-        ) {
+        let secrets = Secrets::of(&after_verdict::verdict_only(&run.directory, &summary));
+        let offset = (zero.instant - origin).as_nanos() as i64;
+        if let Err(error) = traffic::write(&run.directory, &cluster, writes, offset, &secrets) {
             run.progress.line(&format!("warning: {error:#}"));
         }
     }
-    last_look::stop(run, &cluster, test.started, &observed, judged, summary).await
+    let judging = judging.and_then(|it| it.map(Judging::agreed).transpose());
+    let judging = last_look::stop(run, &cluster, test.started, zero, judging, &summary).await;
+    Ran {
+        summary,
+        judging,
+        departures,
+    }
 }
 
 /// What steps 2 to 5 leave behind, even if they are cut short.
 #[derive(Default)]
 pub(super) struct Test {
     watchers: Option<Watchers>,
-    started: Option<evidence::Started>,
+    started: Option<diagnostics::Started>,
+    pub(super) zero: Option<TimeZero>,
     pub(super) tap: Option<Tap>,
 }
 
 impl Test {
-    /// From the start of the nodes to the last read. Returns false if the run was interrupted before clients began.
+    /// From the start of the nodes to the last read. Returns `None` if the run was interrupted before clients began.
     pub(super) async fn conduct(
         &mut self,
         run: &RunContext<'_>,
         cluster: &Arc<Cluster>,
         preparing: PhaseTimer,
-        observed: &mut Observations,
-        on_complete_history: impl FnOnce(&Observations),
-    ) -> anyhow::Result<bool> {
+    ) -> anyhow::Result<Option<Seen>> {
         let load = load::of(run.plan);
-
         // 2. The target starts.
-        startup::prepare_hosts(run, cluster, observed)?;
+        startup::prepare_hosts(run, cluster)?;
         let (tap, online) = run.clock.online_checker(run.plan)?;
         let watchers = &*self
             .watchers
             .insert(Watchers::start(run.plan, &run.directory, online)?);
         drop(preparing);
         let steps = watchers.invariants.as_ref().map(|it| it.file.clone());
-        let Some(live) = LiveCluster::start(run, cluster, tap, steps, load.needs(run.plan), observed).await?
-        else {
-            return Ok(false);
+        let Some(live) = LiveCluster::start(run, cluster, tap, steps, load.needs(run.plan)).await? else {
+            return Ok(None);
         };
         let factory = &live.clients.factory;
+        self.zero = Some(live.zero);
         self.started = Some((factory.target.clone(), Arc::clone(&factory.nodes)));
         recording::begin(run, &live)?;
         let metrics = live.status.start_recording(&run.directory, &live.recorder);
@@ -148,50 +158,70 @@ impl Test {
         let mut announcing = announce(run, &live, &watchers.online);
 
         // 3. and 4. Operations are performed while faults are injected. All events go to the history.
-        let applied = load.apply(run, &live, watchers, observed).await?;
+        let applied = load.apply(run, &live, watchers).await?;
         run.plan.check_generator()?;
 
         // 5. All faults are healed, the cluster must serve again, and what the load has left unread is read.
+        let mut recovery = applied.recovery;
         if let Some(process) = applied.final_reader {
-            recover(run, &live, &watchers.online, process, observed).await?;
+            recovery = recovery::recover(run, &live, &watchers.online, process, applied.load.ended).await?;
             run.plan.check_generator()?;
         }
-        note_remarks(run, &live, observed)?;
+        let mut remarks = node_diagnostics::of(cluster, &*factory.target);
+        remarks.extend(
+            live.launcher
+                .restarter
+                .describe(cluster)
+                .into_iter()
+                .map(Remark::Note),
+        );
+        let messages = cluster.relay().map(|relay| relay.finish());
+        let nodes = Nodes {
+            large_values: live.large_values.clone(),
+            remarks,
+            messages: messages.transpose().map_err(anyhow::Error::msg)?,
+            breakpoint_gap: cluster.breakpoint_gap(),
+            ..Nodes::default()
+        };
         if let Some(calls) = &live.clients.calls {
-            crate::os::files::write(
-                &run.directory,
-                super::clients::CALLS,
-                &serde_json::to_string(calls)?,
-            )?;
+            let text = serde_json::to_string(calls)?;
+            crate::os::files::write(&run.directory, super::clients::CALLS, &text)?;
         }
-        unpromised_kill::note(run.plan, &run.directory, cluster, observed)?;
-        observed.breakpoint_gap = cluster.breakpoint_gap();
-        observed.stalls = hits::stalls(cluster, live.recorder.moment(0).into_std());
+        teardown::record_unpromised_kill(run, cluster, live.zero)?;
+        let stalls = hits::stalls(cluster, live.zero.instant);
 
-        // 6. The history is complete, so it can be checked while the nodes are compared.
         self.tap = live.clients.operations.untap();
-        on_complete_history(observed);
-        if observed.ended != EndReason::Violation && run.plan.load() == Load::Clients {
+        let ended = recovery.cut_short.unwrap_or(applied.load.ended);
+        if ended != EndReason::Violation && run.plan.load() == Load::Clients {
             let _lap = run.times.lap("comparison of the nodes");
             let is_alarmed = watchers.online.is_alarmed();
-            replica_catch_up::inspect(run, &live, applied.checksums, is_alarmed, observed).await;
+            recovery = replica_catch_up::inspect(run, &live, applied.checksums, is_alarmed, recovery).await;
         }
         metrics.stop().await?;
-        if let Some(sampling) = sampling {
-            observed.hindrances = sampling.stop().await?;
-        }
+        let hindrances = match sampling {
+            Some(sampling) => sampling.stop().await?,
+            None => Hindrances::default(),
+        };
         announcing.shutdown().await;
-        observed.snapshots_installed = live.status.snapshots_installed();
+        let nodes = Nodes {
+            snapshots_installed: live.status.snapshots_installed(),
+            standstills: hindrances.standstills.clone(),
+            ..nodes
+        };
         recording::finish(run, &live)?;
-        Ok(true)
+        Ok(Some(Seen {
+            load: applied.load,
+            recovery,
+            nodes,
+            watched: Watched::default(),
+            hindrances,
+            stalls,
+        }))
     }
 
-    /// Returns the online checker, which may still be at work, if this process has one.
-    pub(super) async fn stop_watching(
-        &mut self,
-        observed: &mut Observations,
-    ) -> anyhow::Result<Option<OnlineChecker>> {
-        let finished = self.watchers.take().map(|it| it.finish(observed));
+    /// If this process has watchers: the online checker, which may still be at work, and what the others have found.
+    pub(super) async fn stop_watching(&mut self) -> anyhow::Result<Option<(OnlineChecker, Watched)>> {
+        let finished = self.watchers.take().map(|it| it.finish(self.zero));
         OptionFuture::from(finished).await.transpose()
     }
 }
@@ -211,38 +241,4 @@ fn announce(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineChecker) ->
     ));
     tasks.spawn(async move { progress.line(&alarm.await.describe()) });
     tasks
-}
-
-async fn recover(
-    run: &RunContext<'_>,
-    live: &LiveCluster,
-    online: &OnlineChecker,
-    process: u64,
-    observed: &mut Observations,
-) -> anyhow::Result<()> {
-    let cluster = &live.faults.cluster;
-    let remarks = || node_diagnostics::of(cluster, &*live.clients.factory.target);
-    observed.unsettled = Some("the run ended before its final reads were done".into());
-    if observed.ended != EndReason::Violation && !node_diagnostics::ends_the_run(cluster, &remarks()) {
-        tokio::select! {
-            biased;
-            () = run.clock.abandoned() => observed.ended = EndReason::Interrupted,
-            read = recovery::heal_and_read(run, live, online, process, observed) => return read,
-        }
-    }
-    cluster.final_heal()?;
-    recovery::reread_violated_key(run, live, online, process).await
-}
-
-/// Notes what the target, the restarter and the relay have seen.
-fn note_remarks(run: &RunContext<'_>, live: &LiveCluster, observed: &mut Observations) -> anyhow::Result<()> {
-    let (cluster, target) = (&live.faults.cluster, &*live.clients.factory.target);
-    observed.remarks.extend(node_diagnostics::of(cluster, target));
-    let restarted = live.launcher.restarter.describe(cluster);
-    observed.remarks.extend(restarted.into_iter().map(Remark::Note));
-    if let Some(relay) = cluster.relay() {
-        observed.messages = Some(relay.finish().map_err(anyhow::Error::msg)?);
-        actual_message_latency::record(run.plan.latency_ms, observed);
-    }
-    Ok(())
 }

@@ -13,10 +13,10 @@ use partita_history::printable;
 
 use super::driver::{Driver, Turn};
 use super::tally::{Ending, Summary, Tally};
+use crate::judge::remarks;
 use crate::os::files;
 use crate::os::jobs::keep_to_processor;
 use crate::plan::Plan;
-use crate::run::observe::node_diagnostics;
 use crate::run::subprocess::{self, Outcome};
 use crate::text::units::counted;
 use crate::verdict::CheckKind;
@@ -180,9 +180,7 @@ impl Totals {
             .checks
             .iter()
             .filter(|it| it.checker == CheckKind::Processes && it.verdict == Verdict::Invalid);
-        let remarks = exits
-            .map(|it| &it.reason)
-            .chain(outcome.facts.get(node_diagnostics::NOTE));
+        let remarks = exits.map(|it| &it.reason).chain(outcome.facts.get(remarks::NOTE));
         for remark in remarks.filter(|remark| !outcome.reason.contains(*remark)) {
             self.remarks.add(seed, remark);
         }

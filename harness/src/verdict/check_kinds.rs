@@ -52,8 +52,8 @@ impl From<String> for EndReason {
 }
 
 /// What a check looks at: `checker` in `verdict.json`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(from = "String")]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "&str")]
 pub(crate) enum CheckKind {
     /// Any check that the harness treats like all others, such as that of transactions.
     #[default]
@@ -210,6 +210,12 @@ impl CheckKind {
     /// Whether `name` is the [`node_violation`](Self::node_violation) of some check.
     pub(crate) fn is_node_violation(name: &str) -> bool {
         Self::ALL.iter().any(|kind| kind.node_violation() == Some(name))
+    }
+}
+
+impl From<CheckKind> for &str {
+    fn from(kind: CheckKind) -> Self {
+        kind.name()
     }
 }
 

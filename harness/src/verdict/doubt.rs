@@ -4,12 +4,15 @@ use std::time::Duration;
 
 use partita_checker::{Analysis, Verdict};
 use partita_reports::run::{CONTROL, Summary};
+use serde::{Deserialize, Serialize};
 
 use super::CheckKind;
 
 pub(crate) const NEVER_RIGHT: &str = "even with one client and no fault, nothing that was written was read back, so the definition probably describes a call wrongly";
 
-#[derive(Clone, Debug)]
+/// A run stores those that took another run to find, so variants and fields keep their names.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) enum Doubt {
     /// These checks fail in the control too.
     FailsAlone {
@@ -94,11 +97,11 @@ impl Doubt {
     }
 
     /// Applies it to the violations that it concerns.
-    pub(super) fn apply(&self, summary: &mut Summary) {
+    pub(super) fn applied(&self, mut summary: Summary) -> Summary {
         // A failure of the harness would outrank the violation that stands.
         let stands = |it: &Analysis| it.verdict == Verdict::Invalid && !self.concerns(CheckKind::of(it));
         if matches!(self, Doubt::Disturbed(_)) && summary.checks.iter().any(stands) {
-            return;
+            return summary;
         }
         for check in summary
             .checks
@@ -115,13 +118,14 @@ impl Doubt {
             };
             summary.facts.insert(CONTROL.into(), note);
         }
+        summary
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::verdict::{CheckOutcome, CheckResults, decide};
+    use crate::verdict::{CheckOutcome, CheckResults, decide, weigh};
 
     #[test]
     fn a_doubt_weakens_only_what_it_can_explain_and_makes_no_pass() {
@@ -148,16 +152,10 @@ mod tests {
             ),
         ] {
             let verdicts = [Linearizability, Processes, Recovery].map(|kind| {
-                let (mut summary, mut results) = (
-                    Summary::default(),
-                    CheckResults {
-                        doubts: vec![doubt.clone()],
-                        ..CheckResults::default()
-                    },
-                );
+                let mut results = CheckResults::default();
                 results.add(kind, CheckOutcome::Invalid("wrong".into()));
-                decide(&mut summary, &partita_history::History::default(), results);
-                summary.verdict
+                let summary = decide(Summary::default(), &partita_history::History::default(), results);
+                weigh(summary, std::slice::from_ref(&doubt)).verdict
             });
             assert_eq!(verdicts, expected, "{doubt:?}");
         }

@@ -12,13 +12,14 @@ pub(crate) mod groups;
 mod outcome;
 pub(crate) mod secrets;
 
+use std::cmp::Reverse;
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::findings::Findings;
 use partita_checker::run::count_faults;
-use partita_checker::{Model, ObjectLevel, Verdict};
+use partita_checker::{Analysis, Model, ObjectLevel, Verdict};
 use partita_history::{History, Outcome, counted};
 use partita_reports::Report;
 use partita_reports::run::{Outcomes, Rate, Summary, Tested};
@@ -27,9 +28,6 @@ pub(crate) use self::check_kinds::{CheckKind, EndReason};
 pub(crate) use self::doubt::Doubt;
 pub(crate) use self::outcome::{CheckOutcome, CheckResults, Held};
 use crate::os::files;
-
-/// The fact that a node broke its protocol with Partita. It is the reason of a run that is not exercised.
-pub(crate) const BREACH: &str = "against the protocol";
 
 /// The fact that names a failed recovery.
 pub(crate) const NOT_RECOVERED: &str = "not recovered";
@@ -41,12 +39,12 @@ pub(crate) const NOT_RECOVERED: &str = "not recovered";
 /// When a file can't be read or written.
 pub(crate) fn conclude(
     directory: &Path,
-    mut summary: Summary,
+    summary: Summary,
     history: History,
     checked: CheckResults,
     findings: &[Findings],
 ) -> anyhow::Result<PathBuf> {
-    decide(&mut summary, &history, checked);
+    let mut summary = decide(summary, &history, checked);
     // A simulation has no weak passes: its outages are meant, and the remedies are options of real runs.
     summary.tested = None;
     write(directory, &summary)?;
@@ -56,7 +54,7 @@ pub(crate) fn conclude(
 }
 
 /// Fills in the verdict, which is the worst of all checks, its reason, and the counts.
-pub(crate) fn decide(summary: &mut Summary, history: &History, checked: CheckResults) {
+pub(crate) fn decide(mut summary: Summary, history: &History, checked: CheckResults) -> Summary {
     summary.ended = checked.ended.name().to_owned();
     summary.rate = checked.rate;
     summary.checks = checked.checks;
@@ -64,7 +62,7 @@ pub(crate) fn decide(summary: &mut Summary, history: &History, checked: CheckRes
     for gap in checked.gaps {
         summary.add_gap(gap.kind.name(), &gap.what);
     }
-    count(summary, history);
+    let mut summary = with_counts(summary, history);
     summary.tested = summary
         .effort()
         .strength(&summary.checks, history)
@@ -72,12 +70,12 @@ pub(crate) fn decide(summary: &mut Summary, history: &History, checked: CheckRes
             strength.weaknesses.extend(checked.weaknesses);
             Tested::from(strength)
         });
-    weigh(summary, &checked.doubts);
+    weigh(summary, &[])
 }
 
-/// The last step of [`decide`]. A doubt that takes another run to find has it repeated.
-pub(crate) fn weigh(summary: &mut Summary, doubts: &[Doubt]) {
-    doubts.iter().for_each(|it| it.apply(summary));
+/// Lets the doubts take back the violations that they concern, and joins what is left to the verdict.
+pub(crate) fn weigh(summary: Summary, doubts: &[Doubt]) -> Summary {
+    let mut summary = doubts.iter().fold(summary, |summary, it| it.applied(summary));
     let exercised = match summary.not_exercised.is_empty() {
         true => Verdict::Valid,
         false => Verdict::NotExercised,
@@ -85,11 +83,12 @@ pub(crate) fn weigh(summary: &mut Summary, doubts: &[Doubt]) {
     let verdicts = summary.checks.iter().map(|check| check.verdict);
     summary.verdict = verdicts.fold(exercised, Verdict::join);
     summary.exit_code = summary.verdict.exit_code();
-    summary.reason = reason(summary);
+    summary.reason = reason(&summary);
+    summary
 }
 
 /// Fills in how many faults and operations there were, and how long they took.
-pub(crate) fn count(summary: &mut Summary, history: &History) {
+pub(crate) fn with_counts(mut summary: Summary, history: &History) -> Summary {
     summary.faults = count_faults(&history.faults);
     summary.operations.clear();
     for operation in history.operations() {
@@ -102,13 +101,15 @@ pub(crate) fn count(summary: &mut Summary, history: &History) {
         let ended_ms = operation.completed.map_or(0, |end| end.time / 1_000_000);
         summary.duration_ms = summary.duration_ms.max(ended_ms);
     }
+    summary
 }
 
 /// Replaces the verdict, because the harness itself failed.
-pub(crate) fn fail(summary: &mut Summary, error: &anyhow::Error) {
+pub(crate) fn fail(mut summary: Summary, error: &anyhow::Error) -> Summary {
     summary.verdict = Verdict::HarnessFailure;
     summary.exit_code = summary.verdict.exit_code();
     summary.reason = failure::with_causes(error);
+    summary
 }
 
 /// The rates of a load that lasted `seconds`. `requested` is 0 if no rate was.
@@ -127,25 +128,25 @@ pub(crate) fn rate(requested: f64, invoked: u64, ok: u64, seconds: f64) -> Rate 
     }
 }
 
-/// The reason for the verdict in one sentence: that of the deciding check, or for a pass what the system withstood.
-pub(crate) fn reason(summary: &Summary) -> String {
-    let is_unexercised = summary.verdict == Verdict::NotExercised;
-    if let Some(breach) = summary.facts.get(BREACH).filter(|_| is_unexercised) {
-        return breach.clone();
-    }
-    let was_interrupted = is_unexercised && EndReason::from(summary.ended.clone()) == EndReason::Interrupted;
-    let deciding = summary
-        .checks
-        .iter()
-        .filter(|check| check.verdict == summary.verdict);
+/// The position of the check that gives a run on this target its reason: one of those with the worst verdict.
+pub(crate) fn deciding(checks: &[Analysis], target: &str) -> usize {
     let is_cause = |kind| match kind {
         // Answers that were not understood, and a store that a large value has broken, explain what the other checks found.
         CheckKind::Answers | CheckKind::Values => true,
         // For Maelstrom a crash outweighs all results, and gives the exit code.
-        CheckKind::Processes => summary.target == "maelstrom",
+        CheckKind::Processes => target == "maelstrom",
         _ => false,
     };
-    if let Some(check) = deciding.min_by_key(|check| !is_cause(CheckKind::of(check)))
+    let rank = |&at: &usize| Reverse((checks[at].verdict, is_cause(CheckKind::of(&checks[at]))));
+    (0..checks.len()).min_by_key(rank).unwrap_or(0)
+}
+
+/// The reason for the verdict in one sentence: that of the deciding check, or for a pass what the system withstood.
+fn reason(summary: &Summary) -> String {
+    let is_unexercised = summary.verdict == Verdict::NotExercised;
+    let was_interrupted = is_unexercised && EndReason::from(summary.ended.clone()) == EndReason::Interrupted;
+    let deciding = summary.checks.get(deciding(&summary.checks, &summary.target));
+    if let Some(check) = deciding.filter(|it| it.verdict == summary.verdict)
         && summary.verdict != Verdict::Valid
         && !was_interrupted
     {

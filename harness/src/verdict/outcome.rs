@@ -146,7 +146,7 @@ pub(crate) struct CheckResults {
     pub(crate) not_exercised: Vec<String>,
     pub(crate) gaps: Vec<Gap>,
     pub(crate) weaknesses: Vec<String>,
-    pub(crate) doubts: Vec<super::Doubt>,
+
     pub(crate) ended: EndReason,
     /// See [`rate`](super::rate).
     pub(crate) rate: partita_reports::run::Rate,

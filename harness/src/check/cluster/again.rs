@@ -8,7 +8,7 @@ use partita_reports::run::Summary;
 
 use super::ClusterChecks;
 use crate::check::liveness::{Liveness, Stored};
-use crate::check::node_record::{Event, NodeRecord};
+use partita_reports::node_record::{Event, NodeRecord};
 use crate::os::files;
 use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, CheckResults};

@@ -6,7 +6,7 @@ use partita_consensus::samples::{self, Fall, Seen};
 use partita_history::{clock, printable};
 
 use crate::check::circumstances::BrokenInvariant;
-use crate::check::node_record::{Event, NodeRecord};
+use partita_reports::node_record::{Event, NodeRecord};
 use crate::check::rewinds::eras;
 use crate::check::trace_file::Trace;
 use crate::verdict::{CheckOutcome, Held};
@@ -211,7 +211,7 @@ fn without_violation(Trace { name, report, .. }: &Trace, mut gaps: Vec<String>) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::node_record::{Header, Sample};
+    use partita_reports::node_record::{Header, Sample};
 
     #[test]
     fn a_position_that_falls_is_a_note_until_the_definition_makes_the_promise() {

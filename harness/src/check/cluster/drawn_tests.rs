@@ -4,7 +4,7 @@ use partita_targets::Checksum;
 use rand::RngExt;
 
 use super::*;
-use crate::check::node_record::{Event, Header, Sample};
+use partita_reports::node_record::{Event, Header, Sample};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Bug {

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use partita_history::{FaultOutcome, History, clock, counted, printable};
 
 use super::recovery_failure::last_losses;
-use crate::check::node_record::{Entry, Event, NodeRecord};
+use partita_reports::node_record::{Entry, Event, NodeRecord};
 use crate::verdict::{CheckOutcome, Held};
 
 pub(super) fn check(record: &NodeRecord, history: &History) -> Option<CheckOutcome> {

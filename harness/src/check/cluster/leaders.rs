@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use partita_history::printable;
 
 use super::consensus;
-use crate::check::node_record::{Entry, Event, NodeRecord, Sample};
+use partita_reports::node_record::{Entry, Event, NodeRecord, Sample};
 use crate::verdict::{CheckOutcome, Held};
 
 /// This many statuses in a row, two seconds' worth, can't be a change in progress.
@@ -215,7 +215,7 @@ mod tests {
     use partita_checker::Verdict;
 
     use super::*;
-    use crate::check::node_record::Header;
+    use partita_reports::node_record::Header;
 
     #[test]
     fn a_role_and_a_term_from_two_moments_make_no_second_leader() {

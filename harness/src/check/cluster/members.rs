@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use partita_history::printable;
 
-use crate::check::node_record::{Event, NodeRecord};
+use partita_reports::node_record::{Event, NodeRecord};
 use crate::verdict::{CheckOutcome, Held};
 
 pub(super) fn check(record: &NodeRecord) -> Option<CheckOutcome> {

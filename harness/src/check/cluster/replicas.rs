@@ -5,7 +5,7 @@ use partita_history::{History, counted};
 use super::replica_agreement::{self, ChecksumChanges, Look};
 use super::replica_story;
 use super::replica_trail::{Divergence, ReplicaTrail};
-use crate::check::node_record::{Entry, Event, NodeRecord};
+use partita_reports::node_record::{Entry, Event, NodeRecord};
 use crate::verdict::CheckOutcome::{self, Held, Invalid, Undecided, Unknown};
 
 /// Also returns since when they differ, if they do.
@@ -126,7 +126,7 @@ mod tests {
     use partita_targets::{Checksum, Replica, ReplicaItem};
 
     use super::*;
-    use crate::check::node_record::Header;
+    use partita_reports::node_record::Header;
 
     /// Each round has an event of each node.
     fn verdict(has_atomic_checksums: bool, rounds: Vec<[Event; 3]>) -> Verdict {

@@ -5,7 +5,7 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::*;
-use crate::check::node_record::{Entry, Event, ProbeOutcome, Sample};
+use partita_reports::node_record::{Entry, Event, ProbeOutcome, Sample};
 use crate::verdict::CheckKind;
 
 const MS: u64 = 1_000_000;

@@ -9,7 +9,7 @@ use partita_checker::run::is_answer;
 use partita_history::{History, Outcome, object};
 
 use super::{Conditions, Period, SECOND, Statuses, within};
-use crate::check::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
+use partita_reports::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
 
 /// Writes to a healthy system take this long now and then.
 pub(super) const SHORTEST: u64 = SECOND / 5;

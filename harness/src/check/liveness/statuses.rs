@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::{AFTERMATH, Conditions, Period, within};
-use crate::check::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
+use partita_reports::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Status<'a> {

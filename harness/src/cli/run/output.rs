@@ -10,6 +10,7 @@ use partita_reports::run::{LONG_LOGS, Summary, times};
 use partita_reports::{Part, Report};
 
 use super::super::{print, print_painted, say, terminal, units};
+use crate::judge::{broken_clients, remarks};
 use crate::maelstrom::store::{self, Store};
 use crate::os::files;
 use crate::os::own_executable::quoted;
@@ -18,10 +19,9 @@ use crate::reproduce::{exact_replay, on_ext4};
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory;
 use crate::run::finish::after_verdict;
-use crate::run::finish::explanation::PendingExplanation;
-use crate::run::observe::{broken_clients, node_diagnostics};
+use crate::run::phases::Ran;
 use crate::run::progress::OnInterrupt;
-use crate::run::virtual_time::departures::{self, Departures};
+use crate::run::virtual_time::departures;
 use crate::verdict;
 use crate::verdict::secrets::{Secrets, load_hidden};
 
@@ -66,89 +66,88 @@ impl Output<'_> {
     ///
     /// # Errors
     /// When the run broke, or its verdict can't be written.
-    pub(super) fn finish(
-        &self,
-        mut summary: Summary,
-        ran: anyhow::Result<Option<PendingExplanation>>,
-        departures: &Departures,
-    ) -> anyhow::Result<Verdict> {
-        let run = self.run;
-        if ran.is_ok() {
-            (summary.facts).extend(
-                departures
-                    .describe()
-                    .map(|text| (departures::FACT.to_owned(), text)),
-            );
+    pub(super) fn finish(&self, ran: Ran) -> anyhow::Result<Verdict> {
+        let (run, departures) = (self.run, &ran.departures);
+        if let Some(text) = departures.describe().filter(|_| ran.judging.is_ok()) {
+            run.facts.note(departures::FACT, text);
         }
-        let doubts = Confirmation {
+        let confirmation = Confirmation {
             run,
             has_control: !self.once,
             departures: Some(departures).filter(|_| !self.is_confirmed),
         };
-        let explained = ran.map_err(|error| departures.add_to(error)).and_then(|pending| {
-            pending
-                .map(|it| doubts.settle(&mut summary, it, |it| self.print_verdict(it)))
-                .transpose()
-        });
-        if run.plan.virtual_time && !self.once && explained.is_ok() && summary.verdict == Verdict::Invalid {
-            let _lap = run.times.lap(exact_replay::FACT);
-            run.progress
-                .on_terminal("still to come: a second run, the report");
-            // The other runs are compared with the explained violation.
-            verdict::write(&run.directory, &summary)?;
-            (summary.facts).extend(exact_replay::confirm(&run.directory, run.plan, &|| {
-                run.progress.is_interrupted()
-            }));
-        }
-        if run.plan.has_strict_disks()
-            && !self.once
-            && explained.is_ok()
-            && summary.verdict == Verdict::Invalid
-        {
-            let _lap = run.times.lap(on_ext4::FACT);
-            run.progress
-                .on_terminal("still to come: runs under the rules of ext4, the report");
-            verdict::write(&run.directory, &summary)?;
-            let is_cancelled = || run.progress.is_interrupted();
-            summary
-                .facts
-                .extend(on_ext4::confirm(&run.directory, run.plan, &is_cancelled));
+        let settle = |judging| confirmation.settle(judging, |it| self.print_verdict(it));
+        let judging = ran.judging.map_err(|error| departures.add_to(error));
+        let (summary, judged) = match judging.and_then(|it| it.map(settle).transpose()) {
+            Ok(Some((summary, history, findings))) => (summary, Some((history, findings))),
+            Ok(None) => (ran.summary, None),
+            Err(error) => {
+                // The first error is the one to fix; that the report fails too is a consequence.
+                let _ = self.report(self.with_all_facts(verdict::fail(ran.summary, &error)), None);
+                return Err(error);
+            }
+        };
+        if summary.verdict == Verdict::Invalid && !self.once {
+            self.run_again(&summary)?;
         }
         // In virtual time, another file gives times to the bytes of a log.
-        if !run.plan.virtual_time && !run.plan.target.facts().relays_messages && explained.is_ok() {
+        if !run.plan.virtual_time && !run.plan.target.facts().relays_messages {
             // A log that can't be shortened stays as it is.
-            let note = directory::long_logs::shorten(&run.directory, &summary)
-                .ok()
-                .flatten();
-            summary.facts.extend(note.map(|it| (LONG_LOGS.into(), it)));
-        }
-        let phases = times(&self.run.times.phases());
-        summary.facts.insert("time taken".to_owned(), phases);
-        match explained {
-            Ok(Some(_)) if self.no_report => self.without_report(&summary),
-            Ok(judged) => self.report(summary, judged),
-            Err(error) => {
-                verdict::fail(&mut summary, &error);
-                // The first error is the one to fix; that the report fails too is a consequence.
-                let _ = self.report(summary, None);
-                Err(error)
+            if let Ok(Some(note)) = directory::long_logs::shorten(&run.directory, &summary) {
+                run.facts.note(LONG_LOGS, note);
             }
+        }
+        let summary = self.with_all_facts(summary);
+        match judged {
+            Some(_) if self.no_report => self.without_report(summary),
+            judged => self.report(summary, judged),
         }
     }
 
+    /// Makes the runs that say more about a violation, and change no verdict.
+    fn run_again(&self, summary: &Summary) -> anyhow::Result<()> {
+        let run = self.run;
+        let is_cancelled = || run.progress.is_interrupted();
+        // The other runs are compared with the explained violation.
+        let store = || verdict::write(&run.directory, &run.facts.added_to(summary.clone()));
+        if run.plan.virtual_time {
+            let _lap = run.times.lap(exact_replay::FACT);
+            run.progress
+                .on_terminal("still to come: a second run, the report");
+            store()?;
+            run.facts
+                .extend(exact_replay::confirm(&run.directory, run.plan, &is_cancelled));
+        }
+        if run.plan.has_strict_disks() {
+            let _lap = run.times.lap(on_ext4::FACT);
+            run.progress
+                .on_terminal("still to come: runs under the rules of ext4, the report");
+            store()?;
+            run.facts
+                .extend(on_ext4::confirm(&run.directory, run.plan, &is_cancelled));
+        }
+        Ok(())
+    }
+
+    fn with_all_facts(&self, summary: Summary) -> Summary {
+        self.run.facts.note("time taken", times(&self.run.times.phases()));
+        self.run.facts.added_to(summary)
+    }
+
     /// For one of the many runs of `shrink`, whose reports would take longer than their loads.
-    fn without_report(&self, summary: &Summary) -> anyhow::Result<Verdict> {
-        let (directory, summary) = (&self.run.directory, &mut summary.clone());
-        Secrets::of(&after_verdict::verdict_only(directory, summary)).hide_in(summary);
-        verdict::write(directory, summary)?;
+    fn without_report(&self, mut summary: Summary) -> anyhow::Result<Verdict> {
+        let directory = &self.run.directory;
+        Secrets::of(&after_verdict::verdict_only(directory, &summary)).hide_in(&mut summary);
+        verdict::write(directory, &summary)?;
         // Files that can't be removed stay, as at the end of any run.
         let _ = after_verdict::tidy_up(directory, summary.verdict == Verdict::Invalid);
-        print(&format!("{}\n", super::json(summary, directory)));
+        print(&format!("{}\n", super::json(&summary, directory)));
         Ok(summary.verdict)
     }
 
     /// Prints the verdict, before anything else.
     fn print_verdict(&self, summary: &Summary) -> anyhow::Result<()> {
+        let summary = &self.run.facts.added_to(summary.clone());
         let mut run = after_verdict::verdict_only(&self.run.directory, summary);
         Secrets::of(&run).hide_in_run(&mut run);
         self.print_part(&Report::new(&run, &[]), Part::Verdict);
@@ -223,7 +222,7 @@ impl Output<'_> {
                 verdict::write(&self.run.directory, &summary)?;
                 let mut run = load_hidden(&self.run.directory)?;
                 // Also without a verdict, the user must learn what was done to the system.
-                verdict::count(&mut run.summary, &run.history);
+                run.summary = verdict::with_counts(run.summary, &run.history);
                 let report = Report::of(&run);
                 self.print_part(&report, Part::Verdict);
                 let findings = report.all_findings().cloned().collect();
@@ -236,7 +235,7 @@ impl Output<'_> {
             self.run.progress.make_room();
             print(&format!("{results}\n"));
         }
-        for (name, text) in node_diagnostics::shown(&run.summary).filter(|_| !self.json) {
+        for (name, text) in remarks::shown(&run.summary).filter(|_| !self.json) {
             self.run.progress.make_room();
             print(&terminal::fitted(&format!("  {name}: {text}\n\n")));
         }

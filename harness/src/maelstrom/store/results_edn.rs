@@ -7,7 +7,7 @@ use partita_reports::run::{Outcomes, Summary};
 
 use super::edn_printer::{Edn, atom, float, list, map, string, valid};
 use super::workload_results_edn;
-use crate::run::observe::gossip_stats::{Figures, Messages, Traffic};
+use crate::judge::gossip_stats::{Figures, Messages, Traffic};
 use crate::verdict::CheckKind;
 
 pub(super) fn of(run: &Report<'_>, workload: &str) -> Edn {

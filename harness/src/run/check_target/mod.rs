@@ -14,12 +14,12 @@ use partita_targets::Completion;
 
 use self::caller::Attempt;
 use self::try_each_function::SmokeTest;
+use crate::judge::broken_clients;
 use crate::plan::{AttachedNode, Placement, Plan, RunRequest, node_names, option_values};
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;
 use crate::run::control::{self, Ending};
 use crate::run::directory::Location;
-use crate::run::observe::broken_clients;
 use crate::run::progress::OnInterrupt;
 use crate::verdict::failure::{Failure, usage};
 use partita_nemesis::sandbox;

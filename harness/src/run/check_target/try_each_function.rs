@@ -52,7 +52,7 @@ pub(crate) async fn attempt(run: &RunContext<'_>) -> anyhow::Result<SmokeTest> {
 }
 
 async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -> anyhow::Result<SmokeTest> {
-    crate::run::checks::trace::begin(run.plan, &run.directory, cluster)?;
+    crate::run::watchers::trace::begin(run.plan, &run.directory, cluster)?;
     let started = startup::start_nodes(run, cluster, None, startup::Needs::default()).await?;
     let (launcher, status) = started.context("interrupted while the nodes started")?;
     let Launcher { target, nodes, .. } = &launcher;

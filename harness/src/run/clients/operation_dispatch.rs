@@ -16,13 +16,13 @@ use tokio::time::Instant;
 
 use super::restarts::{self, Restarts};
 use super::resumed_load::ResumedLoad;
+use crate::judge::failed_final_reads::FailedReads;
 use crate::plan::Plan;
-use crate::run::checks::online_checker::Tap;
 use crate::run::lock;
-use crate::run::observe::failed_final_reads::FailedReads;
 use crate::run::observe::recorder::Recorder;
 use crate::run::observe::service_record::{Ended, ServiceRecord};
 use crate::run::virtual_time::request_times::RequestTimes;
+use crate::run::watchers::online_checker::Tap;
 
 /// Values count up, and a control is short.
 const NEVER_WRITTEN: i64 = 999_999;

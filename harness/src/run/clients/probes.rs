@@ -10,7 +10,7 @@ use partita_targets::{Client, ClientOptions, Request};
 use tokio::time::MissedTickBehavior;
 
 use super::{ClientFactory, prefixed};
-use crate::check::node_record::{Event, ProbeOutcome};
+use partita_reports::node_record::{Event, ProbeOutcome};
 use crate::plan::Plan;
 use crate::run::observe::recorder::Recorder;
 

@@ -9,7 +9,7 @@ pub(super) mod supervised;
 
 use std::future::pending;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, ensure};
 use partita_generator::guided_faults::Change;
@@ -20,13 +20,14 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::Instant;
 
 use self::paused::PausedClock;
-use super::checks::online_checker::{self, OnlineChecker, Tap};
-use super::directory;
-use super::observe::controller_observations::Observations;
+use super::observe::facts::Facts;
 use super::observe::phase_timings::Timings;
+use super::observe::seen::{Seen, TimeZero};
 use super::progress::Progress;
 use super::virtual_time::request_times::RequestTimes;
-use crate::plan::{Clock, Plan, RunRequest};
+use super::watchers::online_checker::{self, OnlineChecker, Tap};
+use super::{directory, lock};
+use crate::plan::{Clock, Plan, RunRequest, Step};
 
 /// The clock of a plan, as this process has it.
 pub(crate) enum RunClock {
@@ -34,7 +35,8 @@ pub(crate) enum RunClock {
     Paused(PausedClock),
     /// The two sides of [`Clock::Supervised`].
     Supervisor,
-    Controller,
+    /// With the steps of the life that went wrong, which the supervisor stores.
+    Controller(Mutex<Option<Vec<Step>>>),
 }
 
 /// The parts of a run that its clock works with.
@@ -45,6 +47,7 @@ pub(crate) struct Surroundings<'a> {
     pub(crate) sandbox: &'a Sandbox,
     pub(crate) progress: &'a Progress,
     pub(crate) times: &'a Timings,
+    pub(crate) facts: &'a Facts,
 }
 
 impl RunClock {
@@ -82,7 +85,7 @@ impl RunClock {
     /// The network, as the summary describes it.
     pub(crate) fn network(&self, run: Surroundings<'_>) -> String {
         let why = match self {
-            RunClock::Supervisor | RunClock::Controller => {
+            RunClock::Supervisor | RunClock::Controller(_) => {
                 return "virtual: Partita carries TCP and UDP in virtual time".to_owned();
             }
             RunClock::Paused(_) => "Partita carries the nodes' messages in virtual time",
@@ -108,35 +111,36 @@ impl RunClock {
                 Cluster::in_virtual_time(sandbox, nodes, run.directory, (programs[0], seed))?
             }
             RunClock::Supervisor => Cluster::of_supervisor(sandbox, nodes, run.directory, (&programs, seed))?,
-            RunClock::Controller => Cluster::of_controller(sandbox, nodes, run.directory)?,
+            RunClock::Controller(_) => Cluster::of_controller(sandbox, nodes, run.directory)?,
         })
     }
 
-    /// Lets time pass while the cluster is tested. Returns false if that was interrupted before clients began, or was stopped as the
-    /// user asked.
+    /// Lets time pass while the cluster is tested. Returns `None` if that was interrupted before clients began, or was stopped as the
+    /// user asked. If another process has made the test, this also says when its load began.
     pub(crate) async fn during(
         &self,
         run: Surroundings<'_>,
         cluster: &Arc<Cluster>,
-        observed: &mut Observations,
-        test: impl AsyncFnOnce(&mut Observations) -> anyhow::Result<bool>,
-    ) -> anyhow::Result<bool> {
-        match self {
-            RunClock::Real | RunClock::Controller => test(observed).await,
+        test: impl Future<Output = anyhow::Result<Option<Seen>>>,
+    ) -> (anyhow::Result<Option<Seen>>, Option<TimeZero>) {
+        let mut zero = None;
+        let seen = match self {
+            RunClock::Real | RunClock::Controller(_) => test.await,
             RunClock::Paused(clock) => {
-                let tested = clock.during(cluster, run.progress, test(observed)).await;
+                let seen = clock.during(cluster, run.progress, test).await;
                 if let Some(relay) = cluster.relay().filter(|_| run.plan.until.is_some()) {
                     // Its logs are complete only then.
                     let _ = relay.finish();
                 }
-                tested
+                seen
             }
             RunClock::Supervisor => {
                 // The controller makes the same test.
                 drop(test);
-                supervised::supervise(run, cluster, observed)
+                supervised::supervise(run, cluster, &mut zero)
             }
-        }
+        };
+        (seen, zero)
     }
 
     /// Starts the online checker. Only in real time does it get a thread, whose alarm may come at any moment.
@@ -149,7 +153,7 @@ impl RunClock {
         }
         online_checker::start(
             plan.models[0],
-            &plan.checker_options(),
+            &plan.checking().options(),
             !matches!(self, RunClock::Real),
         )
         .context("can't start the online checker's thread")
@@ -197,28 +201,32 @@ impl RunClock {
     }
 
     /// Notes a fact about the real time that this process has used, if it can see that.
-    pub(crate) fn note_cost(&self, observed: &mut Observations, name: &str, cost: String) {
-        if !matches!(self, RunClock::Controller) {
-            observed.fact(name, cost);
+    pub(crate) fn note_cost(&self, facts: &Facts, name: &str, cost: String) {
+        if !matches!(self, RunClock::Controller(_)) {
+            facts.note(name, cost);
         }
     }
 
     /// Stores what was decided during the run, so that `plan.toml` repeats it.
-    pub(crate) fn keep(
-        &self,
-        run: Surroundings<'_>,
-        carried_out: RunRequest,
-        observed: &mut Observations,
-    ) -> anyhow::Result<()> {
+    pub(crate) fn keep(&self, run: Surroundings<'_>, carried_out: RunRequest) -> anyhow::Result<()> {
         match self {
             RunClock::Real | RunClock::Paused(_) => {
                 directory::replace_plan(run.directory, run.plan, carried_out)
             }
             // The same plan decides the same again, and any other would give another run.
-            RunClock::Supervisor | RunClock::Controller => {
-                observed.failed_life = carried_out.steps;
+            RunClock::Supervisor => Ok(()),
+            RunClock::Controller(failed_life) => {
+                *lock(failed_life) = carried_out.steps;
                 Ok(())
             }
+        }
+    }
+
+    /// The steps that a controller was to [keep](Self::keep).
+    pub(crate) fn failed_life(&self) -> Option<Vec<Step>> {
+        match self {
+            RunClock::Controller(failed_life) => lock(failed_life).clone(),
+            _ => None,
         }
     }
 }

@@ -62,17 +62,17 @@ impl PausedClock {
         let _ = self.are_abandoned.subscribe().wait_for(|&are| are).await;
     }
 
-    /// Runs the nodes during `test`. False if they were stopped as the user asked. Afterwards the runtime's clock is a real one,
+    /// Runs the nodes during `test`. `None` if they were stopped as the user asked. Afterwards the runtime's clock is a real one,
     /// for the checkers.
     ///
     /// # Errors
     /// When a node can't run in virtual time.
-    pub(crate) async fn during(
+    pub(crate) async fn during<T>(
         &self,
         cluster: &Arc<Cluster>,
         progress: &Progress,
-        test: impl Future<Output = anyhow::Result<bool>>,
-    ) -> anyhow::Result<bool> {
+        test: impl Future<Output = anyhow::Result<Option<T>>>,
+    ) -> anyhow::Result<Option<T>> {
         let (mut passing, cluster, follower) =
             (JoinSet::new(), Arc::clone(cluster), Arc::clone(&self.follower));
         let (progress, are_abandoned) = (progress.clone(), self.are_abandoned.clone());
@@ -98,7 +98,7 @@ impl PausedClock {
             biased;
             Some(stopped) = passing.join_next() => stopped
                 .context("virtual time panicked")
-                .and_then(|stopped| stopped.map(|()| false).map_err(|why| anyhow!(why))),
+                .and_then(|stopped| stopped.map(|()| None).map_err(|why| anyhow!(why))),
             tested = test => tested,
         };
         passing.shutdown().await;

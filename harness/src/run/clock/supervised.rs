@@ -4,7 +4,7 @@
 //! time beside the servers. The controller conducts the test as in any run, and hands over what it has observed. The supervisor then
 //! checks the history and writes the report, in real time.
 
-use std::time::UNIX_EPOCH;
+use std::collections::BTreeMap;
 
 use anyhow::{Context, anyhow};
 use partita_nemesis::{Cluster, virtual_servers};
@@ -13,31 +13,41 @@ use serde::{Deserialize, Serialize};
 use super::Surroundings;
 use super::slow_start::SlowStart;
 use crate::os::own_executable;
-use crate::plan::{RunRequest, Until};
+use crate::plan::{RunRequest, Step, Until};
 use crate::run::directory;
-use crate::run::observe::controller_observations::Observations;
+use crate::run::observe::seen::{Seen, TimeZero};
 
 #[derive(Serialize, Deserialize)]
 struct Handover {
-    /// Whether clients began.
-    tested: Result<bool, String>,
-    observed: Observations,
+    seen: Result<Option<Seen>, String>,
+    time_zero_us: Option<i64>,
+    failed_life: Option<Vec<Step>>,
+    facts: BTreeMap<String, String>,
 }
 
 /// In the controller: hands over, and so ends this process.
-pub(crate) fn hand_over(tested: anyhow::Result<bool>, observed: Observations) -> anyhow::Result<()> {
-    let tested = tested.map_err(|error| format!("{error:#}"));
-    virtual_servers::report(serde_json::to_value(Handover { tested, observed })?);
+pub(crate) fn hand_over(
+    run: Surroundings<'_>,
+    seen: anyhow::Result<Option<Seen>>,
+    zero: Option<TimeZero>,
+    failed_life: Option<Vec<Step>>,
+) -> anyhow::Result<()> {
+    virtual_servers::report(serde_json::to_value(Handover {
+        seen: seen.map_err(|error| format!("{error:#}")),
+        time_zero_us: zero.map(|it| it.us),
+        failed_life,
+        facts: run.facts.all(),
+    })?);
     Err(anyhow!("`--supervised` is only for Partita's own use"))
 }
 
-/// In the supervisor: has the controller test the cluster. Returns false if that was interrupted before clients began, or was stopped as
-/// the user asked.
+/// In the supervisor: has the controller test the cluster. Returns `None` if that was interrupted before clients began, or was stopped as
+/// the user asked. `zero` is set once the load has begun, whatever follows.
 pub(super) fn supervise(
     run: Surroundings<'_>,
     cluster: &Cluster,
-    observed: &mut Observations,
-) -> anyhow::Result<bool> {
+    zero: &mut Option<TimeZero>,
+) -> anyhow::Result<Option<Seen>> {
     let mut lap = run.times.lap("start");
     let until = match run.plan.until {
         Some(Until::Message(_)) => {
@@ -70,22 +80,25 @@ pub(super) fn supervise(
     drop(lap);
     let ended = ended.map_err(anyhow::Error::msg)?;
     let handover = ended.result.map(serde_json::from_value::<Handover>).transpose();
-    let mut tested = Ok(false);
-    if let Some(handover) = handover.context("can't read the controller's result")? {
-        (tested, *observed) = (handover.tested, handover.observed);
-    }
-    if let Some((began, time_of_day)) = ended.load_began {
-        let since_1970 = time_of_day.duration_since(UNIX_EPOCH).unwrap_or_default();
-        observed.began = Some(began);
-        observed.time_zero_us.get_or_insert(since_1970.as_micros() as i64);
-    }
+    let handover = handover.context("can't read the controller's result")?;
+    *zero = ended
+        .load_began
+        .map(|(began, time_of_day)| TimeZero::new(began, time_of_day));
+    let Some(handover) = handover else {
+        return Ok(None);
+    };
+    run.facts.extend(handover.facts);
+    *zero = zero.map(|it| TimeZero {
+        us: handover.time_zero_us.unwrap_or(it.us),
+        ..it
+    });
     // The lock on the plan must outlive the controller, so it is written here.
-    if observed.failed_life != run.plan.failed_life {
+    if handover.failed_life != run.plan.failed_life {
         let with_life = RunRequest {
-            failed_life: observed.failed_life.take(),
+            failed_life: handover.failed_life,
             ..run.plan.to_request()
         };
         directory::replace_plan(run.directory, run.plan, with_life)?;
     }
-    tested.map_err(anyhow::Error::msg)
+    handover.seen.map_err(anyhow::Error::msg)
 }

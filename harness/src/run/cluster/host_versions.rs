@@ -11,13 +11,12 @@ use super::setup::RunContext;
 use crate::os::files::TARGET_VERSION;
 use crate::registry::target_and_fault_lookup::folder_of_definition;
 use crate::run::directory::DEFINITION;
-use crate::run::observe::controller_observations::Observations;
 
 /// Prints the checksum of the program `$0`, which stands for the version where a definition has no command for that.
 const CHECKSUM: &str = r#"sum=$(cksum <"$(command -v "$0")") && echo "$0 (cksum ${sum%% *})""#;
 
 /// Replaces the controller's version in the report by those of the hosts, and warns if they differ.
-pub(crate) fn record(run: &RunContext<'_>, cluster: &Cluster, observed: &mut Observations) {
+pub(crate) fn record(run: &RunContext<'_>, cluster: &Cluster) {
     let Some(question) = question(run) else { return };
     let printed = cluster.outputs_of(&question);
     let mut hosts: BTreeMap<Option<&str>, BTreeSet<&str>> = BTreeMap::new();
@@ -36,7 +35,7 @@ pub(crate) fn record(run: &RunContext<'_>, cluster: &Cluster, observed: &mut Obs
     } else if hosts.contains_key(&None) {
         text = format!("{} on the controller; {text}", run.programs.first.version);
     }
-    observed.fact(TARGET_VERSION, text);
+    run.facts.note(TARGET_VERSION, text);
 }
 
 /// The command that prints the version; none if the hosts run a copy of the controller's program.

@@ -19,7 +19,7 @@ use tokio::task::JoinHandle;
 use super::line_counter::LineCounter;
 use super::replica_progress::ReplicaProgress;
 use crate::check::cluster::recovery_failure::RecoveryFailure;
-use crate::check::node_record::{Event, Sample};
+use partita_reports::node_record::{Event, Sample};
 use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
 

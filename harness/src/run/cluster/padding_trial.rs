@@ -14,7 +14,7 @@ use partita_targets::{Client, ClientOptions, Completion, Reads, Request};
 
 use crate::plan::Plan;
 use crate::run::clients::{ClientFactory, prefixed};
-use crate::run::observe::controller_observations::Observations;
+use crate::run::cluster::setup::RunContext;
 use crate::run::observe::node_diagnostics;
 use crate::text::units;
 use crate::verdict::{CheckOutcome, Held};
@@ -43,11 +43,11 @@ pub(crate) enum Tried {
 impl Tried {
     /// # Errors
     /// When the values were refused, which is also recorded.
-    pub(crate) fn checked(self, observed: &mut Observations) -> anyhow::Result<Option<CheckOutcome>> {
+    pub(crate) fn checked(self, run: &RunContext<'_>) -> anyhow::Result<Option<CheckOutcome>> {
         match self {
             Tried::Checked(outcome) => Ok(outcome),
             Tried::Refused(why) => {
-                observed.fact(REFUSED, &why);
+                run.facts.note(REFUSED, &why);
                 bail!("{why}. Choose a smaller size, or leave the option out")
             }
         }

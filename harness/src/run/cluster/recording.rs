@@ -1,4 +1,4 @@
-//! What goes into the [record of the nodes](crate::check::node_record) before the load, and when all is over.
+//! What goes into the [record of the nodes](partita_reports::node_record) before the load, and when all is over.
 
 use std::fs::File;
 use std::io::{BufReader, Read};
@@ -9,7 +9,7 @@ use regex::bytes::Regex;
 
 use super::setup::RunContext;
 use super::startup::LiveCluster;
-use crate::check::node_record::{Event, Header};
+use partita_reports::node_record::{Event, Header};
 use crate::run::lock;
 use crate::run::observe::logged_elections;
 

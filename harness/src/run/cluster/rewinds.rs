@@ -7,7 +7,7 @@ use partita_targets::Start;
 use tokio::time::Instant;
 
 use super::cluster_operator::Operator;
-use crate::check::node_record::Event;
+use partita_reports::node_record::Event;
 use crate::run::lock;
 
 /// The history is checked once more for each.

@@ -7,17 +7,20 @@ use std::time::Instant;
 use anyhow::Context;
 use humantime::format_rfc3339_seconds;
 use partita_nemesis::sandbox::Sandbox;
-use partita_reports::run::Summary;
+use partita_reports::run::RunFile;
 use partita_targets::Target;
 use partita_workloads::Workload;
 use tokio::runtime::Runtime;
 
 use super::deployment::{self, Deployment};
 use super::program_fingerprints::Programs;
+use crate::judge::evidence::Identity;
 use crate::plan::Plan;
 use crate::run::clock::{RunClock, Surroundings};
 use crate::run::directory::{self, Location};
+use crate::run::observe::facts::Facts;
 use crate::run::observe::phase_timings::Timings;
+use crate::run::observe::seen::TimeZero;
 use crate::run::progress::{OnInterrupt, Progress};
 use crate::verdict::failure::Failure;
 
@@ -33,6 +36,9 @@ pub(crate) struct RunContext<'a> {
     pub(crate) programs: Programs,
     pub(crate) directory: PathBuf,
     pub(crate) times: Timings,
+    pub(crate) facts: Facts,
+    /// Whether the command that repeats the run must leave out the config file.
+    pub(crate) ignores_config: bool,
     pub(crate) progress: Progress,
     pub(crate) runtime: Runtime,
     pub(crate) clock: RunClock,
@@ -70,6 +76,8 @@ impl<'a> RunContext<'a> {
             programs,
             directory,
             times,
+            facts: Facts::default(),
+            ignores_config: false,
             progress: progress.context("can't handle signals")?,
             runtime,
             clock,
@@ -95,9 +103,11 @@ impl<'a> RunContext<'a> {
             programs,
             directory,
             times: Timings::new(Instant::now()),
+            facts: Facts::default(),
+            ignores_config: false,
             progress: progress.context("can't handle signals")?,
             runtime,
-            clock: RunClock::Controller,
+            clock: RunClock::Controller(Default::default()),
             _lock: None,
             sandbox: Sandbox::of_controller().context("can't read /proc/self")?,
         })
@@ -110,17 +120,28 @@ impl<'a> RunContext<'a> {
             sandbox: &self.sandbox,
             progress: &self.progress,
             times: &self.times,
+            facts: &self.facts,
         }
     }
 
-    /// The part of the summary that identifies the run.
-    pub(crate) fn summary(&self) -> Summary {
-        let (plan, sandbox) = (self.plan, &self.sandbox);
+    fn command(&self) -> String {
+        let file = RunFile::Plan.of(&self.directory);
+        // The stored plan gets the test case that has failed.
+        let stored = self.plan.is_sql().then(|| Plan::read(&file).ok()).flatten();
+        match stored.filter(|it| it.sql_life.is_some()) {
+            Some(stored) => stored.command(&file),
+            None if self.ignores_config => self.plan.command(&file) + " --no-config",
+            None => self.plan.command(&file),
+        }
+    }
+
+    /// With the facts so far. `zero` is known once the load has begun.
+    pub(crate) fn identity(&self, zero: Option<TimeZero>) -> Identity {
+        let plan = self.plan;
         let name = self.directory.file_name().unwrap_or_default();
-        Summary {
-            format: partita_reports::run::FORMAT,
-            run: name.to_string_lossy().into_owned(),
-            command: plan.command(&self.directory.join("plan.toml")),
+        Identity {
+            name: name.to_string_lossy().into_owned(),
+            command: self.command(),
             seed: plan.seed,
             target: plan.target.name().to_owned(),
             workload: plan.workload.name().to_owned(),
@@ -128,8 +149,8 @@ impl<'a> RunContext<'a> {
             nodes: plan.nodes.clone(),
             network: self.clock.network(self.surroundings()),
             started: format_rfc3339_seconds(self.times.started()).to_string(),
-            facts: sandbox.facts(),
-            ..Summary::default()
+            time_zero_us: zero.map(|it| it.us),
+            facts: self.sandbox.facts().into_iter().chain(self.facts.all()).collect(),
         }
     }
 }

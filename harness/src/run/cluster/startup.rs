@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use futures_util::future::try_join_all;
@@ -21,14 +21,16 @@ use super::node_status::StatusPoller;
 use super::setup::RunContext;
 use super::supervision::Restarter;
 use super::{fresh_start, padding_trial, supervision};
-use crate::run::checks::online_checker::Tap;
-use crate::run::checks::trace;
+use crate::check::circumstances::Circumstances;
 use crate::run::clients::operation_dispatch::Operations;
 use crate::run::clients::restarts::Restarts;
 use crate::run::clients::{ClientFactory, Clients};
-use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::recorder::Recorder;
+use crate::run::observe::seen::TimeZero;
 use crate::run::observe::{assertions, node_diagnostics};
+use crate::run::watchers::online_checker::Tap;
+use crate::run::watchers::trace;
+use crate::verdict::CheckOutcome;
 use crate::verdict::secrets::Secrets;
 
 /// How long a node may take to report its status.
@@ -54,16 +56,14 @@ pub(crate) struct Needs {
 }
 
 /// Brings up the hosts and the network.
-pub(crate) async fn connect(
-    run: &RunContext<'_>,
-    observed: &mut Observations,
-) -> anyhow::Result<Arc<Cluster>> {
+pub(crate) async fn connect(run: &RunContext<'_>) -> anyhow::Result<Arc<Cluster>> {
     let plan = run.plan;
     for (name, text) in run.programs.facts() {
-        observed.fact(name, text);
+        run.facts.note(name, text);
     }
     let left_out = plan.missed_faults().map(|(fault, why)| format!("{fault}: {why}"));
-    observed.list("left out of the faults", &Vec::from_iter(left_out));
+    run.facts
+        .list("left out of the faults", &Vec::from_iter(left_out));
     let real = run
         .deployment
         .connect(plan, &run.programs, &run.sandbox, &run.directory);
@@ -72,13 +72,9 @@ pub(crate) async fn connect(
 }
 
 /// Gives the hosts the disks and clocks that the planned faults need.
-pub(crate) fn prepare_hosts(
-    run: &RunContext<'_>,
-    cluster: &Arc<Cluster>,
-    observed: &mut Observations,
-) -> anyhow::Result<()> {
+pub(crate) fn prepare_hosts(run: &RunContext<'_>, cluster: &Arc<Cluster>) -> anyhow::Result<()> {
     let plan = run.plan;
-    super::host_versions::record(run, cluster, observed);
+    super::host_versions::record(run, cluster);
     trace::begin(plan, &run.directory, cluster)?;
     let for_healing = Arc::downgrade(cluster);
     run.progress.before_exit(move || {
@@ -113,12 +109,12 @@ pub(crate) fn prepare_hosts(
                 format!("plain folders: faults of syncs only, by {}", reach.means())
             }
         };
-        observed.fact("disks", disks);
+        run.facts.note("disks", disks);
     }
     if plan.changes_clocks()
         && let Some(mechanism) = cluster.prepare_clocks()?
     {
-        observed.fact("clocks bent by", mechanism);
+        run.facts.note("clocks bent by", mechanism);
     }
     Ok(())
 }
@@ -360,6 +356,9 @@ pub(crate) struct LiveCluster {
     pub(crate) recorder: Arc<Recorder>,
     /// The members that each node listed before the load, if all have a list.
     pub(crate) first_members: Option<Vec<Vec<String>>>,
+    /// How the trial of large values went, if there was one.
+    pub(crate) large_values: Option<CheckOutcome>,
+    pub(crate) zero: TimeZero,
 }
 
 impl LiveCluster {
@@ -370,7 +369,6 @@ impl LiveCluster {
         tap: Tap,
         steps: Option<PathBuf>,
         needs: Needs,
-        observed: &mut Observations,
     ) -> anyhow::Result<Option<LiveCluster>> {
         let plan = run.plan;
         run.progress.phase("starting");
@@ -380,7 +378,7 @@ impl LiveCluster {
         };
         if let Some(lacks) = status.observer.lacks() {
             run.progress.line(&format!("{STATUS}: {lacks}"));
-            observed.fact(STATUS, lacks);
+            run.facts.note(STATUS, lacks);
         }
         let factory = ClientFactory {
             target: launcher.target.clone(),
@@ -395,6 +393,7 @@ impl LiveCluster {
             },
             padding: plan.padding(),
         };
+        let mut large_values = None;
         match (plan.value_size, plan.values_together()) {
             (None, _) => {}
             (Some(size), Ok(_)) => {
@@ -403,13 +402,13 @@ impl LiveCluster {
                     tried = padding_trial::run(plan, &factory, cluster) => tried?,
                     () = run.progress.interrupted() => return Ok(None),
                 };
-                observed.large_values = tried.checked(observed)?;
-                observed.fact(VALUES, format!("padded to {size}"));
+                large_values = tried.checked(run)?;
+                run.facts.note(VALUES, format!("padded to {size}"));
             }
             (Some(_), Err(why)) => {
                 let text = format!("not padded in workload `{}`: {why}", plan.workload.name());
                 run.progress.line(&format!("{VALUES}: {text}"));
-                observed.fact(VALUES, text);
+                run.facts.note(VALUES, text);
             }
         }
         let first_members = status.member_lists();
@@ -422,7 +421,7 @@ impl LiveCluster {
         };
         if needs.first_data && !launcher.keeps_first_data {
             fresh_start::keep_after_setup(run, &launcher, &faults).await?;
-        } else if needs.first_data && observed.large_values.is_some() {
+        } else if needs.first_data && large_values.is_some() {
             // A life must go the same way when it is repeated as the first.
             let answers = fresh_start::start_anew(run, &launcher, &faults).await?;
             anyhow::ensure!(
@@ -445,20 +444,17 @@ impl LiveCluster {
         crate::run::lock(&launcher.rewinds).recorder = Some(Arc::clone(&recorder));
         let zero = cluster.time_of_day();
         cluster.begin_load();
-        observed.began = Some(recorder.moment(0).into_std());
-        let zero_us = zero.duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
-        observed.time_zero_us = Some(i64::try_from(zero_us).unwrap_or(i64::MAX));
-        observed.fact(
+        let time_zero = TimeZero::new(recorder.moment(0).into_std(), zero);
+        run.facts.note(
             partita_reports::TIME_ZERO,
             format_rfc3339_micros(zero).to_string(),
         );
         let since_command = format!("{} ms", run.times.elapsed().as_millis());
         run.clock
-            .note_cost(observed, "time to first operation", since_command);
+            .note_cost(&run.facts, "time to first operation", since_command);
         if !factory.prefix.is_empty() && !plan.is_sql() {
-            observed.fact("names of keys begin with", &factory.prefix);
-            observed.circumstances.key_prefix.clone_from(&factory.prefix);
-            observed.circumstances.write(&run.directory)?;
+            run.facts.note("names of keys begin with", &factory.prefix);
+            Circumstances::amend(&run.directory, |it| it.key_prefix.clone_from(&factory.prefix))?;
         }
         let clients = Arc::new(Clients {
             factory,
@@ -482,6 +478,8 @@ impl LiveCluster {
             clients,
             recorder,
             first_members,
+            large_values,
+            zero: time_zero,
         }))
     }
 }

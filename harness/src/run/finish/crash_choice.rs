@@ -1,15 +1,15 @@
 //! Decides, for each node, the disk of which crash is kept, and says which one that is.
 
 use std::ops::Range;
-use std::time::Instant;
 
-use partita_checker::Analysis;
+use partita_checker::{Analysis, Verdict};
 use partita_history::{History, Operation, clock, printable};
 use partita_nemesis::Cluster;
 use partita_reports::crash_between::{crash_between, write_and_read};
-use partita_reports::run::Summary;
 
-use super::explanation::PendingExplanation;
+use super::judging::Judging;
+use crate::run::cluster::setup::RunContext;
+use crate::run::observe::seen::TimeZero;
 
 /// What is kept of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,10 +22,9 @@ pub(crate) struct Choice {
 
 /// Has each node keep the disk of one crash. That needs the nodes' agents, so it can't wait until after the verdict is printed.
 pub(crate) async fn keep(
+    run: &RunContext<'_>,
     cluster: &Cluster,
-    time_zero: Option<Instant>,
-    summary: &Summary,
-    pending: Option<&mut PendingExplanation>,
+    judged: Option<(&mut Judging, TimeZero)>,
 ) -> Vec<Choice> {
     let crashes = cluster.crash_times().await;
     let mut choices = Vec::from_iter(crashes.iter().map(|times| Choice {
@@ -35,20 +34,28 @@ pub(crate) async fn keep(
     if crashes.iter().all(Vec::is_empty) {
         return choices;
     }
-    if let Some((pending, zero)) = pending.zip(time_zero)
-        && let Some(check) = pending.check_with_anomaly(summary).await
-        && let Some(operations) = operations(&pending.history, &check)
+    if let Some((judging, zero)) = judged
+        && let Some(check) = check_with_anomaly(run, judging).await
+        && let Some(operations) = operations(&judging.history, &check)
     {
-        let on_clock = |time: &Instant| time.saturating_duration_since(zero).as_nanos() as u64;
         for (node, (choice, times)) in choices.iter_mut().zip(&crashes).enumerate() {
-            let times = Vec::from_iter(times.iter().map(on_clock));
-            *choice = choose(&pending.history, &operations, cluster.name(node), &times);
+            let times = Vec::from_iter(times.iter().map(|&it| zero.until(it)));
+            *choice = choose(&judging.history, &operations, cluster.name(node), &times);
         }
     }
     cluster
         .keep_crashes(Vec::from_iter(choices.iter().map(|it| it.number)))
         .await;
     choices
+}
+
+/// The first check that has an anomaly. If that may be the model's, this waits for its explanation.
+async fn check_with_anomaly(run: &RunContext<'_>, judging: &mut Judging) -> Option<Analysis> {
+    if judging.verdict.summary.checks.first()?.verdict == Verdict::Invalid {
+        judging.explain(run).await;
+    }
+    let mut checks = judging.verdict.summary.checks.iter();
+    checks.find(|check| !check.anomalies.is_empty()).cloned()
 }
 
 /// The function and the time of a write's start, and of the end of the read that lacks it.

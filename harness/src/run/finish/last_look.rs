@@ -7,31 +7,31 @@ use anyhow::anyhow;
 use partita_nemesis::Cluster;
 use partita_reports::run::Summary;
 
-use super::explanation::PendingExplanation;
-use super::{after_verdict, crash_choice, evidence, teardown};
+use super::judging::Judging;
+use super::{after_verdict, crash_choice, diagnostics, teardown};
 use crate::run::cluster::setup::RunContext;
-use crate::run::observe::controller_observations::Observations;
+use crate::run::observe::seen::TimeZero;
 
-/// Saves the evidence unless the run has plainly passed, and stops the nodes. Returns `judged`, unless more has gone wrong.
+/// Saves diagnostics unless the run has plainly passed, and stops the nodes. Returns `judged`, unless more has gone wrong.
 pub(crate) async fn stop(
     run: &RunContext<'_>,
     cluster: &Arc<Cluster>,
-    started: Option<evidence::Started>,
-    observed: &Observations,
-    mut judged: anyhow::Result<Option<PendingExplanation>>,
-    summary: &mut Summary,
-) -> anyhow::Result<Option<PendingExplanation>> {
-    let (mut crashes, mut diagnostics) = (Vec::new(), Vec::new());
+    started: Option<diagnostics::Started>,
+    zero: Option<TimeZero>,
+    mut judged: anyhow::Result<Option<Judging>>,
+    summary: &Summary,
+) -> anyhow::Result<Option<Judging>> {
+    let (mut crashes, mut seen) = (Vec::new(), Vec::new());
     if judged.is_err() || !after_verdict::is_plain_pass(summary) {
         let pending = judged.as_mut().ok().and_then(Option::as_mut);
-        let kept = crash_choice::keep(cluster, observed.began, summary, pending);
-        crashes = tokio::time::timeout(evidence::LIMIT, kept)
+        let kept = crash_choice::keep(run, cluster, pending.zip(zero));
+        crashes = tokio::time::timeout(diagnostics::LIMIT, kept)
             .await
             .unwrap_or_default();
-        diagnostics = evidence::collect(run, cluster, started).await;
+        seen = diagnostics::collect(run, cluster, started).await;
     }
     let stopped = teardown::stop_nodes(run, cluster).await;
-    if let Err(error) = evidence::save(cluster, &diagnostics, &crashes, summary) {
+    if let Err(error) = diagnostics::save(cluster, &seen, &crashes, &run.facts) {
         run.progress.line(&format!("warning: {error:#}"));
     }
     check_agents(cluster)?;

@@ -1,17 +1,16 @@
-//! The end of a run: the check of the whole history, and all that is saved and explained.
+//! The end of a run: its evidence is stored and judged, and what explains the verdict is saved.
 //!
-//! - [`offline_checker`] judges the history while [`teardown`] stops the nodes.
-//! - [`explanation`] tells the story of a violation. [`evidence`] and [`crash_choice`] keep the logs and disks that show its cause.
+//! - [`teardown`] records how the nodes were found, and stops them. [`store_evidence`] stores all that was seen.
+//! - [`judging`] waits for the judge, and [`last_look`] has the order of what follows the verdict.
+//! - [`diagnostics`] and [`crash_choice`] keep the logs and disks that show the cause of a violation.
 //! - [`after_verdict`] writes the reports, with the [`message_diagram`] and the list of [`used_files`].
-//! - [`judgement`] joins all results to the verdict, and [`last_look`] has the order of what follows it.
 
 pub(crate) mod after_verdict;
 pub(crate) mod crash_choice;
-pub(crate) mod evidence;
-pub(crate) mod explanation;
-pub(super) mod judgement;
+pub(crate) mod diagnostics;
+pub(crate) mod judging;
 pub(super) mod last_look;
 pub(crate) mod message_diagram;
-pub(crate) mod offline_checker;
+pub(super) mod store_evidence;
 pub(crate) mod teardown;
 pub(crate) mod used_files;

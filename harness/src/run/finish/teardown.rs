@@ -2,7 +2,7 @@
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use nix::sys::signal::Signal;
@@ -11,13 +11,13 @@ use partita_nemesis::{Cluster, UnexpectedExit};
 use partita_reports::run::{CRASH, EXCUSED_EXITS};
 use partita_target::stack_trace::{gist, is_fatal};
 
-use crate::check::circumstances::{Crash, LoggedError};
-use crate::check::node_record::{Entry, Event, NodeRecord};
+use crate::check::circumstances::{Circumstances, Crash, LoggedError, UnpromisedKill};
+use partita_reports::node_record::{Entry, Event, NodeRecord};
+use crate::judge::evidence::{Exits, Load, Logs, Recovery};
 use crate::os::files;
-use crate::run::checks::unused_disks;
 use crate::run::cluster::setup::RunContext;
-use crate::run::observe::controller_observations::Observations;
-use crate::run::observe::{crash, logged_errors, node_diagnostics, sanitizers};
+use crate::run::observe::seen::{Seen, TimeZero};
+use crate::run::observe::{crash, empty_disk, logged_errors, node_diagnostics, sanitizers};
 use crate::text::log_templates::{error_template, readable};
 use crate::verdict::NOT_RECOVERED;
 use crate::verdict::secrets::Secrets;
@@ -40,23 +40,77 @@ const QUOTE_WIDTH: usize = 300;
 /// So many of the exits that faults explain are shown with the verdict.
 const EXCUSED_MAX: usize = 3;
 
-/// Records which nodes have exited or panicked. Later exits are no part of the test.
+/// The evidence that only the end of a run has.
+pub(crate) struct Ends {
+    pub(crate) exits: Exits,
+    pub(crate) logs: Logs,
+}
+
+/// Records which nodes have exited or panicked, and the errors in their logs. What they do later is no part of the test.
 ///
 /// # Errors
-/// When nodes exited because the machine failed them, or Partita refused them a call.
-pub(crate) fn record_exits(
+/// When nodes exited because the machine failed them or Partita refused them a call, or a file can't be read or written.
+pub(crate) fn record_ends(
     run: &RunContext<'_>,
     cluster: &Cluster,
-    observed: &mut Observations,
-) -> anyhow::Result<()> {
-    let first = cluster.unexpected_exits().into_iter().min_by_key(|exit| exit.at);
-    observed.first_exit = first.as_ref().and_then(|it| since(observed.began, it.at));
-    if observed.time_zero_us.is_some() {
-        NodeRecord::append(&run.directory, &exit_entries(run, cluster, observed))?;
+    zero: Option<TimeZero>,
+    seen: Option<&Seen>,
+) -> anyhow::Result<Ends> {
+    let nothing = Seen::default();
+    let Seen { load, recovery, .. } = seen.unwrap_or(&nothing);
+    if zero.is_some() {
+        NodeRecord::append(&run.directory, &exit_entries(run, cluster, zero, load))?;
     }
-    let crashes = crashes(run, cluster, observed.began);
+    let mut crashes = crashes(run, cluster, zero);
+    let exits = exits(run, cluster, zero, &crashes, recovery)?;
+    let (logs, logged_errors) = search_logs(run, cluster, zero, &mut crashes)?;
+    Circumstances::amend(&run.directory, |it| {
+        (it.crashes, it.logged_errors) = (crashes, logged_errors);
+        it.is_replica_behind =
+            !recovery.failures.is_empty() && recovery.failures.iter().all(|it| it.is_behind);
+        it.lagging_survivors.clone_from(&recovery.lagging_survivors);
+    })?;
+    Ok(Ends { exits, logs })
+}
+
+/// Records the first kill at a slow stop that the system need not survive. Call it when no node will be stopped any more.
+pub(crate) fn record_unpromised_kill(
+    run: &RunContext<'_>,
+    cluster: &Cluster,
+    zero: TimeZero,
+) -> anyhow::Result<()> {
+    let mut killed = cluster.killed_overdue().into_iter();
+    let Some((node, at)) = killed.find(|it| run.plan.must_not_kill(it.0)) else {
+        return Ok(());
+    };
+    run.facts.note("killed at a slow stop", cluster.name(node));
+    let kill = UnpromisedKill {
+        node: cluster.name(node).to_owned(),
+        time: zero.until(at),
+    };
+    Circumstances::amend(&run.directory, |it| it.unpromised_kill = Some(kill))
+}
+
+/// Adds to each failure the panic in its node's log, if there is one.
+pub(crate) fn with_panics(cluster: &Cluster, mut recovery: Recovery) -> Recovery {
+    for failure in &mut recovery.failures {
+        if let Some(node) = failure.nodes.first().and_then(|name| cluster.find(name)) {
+            failure.add_panic(&cluster.log_tail(node, PANIC_LINES));
+        }
+    }
+    recovery
+}
+
+fn exits(
+    run: &RunContext<'_>,
+    cluster: &Cluster,
+    zero: Option<TimeZero>,
+    crashes: &[Crash],
+    recovery: &Recovery,
+) -> anyhow::Result<Exits> {
+    let first = cluster.unexpected_exits().into_iter().min_by_key(|exit| exit.at);
     if first.is_some() {
-        observed.fact(
+        run.facts.note(
             "last words",
             Vec::from_iter(crashes.iter().map(|it| &*it.last_words)).join("\n"),
         );
@@ -64,7 +118,7 @@ pub(crate) fn record_exits(
     if let Some(crash) = crashes.iter().min_by_key(|it| it.time)
         && let Some(function) = crash.functions.first()
     {
-        observed.fact(
+        run.facts.note(
             CRASH,
             format!(
                 "{} crashed in `{function}`: {}",
@@ -73,22 +127,12 @@ pub(crate) fn record_exits(
             ),
         );
     }
-    observed.circumstances.crashes = crashes;
-    observed.circumstances.is_replica_behind =
-        !observed.not_recovered.is_empty() && observed.not_recovered.iter().all(|it| it.is_behind);
-    if let Some(failure) = observed.not_recovered.first() {
-        observed.fact(NOT_RECOVERED, failure.what.clone());
+    if let Some(failure) = recovery.failures.first() {
+        run.facts.note(NOT_RECOVERED, failure.what.clone());
     }
-    for failure in &mut observed.not_recovered {
-        if let Some(node) = failure.nodes.first().and_then(|name| cluster.find(name)) {
-            failure.add_panic(&cluster.log_tail(node, PANIC_LINES));
-        }
-    }
-    let is_empty = |node| unused_disks::has_no_file(&cluster.data(node));
-    observed.has_no_data = run.plan.placement.is_local() && (0..cluster.len()).all(is_empty);
-    observed.facts.extend(cluster.facts().clone());
+    run.facts.extend(cluster.facts().clone());
     let excused = cluster.excused_exits();
-    observed.list("ended because of a fault", &excused);
+    run.facts.list("ended because of a fault", &excused);
     let mut shown = Vec::from_iter(excused.iter().take(EXCUSED_MAX).map(|it| {
         format!(
             "{:.QUOTE_WIDTH$}",
@@ -99,41 +143,44 @@ pub(crate) fn record_exits(
         (excused.len() > EXCUSED_MAX)
             .then(|| format!("and {} more, in the report", excused.len() - EXCUSED_MAX)),
     );
-    observed.list(EXCUSED_EXITS, &shown);
+    run.facts.list(EXCUSED_EXITS, &shown);
     // Later exits may follow from the first. A node that may exit matters only if the cluster did not recover.
     let counts = |node: &str, pid| match &first {
         Some(first) => (first.node.as_str(), first.pid) == (node, pid),
-        None => !observed.not_recovered.is_empty(),
+        None => !recovery.failures.is_empty(),
     };
     // A server that handles the signal exits with 0, or with the code that a shell would give.
     let is_polite = |it: &UnexpectedExit| {
         it.exit.code() == Some(0) || it.exit.unwrapped().signal().is_some_and(is_ending)
     };
-    if run.progress.is_interrupted() && first.as_ref().is_some_and(is_polite) {
-        observed.were_nodes_cancelled = true;
-        return Ok(());
+    let were_cancelled = run.progress.is_interrupted() && first.as_ref().is_some_and(is_polite);
+    if !were_cancelled
+        && let Some(why) = node_diagnostics::refused_exit(cluster, counts).or_else(|| machine_failed(cluster))
+    {
+        bail!("{why}");
     }
-    match node_diagnostics::refused_exit(cluster, counts).or_else(|| machine_failed(cluster)) {
-        Some(why) => bail!("{why}"),
-        None => Ok(()),
-    }
+    let is_empty = |node| empty_disk::has_no_file(&cluster.data(node));
+    Ok(Exits {
+        first: first.and_then(|it| Some(zero?.until(it.at))),
+        were_cancelled,
+        disturbance: cluster
+            .disturbance()
+            .or_else(|| run.plan.long_cut_of_containers()),
+        has_no_data: run.plan.placement.is_local() && (0..cluster.len()).all(is_empty),
+    })
 }
 
-fn since(began: Option<Instant>, at: Instant) -> Option<u64> {
-    at.saturating_duration_since(began?).as_nanos().try_into().ok()
-}
-
-fn exit_entries(run: &RunContext<'_>, cluster: &Cluster, observed: &Observations) -> Vec<Entry> {
+fn exit_entries(run: &RunContext<'_>, cluster: &Cluster, zero: Option<TimeZero>, load: &Load) -> Vec<Entry> {
     let secrets = LazyCell::new(|| Secrets::given(&run.directory));
     let mut entries = Vec::from_iter(cluster.unexpected_exits().into_iter().map(|exit| Entry {
-        time: since(observed.began, exit.at).unwrap_or(0),
+        time: zero.map_or(0, |it| it.until(exit.at)),
         event: Event::Exited {
             how: secrets.hide(&node_diagnostics::how_it_ended(&exit)),
-            data_since: observed.data_since,
+            data_since: load.data_since,
         },
         node: exit.node,
     }));
-    let time = (observed.load_seconds * 1e9) as u64;
+    let time = load.end();
     for node in 0..cluster.len() {
         let name = cluster.name(node);
         let entry = |event| Entry {
@@ -172,23 +219,21 @@ fn crash_of_child(log: &str) -> Option<&str> {
     log[log[..at].rfind('\n').map_or(0, |it| it + 1)..].lines().next()
 }
 
-/// Records the reports of sanitizers and the forbidden lines, before diagnostics add to the logs.
-///
-/// # Errors
-/// When a log can't be read.
-pub(crate) fn record_logged_errors(
+/// Finds the reports of sanitizers and the forbidden lines, before diagnostics add to the logs. It marks the crashes that they report.
+fn search_logs(
     run: &RunContext<'_>,
     cluster: &Cluster,
-    observed: &mut Observations,
-) -> anyhow::Result<()> {
-    let mut errors = Vec::new();
+    zero: Option<TimeZero>,
+    crashes: &mut [Crash],
+) -> anyhow::Result<(Logs, Vec<LoggedError>)> {
+    let (mut logs, mut errors) = (Logs::default(), Vec::new());
     for node in 0..cluster.len() {
         let Some(log) = run.deployment.log(cluster, node).filter(|it| it.is_file()) else {
             continue;
         };
         let end = LazyCell::new(|| end_of_log(cluster, node));
         let node = cluster.name(node);
-        let crashes = observed.circumstances.crashes.iter_mut();
+        let crashes = crashes.iter_mut();
         let aborts = Vec::from_iter(
             crashes.filter(|it| it.node == node && sanitizers::is_last_line(&end, &it.last_words)),
         );
@@ -196,7 +241,7 @@ pub(crate) fn record_logged_errors(
             &log,
             &run.target.facts(),
             !aborts.is_empty(),
-            observed.time_zero_us,
+            zero.map(|it| it.us),
         );
         let found = found.with_context(|| format!("can't search `{}`", log.display()))?;
         for crash in aborts {
@@ -206,9 +251,8 @@ pub(crate) fn record_logged_errors(
             node: node.into(),
             ..it
         }));
-        observed.searched_logs += 1;
-        observed
-            .empty_logs
+        logs.searched += 1;
+        logs.empty
             .extend(log.metadata().is_ok_and(|it| it.len() == 0).then(|| node.into()));
     }
     let mut names = BTreeSet::new();
@@ -224,8 +268,7 @@ pub(crate) fn record_logged_errors(
         )
         .join("\n");
     }
-    observed.circumstances.logged_errors = errors;
-    Ok(())
+    Ok((logs, errors))
 }
 
 fn end_of_log(cluster: &Cluster, node: usize) -> String {
@@ -234,11 +277,11 @@ fn end_of_log(cluster: &Cluster, node: usize) -> String {
 }
 
 /// For each node, the first exit of each signature.
-fn crashes(run: &RunContext<'_>, cluster: &Cluster, began: Option<Instant>) -> Vec<Crash> {
+fn crashes(run: &RunContext<'_>, cluster: &Cluster, zero: Option<TimeZero>) -> Vec<Crash> {
     let (mut exits, mut signatures) = (cluster.unexpected_exits(), BTreeSet::new());
     // A node that can't start says the same each time, and its log need not be searched again.
     exits.dedup_by_key(|it| (it.node.clone(), it.exit, it.last_words.clone()));
-    let all = exits.iter().map(|it| crash_of(run, cluster, it, began));
+    let all = exits.iter().map(|it| crash_of(run, cluster, it, zero));
     all.filter(|it| signatures.insert((it.node.clone(), it.message.clone(), it.functions.clone())))
         .collect()
 }
@@ -251,7 +294,7 @@ fn is_sudden(exit: &UnexpectedExit) -> bool {
     }
 }
 
-fn crash_of(run: &RunContext<'_>, cluster: &Cluster, exit: &UnexpectedExit, began: Option<Instant>) -> Crash {
+fn crash_of(run: &RunContext<'_>, cluster: &Cluster, exit: &UnexpectedExit, zero: Option<TimeZero>) -> Crash {
     let log = cluster.find(&exit.node).map(|node| end_of_log(cluster, node));
     // The message goes into the summary of a hunt, in a form in which no secret could be found any more.
     let secrets = Secrets::given(&run.directory);
@@ -276,7 +319,7 @@ fn crash_of(run: &RunContext<'_>, cluster: &Cluster, exit: &UnexpectedExit, bega
         });
     Crash {
         node: exit.node.clone(),
-        time: since(began, exit.at),
+        time: zero.map(|it| it.until(exit.at)),
         last_words,
         is_reported: false,
         message,

@@ -13,17 +13,17 @@ use tokio::sync::watch;
 use super::node_events::NodeEvents;
 use super::pacing::FaultDriver;
 use super::{Applied, RunLoad};
+use crate::judge::evidence::Load;
 use crate::os::files;
 use crate::plan::{OnViolation, Plan};
-use crate::run::checks::online_checker::Alarm;
-use crate::run::checks::protocol_invariants::InvariantChecker;
-use crate::run::checks::watchers::Watchers;
 use crate::run::clients::{maintenance, probes};
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::lock;
-use crate::run::observe::controller_observations::Observations;
 use crate::run::recovery::replica_catch_up;
+use crate::run::watchers::Watchers;
+use crate::run::watchers::online_checker::Alarm;
+use crate::run::watchers::protocol_invariants::InvariantChecker;
 use crate::verdict::EndReason;
 use crate::verdict::groups::need::STOP;
 
@@ -42,36 +42,36 @@ impl RunLoad for Clients {
         run: &'a RunContext<'_>,
         live: &'a LiveCluster,
         watchers: &'a Watchers,
-        observed: &'a mut Observations,
     ) -> LocalBoxFuture<'a, anyhow::Result<Applied>> {
         Box::pin(async move {
             let mut checksums = None;
-            let next_process = tokio::select! {
+            let (load, next_process) = tokio::select! {
                 biased;
-                next = work_under_faults(run, live, watchers, observed) => next?,
+                next = work_under_faults(run, live, watchers) => next?,
                 never = async {
                     tokio::join!(replica_catch_up::follow_checksums(run, live, &mut checksums), follow_leaders_and_snapshots(run, live));
                     std::future::pending().await
                 } => never,
             };
             Ok(Applied {
+                load,
                 final_reader: Some(next_process),
                 checksums,
+                ..Applied::default()
             })
         })
     }
 }
 
-/// Returns the number of the next process.
+/// Also returns the number of the next process.
 async fn work_under_faults(
     run: &RunContext<'_>,
     live: &LiveCluster,
     watchers: &Watchers,
-    observed: &mut Observations,
-) -> anyhow::Result<u64> {
+) -> anyhow::Result<(Load, u64)> {
     let _lap = run.times.lap("load");
     let cpu_before = cpu();
-    observed.do_clients_begin_at_home = lock(&live.clients.ready)
+    let do_clients_begin_at_home = lock(&live.clients.ready)
         .values()
         .all(|it| it.asks_its_own_node());
     let (recorder, online) = (&live.recorder, &watchers.online);
@@ -103,7 +103,7 @@ async fn work_under_faults(
         }
     };
     let (mut saved, mut early, mut stopped_at) = (Ok(()), None, None);
-    observed.ended = tokio::select! {
+    let ended = tokio::select! {
         biased;
         () = run.progress.show(|| (recorder.now(), recorder.counts())) => unreachable!("progress is shown until the load ends"),
         () = driver.until_the_end(online) => EndReason::TimeLimit,
@@ -137,15 +137,22 @@ async fn work_under_faults(
         }
     };
     let now = recorder.now();
-    observed.fact(
+    run.facts.note(
         partita_reports::run::LOAD_ENDED,
         format!("{} ms", stopped_at.unwrap_or(now).div_ceil(1_000_000)),
     );
-    observed.load_seconds = now as f64 / 1e9;
-    observed.load = recorder.counts();
+    let counts = recorder.counts();
+    let mut load = Load {
+        ended,
+        seconds: now as f64 / 1e9,
+        invoked: counts.invoked,
+        ok: counts.ok,
+        do_clients_begin_at_home,
+        ..Load::default()
+    };
     events.into_iter().for_each(NodeEvents::finish);
     stop.send_replace(true);
-    let driver = driver.finish(observed).await;
+    let driver = driver.finish().await;
     let next = match early {
         Some(ended) => ended,
         None => work.await,
@@ -156,12 +163,13 @@ async fn work_under_faults(
         let lines = counts
             .iter()
             .map(|(call, (all, ok))| format!("{call}: {ok} of {all} ok"));
-        observed.list("calls that must change nothing", &Vec::from_iter(lines));
+        run.facts
+            .list("calls that must change nothing", &Vec::from_iter(lines));
         let failed = counts.iter().filter(|(_, (_, ok))| *ok == 0);
-        observed.failed_maintenance = failed.map(|(call, _)| (*call).to_owned()).collect();
-        observed.failed_verifies = maintenance::failed_verifies(&run.directory);
+        load.failed_maintenance = failed.map(|(call, _)| (*call).to_owned()).collect();
+        load.failed_verifies = maintenance::failed_verifies(&run.directory);
     }
-    driver?;
+    load.lowered_rate = driver?;
     saved?;
     if let Some(why) = &lock(&live.launcher.rewinds).failure {
         bail!("a step of a procedure has failed, and no cluster is left: {why}");
@@ -170,11 +178,11 @@ async fn work_under_faults(
         bail!("can't write the history: {error}");
     }
     let spent = (cpu() - cpu_before).as_micros();
-    if let Some(each) = spent.checked_div(u128::from(observed.load.invoked)) {
+    if let Some(each) = spent.checked_div(u128::from(load.invoked)) {
         run.clock
-            .note_cost(observed, "controller CPU per operation", format!("{each} us"));
+            .note_cost(&run.facts, "controller CPU per operation", format!("{each} us"));
     }
-    Ok(next)
+    Ok((load, next))
 }
 
 /// Has the cold keys read at each node that becomes the leader, or installs a snapshot.

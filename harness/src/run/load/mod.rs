@@ -12,11 +12,11 @@ mod sql;
 
 use futures_util::future::LocalBoxFuture;
 
-use super::checks::watchers::Watchers;
 use super::cluster::replica_progress::ReplicaProgress;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::{LiveCluster, Needs};
-use super::observe::controller_observations::Observations;
+use super::watchers::Watchers;
+use crate::judge::evidence::{self, Recovery};
 use crate::plan::{Load, Plan};
 
 /// Carries out one kind of [`Load`], on any clock.
@@ -29,13 +29,15 @@ pub(super) trait RunLoad {
         run: &'a RunContext<'_>,
         live: &'a LiveCluster,
         watchers: &'a Watchers,
-        observed: &'a mut Observations,
     ) -> LocalBoxFuture<'a, anyhow::Result<Applied>>;
 }
 
 /// What a load leaves to the later steps.
 #[derive(Default)]
 pub(super) struct Applied {
+    pub(super) load: evidence::Load,
+    /// That of a load which recovers by itself.
+    pub(super) recovery: Recovery,
     /// The first process number for the final reads; `None` if the load has made its own.
     pub(super) final_reader: Option<u64>,
     /// How the replicas' checksums have moved meanwhile, if that was followed.

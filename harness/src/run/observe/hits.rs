@@ -9,7 +9,7 @@ use partita_nemesis::hits::{self as raw, Cause};
 use partita_nemesis::{Cluster, fault};
 use partita_reports::hit::{Exchange, FILE, Hit, Message, Stall, What};
 
-use super::controller_observations::Observations;
+use super::seen::TimeZero;
 use crate::os::files;
 use crate::text::wire::{self, peers::Decoder};
 
@@ -224,10 +224,14 @@ fn of_exchange(it: &raw::Exchange, cluster: &Cluster, faults: &[FaultEvent], zer
 }
 
 /// Writes the file, unless nothing was hit.
-pub(crate) fn write(run: &Path, cluster: &Cluster, observed: &mut Observations) -> anyhow::Result<()> {
-    let mut hits = std::mem::take(&mut observed.stalls);
-    if let Some(((exchanges, origin), began)) = cluster.take_exchanges().zip(observed.began) {
-        let (faults, zero) = (faults(run), (began - origin).as_nanos() as i64);
+pub(crate) fn write(
+    run: &Path,
+    cluster: &Cluster,
+    mut hits: Vec<Hit>,
+    zero: Option<TimeZero>,
+) -> anyhow::Result<()> {
+    if let Some(((exchanges, origin), zero)) = cluster.take_exchanges().zip(zero) {
+        let (faults, zero) = (faults(run), (zero.instant - origin).as_nanos() as i64);
         let (trapped, others): (Vec<_>, Vec<_>) = exchanges
             .iter()
             .partition(|it| matches!(it.cause, Cause::Trap(_)));

@@ -6,7 +6,7 @@ use std::io::{self, BufRead};
 use partita_checker::run::RoleChange;
 use regex::bytes::Regex;
 
-use crate::check::node_record::Event;
+use partita_reports::node_record::Event;
 
 /// Generous, since a secret that is cut in two can't be hidden any more.
 const LINE_MAX: usize = 2_000;

@@ -5,22 +5,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use partita_checker::Verdict;
 use partita_nemesis::{Cluster, UnexpectedExit};
-use partita_reports::run::Summary;
+
 use partita_targets::{ClusterTarget, Remark, Target};
 
+use crate::judge::remarks::breach;
 use crate::run::progress::Progress;
 use crate::text::log_templates::readable;
-use crate::verdict::BREACH;
 use crate::verdict::secrets::Secrets;
-
-/// The fact that the clients may have made a correct system look broken.
-pub(crate) const DOUBT: &str = "look at the clients first";
-
-/// The names of the facts that hold remarks.
-pub(crate) const NOTE: &str = "note";
-pub(crate) const HINT: &str = "hint";
 
 /// How often a run looks for trouble to show.
 const WATCH_EVERY: Duration = Duration::from_millis(250);
@@ -112,41 +104,6 @@ pub(crate) fn refused_exit(cluster: &Cluster, counts: impl Fn(&str, i32) -> bool
 /// its state with it.
 pub(crate) fn ends_the_run(cluster: &Cluster, remarks: &[Remark]) -> bool {
     breach(remarks).is_some() || cluster.relay().is_some() && !cluster.unexpected_exits().is_empty()
-}
-
-/// How nodes broke the protocol, if they did.
-pub(crate) fn breach(remarks: &[Remark]) -> Option<String> {
-    joined(remarks, |remark| match remark {
-        Remark::Breach(text) => Some(text),
-        _ => None,
-    })
-}
-
-fn joined(remarks: &[Remark], text: impl Fn(&Remark) -> Option<&String>) -> Option<String> {
-    let texts: Vec<_> = remarks.iter().filter_map(text).map(String::as_str).collect();
-    (!texts.is_empty()).then(|| texts.join(" "))
-}
-
-/// Adds notes and hints to the facts of a run whose verdict is known.
-pub(crate) fn record(summary: &mut Summary, remarks: &[Remark]) {
-    let notes = joined(remarks, |remark| match remark {
-        Remark::Note(text) => Some(text),
-        _ => None,
-    });
-    let hints = joined(remarks, |remark| match remark {
-        Remark::Hint(text) if summary.verdict == Verdict::Invalid => Some(text),
-        _ => None,
-    });
-    for (name, text) in [(HINT, hints), (NOTE, notes)] {
-        summary.facts.extend(text.map(|text| (name.to_owned(), text)));
-    }
-}
-
-/// The remarks to print on the terminal: those that the verdict's reason does not already contain.
-pub(crate) fn shown(summary: &Summary) -> impl Iterator<Item = (&'static str, &String)> {
-    let facts = [BREACH, HINT, NOTE, DOUBT].into_iter();
-    let facts = facts.filter_map(|name| Some((name, summary.facts.get(name)?)));
-    facts.filter(|(_, text)| !summary.reason.contains(*text))
 }
 
 /// Describes the exits that no fault caused, each with the last lines of its log.

@@ -6,15 +6,18 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use anyhow::Context;
 use partita_checker::run::OutageTracker;
 use partita_consensus::explain::clock_line;
+use partita_history::History;
 use partita_history::fault_span::FaultDetails;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 use partita_nemesis::Cluster;
+use partita_reports::run::RunFile;
 use partita_reports::run::{NODES_FILE, TRACE_FILE};
 use tokio::time::Instant;
 
-use crate::check::node_record::{self, Entry, Header};
+use partita_reports::node_record::{self, Entry, Header};
 use crate::run::lock;
 use crate::run::progress::Counts;
 
@@ -210,4 +213,14 @@ impl Counts {
             _ => {}
         }
     }
+}
+
+/// Reads back what has been recorded in this run so far.
+pub(crate) fn read_history(run: &Path) -> anyhow::Result<History> {
+    let path = RunFile::History.of(run);
+    let read = || -> anyhow::Result<History> {
+        let file = std::io::BufReader::with_capacity(1 << 20, File::open(&path)?);
+        Ok(partita_history::jsonl::read(file, false)?)
+    };
+    read().with_context(|| format!("`{}` can't be read back", path.display()))
 }

@@ -16,11 +16,12 @@ use partita_history::{EventType, OpEvent, Value};
 use partita_targets::{Relay, Remark};
 use tokio::time::{Instant, sleep};
 
+use crate::os::checker_budget::until;
 use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
-use crate::run::finish::offline_checker::{read_history, until};
 use crate::run::lock;
+use crate::run::observe::recorder::read_history;
 
 /// The least patience with nodes that have not converged: what Maelstrom waits before its final reads.
 const PATIENCE_MIN: Duration = Duration::from_secs(10);
@@ -348,11 +349,11 @@ pub(crate) async fn wait(run: &RunContext<'_>, live: &LiveCluster, rounds: &Roun
 
 /// Whether the run's check has no objection to the history so far. If it can't tell, waiting would not help.
 async fn is_complete(run: &RunContext<'_>) -> bool {
-    let (model, options) = (run.plan.models[0], run.plan.checker_options());
-    let path = run.directory.join("history.jsonl");
+    let (model, options) = (run.plan.models[0], run.plan.checking().options());
+    let directory = run.directory.clone();
     let in_time = until(Duration::from_millis(run.plan.checker_time_ms));
     let judge = move || {
-        let history = read_history(&path).ok()?;
+        let history = read_history(&directory).ok()?;
         let judged = partita_checker::judge(&history, model, &options, &|| !in_time()).ok()?;
         Some(judged.analysis().verdict)
     };

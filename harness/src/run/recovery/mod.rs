@@ -16,21 +16,21 @@ use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_history::object;
 use partita_nemesis::{fault, schedule};
-use partita_targets::Remark;
+
 use partita_workloads::cold_keys::ColdKeys;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::eventual_final_reads::Rounds;
-use super::checks::online_checker::OnlineChecker;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::LiveCluster;
 use super::lock;
-use super::observe::controller_observations::Observations;
-use super::observe::failed_final_reads::FailedReads;
-use super::observe::work_in_flight::{Settling, seconds};
+use super::observe::node_diagnostics;
+use super::watchers::online_checker::OnlineChecker;
 use crate::check::cluster::recovery_failure::RecoveryFailure;
-use crate::check::late_work::{NOT_SETTLED, Work};
+use crate::judge::evidence::Recovery;
+use crate::judge::failed_final_reads::FailedReads;
+use crate::judge::work_in_flight::Settling;
 use crate::plan::OnViolation;
 use crate::registry::name_lookup::built_in_workload;
 use crate::verdict::EndReason;
@@ -47,51 +47,64 @@ const GRACE: Duration = Duration::from_secs(3);
 /// Final reads that are still being answered may take this many times the recovery limit.
 const SLOW_FACTOR: u32 = 10;
 
-/// Lets the cluster recover, and reads everything. `next` is the number of the next process.
-pub(super) async fn heal_and_read(
+/// Lets the cluster recover after a load that has `ended` so, and reads everything. `next` is the number of the next process.
+pub(super) async fn recover(
     run: &RunContext<'_>,
     live: &LiveCluster,
     online: &OnlineChecker,
     next: u64,
-    observed: &mut Observations,
-) -> anyhow::Result<()> {
-    let mut violated = pin!(violated(run, live, online));
-    tokio::select! {
+    ended: EndReason,
+) -> anyhow::Result<Recovery> {
+    let (cluster, mut cut_short) = (&live.faults.cluster, None);
+    let remarks = || node_diagnostics::of(cluster, &*live.clients.factory.target);
+    if ended != EndReason::Violation && !node_diagnostics::ends_the_run(cluster, &remarks()) {
+        tokio::select! {
         biased;
-        recovered = recover(run, live, observed) => recovered?,
-        () = &mut violated => {
-            observed.ended = EndReason::Violation;
-            return Ok(());
+        () = run.clock.abandoned() => cut_short = Some(EndReason::Interrupted),
+        recovery = heal_and_read(run, live, online, next) => return recovery,
         }
     }
+    cluster.final_heal()?;
+    reread_violated_key(run, live, online, next).await?;
+    Ok(Recovery::unfinished(cut_short))
+}
+
+async fn heal_and_read(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    online: &OnlineChecker,
+    next: u64,
+) -> anyhow::Result<Recovery> {
+    let mut violated = pin!(violated(run, live, online));
+    let not_ready = tokio::select! {
+    biased;
+    not_ready = heal(run, live) => not_ready?,
+    () = &mut violated => return Ok(Recovery::unfinished(Some(EndReason::Violation))),
+    };
     let cold_keys = live.clients.operations.take_cold_keys();
-    let next = resume_load(run, live, online, next, observed).await?;
-    let has_recovered = observed.not_recovered.is_empty();
+    let (mut recovery, next) = resume_load(run, live, online, next, not_ready).await?;
     let is_hurried = || run.progress.is_interrupted() || is_invalid(live, online);
-    observed.settling = settling::settle(run, live, has_recovered, is_hurried).await?;
-    if let Some(Settling::InTime(took) | Settling::Late(took)) = observed.settling {
-        observed.fact("work settled after", format!("{} ms", took.as_millis()));
+    recovery.settling = settling::settle(run, live, recovery.failures.is_empty(), is_hurried).await?;
+    let mut has_settled = false;
+    if let Some(Settling::InTime(took) | Settling::Late(took)) = recovery.settling {
+        run.facts
+            .note("work settled after", format!("{} ms", took.as_millis()));
+        has_settled = true;
     }
-    if let Some(Settling::Late(took)) = observed.settling {
-        let note = format!("The work was late by {}.", seconds(took));
-        observed.remarks.push(Remark::Note(note));
-    }
-    observed.final_reads_began_ns = live.recorder.now();
-    final_reads(run, live, online, next, cold_keys, violated, observed).await?;
-    let has_settled = matches!(observed.settling, Some(Settling::InTime(_) | Settling::Late(_)));
-    if (has_settled || observed.settling.is_none()) && !is_invalid(live, online) {
+    recovery.final_reads_began = live.recorder.now();
+    let mut recovery = final_reads(run, live, online, next, cold_keys, violated, recovery).await?;
+    if (has_settled || recovery.settling.is_none()) && !is_invalid(live, online) {
         // No run has so many processes.
-        let (began_ns, process) = (observed.final_reads_began_ns, next + u64::from(u32::MAX));
+        let (began_ns, process) = (recovery.final_reads_began, next + u64::from(u32::MAX));
         let again = second_look::read_again(run, live, began_ns, process, has_settled).await?;
-        observed.settling = again.or(observed.settling.take());
-    }
-    if let Some(Work::InDoubt(why)) = observed.settling.as_ref().map(Settling::work) {
-        observed.fact(NOT_SETTLED, why);
+        recovery.settling = again.or(recovery.settling);
     }
     let operations = &live.clients.operations;
-    observed.served_nodes = lock(&operations.service).served_nodes();
-    observed.has_read_all = operations.failed_reads(FailedReads::is_empty) == Some(true);
-    Ok(())
+    Ok(Recovery {
+        served_nodes: lock(&operations.service).served_nodes(),
+        has_read_all: operations.failed_reads(FailedReads::is_empty) == Some(true),
+        ..recovery
+    })
 }
 
 /// Whether the run is invalid, however the cluster recovers.
@@ -122,12 +135,8 @@ async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineCheck
     }
 }
 
-/// Heals everything that is not healed yet, and waits until the cluster is healthy.
-async fn recover(
-    run: &RunContext<'_>,
-    live: &LiveCluster,
-    observed: &mut Observations,
-) -> anyhow::Result<()> {
+/// Heals everything that is not healed yet, and waits until the cluster is healthy. Says why if it is not.
+async fn heal(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<Option<RecoveryFailure>> {
     run.progress.phase("recovering");
     let _lap = run.times.lap("recovery");
     let recovering = Instant::now();
@@ -136,7 +145,7 @@ async fn recover(
     live.launcher.restarter.hurry();
     if run.plan.changes_members() {
         let done = fault::restore_members(&live.faults).await;
-        observed.list("members restored", &done);
+        run.facts.list("members restored", &done);
         if !done.is_empty() {
             lock(&live.clients.operations.service).disturb(live.recorder.now());
         }
@@ -151,9 +160,7 @@ async fn recover(
         ready = live.status.ready(limit, || None) => ready.err(),
         error = keep_restarting(live) => return Err(error),
     };
-    observed
-        .not_recovered
-        .extend(not_ready.map(|why| live.status.not_ready(why)));
+    let not_ready = not_ready.map(|why| live.status.not_ready(why));
     // A node that exited by itself is a finding, unless its role allows that. Any other leftover is a failure of the harness.
     let restarts = live.launcher.restarter.count(cluster);
     if let Err(leftovers) = schedule::verify_healed(cluster).await
@@ -163,8 +170,8 @@ async fn recover(
         bail!("not everything was healed: {}", leftovers.join("; "));
     }
     let took = recovering.elapsed().as_millis();
-    observed.fact("recovery time", format!("{took} ms"));
-    Ok(())
+    run.facts.note("recovery time", format!("{took} ms"));
+    Ok(not_ready)
 }
 
 /// Restarts the nodes that exit because of what a fault left behind. Ends only with an error.
@@ -177,15 +184,19 @@ async fn keep_restarting(live: &LiveCluster) -> anyhow::Error {
     }
 }
 
-/// Lets the workload go on until the cluster has done again what it did before the faults, or its time is up. Returns the number
-/// of the next process.
+/// Lets the workload go on until the cluster has done again what it did before the faults, or its time is up. Also returns the
+/// number of the next process.
 async fn resume_load(
     run: &RunContext<'_>,
     live: &LiveCluster,
     online: &OnlineChecker,
     next: u64,
-    observed: &mut Observations,
-) -> anyhow::Result<u64> {
+    not_ready: Option<RecoveryFailure>,
+) -> anyhow::Result<(Recovery, u64)> {
+    let mut recovery = Recovery {
+        failures: Vec::from_iter(not_ready),
+        ..Recovery::unfinished(None)
+    };
     let operations = &live.clients.operations;
     let service = || lock(&operations.service);
     let overwrites =
@@ -193,8 +204,8 @@ async fn resume_load(
     // A write would mend a register on which replicas disagree, and a user's own workload may rely on the keys that it chose.
     let would_mend = overwrites && run.plan.models[0].level() == Some(ObjectLevel::Eventual);
     service().end_load(!would_mend && built_in_workload(run.workload.name()).is_some());
-    if service().is_restored() || !observed.not_recovered.is_empty() {
-        return Ok(next);
+    if service().is_restored() || !recovery.failures.is_empty() {
+        return Ok((recovery, next));
     }
     let _lap = run.times.lap("resumed load");
     operations.resume(overwrites, Pace::new(run.plan.seed, FINAL_RATE));
@@ -216,7 +227,7 @@ async fn resume_load(
     tokio::select! {
         biased;
         // All is shown, or the workload has no more operations.
-        done = &mut work => return done,
+        done = &mut work => return Ok((recovery, done?)),
         error = keep_restarting(live) => return Err(error),
         () = decided => {}
     }
@@ -224,20 +235,20 @@ async fn resume_load(
     let next = work.await?;
     let mut failures = service().open_failures();
     if has_failed() {
-        observed.not_recovered = failures;
+        recovery.failures = failures;
     } else if !is_restored() {
         if failures.is_empty() {
             failures.push(RecoveryFailure::new(
                 "too few operations ended to tell whether it serves again".into(),
             ));
         }
-        observed.recovery_unproven = failures;
+        recovery.unproven = failures;
     }
-    Ok(next)
+    Ok((recovery, next))
 }
 
 /// If the load was stopped for a violation on a cold key, reads that key at each node. Only that tells a lost write from a stale read.
-pub(super) async fn reread_violated_key(
+async fn reread_violated_key(
     run: &RunContext<'_>,
     live: &LiveCluster,
     online: &OnlineChecker,
@@ -290,25 +301,22 @@ async fn final_reads(
     mut next: u64,
     cold_keys: Option<ColdKeys>,
     violated: impl Future<Output = ()>,
-    observed: &mut Observations,
-) -> anyhow::Result<()> {
+    mut recovery: Recovery,
+) -> anyhow::Result<Recovery> {
     run.progress.phase("final reads");
     let _lap = run.times.lap("final reads");
     let operations = &live.clients.operations;
     let (began, mut generator) = (Instant::now(), operations.take_final());
     let began_ms = live.recorder.now() / 1_000_000;
-    observed.fact(partita_reports::FINAL_READS_BEGAN, format!("{began_ms} ms"));
-    if observed.facts.contains_key(NOT_SETTLED) {
-        observed.circumstances.final_reads_began = Some(began_ms * 1_000_000);
-        observed.circumstances.write(&run.directory)?;
-    }
+    run.facts
+        .note(partita_reports::FINAL_READS_BEGAN, format!("{began_ms} ms"));
     if let Some(cold_keys) = cold_keys {
         operations.finally(
             cold_keys.final_reads(generator),
             Pace::new(run.plan.seed, FINAL_RATE.max(run.plan.rate)),
         );
         operations.test_each_node();
-        let is_certain = !observed.not_recovered.is_empty() || is_invalid(live, online);
+        let is_certain = !recovery.failures.is_empty() || is_invalid(live, online);
         let limit = if is_certain {
             GRACE
         } else {
@@ -322,7 +330,7 @@ async fn final_reads(
         .then(|| Rounds::new(&mut *generator, run.plan, live.recorder.counts().invoked));
     match &rounds {
         Some(rounds) => generator = Box::new(rounds.clone()),
-        None => observed.unsettled = None,
+        None => recovery.unsettled = None,
     }
     let polls = generator.polls();
     let rate = if polls {
@@ -333,7 +341,8 @@ async fn final_reads(
     operations.finally(generator, Pace::new(run.plan.seed, rate));
     let (stop, stopped) = watch::channel(false);
     let limit = run.target.facts().recovery_limit;
-    let is_certain = || !observed.not_recovered.is_empty() || is_invalid(live, online);
+    let had_recovered = recovery.failures.is_empty();
+    let is_certain = || !had_recovered || is_invalid(live, online);
     let succeeded = || operations.failed_reads(|unread| unread.succeeded);
     let period = GRACE.max(live.clients.factory.options.timeout);
     let is_stalled = async || {
@@ -365,7 +374,7 @@ async fn final_reads(
     let mut work = pin!(live.clients.work(next, &stopped));
     let unfinished = tokio::select! {
         biased;
-        done = &mut work => return done.map(drop),
+        done = &mut work => return done.map(|_| recovery),
         () = violated => Unfinished::Violated,
         unfinished = time_is_up => unfinished,
         () = stalled => Unfinished::Stalled,
@@ -374,29 +383,26 @@ async fn final_reads(
     work.await?;
     let unread = operations.failed_reads(FailedReads::clone).unwrap_or_default();
     if let Some(outcome) = converged {
-        observed.remarks.extend(outcome.note);
-        observed.fact("convergence", outcome.description);
-        observed.unsettled = outcome.unsettled;
+        recovery.remark = outcome.note;
+        run.facts.note("convergence", outcome.description);
+        recovery.unsettled = outcome.unsettled;
     }
     let failures = lock(&operations.service).failures_after(began_ms * 1_000_000);
-    let had_recovered = observed.not_recovered.is_empty();
     match unfinished {
         // The rounds have given up a node.
-        Unfinished::Polled if had_recovered && observed.unsettled.is_some() => {
-            observed.not_recovered = failures
-        }
+        Unfinished::Polled if had_recovered && recovery.unsettled.is_some() => recovery.failures = failures,
         Unfinished::Polled => {}
         Unfinished::Late if had_recovered => {
             let seconds = began.elapsed().as_secs();
-            observed.not_recovered = vec![RecoveryFailure {
+            recovery.failures = vec![RecoveryFailure {
                 noticed: Some(began_ms * 1_000_000),
                 error: Some(format!("after {seconds} s {}", unread.describe())),
                 ..RecoveryFailure::new("reads have failed".into())
             }];
-            observed.failed_reads = Some(unread);
+            recovery.failed_reads = Some(unread);
         }
-        Unfinished::Late | Unfinished::Stalled => observed.given_up = Some(unread.describe()),
-        Unfinished::Violated => observed.ended = EndReason::Violation,
+        Unfinished::Late | Unfinished::Stalled => recovery.given_up = Some(unread.describe()),
+        Unfinished::Violated => recovery.cut_short = Some(EndReason::Violation),
     }
-    Ok(())
+    Ok(recovery)
 }

@@ -9,12 +9,12 @@ use tokio::time::{Instant, sleep};
 use crate::check::cluster::members;
 use crate::check::cluster::recovery_failure::RecoveryFailure;
 use crate::check::cluster::replica_agreement::{self, Look};
-use crate::check::node_record::Event;
+use partita_reports::node_record::Event;
+use crate::judge::evidence::Recovery;
 use crate::run::cluster::node_status::StatusPoller;
 use crate::run::cluster::replica_progress::ReplicaProgress;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
-use crate::run::observe::controller_observations::Observations;
 use crate::run::observe::recorder::Recorder;
 use crate::verdict::CheckOutcome;
 
@@ -78,17 +78,17 @@ async fn note_checksums(
     Some(())
 }
 
-/// Notes which replicas stay behind, and records the states of all. `is_alarmed` says that the history has a violation.
+/// Adds the replicas that stay behind, and records the states of all. `is_alarmed` says that the history has a violation.
 pub(crate) async fn inspect(
     run: &RunContext<'_>,
     live: &LiveCluster,
     followed: Option<ReplicaProgress>,
     is_alarmed: bool,
-    observed: &mut Observations,
-) {
+    mut recovery: Recovery,
+) -> Recovery {
     let (plan, exits) = (run.plan, live.faults.cluster.unexpected_exits());
     let crashed = BTreeSet::from_iter(exits.into_iter().map(|it| it.node));
-    let is_invalid = is_alarmed || !crashed.is_empty() || !observed.not_recovered.is_empty();
+    let is_invalid = is_alarmed || !crashed.is_empty() || !recovery.failures.is_empty();
     // The crash may be suppressed, and must then not hide that another node is stuck. But a crash ends changes of members halfway.
     let has_survivors = (1..plan.nodes.len().div_ceil(2)).contains(&crashed.len())
         && plan.without_majorities().is_none()
@@ -101,7 +101,7 @@ pub(crate) async fn inspect(
     };
     let (behind, is_stuck) = wait(run, live, followed, &crashed, limit).await;
     if has_survivors && is_stuck {
-        observed.circumstances.lagging_survivors = behind.iter().flat_map(|it| it.nodes.clone()).collect();
+        recovery.lagging_survivors = behind.iter().flat_map(|it| it.nodes.clone()).collect();
     }
     let mut is_compared = false;
     if !plan.placement.is_attached() {
@@ -123,22 +123,23 @@ pub(crate) async fn inspect(
         record_members(live, &plan.nodes, first, limit).await;
     }
     if !is_compared {
-        observed.without_position = live.status.progress().without_position();
+        recovery.without_position = live.status.progress().without_position();
     }
     // After a short wait, a replica that is behind proves nothing, but may be why the cluster does not serve.
-    match is_stuck && (!is_hurried || !observed.not_recovered.is_empty()) {
+    match is_stuck && (!is_hurried || !recovery.failures.is_empty()) {
         true => {
-            let named = Vec::from_iter(observed.not_recovered.iter().map(|it| it.nodes.clone()));
-            observed
-                .not_recovered
+            let named = Vec::from_iter(recovery.failures.iter().map(|it| it.nodes.clone()));
+            recovery
+                .failures
                 .extend(behind.into_iter().filter(|it| !named.contains(&it.nodes)));
         }
-        false => observed.recovery_unproven.extend(behind),
+        false => recovery.unproven.extend(behind),
     }
     // That a crashed node is not ready is no news.
-    observed
-        .not_recovered
+    recovery
+        .failures
         .sort_by_key(|it| it.nodes.iter().any(|node| crashed.contains(node)));
+    recovery
 }
 
 /// Returns the replicas that are still behind and have not `crashed`, and whether they have not moved for as long as `limit`.

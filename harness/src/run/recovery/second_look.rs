@@ -13,11 +13,12 @@ use tokio::time::{Instant, sleep};
 
 use super::settling;
 use crate::check::late_work::Trial;
+use crate::judge::work_in_flight::Settling;
+use crate::os::checker_budget::until;
 use crate::run::clients::prefixed;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
-use crate::run::finish::offline_checker::{read_history, until};
-use crate::run::observe::work_in_flight::Settling;
+use crate::run::observe::recorder::read_history;
 use crate::script;
 
 /// How long servers without a worker get, unless their recovery limit is far shorter. Shrinking repeats this wait.
@@ -38,13 +39,13 @@ pub(super) async fn read_again(
     if !plan.target.facts().works_in_background || !script::is_path(plan.models[0].name) {
         return Ok(None);
     }
-    let history = read_history(&run.directory.join("history.jsonl"))?;
+    let history = read_history(&run.directory)?;
     let wait = if has_settled {
         AFTER_SETTLING
     } else {
         how_long(run, live)
     };
-    let options = plan.checker_options();
+    let options = plan.checking().options();
     let in_time = until(wait.saturating_add(Duration::from_millis(plan.checker_time_ms)));
     let stop = || !in_time();
     let model = script::with_key_prefix(plan.models[0], &factory.prefix);

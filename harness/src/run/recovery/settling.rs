@@ -9,11 +9,11 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use tokio::time::{Instant, sleep};
 
+use crate::judge::work_in_flight::{Restart, Settling};
 use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 use crate::run::cluster::supervision;
-use crate::run::observe::work_in_flight::{Restart, Settling};
 
 /// How often to look at first, and after a long standstill. A look may start a command.
 const LOOK_EVERY: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(10));

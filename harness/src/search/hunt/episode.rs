@@ -17,7 +17,7 @@ use super::saved_state::{EpisodeResult, WEAK};
 use super::warnings::{Warnings, WorstOutages};
 use super::{busy_machine, offered};
 use crate::check::liveness::Stored;
-use crate::check::node_record::NodeRecord;
+use partita_reports::node_record::NodeRecord;
 use crate::os::files;
 use crate::plan::{Load, Plan};
 use crate::run::directory;
@@ -204,7 +204,7 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
     let answered = run.summary.tested.as_ref().map_or(1.0, |tested| {
         1.0 - tested.without_success_ms as f64 / tested.asked_ms.max(1) as f64
     });
-    let is_starved = !plan.shortfalls(&run.history).is_empty();
+    let is_starved = !plan.least_work().shortfalls(&run.history).is_empty();
     let checks = run.summary.checks.iter();
     let unmade = checks.filter(|check| {
         check.verdict == Verdict::NotExercised && !is_starved && run.summary.verdict != Verdict::Invalid

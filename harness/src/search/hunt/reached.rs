@@ -8,7 +8,7 @@ use partita_nemesis::fault::{self, Capability};
 use partita_reports::Run;
 use serde::Serialize;
 
-use crate::check::node_record::{Event, NodeRecord};
+use partita_reports::node_record::{Event, NodeRecord};
 use crate::plan::Plan;
 
 /// A restart is just after a vote if it comes so soon. The election may then still be open.

@@ -14,7 +14,7 @@ use super::coverage::{Observation, ObservationKind};
 use super::crash_point_coverage::{CrashPointCoverage, ErrorPointCoverage};
 use super::reached::Reached;
 use super::warnings::{Warnings, WorstOutages};
-use crate::run::observe::lives::Tried;
+use crate::judge::evidence::Tried;
 use crate::text::units::counted;
 use crate::verdict::CheckKind;
 use crate::verdict::groups::Case;

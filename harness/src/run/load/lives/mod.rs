@@ -28,19 +28,21 @@ use futures_util::future::LocalBoxFuture;
 use partita_checker::{Analysis, Verdict};
 use partita_history::{Event, EventType, History, Value, counted};
 
+use partita_reports::run::RunFile;
+
 pub(super) use self::faults::Running;
 use self::life::{Life, Trouble};
 use self::search::Search;
 use super::{Applied, RunLoad};
 use crate::check::cluster::recovery_failure::RecoveryFailure;
-use crate::os::files;
+use crate::judge::evidence::{Load, Recovery};
+use crate::os::{checker_budget, files};
 use crate::plan::{Plan, RunRequest};
-use crate::run::checks::unused_disks;
-use crate::run::checks::watchers::Watchers;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
-use crate::run::observe::controller_observations::Observations;
-use crate::verdict::{self, EndReason};
+use crate::run::observe::empty_disk;
+use crate::run::watchers::Watchers;
+use crate::verdict::EndReason;
 
 /// The fact that says how many lives there were.
 const LIVES: &str = "lives";
@@ -61,31 +63,23 @@ impl RunLoad for Lives {
         run: &'a RunContext<'_>,
         live: &'a LiveCluster,
         _: &'a Watchers,
-        observed: &'a mut Observations,
     ) -> LocalBoxFuture<'a, anyhow::Result<Applied>> {
-        Box::pin(async move {
-            one_after_another(run, live, observed)
-                .await
-                .map(|()| Applied::default())
-        })
+        Box::pin(one_after_another(run, live))
     }
 }
 
 /// Runs lives until the time limit, an interruption, or one that goes wrong. A plan with steps has that one life.
-async fn one_after_another(
-    run: &RunContext<'_>,
-    live: &LiveCluster,
-    observed: &mut Observations,
-) -> anyhow::Result<()> {
+async fn one_after_another(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<Applied> {
     let _lap = run.times.lap("load");
     let (plan, cluster, recorder) = (run.plan, &live.faults.cluster, &live.recorder);
     cluster.begin_lives();
     cluster.crash_points().all = plan.crash_points.clone();
     let mut life = Life::new(run, live)?;
     let mut search = Search::new(&life);
+    let mut data_since = 0;
     let lived = async {
         loop {
-            observed.data_since = recorder.now();
+            data_since = recorder.now();
             let trouble = search.live(&mut life).await?;
             search.tried.lives = life.number;
             let culprit = first_wrong_call(plan, life.caller.events())?.or(life.caller.first_garbled());
@@ -96,13 +90,13 @@ async fn one_after_another(
             // The next life would find this one's data, and blame the store.
             let is_write = |event: &Event| matches!(event, Event::Op(it) if it.kind == EventType::Ok && standing::stores(&it.f));
             let is_elsewhere = plan.placement.is_local()
-                && unused_disks::has_no_file(&cluster.data(0))
+                && empty_disk::has_no_file(&cluster.data(0))
                 && life.caller.events().iter().any(is_write);
             anyhow::ensure!(
                 !is_elsewhere,
                 "the store has no file in its data directory, so a test case can't begin with an empty store: let it keep its files in `{{data}}`"
             );
-            let took = Duration::from_nanos(recorder.now() - observed.data_since);
+            let took = Duration::from_nanos(recorder.now() - data_since);
             search.follow(&mut life, took).await?;
             if life.time_left().is_zero() && !search.owes_a_life() || run.progress.is_interrupted() {
                 return Ok((None, None));
@@ -114,22 +108,17 @@ async fn one_after_another(
         () = run.progress.show(|| (recorder.now(), recorder.counts())) => unreachable!("progress is shown until the load ends"),
         lived = lived => lived?,
     };
-    (observed.load_seconds, observed.load) = (recorder.now() as f64 / 1e9, recorder.counts());
-    let (load, seconds) = (observed.load, observed.load_seconds);
-    observed.own_rate = Some(verdict::rate(0.0, load.invoked, load.ok, seconds).invoked);
-    // Each life recovers by itself, and the last one may end with a fault.
-    observed.recovering_since = Some(0);
-    let lives = life.number;
-    observed.lives = search.finish();
+    let (seconds, counts) = (recorder.now() as f64 / 1e9, recorder.counts());
+    let (lives, tried) = (life.number, search.finish());
     if plan.draws_steps() {
         files::write(
             &run.directory,
-            files::LIVES,
-            &serde_json::to_string(&observed.lives)?,
+            RunFile::Lives.name(),
+            &serde_json::to_string(&tried)?,
         )?;
     }
-    let rate = lives as f64 / observed.load_seconds;
-    observed.fact(LIVES, format!("{lives}, {rate:.1} a second"));
+    let rate = lives as f64 / seconds;
+    run.facts.note(LIVES, format!("{lives}, {rate:.1} a second"));
     if plan.steps.is_none() && plan.has_failpoints_in_lives() {
         let text = serde_json::to_string(&cluster.crash_points().own)?;
         files::write(&run.directory, files::CRASH_POINTS, &text)?;
@@ -139,45 +128,64 @@ async fn one_after_another(
         error,
         ..RecoveryFailure::new(format!("in {}, {what}", name(lives)))
     };
-    observed.ended = match trouble {
+    let ended = match trouble {
         _ if culprit.is_some() || has_exited => EndReason::Violation,
         _ if run.progress.is_interrupted() => EndReason::Interrupted,
         _ => EndReason::TimeLimit,
     };
+    // Each life recovers by itself, and the last one may end with a fault.
+    let mut recovery = Recovery {
+        since: Some(0),
+        ..Recovery::default()
+    };
     match trouble {
-        _ if observed.ended == EndReason::Violation => {}
+        _ if ended == EndReason::Violation => {}
         Some(Trouble::Down) => {
-            observed.recovery_unproven = vec![failure("the empty store did not start in time", None)]
+            recovery.unproven = vec![failure("the empty store did not start in time", None)]
         }
-        Some(Trouble::Interrupted) => {
-            observed.recovery_unproven = vec![failure("the run was interrupted", None)]
-        }
+        Some(Trouble::Interrupted) => recovery.unproven = vec![failure("the run was interrupted", None)],
         Some(Trouble::NeverWorked(f, error)) => {
             let what = format!(
                 "`{f}` failed, and the definition may be at fault: `partita check-target` shows what is sent and answered"
             );
-            observed.recovery_unproven = vec![failure(&what, error)];
+            recovery.unproven = vec![failure(&what, error)];
         }
         Some(Trouble::Stuck(f, limit, error)) => {
             let seconds = limit.as_secs_f64();
-            observed.not_recovered = vec![failure(
+            recovery.failures = vec![failure(
                 &format!("`{f}` failed again and again for {seconds} s"),
                 error,
             )];
         }
-        None => (observed.served_nodes, observed.has_read_all) = (plan.nodes.clone(), true),
+        None => (recovery.served_nodes, recovery.has_read_all) = (plan.nodes.clone(), true),
     }
     let (listed, taken) = (
         plan.steps.as_ref().map_or(0, Vec::len),
         life.steps_until(None).len(),
     );
-    if taken < listed && observed.ended == EndReason::TimeLimit {
+    if taken < listed && ended == EndReason::TimeLimit {
         run.progress.line(&format!(
             "only {taken} of {listed} steps were taken: a space or a snapshot was missing, a failpoint never came, or many calls failed"
         ));
     }
-    if plan.steps.is_some() || observed.ended != EndReason::Violation && observed.not_recovered.is_empty() {
-        return Ok(());
+    let has_failed = ended == EndReason::Violation || !recovery.failures.is_empty();
+    let load = Load {
+        ended,
+        seconds,
+        invoked: counts.invoked,
+        ok: counts.ok,
+        sets_own_rate: true,
+        lives: tried,
+        data_since,
+        ..Load::default()
+    };
+    let applied = Applied {
+        load,
+        recovery,
+        ..Applied::default()
+    };
+    if plan.steps.is_some() || !has_failed {
+        return Ok(applied);
     }
     let steps = life.steps_until(culprit);
     let count = counted(steps.len() as u64, "step");
@@ -187,12 +195,13 @@ async fn one_after_another(
     ));
     let carried_out = RunRequest {
         steps: Some(steps),
-        time_limit_ms: Some((recorder.now() - observed.data_since).div_ceil(1_000_000).max(1)),
+        time_limit_ms: Some((recorder.now() - data_since).div_ceil(1_000_000).max(1)),
         min_ok: Some(0),
         drawn_by_lives: Default::default(),
         ..search.own.to_request()
     };
-    run.clock.keep(run.surroundings(), carried_out, observed)
+    run.clock.keep(run.surroundings(), carried_out)?;
+    Ok(applied)
 }
 
 /// The key of its operations.
@@ -203,8 +212,13 @@ fn name(life: u64) -> Value {
 /// `None` if the model can't read these events.
 fn check(plan: &Plan, events: impl IntoIterator<Item = Event>) -> anyhow::Result<Option<Analysis>> {
     let history = History::from_events(events)?;
-    let in_time = crate::run::finish::offline_checker::until(Duration::from_millis(plan.checker_time_ms));
-    Ok(partita_checker::check(&history, plan.models[0], &plan.checker_options(), &|| !in_time()).ok())
+    let in_time = checker_budget::until(Duration::from_millis(plan.checker_time_ms));
+    Ok(
+        partita_checker::check(&history, plan.models[0], &plan.checking().options(), &|| {
+            !in_time()
+        })
+        .ok(),
+    )
 }
 
 /// The number of events after which a life is certainly wrong, if it is. The check of the whole history has the last word.

@@ -25,8 +25,8 @@ use super::moments::{CrashState, During, Lived, Moment};
 use super::pace::{Pace, time_for_states};
 use super::ranking::{Way, rank};
 use super::variants::{self, Variant};
+use crate::judge::evidence::Tried;
 use crate::plan::{FaultStep, Plan, Step};
-use crate::run::observe::lives::Tried;
 
 /// Crash states get so many times as long as the lives take. Where calls fail they get less, since each failed call needs
 /// a life of its own.

@@ -26,10 +26,9 @@ use self::fault_timing::{Action, Impact, Limits, Measured, Pacer, RunState, medi
 use self::timetable::{Due, Timetable};
 use crate::os::files;
 use crate::plan::{Plan, failpoints};
-use crate::run::checks::online_checker::OnlineChecker;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
-use crate::run::observe::controller_observations::Observations;
+use crate::run::watchers::online_checker::OnlineChecker;
 
 /// How often the pacer looks at the run.
 const TICK: Duration = Duration::from_millis(10);
@@ -174,10 +173,11 @@ impl<'a> FaultDriver<'a> {
     }
 
     /// Heals all faults. The times and calls that the system has decided go into `plan.toml`, so that the run can be repeated.
+    /// Returns the rate that replaced our default, if the system was too slow for that.
     ///
     /// # Errors
     /// When a fault panicked, or the plan can't be written.
-    pub(crate) async fn finish(mut self, observed: &mut Observations) -> anyhow::Result<()> {
+    pub(crate) async fn finish(mut self) -> anyhow::Result<Option<f64>> {
         let ended = self.now();
         for stop in self.stops.values() {
             stop.send_replace(true);
@@ -187,15 +187,16 @@ impl<'a> FaultDriver<'a> {
         }
         let (plan, directory) = (self.run.plan, &self.run.directory);
         let mut carried_out = plan.to_request();
+        let mut lowered_rate = None;
         let is_rescheduled = match self.mode {
             Mode::Paced(pacer) => {
                 if let Some(pace) = describe(pacer.measured()) {
-                    observed.fact("pace of the system", pace);
+                    self.run.facts.note("pace of the system", pace);
                 }
-                observed.lowered_rate = pacer.measured().rate.map(f64::from);
+                lowered_rate = pacer.measured().rate.map(f64::from);
                 let (faults, time_limit_ms) = pacer.schedule(ended);
                 (carried_out.faults, carried_out.time_limit_ms) = (faults, Some(time_limit_ms));
-                carried_out.rate = observed.lowered_rate.or(Some(plan.rate));
+                carried_out.rate = lowered_rate.or(Some(plan.rate));
                 true
             }
             Mode::Timed(timetable, _) if plan.guided.is_some() => {
@@ -232,14 +233,11 @@ impl<'a> FaultDriver<'a> {
                 .result
                 .and(files::write(directory, files::CRASH_POINTS, &text));
         }
-        if !is_rescheduled && search.visits.is_empty() {
-            return self.result;
+        if is_rescheduled || !search.visits.is_empty() {
+            let kept = self.run.clock.keep(self.run.surroundings(), carried_out);
+            self.result = self.result.and(kept);
         }
-        self.result.and(
-            self.run
-                .clock
-                .keep(self.run.surroundings(), carried_out, observed),
-        )
+        self.result.map(|()| lowered_rate)
     }
 
     /// Reports events to the pacer, and carries out its decisions. Returns whether the load goes on.

@@ -16,14 +16,14 @@ use futures_util::future::LocalBoxFuture;
 use self::lanes::Lanes;
 use super::{Applied, RunLoad};
 use crate::check::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::evidence::{Load, Recovery};
 use crate::plan::Plan;
-use crate::run::checks::watchers::Watchers;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::lock;
-use crate::run::observe::controller_observations::Observations;
 use crate::run::progress::Counts;
-use crate::verdict::{self, EndReason};
+use crate::run::watchers::Watchers;
+use crate::verdict::EndReason;
 
 /// How often the history gets a tally.
 const TICK: Duration = Duration::from_millis(500);
@@ -40,24 +40,18 @@ impl RunLoad for Sql {
         run: &'a RunContext<'_>,
         live: &'a LiveCluster,
         _: &'a Watchers,
-        observed: &'a mut Observations,
     ) -> LocalBoxFuture<'a, anyhow::Result<Applied>> {
         Box::pin(async move {
             let lanes = Arc::new(Lanes::new(run.plan, &run.progress, live));
-            play(run, live, &lanes, observed).await?;
-            conclude(run, &lanes, observed).await.map(|()| Applied::default())
+            let load = play(run, live, &lanes).await?;
+            conclude(run, &lanes, load).await
         })
     }
 }
 
-async fn play(
-    run: &RunContext<'_>,
-    live: &LiveCluster,
-    lanes: &Arc<Lanes>,
-    observed: &mut Observations,
-) -> anyhow::Result<()> {
+async fn play(run: &RunContext<'_>, live: &LiveCluster, lanes: &Arc<Lanes>) -> anyhow::Result<Load> {
     let (_lap, recorder, cluster) = (run.times.lap("load"), &live.recorder, &live.faults.cluster);
-    observed.fact("names of tables begin with", &lanes.prefix);
+    run.facts.note("names of tables begin with", &lanes.prefix);
     let counts = || {
         let faults_took = recorder.counts().faults_took;
         Counts {
@@ -94,50 +88,56 @@ async fn play(
                 lanes.prefix
             );
             run.progress.line(&format!("tables left: {text}"));
-            observed.fact("tables left", text);
+            run.facts.note("tables left", text);
         }
         _ => {}
     }
-    let (load, seconds) = (counts(), recorder.now() as f64 / 1e9);
-    (observed.load, observed.load_seconds) = (load, seconds);
-    observed.own_rate = Some(verdict::rate(0.0, load.invoked, load.ok, seconds).invoked);
-    Ok(())
+    let Counts { invoked, ok, .. } = counts();
+    Ok(Load {
+        seconds: recorder.now() as f64 / 1e9,
+        invoked,
+        ok,
+        sets_own_rate: true,
+        ..Load::default()
+    })
 }
 
 /// Notes how the load has ended, and puts the life of its first violation into the plan.
-async fn conclude(run: &RunContext<'_>, lanes: &Lanes, observed: &mut Observations) -> anyhow::Result<()> {
+async fn conclude(run: &RunContext<'_>, lanes: &Lanes, mut load: Load) -> anyhow::Result<Applied> {
+    let mut recovery = Recovery::default();
     let failure = |what: &str, why| {
         vec![RecoveryFailure::new(format!(
             "{what}, no session could be opened: {why}"
         ))]
     };
-    observed.ended = EndReason::TimeLimit;
+    load.ended = EndReason::TimeLimit;
     if lanes.is_stopped.load(Relaxed) || lanes.database.has_exited() {
-        observed.ended = EndReason::Violation;
+        load.ended = EndReason::Violation;
     } else if let Some(why) = lanes.database.down.get() {
-        observed.not_recovered = failure("after the crash", why.clone());
+        recovery.failures = failure("after the crash", why.clone());
     } else {
         tokio::select! {
             biased;
-            () = run.progress.interrupted() => observed.ended = EndReason::Interrupted,
+            () = run.progress.interrupted() => load.ended = EndReason::Interrupted,
             served = lanes.database.serves() => if let Err(why) = served {
-                observed.recovery_unproven = failure("after the last test case", why);
+                recovery.unproven = failure("after the last test case", why);
             },
         }
     }
     let ledger = lock(&lanes.ledger);
-    observed.sql_control = ledger
+    load.sql_control = ledger
         .control
         .as_ref()
         .map(|it| partita_history::printable(it).into());
     if let Some(why) = &ledger.last_error {
-        observed.fact("last error before a life", why.to_string());
+        run.facts.note("last error before a life", why.to_string());
     }
-    match &ledger.first {
-        Some((_, life)) if run.plan.sql_life.is_none() => {
-            run.clock
-                .keep(run.surroundings(), run.plan.for_sql_life(life), observed)
-        }
-        _ => Ok(()),
+    if let Some((_, life)) = ledger.first.as_ref().filter(|_| run.plan.sql_life.is_none()) {
+        run.clock.keep(run.surroundings(), run.plan.for_sql_life(life))?;
     }
+    Ok(Applied {
+        load,
+        recovery,
+        ..Applied::default()
+    })
 }

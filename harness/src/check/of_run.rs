@@ -1,0 +1,59 @@
+//! Has the [judge](crate::judge) read a stored run, and puts its verdict into the form of `check`.
+
+use std::path::Path;
+
+use partita_checker::findings::Findings;
+use partita_checker::{Analysis, Verdict, Witness};
+use partita_history::History;
+use partita_reports::run::{OUTAGE, WARNINGS};
+
+use crate::judge::history::Checkers;
+use crate::verdict::CheckKind;
+use crate::verdict::secrets::Secrets;
+
+/// The results of all checks of a file or a run.
+#[derive(Default)]
+pub(super) struct Results {
+    /// That of the model comes first.
+    pub(super) checks: Vec<Analysis>,
+    /// The target of the run, if it is one.
+    pub(super) target: String,
+    pub(super) findings: Vec<Findings>,
+    pub(super) witnesses: Vec<Witness>,
+    /// The meanings of unread columns that would make the history valid.
+    pub(super) valid_if: Vec<String>,
+    pub(super) notes: Vec<String>,
+    pub(super) weaknesses: Vec<String>,
+}
+
+/// The verdict is the run's, except that work which the run left undone only makes a pass weak: its history can be judged all the same.
+pub(super) fn judge(run: &Path, history: &History, checkers: &Checkers<'_>) -> anyhow::Result<Results> {
+    use CheckKind::{Outage, ReplicaProgress, StableLeader};
+    let judgement = crate::judge::judge(run, history, checkers, |_| {})?;
+    let (mut summary, secrets) = (judgement.summary, Secrets::given(run));
+    secrets.hide_in(&mut summary);
+    let shown = [OUTAGE].into_iter().chain(WARNINGS);
+    let shown = shown.filter_map(|name| Some(format!("{name}: {}", summary.facts.get(name)?)));
+    let mut notes = Vec::from_iter(shown);
+    // The figures of liveness are worth a line each.
+    let is_only_named = |it: &mut Analysis| {
+        it.verdict == Verdict::Valid && ![Outage, ReplicaProgress, StableLeader].contains(&CheckKind::of(it))
+    };
+    let passed = summary.checks.extract_if(checkers.models.len().., is_only_named);
+    let passed = Vec::from_iter(passed.map(|it| it.checker)).join(", ");
+    notes.extend((!passed.is_empty()).then(|| format!("checks of the nodes that passed: {passed}")));
+    notes.extend(summary.gaps().map(|(_, what)| format!("not checked: {what}")));
+    let mut weaknesses = summary.not_exercised;
+    if summary.checks.iter().all(|it| it.verdict == Verdict::Valid) {
+        weaknesses.extend(summary.tested.into_iter().flat_map(|it| it.why));
+    }
+    Ok(Results {
+        checks: summary.checks,
+        target: summary.target,
+        findings: judgement.findings,
+        witnesses: judgement.witnesses,
+        valid_if: Vec::new(),
+        notes,
+        weaknesses,
+    })
+}

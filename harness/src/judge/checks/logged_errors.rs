@@ -1,0 +1,36 @@
+//! Checks that no log has a sanitizer's report, or a line that the definition forbids.
+
+use partita_history::counted;
+
+use super::Case;
+use crate::verdict::{CheckOutcome, Held};
+
+pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
+    let Some((first, others)) = run.circumstances.logged_errors.split_first() else {
+        // Nothing tells whether a program has a sanitizer, so a pass speaks only of the patterns.
+        if !run.evidence.expected.has_forbidden_logs {
+            return None;
+        }
+        let empty = run.evidence.logs.empty.join(", ");
+        let unseen = (!empty.is_empty()).then(|| {
+            format!("`forbidden_logs` had nothing to read, since {empty} wrote nothing to standard output or error")
+        });
+        return Some(match run.evidence.logs.searched {
+            0 => {
+                CheckOutcome::Skipped("`forbidden_logs` was not checked, since no log is within reach".into())
+            }
+            logs => Held::new("no line matches `forbidden_logs`", "in", logs, "log")
+                .weakly(unseen)
+                .into(),
+        });
+    };
+    let more = match others.len() {
+        0 => String::new(),
+        count => format!(" (the logs have {} too)", counted(count as u64, "other error")),
+    };
+    Some(CheckOutcome::Invalid(format!(
+        "{}{more}.\n{}",
+        first.headline(),
+        first.quote
+    )))
+}

@@ -1,0 +1,231 @@
+//! The checks of a run beside those of its history. A new one is a file, a [`CheckKind`] and a line in [`CHECKS`].
+//!
+//! Each is a function of the [`Case`]. Those of the cluster and of liveness have their results among what was [`Measured`].
+
+mod crash_states;
+mod doubts;
+mod failed_assertions;
+mod fallbacks;
+mod liveness;
+mod logged_errors;
+mod out_of_room;
+mod ran_as_planned;
+mod recovery;
+mod thresholds;
+mod unconfirmed_healing;
+mod unfit_pointers;
+mod unparsed_read_responses;
+mod unreadable_keys;
+mod unused_disks;
+mod work_settled;
+
+use std::path::Path;
+
+use partita_checker::Analysis;
+use partita_history::{History, clock};
+use partita_reports::resources;
+use partita_reports::run::{LEAK, MACHINE, RunFile, Summary};
+use partita_targets::Remark;
+
+use super::evidence::Evidence;
+use super::gossip_stats::{Figures, StableLatency};
+use super::work_in_flight::{NOT_CONVERGED, NOT_SETTLED, Settling, seconds};
+use super::{actual_message_latency, expiring_keys, remarks};
+use crate::check::circumstances::Circumstances;
+use crate::check::cluster::ClusterChecks;
+use crate::check::late_work::Work;
+use crate::check::liveness::Liveness;
+use partita_reports::node_record::NodeRecord;
+use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, Doubt, EndReason};
+
+/// Returns `None` if the run claims nothing of this kind.
+type Check = fn(&Case<'_>) -> Option<CheckOutcome>;
+
+/// In the order in which their results are stored.
+const CHECKS: &[(CheckKind, Check)] = &[
+    (CheckKind::Answers, |run| {
+        remarks::breach(&run.evidence.nodes.remarks).map(CheckOutcome::Undecided)
+    }),
+    (CheckKind::Answers, unparsed_read_responses::check),
+    (CheckKind::Answers, |run| {
+        run.evidence.load.sql_control.clone().map(CheckOutcome::Undecided)
+    }),
+    (CheckKind::Values, large_values),
+    (CheckKind::Invariants, |run| {
+        run.evidence.watched.invariants.clone()
+    }),
+    (CheckKind::Consensus, |run| run.measured.cluster.consensus.clone()),
+    (CheckKind::Assertions, failed_assertions::check),
+    // Before the exits, since a sanitizer says why it has ended a node.
+    (CheckKind::Logs, logged_errors::check),
+    (CheckKind::Processes, |run| run.measured.cluster.exits.clone()),
+    (CheckKind::Recovery, recovery::check),
+    (CheckKind::Answers, unfit_pointers::check),
+    (CheckKind::Settle, work_settled::check),
+    (CheckKind::Replicas, replicas),
+    (CheckKind::RestoredState, |run| {
+        run.measured.cluster.restored_state.clone()
+    }),
+    (CheckKind::Members, |run| run.measured.cluster.members.clone()),
+    (CheckKind::Leaders, |run| run.measured.cluster.leaders.clone()),
+    (CheckKind::Outage, |run| liveness::check(run, CheckKind::Outage)),
+    (CheckKind::ReplicaProgress, |run| {
+        liveness::check(run, CheckKind::ReplicaProgress)
+    }),
+    (CheckKind::StableLeader, |run| {
+        liveness::check(run, CheckKind::StableLeader)
+    }),
+    (CheckKind::Availability, thresholds::availability),
+    (CheckKind::Messages, thresholds::messages),
+    (CheckKind::MedianLatency, thresholds::median_latency),
+    (CheckKind::StableLatency, thresholds::stable_latency),
+    (CheckKind::CrashStates, crash_states::check),
+    (CheckKind::Disks, unused_disks::check),
+    (CheckKind::Exercised, ran_as_planned::check),
+    (CheckKind::Faults, fallbacks::faults),
+    (CheckKind::Faults, unconfirmed_healing::check),
+    (CheckKind::Snapshots, fallbacks::snapshots),
+    (CheckKind::Breakpoints, |run| {
+        run.evidence
+            .nodes
+            .breakpoint_gap
+            .clone()
+            .map(CheckOutcome::Skipped)
+    }),
+    (CheckKind::Rate, fallbacks::rate),
+    (CheckKind::Functions, fallbacks::functions),
+];
+
+/// All that a check may look at.
+#[derive(Clone, Copy)]
+pub(super) struct Case<'a> {
+    pub(super) evidence: &'a Evidence,
+    pub(super) circumstances: &'a Circumstances,
+    pub(super) history: &'a History,
+    /// The results of the history's checkers.
+    pub(super) of_history: &'a [Analysis],
+    pub(super) measured: &'a Measured,
+}
+
+/// What follows from the history and the records of the nodes.
+#[derive(Default)]
+pub(super) struct Measured {
+    pub(super) cluster: ClusterChecks,
+    pub(super) liveness: Option<Liveness>,
+    pub(super) figures: Option<Figures>,
+    leak: Option<String>,
+}
+
+impl Measured {
+    pub(super) fn of(
+        run: &Path,
+        evidence: &Evidence,
+        history: &History,
+        of_history: &[Analysis],
+        stable_latency: Option<StableLatency>,
+    ) -> anyhow::Result<Measured> {
+        let record = NodeRecord::read(run)?;
+        let mut samples: Vec<resources::Sample> =
+            partita_reports::read_records(&RunFile::Resources.of(run), &mut Vec::new())?;
+        if evidence.expected.has_breakpoints {
+            // Under breakpoints, Go is told to let its garbage pile up.
+            samples.iter_mut().for_each(|it| it.memory_bytes = 0);
+        }
+        Ok(Measured {
+            cluster: ClusterChecks::of_run(run, &record, history, of_history)?,
+            liveness: (evidence.liveness.clone()).map(|it| Liveness::measure(it, history, &record)),
+            figures: Figures::of(evidence, history, stable_latency),
+            leak: resources::leaks(&samples, &history.faults),
+        })
+    }
+}
+
+/// Joins the results of all checks to the verdict. Also returns the doubts that it allows for.
+pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
+    let Evidence { load, expected, .. } = run.evidence;
+    let asked = load.lowered_rate.unwrap_or(expected.rate);
+    let mut results = CheckResults {
+        checks: run.of_history.to_vec(),
+        ended: run.evidence.ended(),
+        rate: verdict::rate(asked, load.invoked, load.ok, load.seconds),
+        ..CheckResults::default()
+    };
+    if load.sets_own_rate {
+        results.rate.asked = results.rate.invoked;
+    }
+    for (kind, check) in CHECKS {
+        check(run).into_iter().for_each(|it| results.add(*kind, it));
+    }
+    let summary = Summary {
+        snapshots_installed: run.evidence.nodes.snapshots_installed,
+        ..run.evidence.run.clone().into()
+    };
+    let doubts = doubts::all(run);
+    let mut summary = verdict::weigh(verdict::decide(summary, run.history, results), &doubts);
+    let facts = facts(run, &summary);
+    summary.facts.extend(facts);
+    (summary, doubts)
+}
+
+/// What the user should know beside the verdict.
+fn facts(run: &Case<'_>, summary: &Summary) -> Vec<(String, String)> {
+    let Evidence {
+        expected,
+        recovery,
+        nodes,
+        ..
+    } = run.evidence;
+    let latency_ms = expected.thresholds.latency_ms;
+    let carried = (nodes.messages).and_then(|it| actual_message_latency::describe(latency_ms, it));
+    let (carried, lateness) = carried.unzip();
+    let late_work = match recovery.settling {
+        Some(Settling::Late(took)) => Some(Remark::Note(format!("The work was late by {}.", seconds(took)))),
+        _ => None,
+    };
+    let expiry = (summary.checks.first()).and_then(|it| expiring_keys::hint(expected, run.history, it));
+    let remarks = (late_work.into_iter().chain(recovery.remark.clone()))
+        .chain(nodes.remarks.clone())
+        .chain(lateness.flatten())
+        .chain(expiry);
+    let standstill = nodes.standstills.iter().map(|it| it.end - it.start).max();
+    let in_doubt = recovery.final_reads().and_then(|it| match it.work {
+        Work::InDoubt(why) => Some(why),
+        Work::Done(_) => None,
+    });
+    let differ_since = run.measured.cluster.replicas_differ_since;
+    let facts = [
+        (actual_message_latency::CARRIED, carried),
+        (
+            MACHINE,
+            standstill.map(|ns| format!("the machine stood still for {} s", ns / 1_000_000_000)),
+        ),
+        (LEAK, run.measured.leak.clone()),
+        (NOT_SETTLED, in_doubt),
+        (NOT_CONVERGED, recovery.unsettled.clone()),
+        ("replicas differ since", differ_since.map(|it| clock(it, 3))),
+    ];
+    let facts = facts.into_iter().filter_map(|(name, text)| Some((name, text?)));
+    (facts.chain(liveness::facts(run)))
+        .map(|(name, text)| (name.to_owned(), text))
+        .chain(run.measured.figures.iter().flat_map(Figures::facts))
+        .chain(remarks::facts(&Vec::from_iter(remarks), summary.verdict))
+        .collect()
+}
+
+fn large_values(&Case { evidence, .. }: &Case<'_>) -> Option<CheckOutcome> {
+    match &evidence.expected.without_padding {
+        Some(why) => Some(CheckOutcome::Skipped(format!("values stayed small, since {why}"))),
+        None => evidence.nodes.large_values.clone(),
+    }
+}
+
+fn replicas(run: &Case<'_>) -> Option<CheckOutcome> {
+    run.measured.cluster.replicas.clone().or_else(|| {
+        let why = run.evidence.expected.without_comparison.as_ref()?;
+        let skipped = CheckOutcome::Skipped(format!("the nodes' data was not compared, since {why}"));
+        (run.evidence.ended() != EndReason::Violation).then_some(skipped)
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,408 @@
+//! The verdict of a run, from histories and observations that are made up.
+
+use std::collections::BTreeMap;
+
+use partita_checker::Verdict;
+use partita_generator::faults::PlannedFault;
+use partita_history::{Event, FaultEvent, FaultOutcome, FaultPhase, FaultValue};
+
+use super::*;
+use crate::check::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::evidence::{Exits, Load, Recovery};
+use crate::judge::failed_final_reads::FailedReads;
+use crate::plan::Plan;
+use crate::plan::tests::plan;
+
+fn rich_history() -> History {
+    use partita_history::{EventType, OpEvent, Value};
+    let mut history = History::default();
+    for (i, f) in ["read", "write", "cas"].iter().cycle().take(300).enumerate() {
+        for kind in [EventType::Invoke, EventType::Ok] {
+            let event = OpEvent {
+                index: 0,
+                time: i as u64,
+                process: 0,
+                kind,
+                f: (*f).into(),
+                key: None,
+                value: Value::Null,
+                observed: None,
+                node: None,
+                error: None,
+            };
+            history.push(Event::Op(event)).unwrap();
+        }
+    }
+    history
+}
+
+/// What a run has seen, apart from its history.
+#[derive(Default)]
+struct Seen {
+    ended: EndReason,
+    failures: Vec<RecoveryFailure>,
+    failed_reads: Option<FailedReads>,
+    first_exit: Option<u64>,
+    messages: Option<partita_targets::MessageStats>,
+    circumstances: Circumstances,
+    measured: Measured,
+}
+
+/// The nodes of these numbers have exited at one time.
+fn with_exits(exits: &[(u8, &str)], time: u64, history: &History) -> Seen {
+    use partita_reports::node_record::{Event, Header, NodeRecord};
+    let events = exits.iter().map(|&(node, how)| {
+        (
+            node,
+            Event::Exited {
+                how: how.into(),
+                data_since: 0,
+            },
+        )
+    });
+    let mut record = NodeRecord::of_events(
+        Header {
+            sees_exits: Some(true),
+            ..Header::default()
+        },
+        events,
+    );
+    record.entries.iter_mut().for_each(|it| it.time = time);
+    Seen {
+        measured: Measured {
+            cluster: ClusterChecks::of(&record, history),
+            ..Measured::default()
+        },
+        first_exit: Some(time),
+        ..Seen::default()
+    }
+}
+
+fn verdict(plan: &Plan, history: &History, seen: &Seen, check: Verdict) -> (Verdict, String) {
+    let analysis = Analysis {
+        verdict: check,
+        reason: "so said the checker".into(),
+        ..Analysis::default()
+    };
+    let mut evidence = Evidence {
+        expected: plan.expected(history),
+        load: Load {
+            ended: seen.ended,
+            ok: 99,
+            ..Load::default()
+        },
+        recovery: Recovery {
+            failures: seen.failures.clone(),
+            failed_reads: seen.failed_reads.clone(),
+            ..Recovery::default()
+        },
+        exits: Exits {
+            first: seen.first_exit,
+            ..Exits::default()
+        },
+        ..Evidence::default()
+    };
+    evidence.nodes.messages = seen.messages;
+    let (summary, _) = decide(&Case {
+        // What is not stored must not count.
+        evidence: &serde_json::from_str(&serde_json::to_string(&evidence).unwrap()).unwrap(),
+        circumstances: &seen.circumstances,
+        history,
+        of_history: &[analysis],
+        measured: &seen.measured,
+    });
+    assert_eq!(summary.exit_code, summary.verdict.exit_code());
+    (summary.verdict, summary.reason)
+}
+
+#[test]
+fn a_pass_is_never_given_for_work_that_was_not_done() {
+    let calm = plan("none");
+    let seen = Seen {
+        ended: EndReason::TimeLimit,
+        ..Seen::default()
+    };
+    assert_eq!(
+        verdict(&calm, &rich_history(), &seen, Verdict::Valid).0,
+        Verdict::Valid
+    );
+    assert_eq!(
+        verdict(&calm, &History::default(), &seen, Verdict::Valid).0,
+        Verdict::NotExercised
+    );
+    let (judged, why) = verdict(&plan("kill"), &rich_history(), &seen, Verdict::Valid);
+    assert_eq!(judged, Verdict::NotExercised);
+    assert!(why.contains("no `kill` took effect"), "{why}");
+    let interrupted = Seen {
+        ended: EndReason::Interrupted,
+        ..Seen::default()
+    };
+    let early =
+        "nothing was violated, but too little was done: the run was interrupted before its time limit";
+    for (plan, history) in [(&calm, rich_history()), (&plan("kill"), History::default())] {
+        // Whatever else there was too little of.
+        for checked in [Verdict::Valid, Verdict::NotExercised] {
+            let (judged, why) = verdict(plan, &history, &interrupted, checked);
+            assert_eq!((judged, why.as_str()), (Verdict::NotExercised, early));
+        }
+    }
+}
+
+fn injected(planned: &PlannedFault, outcome: FaultOutcome) -> Event {
+    let value = FaultValue {
+        id: planned.id,
+        phase: FaultPhase::Injected,
+        outcome: Some(outcome),
+        what: String::new(),
+        started: 0,
+        nodes: vec!["n1".into()],
+        roles: BTreeMap::new(),
+        links: Vec::new(),
+        effect: None,
+        evidence: String::new(),
+    };
+    Event::Fault(FaultEvent {
+        index: 0,
+        time: 300,
+        f: planned.fault.clone(),
+        value,
+    })
+}
+
+/// Nothing else can stand for a fault that somebody has put at its place by name.
+#[test]
+fn a_fault_that_is_required_must_itself_take_effect() {
+    let mut plan = plan("kill");
+    plan.faults.truncate(2);
+    let seen = Seen {
+        ended: EndReason::TimeLimit,
+        ..Seen::default()
+    };
+    for (required, expected) in [(false, Verdict::Valid), (true, Verdict::NotExercised)] {
+        plan.faults[1].required = required;
+        let mut history = rich_history();
+        for (planned, outcome) in plan
+            .faults
+            .iter()
+            .zip([FaultOutcome::Took, FaultOutcome::Skipped])
+        {
+            history.push(injected(planned, outcome)).unwrap();
+        }
+        let (judged, why) = verdict(&plan, &history, &seen, Verdict::Valid);
+        assert_eq!(judged, expected, "{why}");
+        assert_eq!(why.contains("did not take effect"), required, "{why}");
+    }
+}
+
+#[test]
+fn a_plan_made_by_hand_must_take_effect_as_well() {
+    let seen = Seen {
+        ended: EndReason::TimeLimit,
+        ..Seen::default()
+    };
+    let judged = |plan: &Plan| verdict(plan, &rich_history(), &seen, Verdict::Valid);
+    let mut unasked = plan("kill");
+    unasked.nemesis.clear();
+    let (it, why) = judged(&unasked);
+    assert_eq!(it, Verdict::NotExercised);
+    assert!(why.contains("no `kill` took effect, of "), "{why}");
+    assert!(unasked.faults.len() > 1);
+    let mut history = rich_history();
+    history
+        .push(injected(&unasked.faults[0], FaultOutcome::Skipped))
+        .unwrap();
+    let why = verdict(&unasked, &history, &seen, Verdict::Valid).1;
+    assert!(why.contains("no `kill` took effect, of 1 planned"), "{why}");
+    let mut taken_out = plan("kill");
+    taken_out.faults.clear();
+    let (it, why) = judged(&taken_out);
+    assert_eq!(it, Verdict::NotExercised);
+    assert!(why.contains("the plan has no `kill`"), "{why}");
+}
+
+#[test]
+fn every_kind_of_fault_that_was_asked_for_and_never_took_is_missed() {
+    // Of all targets the one that least is left out for.
+    let line = "viewstamped --binary-b /tmp/b --nemesis all --time-limit 900s";
+    let all = crate::plan::tests::asked(line).unwrap();
+    let seen = Seen {
+        ended: EndReason::TimeLimit,
+        ..Seen::default()
+    };
+    let missed = |but: &str, outcome| {
+        let mut history = rich_history();
+        for planned in &all.faults {
+            let outcome = if planned.fault == but {
+                outcome
+            } else {
+                FaultOutcome::Took
+            };
+            history.push(injected(planned, outcome)).unwrap();
+        }
+        verdict(&all, &history, &seen, Verdict::Valid)
+    };
+    assert_eq!(missed("", FaultOutcome::Skipped).0, Verdict::Valid);
+    assert!(all.left_out.keys().eq(["compact", "defragment"]));
+    let faults = partita_nemesis::fault::Set::find("all").unwrap().faults();
+    for fault in faults.filter(|fault| !fault.facts().needs_maintenance) {
+        for outcome in [FaultOutcome::Skipped, FaultOutcome::Uncertain] {
+            let (judged, why) = missed(fault.name(), outcome);
+            assert_eq!(judged, Verdict::NotExercised, "{}", fault.name());
+            assert!(
+                why.contains(&format!("no `{}` took effect", fault.name())),
+                "{why}"
+            );
+        }
+    }
+}
+
+#[test]
+fn findings_outrank_a_poor_run_and_name_themselves() {
+    let seen = Seen {
+        ended: EndReason::Interrupted,
+        ..Seen::default()
+    };
+    let (judged, why) = verdict(&plan("kill"), &History::default(), &seen, Verdict::Invalid);
+    assert_eq!((judged, why.as_str()), (Verdict::Invalid, "so said the checker"));
+    let crashed = with_exits(&[(1, "exit 101")], 0, &rich_history());
+    let (judged, why) = verdict(&plan("none"), &rich_history(), &crashed, Verdict::Valid);
+    assert_eq!(
+        (judged, why.as_str()),
+        (Verdict::Invalid, "a node ended by itself: n1: exit 101")
+    );
+    let twice = with_exits(&[(1, "exit 101"), (2, "signal 11")], 0, &rich_history());
+    let (_, why) = verdict(&plan("none"), &rich_history(), &twice, Verdict::Valid);
+    let expected = "nodes ended by themselves, 2 times: n1: exit 101; and n2: signal 11";
+    assert_eq!(why, expected, "none is only counted");
+    let mut history = rich_history();
+    for (time, were) in [
+        (1, "paused"),
+        (2, "killed (before fsync 1 of log)"),
+        (4, "killed"),
+    ] {
+        let fault = serde_json::json!({
+            "time": time * 1_000_000_000_u64, "process": "nemesis", "type": "fault", "f": "kill",
+            "value": {"id": time, "phase": "injected", "outcome": "took", "what": "", "nodes": ["n1"], "effect": {"nodes_were": were}},
+        });
+        let read = partita_history::jsonl::read(fault.to_string().as_bytes(), false);
+        history.faults.extend(read.unwrap().faults);
+    }
+    let again = with_exits(&[(1, "exit 1"); 2], 3_000_000_000, &history);
+    assert_eq!(
+        verdict(&plan("none"), &history, &again, Verdict::Valid).1,
+        "nodes ended by themselves, 2 times: n1: exit 1; before that, n1 was killed (before fsync 1 of log) at 2.000 s"
+    );
+    let stuck = Seen {
+        failures: vec![RecoveryFailure::new("no leader is known".into())],
+        ..Seen::default()
+    };
+    let (judged, why) = verdict(&plan("none"), &rich_history(), &stuck, Verdict::Valid);
+    assert_eq!(judged, Verdict::Invalid);
+    assert!(
+        why.starts_with("the cluster stopped serving without any fault"),
+        "{why}"
+    );
+}
+
+#[test]
+fn a_cluster_that_never_served_has_nothing_to_recover() {
+    let seen = Seen {
+        failures: vec![RecoveryFailure::new("n1 does not answer".into())],
+        ..Seen::default()
+    };
+    let (judged, why) = verdict(&plan("none"), &History::default(), &seen, Verdict::Valid);
+    assert_eq!(judged, Verdict::NotExercised, "{why}");
+    assert!(why.contains("no operation ever succeeded"), "{why}");
+}
+
+#[test]
+fn a_read_that_never_worked_is_not_blamed_on_the_cluster() {
+    use partita_history::{EventType, OpEvent, Value};
+    for (key, expected) in [
+        (None, Verdict::Invalid),
+        (Some("new".into()), Verdict::NotExercised),
+    ] {
+        let mut unread = FailedReads::default();
+        unread.note(&OpEvent {
+            key,
+            error: Some("HTTP 404".into()),
+            ..OpEvent::new(0, EventType::Info, "read", Value::Null)
+        });
+        let seen = Seen {
+            failures: vec![RecoveryFailure::new(unread.describe())],
+            failed_reads: Some(unread),
+            ..Seen::default()
+        };
+        let (judged, why) = verdict(&plan("none"), &rich_history(), &seen, Verdict::Valid);
+        assert_eq!(judged, expected, "{why}");
+        assert!(why.contains("HTTP 404"), "{why}");
+    }
+}
+
+#[test]
+fn thresholds_judge_the_nodes_and_never_pass_without_their_figure() {
+    use crate::judge::gossip_stats::{Availability, Figures, StableLatency};
+    let judged = |option: &str, ended, late_ms: Option<u64>| {
+        let line =
+            format!("maelstrom --workload broadcast --nemesis none --latency 100ms --min-ok 0 {option}");
+        let mut figures = Figures::default();
+        figures.availability = Some(Availability {
+            invoked: 100,
+            ok: 99,
+            ok_fraction: 0.99,
+        });
+        figures.stable_latency = Some(StableLatency {
+            median_ms: 400,
+            p95_ms: 500,
+            p99_ms: 500,
+            max_ms: 620,
+        });
+        let mut messages = partita_targets::MessageStats::default();
+        messages.lateness = late_ms
+            .map(std::time::Duration::from_millis)
+            .map(|late| (late, late));
+        let seen = Seen {
+            ended,
+            messages: Some(messages),
+            measured: Measured {
+                figures: Some(figures),
+                ..Measured::default()
+            },
+            ..Seen::default()
+        };
+        let plan = crate::plan::tests::asked(&line).unwrap();
+        verdict(&plan, &rich_history(), &seen, Verdict::Valid).0
+    };
+    for (option, late_ms, expected) in [
+        ("--availability 0.99", None, Verdict::Valid),
+        ("--availability total", None, Verdict::Invalid),
+        ("--max-median-latency 400ms", None, Verdict::Valid),
+        ("--max-median-latency 399ms", None, Verdict::Invalid),
+        ("--max-stable-latency 600ms", Some(9), Verdict::Invalid),
+        ("--max-stable-latency 600ms", Some(20), Verdict::NotExercised),
+        ("--max-stable-latency 300ms", Some(20), Verdict::Invalid),
+        ("--max-msgs-per-op 30", None, Verdict::NotExercised),
+    ] {
+        assert_eq!(
+            judged(option, EndReason::TimeLimit, late_ms),
+            expected,
+            "{option}"
+        );
+        assert_eq!(
+            judged(option, EndReason::Interrupted, late_ms),
+            Verdict::NotExercised
+        );
+    }
+}
+
+#[test]
+fn an_unpromised_kill_excuses_only_a_later_exit() {
+    let plan = crate::plan::tests::plan("kill");
+    for (time, expected) in [(4, Verdict::Unknown), (6, Verdict::Invalid)] {
+        let mut seen = with_exits(&[(1, "exit status: 1")], 5, &rich_history());
+        let node = "n1".into();
+        seen.circumstances.unpromised_kill = Some(crate::check::circumstances::UnpromisedKill { node, time });
+        let (judged, why) = verdict(&plan, &rich_history(), &seen, Verdict::Valid);
+        assert_eq!(judged, expected, "{why}");
+    }
+}

@@ -1,0 +1,17 @@
+//! Checks that faults of disks had something to hit. A store that keeps its files elsewhere loses nothing in a power cut, whatever
+//! it forgets to sync.
+
+use super::Case;
+use crate::verdict::CheckOutcome;
+
+pub(super) fn check(&Case { evidence, .. }: &Case<'_>) -> Option<CheckOutcome> {
+    let faults = evidence.expected.faults.of_disks.iter();
+    let faults = Vec::from_iter(faults.map(|name| format!("`{name}`")));
+    (evidence.exits.has_no_data && !faults.is_empty()).then(|| {
+CheckOutcome::Undecided(format!(
+            "no node keeps a file in its data directory, so {} could harm none. Let the server keep its files in `{{data}}`; if it \
+             has none, leave out the faults of disks",
+            faults.join(" and ")
+        ))
+    })
+}

@@ -1,0 +1,209 @@
+//! The one judge of runs. A run only records, and [`judge`] turns its directory into the verdict.
+//!
+//! `run` and `check` call it, and so does `report` for a run that was ended before its verdict. Hunts and matrices start `run`.
+//! It reads nothing but that directory, so it needs neither the plan's target nor Linux, and it writes nothing.
+//!
+//! - [`evidence`] is what a run stores for it, with what was [`expected`] of the run.
+//! - [`history`] checks the history, and [`checks`] all the rest.
+//! - [`gossip_stats`], [`work_in_flight`] and [`failed_final_reads`] are parts of the evidence, with their meaning.
+//! - [`remarks`], [`lints`], [`broken_clients`], [`expiring_keys`] and [`actual_message_latency`] advise the user, and decide nothing.
+
+mod actual_message_latency;
+pub(crate) mod broken_clients;
+mod checks;
+pub(crate) mod evidence;
+pub(crate) mod expected;
+mod expiring_keys;
+pub(crate) mod failed_final_reads;
+pub(crate) mod gossip_stats;
+pub(crate) mod history;
+mod lints;
+pub(crate) mod remarks;
+pub(crate) mod work_in_flight;
+
+use std::path::Path;
+
+use partita_checker::findings::Findings;
+use partita_checker::{Analysis, InputError, Model, Verdict, Witness};
+use partita_history::History;
+use partita_reports::run::{RunFile, Summary};
+
+use self::checks::{Case, Measured};
+use self::evidence::{Evidence, Identity};
+use self::gossip_stats::{Figures, StableLatency};
+use self::history::{Allowances, Checkers};
+use crate::check::circumstances::Circumstances;
+use crate::check::liveness::{self, Liveness};
+use crate::os::files;
+use crate::verdict::{self, CheckKind, CheckResults, Doubt, EndReason};
+
+/// What the judge says of a run.
+#[derive(Clone, Debug)]
+pub(crate) struct Judgement {
+    /// The verdict, which allows for the doubts.
+    pub(crate) summary: Summary,
+    /// The reasons to think that a violation may not be the system's.
+    pub(crate) doubts: Vec<Doubt>,
+    /// The data for the tables and charts of each check. Like the witnesses, it comes with the explanation.
+    pub(crate) findings: Vec<Findings>,
+    pub(crate) witnesses: Vec<Witness>,
+    figures: Option<Figures>,
+    liveness: Option<liveness::Stored>,
+    circumstances: Circumstances,
+}
+
+/// Judges the run in this directory. The caller has read its `history`, since every caller needs that too.
+///
+/// `on_verdict` gets the verdict as soon as it is known. The result is the same, with the violations of the history explained.
+///
+/// # Errors
+/// When a file of the run can't be read, or its history makes no sense to a model.
+pub(crate) fn judge(
+    run: &Path,
+    history: &History,
+    checkers: &Checkers<'_>,
+    on_verdict: impl FnOnce(&Judgement),
+) -> anyhow::Result<Judgement> {
+    let (evidence, circumstances) = (Evidence::read(run)?, Circumstances::read(run)?);
+    let allowances = Allowances::new(&evidence, &circumstances);
+    let decide = |results, findings: &[&Findings]| {
+        let analyses = analyses(results, &checkers.models)?;
+        // Items of a user's check may have latencies too, which the thresholds don't mean.
+        let mut of_sets = (findings.iter().zip(&checkers.models)).filter(|it| it.1.name == "eventual-set");
+        let latency = of_sets.find_map(|(found, _)| StableLatency::of(found));
+        let measured = Measured::of(run, &evidence, history, &analyses, latency)?;
+        let (summary, doubts) = checks::decide(&Case {
+            evidence: &evidence,
+            circumstances: &circumstances,
+            history,
+            of_history: &analyses,
+            measured: &measured,
+        });
+        let judgement = Judgement {
+            summary,
+            doubts,
+            findings: Vec::new(),
+            witnesses: Vec::new(),
+            figures: measured.figures,
+            liveness: measured.liveness.as_ref().map(Liveness::stored),
+            circumstances: Circumstances {
+                replicas_differ_since: measured.cluster.replicas_differ_since,
+                broken_invariants: measured.cluster.broken_invariants,
+                ..circumstances.clone()
+            },
+        };
+        let judgement = judgement.with_facts(|it| broken_clients::diagnose(it, &evidence, history, run));
+        on_verdict(&judgement);
+        Ok(judgement)
+    };
+    let (mut judgement, explained) = history::check(run, history, checkers, &allowances, decide)?;
+    if let Some(analysis) = explained.first {
+        // The check of the workload's model comes first.
+        judgement.summary.checks[0] = analysis;
+        judgement.summary = verdict::weigh(judgement.summary, &judgement.doubts);
+    }
+    (judgement.findings, judgement.witnesses) = (explained.findings, explained.witnesses);
+    Ok(judgement.with_facts(|it| lints::facts(it, history)))
+}
+
+/// Stores a doubt that only another run could find, so that every later judgement has it. Returns the verdict that follows.
+///
+/// # Errors
+/// When the run's evidence can't be read or written.
+pub(crate) fn add_doubt(run: &Path, summary: Summary, doubt: &Doubt) -> anyhow::Result<Summary> {
+    let mut evidence = Evidence::read(run)?;
+    if !evidence.doubts.contains(doubt) {
+        evidence.doubts.push(doubt.clone());
+        evidence.write(run)?;
+    }
+    Ok(verdict::weigh(summary, std::slice::from_ref(doubt)))
+}
+
+/// The verdict of a run that was ended before it had anything to judge, for this reason.
+pub(crate) fn untested(run: Identity, why: String) -> Summary {
+    let results = CheckResults {
+        ended: EndReason::Interrupted,
+        not_exercised: vec![why],
+        ..CheckResults::default()
+    };
+    verdict::decide(run.into(), &History::default(), results)
+}
+
+impl Judgement {
+    fn with_facts(mut self, facts: impl FnOnce(&Summary) -> Vec<(&'static str, String)>) -> Judgement {
+        for (name, text) in facts(&self.summary) {
+            self.summary.facts.entry(name.to_owned()).or_insert(text);
+        }
+        self
+    }
+
+    /// Writes what was measured on the way to the verdict, for hunts and reports.
+    ///
+    /// # Errors
+    /// When a file can't be written.
+    pub(crate) fn write_measurements(&self, run: &Path) -> anyhow::Result<()> {
+        if let Some(figures) = &self.figures {
+            figures.write(run)?;
+        }
+        if let Some(liveness) = &self.liveness {
+            files::write(run, RunFile::Liveness.name(), &serde_json::to_string(liveness)?)?;
+        }
+        self.circumstances.write(run)
+    }
+}
+
+/// One analysis for each model. Results that a model never understood make a run not exercised. Any other bad input is a
+/// failure of the harness, unless that would hide a violation that another check found.
+fn analyses(results: Vec<Result<Analysis, InputError>>, models: &[&Model]) -> anyhow::Result<Vec<Analysis>> {
+    let is_violated = results.iter().flatten().any(|it| it.verdict == Verdict::Invalid);
+    let analysis = |(result, model): (Result<Analysis, InputError>, &&Model)| match result {
+        Err(error) if error.is_not_understood() || is_violated => Ok(Analysis {
+            checker: CheckKind::Answers.name().to_owned(),
+            model: model.name.to_owned(),
+            verdict: Verdict::NotExercised,
+            reason: format!("nothing could be judged: {error}"),
+            ..Analysis::default()
+        }),
+        result => Ok(result?),
+    };
+    results.into_iter().zip(models).map(analysis).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::{Event, EventType, OpEvent, Value};
+
+    use super::*;
+
+    #[test]
+    fn an_error_of_one_check_does_not_hide_the_violation_of_another() {
+        let model = Model::by_name("register").unwrap();
+        let unknown = OpEvent {
+            index: 0,
+            time: 0,
+            process: 0,
+            kind: EventType::Invoke,
+            f: "juggle".into(),
+            key: None,
+            value: Value::Null,
+            observed: None,
+            node: None,
+            error: None,
+        };
+        let history = History::from_events([Event::Op(unknown)]).unwrap();
+        let error = InputError::new(0, &history.operation(0), "no such function".to_owned());
+        let verdicts = |verdict| {
+            let first = Analysis {
+                verdict,
+                ..Analysis::default()
+            };
+            let all = analyses(vec![Ok(first), Err(error.clone())], &[model, model]).ok()?;
+            Some(all.iter().map(|it| it.verdict).collect::<Vec<_>>())
+        };
+        assert_eq!(
+            verdicts(Verdict::Invalid),
+            Some(vec![Verdict::Invalid, Verdict::NotExercised])
+        );
+        assert_eq!(verdicts(Verdict::Valid), None);
+    }
+}

@@ -1,0 +1,95 @@
+//! Stores all that the run has seen, and what its plan expected, for the [judge](crate::judge).
+
+use partita_history::History;
+use partita_nemesis::Cluster;
+
+use super::teardown::{self, Ends};
+use crate::check::circumstances::Circumstances;
+use crate::check::liveness::{Conditions, Impairment};
+use crate::judge::evidence::{Evidence, Load};
+use crate::plan::Plan;
+use crate::run::cluster::setup::RunContext;
+use crate::run::observe::impairments;
+use crate::run::observe::recorder::read_history;
+use crate::run::observe::resources::Hindrances;
+use crate::run::observe::seen::{Seen, TimeZero};
+
+const MS: u64 = 1_000_000;
+
+/// Returns the history, which must be complete.
+///
+/// # Errors
+/// When it can't be read back, or a file can't be written.
+pub(crate) fn store(
+    run: &RunContext<'_>,
+    cluster: &Cluster,
+    zero: Option<TimeZero>,
+    seen: Seen,
+    ends: Ends,
+) -> anyhow::Result<History> {
+    let lap = run.times.lap("reading back");
+    let history = read_history(&run.directory)?;
+    drop(lap);
+    let (plan, circumstances) = (run.plan, Circumstances::read(&run.directory)?);
+    let liveness = (plan.without_majorities().is_none())
+        .then(|| conditions(plan, &history, &seen.load, seen.hindrances, &circumstances));
+    let evidence = Evidence {
+        recovery: teardown::with_panics(cluster, seen.recovery),
+        run: run.identity(zero),
+        expected: plan.expected(&history),
+        load: seen.load,
+        nodes: seen.nodes,
+        watched: seen.watched,
+        exits: ends.exits,
+        logs: ends.logs,
+        liveness,
+        ..Evidence::default()
+    };
+    evidence.write(&run.directory)?;
+    Ok(history)
+}
+
+/// All that the [check of liveness](crate::check::liveness) needs beside the history and the record of the nodes.
+fn conditions(
+    plan: &Plan,
+    history: &History,
+    load: &Load,
+    hindrances: Hindrances,
+    circumstances: &Circumstances,
+) -> Conditions {
+    let mut impairments = impairments::of(plan, history);
+    for (node, times) in hindrances.down {
+        impairments.extend(times.into_iter().map(|during| Impairment {
+            during,
+            nodes: vec![node],
+            ..Impairment::default()
+        }));
+    }
+    // A node that has crashed never counts again, and the others are held to the promise. That is too much if it was in the middle of a
+    // change of members.
+    impairments.extend(circumstances.crashes.iter().map(|crash| {
+        Impairment {
+            during: crash.time.unwrap_or(0)..u64::MAX,
+            nodes: (0..plan.nodes.len())
+                .filter(|&it| plan.nodes[it] == crash.node || plan.changes_members())
+                .collect(),
+            ..Impairment::default()
+        }
+    }));
+    let workers = match load.do_clients_begin_at_home {
+        true => plan.concurrency as usize,
+        false => 0,
+    };
+    // What follows a kill that the system need not survive is no finding of its own.
+    let kill = circumstances.unpromised_kill.as_ref();
+    Conditions {
+        nodes: plan.nodes.clone(),
+        homes: plan.homes().into_iter().cycle().take(workers).collect(),
+        operation_timeout: plan.operation_timeout_ms.saturating_mul(MS),
+        until: kill.map_or(u64::MAX, |it| it.time).min(load.end()),
+        impairments,
+        starved: hindrances.starved,
+        max_outage: plan.promised_outage_ms().map(|it| it * MS),
+        stable_leader: plan.promises_stable_leader(),
+    }
+}
