@@ -256,7 +256,7 @@ fn every_check_gives_up_soon_after_it_is_told_to() {
     let _alone = ALONE.lock();
     let sequential = Model::by_name("sequential-register");
     let mut failures = Vec::new();
-    // Only a run can record the lives of `sql`.
+    // Only a run can record the test cases of `sql`.
     for model in partita_checker::model::all()
         .filter(|it| it.name != "sql")
         .chain(sequential)

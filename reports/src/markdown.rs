@@ -110,8 +110,8 @@ pub(crate) fn describe(out: &mut String, run: &Report<'_>, check: &Analysis, ano
     if anomaly.severity.is_some() {
         out.push('\n');
     }
-    if let Some(life) = run.sql_life(check, anomaly) {
-        let script = Vec::from_iter(life.script.lines().map(display::printable)).join("\n");
+    if let Some(test_case) = run.sql_test_case(check, anomaly) {
+        let script = Vec::from_iter(test_case.script.lines().map(display::printable)).join("\n");
         let fence = fence(&script, 3);
         let _ = write!(out, "{fence}sql\n{script}\n{fence}\n\n");
     }

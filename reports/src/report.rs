@@ -98,7 +98,7 @@ impl<'a> Report<'a> {
             .filter_map(|check| self.findings(check))
     }
 
-    pub(crate) fn sql_life(&self, check: &Analysis, anomaly: &Anomaly) -> Option<&SqlLife> {
+    pub(crate) fn sql_test_case(&self, check: &Analysis, anomaly: &Anomaly) -> Option<&SqlLife> {
         self.findings(check)?
             .lives
             .iter()

@@ -211,10 +211,10 @@ fn story(page: &mut Sheet, run: &Report<'_>, is_verbose: bool) {
         {
             page.paragraph(&line, 4);
         }
-        if let Some(life) = run.sql_life(check, anomaly) {
+        if let Some(test_case) = run.sql_test_case(check, anomaly) {
             // Not wrapped, since the rest of a comment would become a statement.
             page.gap();
-            for line in life.script.lines().map(display::printable) {
+            for line in test_case.script.lines().map(display::printable) {
                 let _ = writeln!(page.out, "{}", format!("    {line}").trim_end());
             }
             page.gap();

@@ -130,7 +130,7 @@ pub const ALL: &[&dyn Workload] = &[
 ];
 
 /// The name of a workload that makes the same calls as this one, or more, and demands as much. A hunt that can run that needs
-/// no episodes with this one.
+/// no runs with this one.
 #[doc(hidden)]
 pub fn covered_by(workload: &dyn Workload) -> Option<&'static str> {
     let pairs = [

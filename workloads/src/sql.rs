@@ -1,4 +1,4 @@
-//! The entry of the workload `sql`. Its lives come from the crate `partita-sql-workload`, so its generator is empty.
+//! The entry of the workload `sql`. Its test cases come from the crate `partita-sql-workload`, so its generator is empty.
 
 use partita_generator::{Generator, UntilOk};
 

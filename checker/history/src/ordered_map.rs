@@ -1,7 +1,7 @@
 //! The calls on an [ordered map](crate::object::ORDERED_MAP): their parameters, and how a person reads and writes them.
 //!
 //! In a history, the argument of a call is a map from the names of its parameters, such as `{"space": "s1", "key": "a"}`. People
-//! get `get("s1", "a")`. The key of an operation names the whole store, or one life of it.
+//! get `get("s1", "a")`. The key of an operation names the whole store, or one test case of it.
 
 use crate::Value;
 use crate::object::ORDERED_MAP;

@@ -1,9 +1,9 @@
-//! Judges a *life*: a few SQL transactions whose statements were interleaved.
+//! Judges a *test case*: a few SQL transactions whose statements were interleaved.
 //!
 //! **This crate is internal to Partita.** It promises nothing, and may change in any release.
 //!
 //! It evaluates no SQL. A `record` holds what the statements returned, and *replays*: what a transaction did on the same server
-//! when it ran alone on given rows. The `search` chains replays into orders. If none explains the life, `anomaly` names what
+//! when it ran alone on given rows. The `search` chains replays into orders. If none explains the test case, `anomaly` names what
 //! happened, and `story` tells it.
 
 mod anomaly;
@@ -15,8 +15,8 @@ mod tests;
 
 pub use anomaly::Anomaly;
 pub use record::{
-    Answer, Exception, Kind, Level, Life, Outcome, Reason, Record, Replay, Row, SESSIONS, State, Step, When,
-    with_tables,
+    Answer, Exception, Kind, Level, Outcome, Reason, Record, Replay, Row, SESSIONS, State, Step, TestCase,
+    When, with_tables,
 };
 pub use search::{Progress, progress};
 pub use story::{Line, Violation};
@@ -24,7 +24,7 @@ pub use story::{Line, Violation};
 /// What a record proves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Some order explains the life.
+    /// Some order explains the test case.
     Valid,
     /// None does.
     Invalid(Box<Violation>),
@@ -32,7 +32,7 @@ pub enum Verdict {
     NotJudged(Reason),
 }
 
-/// Judges a life at the level that its record names.
+/// Judges a test case at the level that its record names.
 pub fn judge(record: &Record) -> Verdict {
     match progress(record) {
         Progress::Explained(_) => Verdict::Valid,

@@ -1,4 +1,4 @@
-//! A life, and the record of what happened in it.
+//! A test case, and the record of what happened in it.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -7,16 +7,16 @@ use std::sync::Arc;
 use partita_history::{Value, printable};
 use serde::{Deserialize, Serialize};
 
-/// The most sessions of a life. Each runs one transaction.
+/// The most sessions of a test case. Each runs one transaction.
 pub const SESSIONS: usize = 4;
 
-/// Nearly every life has some of these forms, so they tell little about a bug.
+/// Nearly every test case has some of these forms, so they tell little about a bug.
 const PLAIN_FORMS: [&str; 4] = ["select", "insert", "update", "delete"];
 
 /// The cells of a row as SQL writes them: `1, NULL, 2`. In a table, the first is the key.
 pub type Row = String;
 
-/// The sorted rows of each table. Lives and replays share them.
+/// The sorted rows of each table. Test cases and replays share them.
 pub type State = Arc<Vec<Vec<Row>>>;
 
 /// Stores what an `Arc` holds.
@@ -55,7 +55,7 @@ pub fn with_tables(sql: &str, prefix: &str) -> String {
     text
 }
 
-/// The level that a life must satisfy.
+/// The level that a test case must satisfy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Level {
@@ -137,7 +137,7 @@ impl From<Step> for StoredStep {
 /// What is to be played.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Life {
+pub struct TestCase {
     /// The statements that make the tables.
     pub schema: Vec<String>,
     /// The names of their forms.
@@ -153,8 +153,8 @@ pub struct Life {
     pub crash: bool,
 }
 
-impl Life {
-    /// Says why the life can't be played or judged, if so.
+impl TestCase {
+    /// Says why the test case can't be played or judged, if so.
     pub fn validate(&self) -> Result<(), String> {
         if !(1..=2).contains(&self.rows.len()) {
             return Err("a test case must have the rows of one or two tables".into());
@@ -239,7 +239,7 @@ pub enum Answer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// It committed: the answers to its [lasting](Life::lasting) steps, and the rows afterwards.
+    /// It committed: the answers to its [lasting](TestCase::lasting) steps, and the rows afterwards.
     Done(Vec<Answer>, #[serde(with = "shared")] State),
     /// It broke a constraint, with this error.
     Refused(String),
@@ -294,7 +294,7 @@ pub struct Exception {
     pub isolations: Vec<String>,
 }
 
-/// Why a life is not judged.
+/// Why a test case is not judged.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reason {
@@ -339,13 +339,14 @@ impl fmt::Display for Reason {
     }
 }
 
-/// All that the verdict on a life needs.
+/// All that the verdict on a test case needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// The level for which the replays were made.
     pub level: Level,
     /// What was really sent.
-    pub life: Life,
+    #[serde(rename = "life")]
+    pub test_case: TestCase,
     /// The answer to each step.
     pub answers: Vec<Answer>,
     /// Each step that was pending while others were sent, with the last of those.
@@ -354,15 +355,15 @@ pub struct Record {
     /// The rows at the end.
     #[serde(with = "shared")]
     pub end: State,
-    /// The replays. A valid life keeps only those that explain it.
+    /// The replays. A valid test case keeps only those that explain it.
     pub replays: Vec<Replay>,
-    /// Why the life or its replays could not be finished.
+    /// Why the test case or its replays could not be finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interrupted: Option<String>,
     /// The error which said, after the crash, that a table does not exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_table: Option<String>,
-    /// The database's exceptions. A valid life needs none.
+    /// The database's exceptions. A valid test case needs none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exceptions: Vec<Exception>,
     /// What each session ran first, for the script of a violation.
@@ -374,11 +375,11 @@ pub struct Record {
 }
 
 impl Record {
-    /// The record of a life in which nothing has been answered yet.
-    pub fn new(level: Level, life: Life) -> Self {
+    /// The record of a test case in which nothing has been answered yet.
+    pub fn new(level: Level, test_case: TestCase) -> Self {
         Self {
             level,
-            life,
+            test_case,
             answers: Vec::new(),
             waits: Vec::new(),
             end: State::default(),
@@ -397,7 +398,7 @@ impl Record {
     }
 
     pub(crate) fn commits(&self, wanted: fn(&Answer) -> bool) -> Vec<usize> {
-        let steps = self.life.steps.iter().zip(&self.answers);
+        let steps = self.test_case.steps.iter().zip(&self.answers);
         steps
             .filter(|(step, answer)| step.kind == Kind::Commit && wanted(answer))
             .map(|(step, _)| step.session)

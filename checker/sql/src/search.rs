@@ -1,4 +1,4 @@
-//! The search for an order of commits, and a snapshot for each, that explains a life.
+//! The search for an order of commits, and a snapshot for each, that explains a test case.
 //!
 //! It ignores real time, which neither level promises.
 
@@ -7,7 +7,7 @@ use crate::record::{Answer, Exception, Kind, Level, Outcome, Reason, Record, SES
 /// How far the replays of a record go.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The replays at these positions explain the life.
+    /// The replays at these positions explain the test case.
     Explained(Vec<usize>),
     /// The most promising replay that is missing: its session and its rows.
     Needs(Option<usize>, State),
@@ -17,7 +17,7 @@ pub enum Progress {
     Unexplained,
 }
 
-/// Tries to explain a life by the replays that its record has so far.
+/// Tries to explain a test case by the replays that its record has so far.
 pub fn progress(record: &Record) -> Progress {
     if let Some(reason) = unfit(record) {
         return Progress::NotJudged(reason);
@@ -42,12 +42,12 @@ fn unfit(record: &Record) -> Option<Reason> {
     if let Some(why) = &record.interrupted {
         return Some(Reason::Interrupted(why.clone()));
     }
-    let life = &record.life;
+    let test_case = &record.test_case;
     let malformed = |why: &str| Some(Reason::Malformed(why.to_owned()));
-    if let Err(why) = life.validate() {
+    if let Err(why) = test_case.validate() {
         return malformed(&why);
     }
-    let steps = life.steps.len();
+    let steps = test_case.steps.len();
     if record.answers.len() != steps
         || record
             .waits
@@ -57,23 +57,24 @@ fn unfit(record: &Record) -> Option<Reason> {
         return malformed("the answers do not fit the steps");
     }
     if record.lost_table.is_some() {
-        return if life.crash {
+        return if test_case.crash {
             None
         } else {
             malformed("a table is lost without a crash")
         };
     }
-    let whole = |state: &State| state.len() == life.rows.len() && state.iter().all(|rows| rows.is_sorted());
-    if !whole(&life.rows) || !whole(&record.end) {
+    let whole =
+        |state: &State| state.len() == test_case.rows.len() && state.iter().all(|rows| rows.is_sorted());
+    if !whole(&test_case.rows) || !whole(&record.end) {
         return malformed("each table must have a sorted list of rows");
     }
     for session in record.commits(|answer| !matches!(answer, Answer::Error(_))) {
-        let mut body = life.steps_of(session).filter(|(_, step)| !step.kind.ends());
+        let mut body = test_case.steps_of(session).filter(|(_, step)| !step.kind.ends());
         if body.any(|(at, _)| matches!(record.answers[at], Answer::Error(_) | Answer::Unknown)) {
             return malformed("a transaction commits after a statement without a result");
         }
     }
-    let lengths: [_; SESSIONS] = std::array::from_fn(|session| life.lasting(session).len());
+    let lengths: [_; SESSIONS] = std::array::from_fn(|session| test_case.lasting(session).len());
     for replay in &record.replays {
         if let Outcome::Done(answers, after) = &*replay.gave
             && (!whole(after)
@@ -169,8 +170,9 @@ pub(crate) fn difference<'a>(
     session: usize,
     answers: &'a [Answer],
 ) -> Option<(usize, &'a Answer)> {
-    let mut steps = record.life.lasting(session).into_iter().zip(answers);
-    steps.find(|&(at, answer)| record.life.steps[at].kind.touches_rows() && record.answers[at] != *answer)
+    let mut steps = record.test_case.lasting(session).into_iter().zip(answers);
+    steps
+        .find(|&(at, answer)| record.test_case.steps[at].kind.touches_rows() && record.answers[at] != *answer)
 }
 
 struct Search<'a> {
@@ -194,7 +196,7 @@ impl<'a> Search<'a> {
             committed: record.committed(),
             candidates: record.commits(|answer| !matches!(answer, Answer::Error(_))),
             order: Vec::new(),
-            states: vec![record.life.rows.clone()],
+            states: vec![record.test_case.rows.clone()],
             used: Vec::new(),
             missing: None,
             doubt: None,
@@ -246,7 +248,10 @@ impl<'a> Search<'a> {
         let left_by =
             |&at: &usize| matches!(&*record.replays[at].gave, Outcome::Done(_, after) if *after == end);
         // Changes that are each allowed may together break a unique or a foreign key, which only a form of the schema adds.
-        if end == record.life.rows || record.life.schema_forms.is_empty() || self.used.iter().any(left_by) {
+        if end == record.test_case.rows
+            || record.test_case.schema_forms.is_empty()
+            || self.used.iter().any(left_by)
+        {
             return true;
         }
         match self.replay(None, &end) {
@@ -259,7 +264,7 @@ impl<'a> Search<'a> {
         false
     }
 
-    /// The rows after a turn, if it fits the life.
+    /// The rows after a turn, if it fits the test case.
     fn take(&mut self, turn: Turn) -> Option<State> {
         let snapshot = self.states[turn.sees].clone();
         let outcome = self.replay(Some(turn.session), &snapshot)?;
@@ -310,7 +315,7 @@ impl<'a> Search<'a> {
 
     /// Whether the exception lets the transaction do something else in this turn than it does alone.
     fn excuses(&self, exception: &Exception, turn: Turn, outcome: &Outcome) -> bool {
-        let (life, snapshot) = (&self.record.life, &self.states[turn.sees]);
+        let (test_case, snapshot) = (&self.record.test_case, &self.states[turn.sees]);
         let freed = |later: &State, table: usize, columns: [usize; 2]| {
             let same = |old: &str, new: &str| columns.iter().all(|&at| cell(old, at) == cell(new, at));
             snapshot[table]
@@ -329,14 +334,14 @@ impl<'a> Search<'a> {
                 When::Refused => later != snapshot && matches!(outcome, Outcome::Refused(_)),
                 When::KeyFreed => (0..later.len()).any(|table| freed(later, table, [0, 1])),
                 When::ReferenceFreed => {
-                    later.len() > 1 && life.schema.iter().any(acts) && freed(later, 1, [0, 2])
+                    later.len() > 1 && test_case.schema.iter().any(acts) && freed(later, 1, [0, 2])
                 }
             });
         if !happened {
             return false;
         }
-        let concerned = life.lasting(turn.session).into_iter().find(|&at| {
-            let (step, texts) = (&life.steps[at], &exception.statements);
+        let concerned = test_case.lasting(turn.session).into_iter().find(|&at| {
+            let (step, texts) = (&test_case.steps[at], &exception.statements);
             matches!(step.kind, Kind::Lock | Kind::Write)
                 && (texts.is_empty()
                     || texts

@@ -9,12 +9,12 @@ use crate::search::{DeadEnd, Objection, dead_ends};
 /// Four transactions can fail in hundreds of ways, which nobody reads.
 const MOST_ORDERS: usize = 24;
 
-/// A life that no order explains. All of its text is printable.
+/// A test case that no order explains. All of its text is printable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// What went wrong.
     pub anomaly: Anomaly,
-    /// The [forms of the life](crate::Life::forms).
+    /// The [forms of the test case](crate::TestCase::forms).
     pub forms: Vec<String>,
     /// What went wrong, in a sentence or two.
     pub story: String,
@@ -84,8 +84,8 @@ struct Teller<'a> {
 }
 
 pub(crate) fn tell(record: &Record) -> Violation {
-    let life = &record.life;
-    let begins = life.steps.iter().filter(|step| step.kind == Kind::Begin);
+    let test_case = &record.test_case;
+    let begins = test_case.steps.iter().filter(|step| step.kind == Kind::Begin);
     let teller = Teller {
         record,
         sessions: begins.map(|step| step.session).collect(),
@@ -101,24 +101,31 @@ pub(crate) fn tell(record: &Record) -> Violation {
     if dead_ends.len() > MOST_ORDERS {
         orders.push("The other orders fail too.".into());
     }
-    let filled = (1..).zip(life.rows.iter()).filter(|(_, table)| !table.is_empty());
+    let filled = (1..)
+        .zip(test_case.rows.iter())
+        .filter(|(_, table)| !table.is_empty());
     let inserts = filled.map(|(number, table)| format!("INSERT INTO t{number} VALUES {}", rows(table)));
     let mut violation = Violation {
         anomaly,
-        forms: life.forms(),
+        forms: test_case.forms(),
         story: teller.story(anomaly),
-        setup: life.schema.iter().map(|sql| shown(sql)).chain(inserts).collect(),
+        setup: test_case
+            .schema
+            .iter()
+            .map(|sql| shown(sql))
+            .chain(inserts)
+            .collect(),
         sessions: teller
             .sessions
             .iter()
             .map(|&session| teller.name(session))
             .collect(),
-        lines: (0..life.steps.len())
+        lines: (0..test_case.steps.len())
             .map(|at| teller.line(at, &dead_ends))
             .collect(),
         end: match &record.lost_table {
             Some(error) => format!("After the crash, reading the tables fails: {}.", shown(error)),
-            None if life.crash => format!("The crash leaves {}.", tables(&record.end)),
+            None if test_case.crash => format!("The crash leaves {}.", tables(&record.end)),
             None => format!("This leaves {}.", tables(&record.end)),
         },
         orders,
@@ -141,7 +148,7 @@ impl Teller<'_> {
     }
 
     fn line(&self, at: usize, dead_ends: &[DeadEnd]) -> Line {
-        let (steps, answers) = (&self.record.life.steps, &self.record.answers);
+        let (steps, answers) = (&self.record.test_case.steps, &self.record.answers);
         let step = &steps[at];
         let mut answer = answer(step.kind, &answers[at]);
         if matches!(answers[..=at], [.., Answer::Unknown, Answer::Error(_)])
@@ -161,7 +168,7 @@ impl Teller<'_> {
     }
 
     fn story(&self, anomaly: Anomaly) -> String {
-        let steps = &self.record.life.steps;
+        let steps = &self.record.test_case.steps;
         let who = |at: usize| self.name(steps[at].session);
         let got = |at: usize| answer(steps[at].kind, &self.record.answers[at]);
         let mut pair: Vec<_> = self
@@ -210,7 +217,7 @@ impl Teller<'_> {
             Objection::Answer(at, other) => format!(
                 "step {} would give {}",
                 at + 1,
-                answer(self.record.life.steps[*at].kind, other)
+                answer(self.record.test_case.steps[*at].kind, other)
             ),
             Objection::Refused(error) => format!("{last} would fail ({})", shown(error)),
             Objection::Impossible(error) => format!(
@@ -258,14 +265,14 @@ fn script(record: &Record, violation: &Violation) -> String {
         ));
     }
     text.push(
-        if record.life.crash {
+        if record.test_case.crash {
             "\n-- Crash the database, and start it again. Then:"
         } else {
             "\n-- In any terminal:"
         }
         .into(),
     );
-    text.extend((1..=record.life.rows.len()).map(|number| format!("SELECT * FROM t{number};")));
+    text.extend((1..=record.test_case.rows.len()).map(|number| format!("SELECT * FROM t{number};")));
     text.extend(
         [&violation.end]
             .into_iter()

@@ -1,4 +1,4 @@
-//! Lives on one table of keys and values, with replays by a model of five statements.
+//! Test cases on one table of keys and values, with replays by a model of five statements.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ fn rows(text: &str) -> Vec<Row> {
 }
 
 /// The model's only constraints are the key, and that at most one value is 7.
-fn alone(life: &Life, session: Option<usize>, on: &State) -> Outcome {
+fn alone(test_case: &TestCase, session: Option<usize>, on: &State) -> Outcome {
     let pairs = on[0].iter().map(|row| row.split_once(", ").unwrap());
     let mut table: BTreeMap<&str, i64> = pairs.map(|(key, value)| (key, value.parse().unwrap())).collect();
     let listed = |table: &BTreeMap<&str, i64>| -> Vec<Row> {
@@ -22,8 +22,8 @@ fn alone(life: &Life, session: Option<usize>, on: &State) -> Outcome {
         return Outcome::Impossible("two sevens".into());
     }
     let mut answers = Vec::new();
-    for at in session.into_iter().flat_map(|session| life.lasting(session)) {
-        answers.push(match life.steps[at].sql.split_once(' ').unwrap() {
+    for at in session.into_iter().flat_map(|session| test_case.lasting(session)) {
+        answers.push(match test_case.steps[at].sql.split_once(' ').unwrap() {
             ("SELECT", _) => Answer::Rows(listed(&table)),
             ("get", key) => Answer::Rows(table.get(key).iter().map(ToString::to_string).collect()),
             ("add", key) => Answer::Count(table.get_mut(key).map(|value| *value += 1).is_some().into()),
@@ -39,17 +39,17 @@ fn alone(life: &Life, session: Option<usize>, on: &State) -> Outcome {
 
 /// Plays on the rows `1=0 2=0`. A write affects one row, and a read's rows follow a colon.
 fn record(level: Level, steps: &str, end: &str) -> Record {
-    let life = Life {
+    let test_case = TestCase {
         rows: vec![rows("1=0 2=0")].into(),
         schema_forms: vec!["unique".into()],
         crash: steps.ends_with("; crash"),
-        ..Life::default()
+        ..TestCase::default()
     };
-    let mut record = Record::new(level, life);
+    let mut record = Record::new(level, test_case);
     record.end = vec![rows(end)].into();
     for text in steps.trim_end_matches("; crash").split("; ") {
         let session = usize::from(text.as_bytes()[0] - b'a');
-        let begin = record.life.steps_of(session).next().is_none().then_some((
+        let begin = record.test_case.steps_of(session).next().is_none().then_some((
             Kind::Begin,
             "begin",
             Answer::Count(0),
@@ -65,7 +65,7 @@ fn record(level: Level, steps: &str, end: &str) -> Record {
             (sql, _) => (Kind::Write, sql, Answer::Count(1)),
         };
         for (kind, sql, answer) in begin.into_iter().chain([step]) {
-            record.life.steps.push(Step {
+            record.test_case.steps.push(Step {
                 session,
                 kind,
                 sql: sql.into(),
@@ -75,7 +75,7 @@ fn record(level: Level, steps: &str, end: &str) -> Record {
         }
     }
     while let Progress::Needs(session, on) = progress(&record) {
-        let gave = alone(&record.life, session, &on).into();
+        let gave = alone(&record.test_case, session, &on).into();
         record.replays.push(Replay { session, on, gave });
     }
     record
@@ -92,7 +92,7 @@ fn name(record: &Record) -> &'static str {
 const SKEW: &str = "a get 1: 0; b get 2: 0; a add 2; b add 1; a commit; b commit";
 
 #[test]
-fn lives_get_their_verdicts_at_both_levels() {
+fn test_cases_get_their_verdicts_at_both_levels() {
     // Steps, final rows, the verdict for serializability, and that for snapshots if it differs.
     let cases = "\
 a get 1: 0; b add 1; b commit; a add 2; a commit | 1=1 2=1 | valid
@@ -177,7 +177,7 @@ fn a_record_with_a_gap_raises_no_alarm() {
     assert_eq!(after(|it| it.interrupted = Some("reset".into())), "interrupted");
     assert_eq!(after(|it| it.answers.truncate(7)), "malformed");
     assert_eq!(after(|it| it.answers[1] = Answer::Unknown), "malformed");
-    assert_eq!(after(|it| it.life.steps[1].session = 9), "malformed");
+    assert_eq!(after(|it| it.test_case.steps[1].session = 9), "malformed");
     assert_eq!(after(|it| it.replays[0].session = Some(9)), "malformed");
     assert_eq!(after(|it| it.waits.push((1, 99))), "malformed");
     assert_eq!(after(|it| it.end = State::default()), "malformed");
@@ -223,10 +223,10 @@ fn a_cascade_may_skip_a_row_that_was_deleted_meanwhile() {
         gave: Outcome::Done(answers, after.clone()).into(),
     })
     .into();
-    (record.life.rows, record.end) = (both, none);
+    (record.test_case.rows, record.end) = (both, none);
     record.exceptions =
         serde_json::from_str(r#"[{"name": "", "source": "", "when": "reference-freed"}]"#).unwrap();
     assert_eq!(name(&record), "no-snapshot");
-    record.life.schema.push("ON DELETE CASCADE".into());
+    record.test_case.schema.push("ON DELETE CASCADE".into());
     assert_eq!(name(&record), "documented-exception");
 }

@@ -6,7 +6,7 @@
 mod item;
 mod series;
 mod size_limits;
-mod sql_life;
+mod sql_test_case;
 mod watch_excerpt;
 
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 pub use self::item::{Fate, Item, ItemCount};
 pub use self::series::Series;
 pub(crate) use self::series::{ended, seconds_between};
-pub use self::sql_life::SqlLife;
+pub use self::sql_test_case::SqlLife;
 pub use self::watch_excerpt::{WatchEvent, WatchExcerpt};
 use crate::verdict::Verdict;
 
@@ -56,7 +56,7 @@ pub struct Findings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub watches: Option<Vec<WatchExcerpt>>,
-    /// For the model `sql`: the life of each anomaly.
+    /// For the model `sql`: the test case of each anomaly.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lives: Vec<SqlLife>,

@@ -43,7 +43,7 @@ fn takes_key(f: &str) -> bool {
 /// Other tools give the map's key as that of the operation, and a value or a batch without a name.
 pub(super) fn name_arguments(history: &mut History) -> Result<(), PairingError> {
     let lacks_key = |row: &Row<'_>| takes_key(row.f()) && row.input().get("key").is_none();
-    // Then no key names a life. One on a call that takes none is refused, as it may be a bound.
+    // Then no key names a test case. One on a call that takes none is refused, as it may be a bound.
     let moves_keys = history.rows().any(|row| lacks_key(&row) && row.key().is_some());
     for id in 0..history.len() {
         let row = history.row(id);
@@ -62,8 +62,8 @@ pub(super) fn name_arguments(history: &mut History) -> Result<(), PairingError> 
             _ => continue,
         };
         members.extend(key.map(|key| ("key".into(), key.clone())));
-        let life = row.key().filter(|_| !moves_keys).cloned();
-        history.restate_call(id, life.as_ref(), &Value::map(members))?;
+        let test_case = row.key().filter(|_| !moves_keys).cloned();
+        history.restate_call(id, test_case.as_ref(), &Value::map(members))?;
     }
     Ok(())
 }

@@ -82,7 +82,7 @@ pub(super) fn choose(
         && !names.is_empty()
         && names
             .iter()
-            .all(|f| [sql::LIFE, sql::SHRINK, sql::TALLY].contains(f));
+            .all(|f| [sql::TEST_CASE, sql::SHRINK, sql::TALLY].contains(f));
     let named = named.or(is_sql.then_some(&sql::MODEL));
     let wanted = named.unwrap_or(DEFAULT);
     let known = functions(wanted);

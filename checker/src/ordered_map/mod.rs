@@ -1,7 +1,7 @@
 //! Checks the calls on a whole store against an ordered map. `docs/systems/storage-engines.md` has the calls and the promises.
 //!
 //! A scan or a batch spans keys, so the history is not split by the map's keys. It is split by the keys of its operations, each of
-//! which names one life of the store.
+//! which names one test case of the store.
 //!
 //! - [`calls`]: the functions, and the forms of their arguments and results.
 //! - [`steps`]: reduces the calls to changes and observations of spans of keys.
@@ -89,7 +89,7 @@ pub(crate) fn is_model(model: &Model) -> bool {
         .any(|it| it.model.name == model.name)
 }
 
-/// The result for one life.
+/// The result for one test case.
 enum Judged<'h> {
     /// With an order of its calls, and the number of results that could have been wrong.
     Valid(Vec<OpId>, usize),
@@ -98,7 +98,7 @@ enum Judged<'h> {
 }
 
 impl OrderedMapChecker {
-    /// Judges the calls of one life. A violation gets its story only if it `is_told`.
+    /// Judges the calls of one test case. A violation gets its story only if it `is_told`.
     fn judge<'h>(
         &self,
         history: &'h History,
@@ -107,7 +107,7 @@ impl OrderedMapChecker {
         is_told: bool,
         interruption: &Interruption<'_>,
     ) -> Result<Judged<'h>, InputError> {
-        let life = steps::of(
+        let test_case = steps::of(
             history,
             calls,
             self.durability,
@@ -117,11 +117,11 @@ impl OrderedMapChecker {
         let teller = story::Teller {
             history,
             calls,
-            life: &life,
+            test_case: &test_case,
             durability: self.durability,
             stop: context.stop,
         };
-        if let Some(flaw) = life.flaw {
+        if let Some(flaw) = test_case.flaw {
             return Ok(Judged::Invalid(is_told.then(|| teller.of_flaw(flaw))));
         }
         let limits = Limits {
@@ -129,10 +129,10 @@ impl OrderedMapChecker {
             dead_ends: search::DEAD_ENDS_MAX,
         };
         Ok(
-            match search::decide(&life.steps, self.durability, limits, interruption)? {
+            match search::decide(&test_case.steps, self.durability, limits, interruption)? {
                 Found::Order(order) => {
-                    let calls = order.into_iter().map(|step| life.steps[step as usize].call);
-                    Judged::Valid(calls.collect(), life.observed())
+                    let calls = order.into_iter().map(|step| test_case.steps[step as usize].call);
+                    Judged::Valid(calls.collect(), test_case.observed())
                 }
                 Found::OverLimit => Judged::Unknown,
                 Found::Stuck { step, places } => {
@@ -165,8 +165,8 @@ impl HistoryChecker for OrderedMapChecker {
         for (key, operations) in history.key_groups().iter() {
             let is_told = anomalies.len() < options.explained_max;
             let verdict = match self.judge(history, operations, context, is_told, &interruption) {
-                Ok(Judged::Valid(of_life, reads)) => {
-                    order.extend(of_life);
+                Ok(Judged::Valid(of_test_case, reads)) => {
+                    order.extend(of_test_case);
                     observed += reads;
                     Verdict::Valid
                 }
@@ -175,7 +175,7 @@ impl HistoryChecker for OrderedMapChecker {
                     Verdict::Invalid
                 }
                 Ok(Judged::Unknown) => Verdict::Unknown,
-                // A violation in an earlier life stands.
+                // A violation in an earlier test case stands.
                 Err(error) if error.is_interrupted() => Verdict::Unknown,
                 Err(error) => return Err(error),
             };
@@ -201,7 +201,9 @@ impl HistoryChecker for OrderedMapChecker {
                     .to_owned()
             }
             (.., 0 | 1) => format!("An ordered map explains the results of {calls}."),
-            (.., lives) => format!("An ordered map explains the results of {calls} in {lives} test cases."),
+            (.., test_cases) => {
+                format!("An ordered map explains the results of {calls} in {test_cases} test cases.")
+            }
         };
         Ok(CheckResult {
             anomalies,

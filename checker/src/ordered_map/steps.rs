@@ -1,4 +1,4 @@
-//! Reduces the calls of one life to steps of four kinds, so that the search need not know twenty functions.
+//! Reduces the calls of one test case to steps of four kinds, so that the search need not know twenty functions.
 //!
 //! The names of the spaces are kept like entries, in a space of their own. A snapshot and all reads in it are one step, which
 //! observes everything that those reads returned.
@@ -189,7 +189,7 @@ pub(super) enum Flaw<'h> {
 }
 
 #[derive(Default)]
-pub(super) struct Life<'h> {
+pub(super) struct TestCase<'h> {
     /// In the order of their invocations.
     pub(super) steps: Vec<Step<'h>>,
     /// The writes that certainly had no effect. They only explain what was read.
@@ -212,40 +212,44 @@ pub(super) fn of<'h>(
     durability: Durability,
     nil_reads: NilReads,
     interruption: &Interruption<'_>,
-) -> Result<Life<'h>, InputError> {
-    let mut life = Life::default();
+) -> Result<TestCase<'h>, InputError> {
+    let mut test_case = TestCase::default();
     let rows = operations.iter().map(|&id| history.row(id));
     for row in rows {
         match row.f() {
-            "create-space" => drop(life.created.insert(row.input().member(SPACE))),
-            RESTART | REOPEN => life.restarts.push(row.invoked().position),
+            "create-space" => drop(test_case.created.insert(row.input().member(SPACE))),
+            RESTART | REOPEN => test_case.restarts.push(row.invoked().position),
             _ => {}
         }
         if row.f() == RESTART && row.outcome() != Outcome::Fail {
-            (life.bypassing).extend(WRITES.into_iter().filter(|f| may_bypass_log(row.input(), f)));
+            (test_case.bypassing).extend(WRITES.into_iter().filter(|f| may_bypass_log(row.input(), f)));
         }
     }
     for &id in operations {
         let call = history.operation(id);
         interruption.before_operation(&call)?;
-        life.add(id, &call, nil_reads)
+        test_case
+            .add(id, &call, nil_reads)
             .map_err(|message| InputError::new(id, &call, message))?;
     }
-    life.steps.retain(|step| step.action != Action::Read(Vec::new()));
+    test_case
+        .steps
+        .retain(|step| step.action != Action::Read(Vec::new()));
     // Every client creates the spaces again after a restart. Unless somebody lists them, the orders of those calls are all alike.
     if !operations
         .iter()
         .any(|&id| matches!(history.row(id).f(), "spaces" | "drop-space"))
     {
         let may_sync = |step: &Step<'_>| durability == Durability::Acknowledged && !step.may_bypass_log;
-        life.steps
+        test_case
+            .steps
             .retain(|step| may_sync(step) || history.row(step.call).f() != "create-space");
     }
-    life.end_unknown_calls_at_restarts(history);
-    Ok(life)
+    test_case.end_unknown_calls_at_restarts(history);
+    Ok(test_case)
 }
 
-impl<'h> Life<'h> {
+impl<'h> TestCase<'h> {
     /// How many results could have been wrong. A list of spaces can't be, if no call creates one.
     pub(super) fn observed(&self) -> usize {
         let observations = self.steps.iter().flat_map(Step::observations);

@@ -10,7 +10,7 @@ use partita_history::{History, OpId, Outcome, Value};
 
 use super::claim::{Claim, Entry, Instead, Story};
 use super::minimise::{Core, minimise};
-use super::steps::{Action, Durability, Flaw, Life, NEVER, Observation, Place, SPACES, Step, StepId};
+use super::steps::{Action, Durability, Flaw, NEVER, Observation, Place, SPACES, Step, StepId, TestCase};
 use crate::verdict::AnomalyKind as Kind;
 
 /// At so many places a reason is looked for. Each costs some passes over the steps, so a long history gets fewer.
@@ -21,9 +21,9 @@ const NAMED_MAX: usize = 4;
 
 pub(super) struct Teller<'a, 'h> {
     pub(super) history: &'h History,
-    /// All calls of the life, also those that are no steps.
+    /// All calls of the test case, also those that are no steps.
     pub(super) calls: &'a [OpId],
-    pub(super) life: &'a Life<'h>,
+    pub(super) test_case: &'a TestCase<'h>,
     pub(super) durability: Durability,
     pub(super) stop: &'a (dyn Fn() -> bool + Sync),
 }
@@ -83,7 +83,7 @@ type Reason<'h> = (Kind, Vec<Claim<'h>>);
 
 impl<'a, 'h> Teller<'a, 'h> {
     fn steps(&self) -> std::slice::Iter<'a, Step<'h>> {
-        self.life.steps.iter()
+        self.test_case.steps.iter()
     }
 
     pub(super) fn of_flaw(&self, flaw: Flaw<'h>) -> Story<'h> {
@@ -112,13 +112,13 @@ impl<'a, 'h> Teller<'a, 'h> {
 
     /// The search has found that there is no order at this step, and perhaps at some places.
     pub(super) fn of_stuck(&self, step: StepId, places: &[Place<'h>]) -> Story<'h> {
-        let stuck = &self.life.steps[step as usize];
+        let stuck = &self.test_case.steps[step as usize];
         let plain = places.iter().flat_map(|&place| {
             let observations = stuck.observations().iter().filter(move |it| it.span.has(place));
             observations.map(move |seen| self.sighting(stuck, seen, place))
         });
         self.by_one_reason(plain).unwrap_or_else(|| {
-            let core = minimise(&self.life.steps, (stuck, places), self.durability, self.stop);
+            let core = minimise(&self.test_case.steps, (stuck, places), self.durability, self.stop);
             let (reads, latest_first) = (self.reads(), core.sightings.iter().rev());
             let sightings =
                 latest_first.map(|(read, place)| self.sighting(reads[read].0, reads[read].1, *place));
@@ -128,7 +128,7 @@ impl<'a, 'h> Teller<'a, 'h> {
     }
 
     fn by_one_reason(&self, suspects: impl Iterator<Item = Sighting<'a, 'h>>) -> Option<Story<'h>> {
-        let most = (STEPS_TIMES_PLACES_MAX / self.life.steps.len()).clamp(2, PLACES_MAX);
+        let most = (STEPS_TIMES_PLACES_MAX / self.test_case.steps.len()).clamp(2, PLACES_MAX);
         let mut sightings = Vec::from_iter(suspects.take(most));
         // What is wrong may be the other keys of a write that the read has.
         let others = sightings.iter().flat_map(|it| {
@@ -265,7 +265,7 @@ impl<'a, 'h> Teller<'a, 'h> {
         }
         let wrote = |step: &&Step<'h>| step.leaves(it.place) == Some(it.got);
         let failed = self
-            .life
+            .test_case
             .failed
             .iter()
             .take_while(|step| step.invoked < it.read.deadline);

@@ -25,8 +25,8 @@ pub(super) fn verify(
         orders.entry(call.key).or_default().push(id);
     }
     history.by_key().into_iter().try_for_each(|(key, ids)| {
-        let life = Life::new(history, &ids, durability, nil_reads)?;
-        life.replay(&orders.remove(&key).unwrap_or_default())
+        let test_case = TestCase::new(history, &ids, durability, nil_reads)?;
+        test_case.replay(&orders.remove(&key).unwrap_or_default())
     })
 }
 
@@ -110,7 +110,7 @@ struct Logged<'h> {
     is_durable: bool,
 }
 
-struct Life<'h> {
+struct TestCase<'h> {
     history: &'h History,
     durability: Durability,
     /// The calls that the order must have.
@@ -122,18 +122,18 @@ struct Life<'h> {
     bypassing: BTreeSet<&'static str>,
 }
 
-impl<'h> Life<'h> {
+impl<'h> TestCase<'h> {
     fn new(
         history: &'h History,
         ids: &[OpId],
         durability: Durability,
         nil_reads: NilReads,
-    ) -> Result<Life<'h>, WitnessError> {
+    ) -> Result<TestCase<'h>, WitnessError> {
         let all = || ids.iter().map(|&id| (id, history.operation(id)));
         let named = |names: &'static [&str]| all().map(|it| it.1).filter(|it| names.contains(&it.f));
         let crashes = Vec::from_iter(named(&[RESTART]).filter(|it| it.outcome != Outcome::Fail));
         let bypasses = |f: &&str| crashes.iter().any(|crash| may_bypass_log(crash.input, f));
-        let mut life = Life {
+        let mut test_case = TestCase {
             history,
             durability: if crashes.is_empty() {
                 Durability::Full
@@ -149,7 +149,7 @@ impl<'h> Life<'h> {
             bypassing: WRITES.into_iter().filter(bypasses).collect(),
         };
         let may_sync =
-            life.durability == Durability::Acknowledged && !life.bypassing.contains("create-space");
+            test_case.durability == Durability::Acknowledged && !test_case.bypassing.contains("create-space");
         let spaces_matter = may_sync || named(&["spaces", "drop-space"]).next().is_some();
         let mut snapshots = BTreeMap::new();
         for (id, call) in all() {
@@ -158,10 +158,10 @@ impl<'h> Life<'h> {
             if call.f == "snapshot" && call.outcome != Outcome::Fail {
                 snapshots.insert(snapshot, id);
             }
-            let is_sync = call.f == "sync" && life.durability != Durability::Full;
+            let is_sync = call.f == "sync" && test_case.durability != Durability::Full;
             let is_write = WRITES.contains(&call.f) && (spaces_matter || call.f != "create-space");
             if call.outcome == Outcome::Ok && (is_sync || is_write) {
-                life.required.insert(id);
+                test_case.required.insert(id);
             }
             if !calls::has_seen(&call, nil_reads) {
                 continue;
@@ -169,12 +169,17 @@ impl<'h> Life<'h> {
             let at = snapshot.map_or(Some(&id), |_| snapshots.get(&snapshot));
             let at = *at.ok_or(Impossible(id))?;
             let held = history.row(at).invoked().position..call.deadline().unwrap_or(u32::MAX);
-            if at == id || !life.restarts.iter().any(|it| held.contains(&it.invoked.position)) {
-                life.required.insert(at);
-                life.reads.entry(at).or_default().push(id);
+            if at == id
+                || !test_case
+                    .restarts
+                    .iter()
+                    .any(|it| held.contains(&it.invoked.position))
+            {
+                test_case.required.insert(at);
+                test_case.reads.entry(at).or_default().push(id);
             }
         }
-        Ok(life)
+        Ok(test_case)
     }
 
     /// The position by which a call has taken effect, if it does.

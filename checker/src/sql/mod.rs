@@ -1,20 +1,20 @@
-//! The model `sql`: each operation holds a whole life, which the crate `partita-sql-checker` judges.
+//! The model `sql`: each operation holds a whole test case, which the crate `partita-sql-checker` judges.
 //!
 //! | f | value completed |
 //! |---|---|
-//! | `life` | the record of a life |
-//! | `shrink` | that of what is left of the failed life before it. It fails if the violation did not come again |
-//! | `tally` | a [`Tally`] of lives that have no operation |
+//! | `life` | the record of a test case |
+//! | `shrink` | that of what is left of the failed test case before it. It fails if the violation did not come again |
+//! | `tally` | a [`Tally`] of test cases that have no operation |
 
 mod tally;
 
 use partita_history::{History, OpId, Outcome};
-pub use partita_sql_checker::{Level, Life, Record, Verdict as LifeVerdict, Violation};
+pub use partita_sql_checker::{Level, Record, TestCase, Verdict as TestCaseVerdict, Violation};
 use partita_sql_checker::{Reason, judge};
 use partita_transactions::Level as Asked;
 
 pub use self::tally::Tally;
-use self::tally::lives;
+use self::tally::test_cases;
 use crate::findings::{Findings, SqlLife};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
@@ -27,11 +27,11 @@ pub const MODEL: Model = unspecified(
     "interleaved SQL transactions: each test case equals replays of its transactions in some order",
 );
 
-pub const LIFE: &str = "life";
+pub const TEST_CASE: &str = "life";
 pub const SHRINK: &str = "shrink";
 pub const TALLY: &str = "tally";
 
-/// The level of lives, if they can be judged at this one.
+/// The level of test cases, if they can be judged at this one.
 pub fn level(asked: Asked) -> Option<Level> {
     match asked {
         Asked::Serializable => Some(Level::Serializable),
@@ -40,7 +40,7 @@ pub fn level(asked: Asked) -> Option<Level> {
     }
 }
 
-/// What came of shrinking a life; the best first.
+/// What came of shrinking a test case; the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Shrinking {
     Done,
@@ -48,17 +48,17 @@ pub enum Shrinking {
     NotRepeated,
 }
 
-/// A life that has failed.
+/// A test case that has failed.
 pub struct Failed {
     operation: OpId,
-    pub life: Life,
+    pub test_case: TestCase,
     pub violation: Violation,
     pub shrinking: Shrinking,
 }
 
-/// The lives of a history.
+/// The test cases of a history.
 #[derive(Default)]
-pub struct Lives {
+pub struct TestCases {
     pub tally: Tally,
     /// Those that shrank come first.
     pub failed: Vec<Failed>,
@@ -66,10 +66,10 @@ pub struct Lives {
     recorded: u64,
 }
 
-impl Lives {
+impl TestCases {
     /// Judges them as their run did.
-    pub fn of(history: &History) -> Result<Lives, InputError> {
-        Lives::at(history, None, &|| false)
+    pub fn of(history: &History) -> Result<TestCases, InputError> {
+        TestCases::at(history, None, &|| false)
     }
 
     /// The default level is that of the first.
@@ -77,9 +77,9 @@ impl Lives {
         history: &History,
         level: Option<Level>,
         stop: &(dyn Fn() -> bool + Sync),
-    ) -> Result<Lives, InputError> {
+    ) -> Result<TestCases, InputError> {
         let interruption = Interruption::new(stop);
-        let mut all = Lives::default();
+        let mut all = TestCases::default();
         all.tally.level = level;
         for (id, operation) in history.operations().enumerate() {
             match interruption.before_operation(&operation) {
@@ -89,21 +89,22 @@ impl Lives {
             let bad = |why: String| InputError::new(id, &operation, why);
             let is_original = |it: &mut Failed| operation.f == SHRINK && it.operation + 1 == id;
             match (operation.f, operation.outcome) {
-                (LIFE | SHRINK, Outcome::Ok) => {
+                (TEST_CASE | SHRINK, Outcome::Ok) => {
                     let mut record =
                         Record::from_value(operation.output).map_err(|why| bad(why.to_string()))?;
                     record.level = *all.tally.level.get_or_insert(record.level);
                     let verdict = judge(&record);
                     let follows = all.failed.last_mut().is_some_and(is_original);
-                    if operation.f == LIFE || !follows && matches!(verdict, LifeVerdict::Invalid(_)) {
+                    if operation.f == TEST_CASE || !follows && matches!(verdict, TestCaseVerdict::Invalid(_))
+                    {
                         all.tally.count(&record, &verdict);
                         all.recorded += 1;
                     }
                     match verdict {
-                        LifeVerdict::NotJudged(why @ Reason::Malformed(_)) => {
+                        TestCaseVerdict::NotJudged(why @ Reason::Malformed(_)) => {
                             return Err(bad(why.to_string()));
                         }
-                        LifeVerdict::Invalid(violation) => {
+                        TestCaseVerdict::Invalid(violation) => {
                             all.failed.pop_if(is_original);
                             let shrinking = if operation.f == SHRINK {
                                 Shrinking::Done
@@ -112,7 +113,7 @@ impl Lives {
                             };
                             all.failed.push(Failed {
                                 operation: id,
-                                life: record.life,
+                                test_case: record.test_case,
                                 violation: *violation,
                                 shrinking,
                             });
@@ -132,8 +133,12 @@ impl Lives {
                     all.tally.level = all.tally.level.or(more.level);
                     all.tally.add(more);
                 }
-                (LIFE | SHRINK | TALLY, _) => {}
-                _ => return Err(bad(format!("the model `sql` knows {LIFE}, {SHRINK}, {TALLY}"))),
+                (TEST_CASE | SHRINK | TALLY, _) => {}
+                _ => {
+                    return Err(bad(format!(
+                        "the model `sql` knows {TEST_CASE}, {SHRINK}, {TALLY}"
+                    )));
+                }
             }
         }
         all.failed.sort_by_key(|it| it.shrinking);
@@ -153,7 +158,7 @@ pub fn violation(history: &History, check: &Analysis, anomaly: &Anomaly) -> Opti
         .find_map(|level| {
             record.level = level;
             match judge(&record) {
-                LifeVerdict::Invalid(it) if it.anomaly.name() == anomaly.name => Some(*it),
+                TestCaseVerdict::Invalid(it) if it.anomaly.name() == anomaly.name => Some(*it),
                 _ => None,
             }
         })
@@ -198,16 +203,16 @@ impl HistoryChecker for SqlChecker {
     }
 
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
-        let Lives {
+        let TestCases {
             tally,
             failed,
             recorded,
-        } = Lives::at(history, level(context.options.consistency), context.stop)?;
+        } = TestCases::at(history, level(context.options.consistency), context.stop)?;
         let promise = match tally.level {
             Some(Level::SnapshotIsolation) => "Snapshot isolation",
             _ => "Serializability",
         };
-        let judged = lives(tally.judged());
+        let judged = test_cases(tally.judged());
         let (verdict, claim) = match (tally.invalid, tally.overlapping) {
             (0, 0) => (
                 Verdict::NotExercised,
@@ -230,7 +235,7 @@ impl HistoryChecker for SqlChecker {
         if verdict == Verdict::Valid && recorded < tally.judged() {
             clauses.push(format!(
                 "the history has {} in full, and only counts the others",
-                lives(recorded)
+                test_cases(recorded)
             ));
         }
         Ok(CheckResult {

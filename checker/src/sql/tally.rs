@@ -1,4 +1,4 @@
-//! Counts lives. A run plays too many to record them all.
+//! Counts test cases. A run plays too many to record them all.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use partita_history::{Value, counted, printable};
 use partita_sql_checker::{Level, Record, Verdict};
 use serde::{Deserialize, Serialize};
 
-/// What became of some lives.
+/// What became of some test cases.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Tally {
@@ -26,7 +26,7 @@ pub struct Tally {
 
 fn overlaps(record: &Record) -> bool {
     let turns = record
-        .life
+        .test_case
         .steps
         .chunk_by(|one, next| one.session == next.session);
     let mut sessions = Vec::from_iter(turns.map(|turn| turn[0].session));
@@ -39,7 +39,7 @@ fn grow(count: &mut u64, more: u64) {
 }
 
 /// `1 test case`, `2 test cases`.
-pub(super) fn lives(count: u64) -> String {
+pub(super) fn test_cases(count: u64) -> String {
     counted(count, "test case")
 }
 
@@ -55,14 +55,14 @@ impl Tally {
         }
     }
 
-    /// Counts lives that were not judged.
+    /// Counts test cases that were not judged.
     pub fn skip(&mut self, reason: &str, count: u64) {
         if count > 0 {
             grow(self.not_judged.entry(reason.to_owned()).or_default(), count);
         }
     }
 
-    /// Adds what holds of other lives at this tally's level. All that is serializable is allowed under snapshot isolation.
+    /// Adds what holds of other test cases at this tally's level. All that is serializable is allowed under snapshot isolation.
     pub(super) fn add(&mut self, other: Tally) {
         let is_same = other.level == self.level;
         if is_same || other.level == Some(Level::Serializable) {
@@ -87,7 +87,7 @@ impl Tally {
         self.valid.saturating_add(self.invalid)
     }
 
-    /// Whether most lives were not judged. The others are then no fair sample: those without a conflict are the easiest to judge.
+    /// Whether most test cases were not judged. The others are then no fair sample: those without a conflict are the easiest to judge.
     pub fn is_mostly_unjudged(&self) -> bool {
         self.not_judged.values().copied().fold(0, u64::saturating_add) > self.judged()
     }
@@ -102,14 +102,14 @@ impl Tally {
                 .map(|(why, count)| format!("{count} {}", printable(why)));
             gaps.push(format!(
                 "{} could not be judged ({})",
-                lives(all),
+                test_cases(all),
                 Vec::from_iter(each).join(", ")
             ));
         }
         if self.passed_over > 0 {
             gaps.push(format!(
                 "there was no time to shrink {} that failed",
-                lives(self.passed_over)
+                test_cases(self.passed_over)
             ));
         }
         if !self.refused.is_empty() {

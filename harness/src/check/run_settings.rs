@@ -8,7 +8,7 @@ use std::path::Path;
 use partita_checker::Model;
 use partita_checker::transactions::Level;
 use partita_reports::run::RunFile;
-use partita_workloads::ordered_map::has_lives;
+use partita_workloads::ordered_map::has_test_cases;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -98,7 +98,7 @@ pub(super) fn allowances(run: &Path, known: Circumstances) -> Allowances {
     }
 }
 
-/// Whether the lives of a killed run have keys such as `life-1/k1`. Its plan does not say that they are on no map.
+/// Whether the test cases of a killed run have keys such as `life-1/k1`. Its plan does not say that they are on no map.
 fn is_on_other_objects(history: &Path) -> bool {
     let text =
         fs::File::open(history).and_then(|it| partita_history::format::decompressed(BufReader::new(it)));
@@ -124,7 +124,7 @@ impl RunSettings {
         }
         if checks.is_empty() {
             let workload = name_lookup::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
-            let workload = workload.filter(|it| !has_lives(*it) || !is_on_other_objects(history));
+            let workload = workload.filter(|it| !has_test_cases(*it) || !is_on_other_objects(history));
             let at_level = |name| match (Model::by_name(name), planned.consistency) {
                 (Some(model), Some(Consistency::Object(level))) => model.at(level).unwrap_or(model).name,
                 (Some(model), Some(level @ Consistency::StrongSessionCausal)) if level.concerns(model) => {

@@ -78,10 +78,10 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             .anomalies
             .first()
             .filter(|_| is_single && !arguments.json);
-        if let Some(life) =
+        if let Some(test_case) =
             first.and_then(|it| partita_checker::sql::violation(&input.history, &result.analysis, it))
         {
-            print(&format!("\n{}", life.script));
+            print(&format!("\n{}", test_case.script));
         }
         let mut orders = String::new();
         if arguments.order {

@@ -55,7 +55,7 @@ fn summary_text(processes: &[Removed], groups: &[PathBuf]) -> String {
     processes.chain(groups).collect()
 }
 
-/// Removes old runs and nights, and prints their names.
+/// Removes old runs and matrix runs, and prints their names.
 pub(super) fn remove_old(keep: &Retention, directory: &Path, own: Option<&Path>) -> anyhow::Result<()> {
     let removed = keep
         .remove_old(directory, own)

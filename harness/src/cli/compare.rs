@@ -1,4 +1,4 @@
-//! `partita compare SIDE SIDE...`: compares runs, nights, targets or builds.
+//! `partita compare SIDE SIDE...`: compares runs, matrix runs, targets or builds.
 
 use partita_checker::Verdict;
 

@@ -19,8 +19,8 @@ use serde_json::json;
 use self::status::Status;
 use super::shrink::progress_text;
 use super::{Failure, last_run, print_json, run_options, say, terminal, units};
-use crate::nights::night::directory::RESULT;
-use crate::nights::night::shard::Shard;
+use crate::nights::matrix_run::directory::RESULT;
+use crate::nights::matrix_run::shard::Shard;
 use crate::nights::remote::{Machines, send_results};
 use crate::os::files;
 use crate::plan::{Plan, RunRequest};
@@ -31,18 +31,18 @@ use crate::run::directory;
 use crate::run::progress::{self, Progress};
 use crate::search::hunt::budget::Budget;
 use crate::search::hunt::directory::{HuntDir, JUNIT, MARKDOWN, PAGE, SET_ASIDE};
+use crate::search::hunt::hunting::{Finding, Runs};
 use crate::search::hunt::reproduce::{Reproduction, confirm, reproduce};
-use crate::search::hunt::run_episodes::{Episodes, Finding};
 use crate::search::hunt::saved_state::{Corpus, Manner};
 use crate::search::hunt::summary::HuntSummary;
-use crate::search::hunt::{self, EPISODE_SECONDS, FAULTS, Hunt};
+use crate::search::hunt::{self, FAULTS, Hunt, RUN_SECONDS};
 use crate::text::console::json_result;
 use crate::verdict::groups::{end_night, known};
 
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
 #[command(mut_arg("nemesis", |arg| arg.default_value(FAULTS)))]
-#[command(mut_arg("time_limit_ms", |arg| arg.default_value(format!("{EPISODE_SECONDS}s")).hide_default_value(false).help("How long clients work in each run")))]
+#[command(mut_arg("time_limit_ms", |arg| arg.default_value(format!("{RUN_SECONDS}s")).hide_default_value(false).help("How long clients work in each run")))]
 #[command(mut_arg("workload", |arg| arg.help("What clients do (see `partita list workloads`), or the path of a script [default: workloads that fit the target take turns]")))]
 #[command(mut_arg("nodes", |arg| arg.help("Number of nodes [default: varies from run to run if the target allows it, mostly 3 or 5]")))]
 #[command(mut_arg("concurrency", |arg| arg.help("Number of concurrent clients [default: varies from run to run]")))]
@@ -227,12 +227,9 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
             let (jobs, are_remote) = (arguments.jobs.map(usize::from), arguments.machines.are_remote());
             let mut plan =
                 hunt::options::check(&request, names_faults, jobs, are_remote).map_err(Failure::Usage)?;
-            if plan.is_sql()
-                && !given.contains("time_limit_ms")
-                && plan.time_limit_ms == EPISODE_SECONDS * 1000
-            {
+            if plan.is_sql() && !given.contains("time_limit_ms") && plan.time_limit_ms == RUN_SECONDS * 1000 {
                 plan = hunt::plan(RunRequest {
-                    time_limit_ms: Some(hunt::sql::EPISODE_MS),
+                    time_limit_ms: Some(hunt::sql::RUN_MS),
                     ..request.clone()
                 })?;
             }
@@ -322,7 +319,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(verdict)
 }
 
-/// Runs the control, and then the episodes. Returns the first violation that is not known.
+/// Runs the control, and then the runs. Returns the first violation that is not known.
 fn search(
     hunt: &mut Hunt,
     jobs: Option<usize>,
@@ -339,22 +336,17 @@ fn search(
         }
     }
     let has_replicas = hunt.plan.target.facts().has_replicas;
-    let episodes = Episodes {
+    let runs = Runs {
         jobs,
         budget,
         is_interrupted,
-        on_episode: &|corpus, episode| {
-            status.line(&output::line(
-                corpus,
-                budget.began.elapsed(),
-                &episode,
-                has_replicas,
-            ));
+        on_run: &|corpus, run| {
+            status.line(&output::line(corpus, budget.began.elapsed(), &run, has_replicas));
         },
         on_activity: &|activity| status.set_activity(activity),
         on_save: &|hunt| write_so_far(hunt, budget),
     };
-    episodes.run(hunt).inspect_err(|error| {
+    runs.run(hunt).inspect_err(|error| {
         hunt.session.error = Some(format!("{error:#}"));
         write_so_far(hunt, budget);
     })
@@ -436,7 +428,7 @@ fn write_result(summary: &HuntSummary<'_>) -> String {
     markdown
 }
 
-/// What a second Ctrl-C does. The nodes of an episode end with this process.
+/// What a second Ctrl-C does. The nodes of a run end with this process.
 fn at_once(runs: PathBuf) -> progress::OnInterrupt {
     progress::OnInterrupt {
         early: "ending after this run",

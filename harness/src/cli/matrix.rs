@@ -10,11 +10,11 @@ use partita_checker::Verdict;
 use super::clean::remove_old;
 use super::terminal::{self, BOLD};
 use super::{Failure, print, print_json, run_options, say, simulate, units};
-use crate::nights::matrix::{self, NightOptions, Parsers, on_machines, scheduler};
-use crate::nights::night::cell::{CellResult, Kind};
-use crate::nights::night::directory::{Night, NightDir};
-use crate::nights::night::summary::{NightSummary, json};
-use crate::nights::night::{self, markdown};
+use crate::nights::matrix::{self, MatrixOptions, Parsers, on_machines, scheduler};
+use crate::nights::matrix_run::directory::{MatrixDir, MatrixRun};
+use crate::nights::matrix_run::matrix_test::{Kind, TestResult};
+use crate::nights::matrix_run::summary::{MatrixSummary, json};
+use crate::nights::matrix_run::{self, markdown};
 use crate::nights::remote::{Machines, Progress, send_results};
 use crate::os::files;
 use crate::plan::RunRequest;
@@ -32,7 +32,7 @@ pub(crate) const PARSERS: Parsers = Parsers {
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     #[command(flatten)]
-    night: NightOptions,
+    matrix: MatrixOptions,
     #[command(flatten)]
     machines: Machines,
     /// After the matrix run, wait this long for it to be fetched: the files of a pod go when it ends
@@ -60,8 +60,8 @@ pub(super) struct Arguments {
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let mut dir = match &arguments.resume {
         Some(directory) if arguments.dry_run => {
-            let dir = NightDir::read(directory).map_err(Failure::Usage)?;
-            print(&list(&dir.night, &dir.to_do()));
+            let dir = MatrixDir::read(directory).map_err(Failure::Usage)?;
+            print(&list(&dir.matrix, &dir.to_do()));
             return Ok(Verdict::Valid);
         }
         Some(directory) => matrix::resume(directory).map_err(Failure::Usage)?,
@@ -73,13 +73,13 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             } else {
                 say as fn(&str)
             };
-            let night = matrix::plan(&arguments.night, PARSERS, warn).map_err(Failure::Usage)?;
-            let work = on_machines::work(machines, &arguments.night, &night).map_err(Failure::Usage)?;
+            let matrix = matrix::plan(&arguments.matrix, PARSERS, warn).map_err(Failure::Usage)?;
+            let work = on_machines::work(machines, &arguments.matrix, &matrix).map_err(Failure::Usage)?;
             let job = machines.job(&work).map_err(Failure::Usage)?;
             if arguments.dry_run {
                 match job {
                     Some(job) => print(&format!("{job:#}\n")),
-                    None => print(&list(&night, &Vec::from_iter(0..night.cells.len()))),
+                    None => print(&list(&matrix, &Vec::from_iter(0..matrix.tests.len()))),
                 }
                 return Ok(Verdict::Valid);
             }
@@ -88,7 +88,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                 let report = |progress: Progress<'_>| match progress {
                     Progress::Note(note) => say(&note),
                     Progress::Arrived(shard, name, text) => {
-                        let done = serde_json::from_str::<CellResult>(text)
+                        let done = serde_json::from_str::<TestResult>(text)
                             .ok()
                             .filter(|_| name.starts_with("cells"));
                         if let Some(done) = done.filter(|done| !done.unfinished && !arguments.json) {
@@ -108,18 +108,18 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                 return finish(arguments, &dir);
             }
             in_new_directory(given, &arguments.runs_dir, |directory| {
-                NightDir::create(directory, matrix::earlier::take_over(night, directory))
+                MatrixDir::create(directory, matrix::earlier::take_over(matrix, directory))
                     .map_err(Failure::Usage)
             })?
         }
     };
-    let all = dir.night.cells.len();
+    let all = dir.matrix.tests.len();
     if !arguments.json {
         let left = dir.to_do().len();
         say(&format!(
             "{left} of {all} tests to do, seed {}, {} at a time, in {}",
-            dir.night.seed,
-            dir.night.jobs,
+            dir.matrix.seed,
+            dir.matrix.jobs,
             dir.directory.display()
         ));
     }
@@ -132,19 +132,19 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     finish(arguments, &dir)
 }
 
-/// What the remaining runs of a night ask for. A run whose words are wrong says so itself, and fails only its own cell.
-fn stored_requests(dir: &NightDir) -> BTreeMap<usize, RunRequest> {
+/// What the remaining runs of a matrix run ask for. A run whose words are wrong says so itself, and fails only its own test.
+fn stored_requests(dir: &MatrixDir) -> BTreeMap<usize, RunRequest> {
     let request = |number: usize| {
-        let cell = &dir.night.cells[number];
-        let words = cell.tries.first().filter(|_| cell.kind == Kind::Run)?;
+        let test = &dir.matrix.tests[number];
+        let words = test.tries.first().filter(|_| test.kind == Kind::Run)?;
         Some((number, run_options::parse_command(words).ok()?))
     };
     dir.to_do().into_iter().filter_map(request).collect()
 }
 
-fn finish(arguments: &Arguments, dir: &NightDir) -> Result<Verdict, Failure> {
+fn finish(arguments: &Arguments, dir: &MatrixDir) -> Result<Verdict, Failure> {
     let verdict = conclude(dir, arguments.json)?;
-    // Old nights that can't be removed do not change the verdict of this one.
+    // Old matrix runs that can't be removed do not change the verdict of this one.
     if let Err(error) = remove_others(arguments, dir) {
         say(&format!("warning: {error:#}"));
     }
@@ -152,12 +152,12 @@ fn finish(arguments: &Arguments, dir: &NightDir) -> Result<Verdict, Failure> {
     Ok(verdict)
 }
 
-/// Makes a night in the given directory, which must not exist, or else in one below `runs` that is named after the time.
+/// Makes a matrix run in the given directory, which must not exist, or else in one below `runs` that is named after the time.
 pub(super) fn in_new_directory(
     given: Option<&Path>,
     runs: &Path,
-    make: impl FnOnce(&Path) -> Result<NightDir, Failure>,
-) -> Result<NightDir, Failure> {
+    make: impl FnOnce(&Path) -> Result<MatrixDir, Failure>,
+) -> Result<MatrixDir, Failure> {
     if let Some(directory) = given {
         return match directory.symlink_metadata() {
             Ok(_) => Err(usage!(
@@ -180,10 +180,10 @@ pub(super) fn in_new_directory(
     make(&directory).inspect_err(|_| drop(std::fs::remove_dir(&directory)))
 }
 
-/// Writes the reports of a night that is over, and prints its result.
-pub(super) fn conclude(dir: &NightDir, as_json: bool) -> Result<Verdict, Failure> {
-    let summary = NightSummary::of(dir);
-    night::write_reports(dir, &summary)?;
+/// Writes the reports of a matrix run that is over, and prints its result.
+pub(super) fn conclude(dir: &MatrixDir, as_json: bool) -> Result<Verdict, Failure> {
+    let summary = MatrixSummary::of(dir);
+    matrix_run::write_reports(dir, &summary)?;
     if as_json {
         print_json(&json(dir, &summary));
     } else {
@@ -195,36 +195,36 @@ pub(super) fn conclude(dir: &NightDir, as_json: bool) -> Result<Verdict, Failure
     Ok(summary.verdict)
 }
 
-fn remove_others(arguments: &Arguments, dir: &NightDir) -> anyhow::Result<()> {
+fn remove_others(arguments: &Arguments, dir: &MatrixDir) -> anyhow::Result<()> {
     let directory =
         std::path::absolute(&dir.directory).context("can't resolve the path of the matrix run")?;
     match directory.parent() {
-        Some(nights) => remove_old(&arguments.keep, nights, Some(&directory)),
+        Some(matrix_runs) => remove_old(&arguments.keep, matrix_runs, Some(&directory)),
         None => Ok(()),
     }
 }
 
-/// The cells to run, for `--dry-run`.
-fn list(night: &Night, to_do: &[usize]) -> String {
-    let cells: Vec<_> = to_do.iter().map(|&number| &night.cells[number]).collect();
-    let names: String = cells.iter().map(|cell| format!("{}\n", cell.name)).collect();
-    let load: u64 = cells.iter().map(|cell| cell.load_ms).sum();
-    let canaries = cells.iter().filter(|cell| cell.canary.is_some()).count();
+/// The tests to run, for `--dry-run`.
+fn list(matrix: &MatrixRun, to_do: &[usize]) -> String {
+    let tests: Vec<_> = to_do.iter().map(|&number| &matrix.tests[number]).collect();
+    let names: String = tests.iter().map(|test| format!("{}\n", test.name)).collect();
+    let load: u64 = tests.iter().map(|test| test.load_ms).sum();
+    let canaries = tests.iter().filter(|test| test.canary.is_some()).count();
     names
         + &format!(
             "{}, including {}; at least {} min of load, {} at a time\n",
-            units::counted(cells.len() as u64, "test"),
+            units::counted(tests.len() as u64, "test"),
             match canaries {
                 0 => "no canary".to_owned(),
                 1 => "1 canary".to_owned(),
                 _ => format!("{canaries} canaries"),
             },
             load.div_ceil(60_000),
-            night.jobs
+            matrix.jobs
         )
 }
 
-fn summary_text(dir: &NightDir, summary: &NightSummary) -> String {
+fn summary_text(dir: &MatrixDir, summary: &MatrixSummary) -> String {
     let mut text = format!(
         "{BOLD}{}{BOLD:#}: {}\n{}\n",
         summary.verdict.to_string().to_uppercase(),
@@ -260,9 +260,9 @@ fn summary_text(dir: &NightDir, summary: &NightSummary) -> String {
     )
 }
 
-/// The result of a cell, in one line.
-fn line(place: &str, done: &CellResult) -> String {
-    let CellResult {
+/// The result of a test, in one line.
+fn line(place: &str, done: &TestResult) -> String {
+    let TestResult {
         name,
         verdict,
         reason,
@@ -283,32 +283,32 @@ fn line(place: &str, done: &CellResult) -> String {
 mod tests {
     use super::*;
     use crate::cli::tests::pretty;
-    use crate::nights::night::summary::tests::sample_night;
+    use crate::nights::matrix_run::summary::tests::sample_matrix_run;
     use crate::text::documented_formats::assert_documented;
 
     #[test]
-    fn a_night_as_text_and_json() {
+    fn a_matrix_run_as_text_and_json() {
         let home = tempfile::tempdir().unwrap();
-        let dir = sample_night(home.path());
-        let summary = NightSummary::of(&dir);
+        let dir = sample_matrix_run(home.path());
+        let summary = MatrixSummary::of(&dir);
         let fixed = |text: String| text.replace(&home.path().display().to_string(), "nights");
         let result = json(&dir, &summary);
         assert_documented("result.json", &result);
         insta::assert_snapshot!("night-json", fixed(pretty(&result)));
-        let cells = &dir.night.cells;
+        let tests = &dir.matrix.tests;
         let lines = dir
             .done
             .iter()
-            .map(|(&number, done)| line(&format!("{}/{}", number + 1, cells.len()), done) + "\n");
+            .map(|(&number, done)| line(&format!("{}/{}", number + 1, tests.len()), done) + "\n");
         let text =
-            list(&dir.night, &[0, 1, 2, 3]) + &lines.collect::<String>() + &summary_text(&dir, &summary);
+            list(&dir.matrix, &[0, 1, 2, 3]) + &lines.collect::<String>() + &summary_text(&dir, &summary);
         // The size depends on the length of the directory's name.
         let (text, size) = (
             fixed(console::plain(&text)),
             units::size(files::size(&dir.directory).unwrap()),
         );
         insta::assert_snapshot!("night-text", text.replace(&size, "SIZE"));
-        let plan = serde_json::to_value(&dir.night).unwrap();
+        let plan = serde_json::to_value(&dir.matrix).unwrap();
         assert_documented("night.json", &plan);
         insta::assert_snapshot!("night-plan-json", pretty(&plan));
         for done in dir.done.values() {

@@ -1,4 +1,4 @@
-//! `partita merge DIR...`: makes one night of its shards.
+//! `partita merge DIR...`: makes one matrix run of its shards.
 
 use std::path::PathBuf;
 
@@ -6,8 +6,8 @@ use partita_checker::Verdict;
 
 use super::Failure;
 use super::matrix::{conclude, in_new_directory};
-use crate::nights::night::directory::NightDir;
-use crate::nights::night::merge::merge;
+use crate::nights::matrix_run::directory::MatrixDir;
+use crate::nights::matrix_run::merge::merge;
 
 /// Arguments of `merge`.
 #[derive(clap::Args)]
@@ -28,7 +28,7 @@ pub(super) struct Arguments {
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let merged = in_new_directory(arguments.dir.as_deref(), &arguments.runs_dir, |directory| {
-        let shards = arguments.shards.iter().map(|shard| NightDir::read(shard));
+        let shards = arguments.shards.iter().map(|shard| MatrixDir::read(shard));
         shards
             .collect::<anyhow::Result<_>>()
             .and_then(|shards| merge(shards, Vec::new(), directory))

@@ -1,4 +1,4 @@
-//! Parses options of `partita run` that come from elsewhere than this process's command line: a matrix, a stored hunt or night,
+//! Parses options of `partita run` that come from elsewhere than this process's command line: a matrix, a stored hunt or matrix run,
 //! a test, or the end of `partita compare`.
 
 use anyhow::{anyhow, bail};

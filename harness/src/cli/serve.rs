@@ -1,4 +1,4 @@
-//! `partita serve [DIR]`: browse runs and nights.
+//! `partita serve [DIR]`: browse runs and matrix runs.
 
 use std::fs::File;
 use std::net::SocketAddr;

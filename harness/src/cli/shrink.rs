@@ -360,17 +360,17 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
         quoted(&file.display().to_string())
     );
     let reproduce = variables(shrunk) + &reproduce;
-    if let Some(life) = &shrunk.plan.sql_life {
-        let size = units::counted(life.steps.len() as u64, "statement");
+    if let Some(test_case) = &shrunk.plan.sql_test_case {
+        let size = units::counted(test_case.steps.len() as u64, "statement");
         return format!(
             "not smaller: {size}; a test case is shrunk by the run that draws it\n  {}\n  {reproduce}",
             printable(&shrunk.story)
         );
     }
     if let Some(steps) = &shrunk.plan.steps {
-        return life(shrunk, steps, before) + "  " + &reproduce;
+        return test_case(shrunk, steps, before) + "  " + &reproduce;
     }
-    let reproduce = shrunk.as_life.map(no_life).unwrap_or_default() + &reproduce;
+    let reproduce = shrunk.as_test_case.map(no_test_case).unwrap_or_default() + &reproduce;
     let load = match &shrunk.plan.requests {
         Some(requests) => units::counted(requests.len() as u64, "request"),
         None => format!("{} of {} operations per second", shrunk.plan.rate, before.rate),
@@ -405,7 +405,7 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
 }
 
 /// Why the clients have stayed, followed by the indentation of the next line.
-fn no_life(Tally { hits, runs }: Tally) -> String {
+fn no_test_case(Tally { hits, runs }: Tally) -> String {
     let tried = format!("{} with one call at a time", units::counted(runs, "run"));
     let why = match (hits, runs) {
         (_, 0) => "no run with one call at a time was completed".to_owned(),
@@ -419,9 +419,9 @@ fn no_life(Tally { hits, runs }: Tally) -> String {
     format!("no steps: {why}\n  ")
 }
 
-/// The steps of the smallest life, and what goes wrong in it.
-fn life(shrunk: &Shrunk, steps: &[Step], before: &Plan) -> String {
-    let size = match before.life() {
+/// The steps of the smallest test case, and what goes wrong in it.
+fn test_case(shrunk: &Shrunk, steps: &[Step], before: &Plan) -> String {
+    let size = match before.test_case() {
         Some(all) if all == steps => format!("not smaller: {0} of {0} steps", all.len()),
         Some(all) => format!("smaller: {} of {} steps", steps.len(), all.len()),
         None => format!(
@@ -485,7 +485,7 @@ mod tests {
             story: String::new(),
             renamed: None,
             report: None,
-            as_life: None,
+            as_test_case: None,
             hits: 7,
             runs: 10,
         };
@@ -505,7 +505,7 @@ mod tests {
             story: String::new(),
             renamed: None,
             report: None,
-            as_life: None,
+            as_test_case: None,
             hits: 0,
             runs: 0,
         };

@@ -78,27 +78,28 @@ pub(crate) struct Load {
     pub(crate) failed_maintenance: Vec<String>,
     /// The nodes that answered their last `verify` with an error, each with that error.
     pub(crate) failed_verifies: Vec<(String, String)>,
-    pub(crate) lives: Tried,
-    /// When the last life began. Faults before that have hit other data.
+    pub(crate) test_cases: Tried,
+    /// When the last test case began. Faults before that have hit other data.
     pub(crate) data_since: u64,
     /// Why the statements with known answers allow no pass.
     pub(crate) sql_control: Option<String>,
 }
 
-/// What the lives of a run have tried beyond what its history shows. A hunt takes its counts from the copy in `lives.json`.
+/// What the test cases of a run have tried beyond what its history shows. A hunt takes its counts from the copy in `lives.json`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Tried {
-    pub(crate) lives: u64,
-    /// How many different data directories the store has recovered from, outside lives.
+    #[serde(rename = "lives")]
+    pub(crate) test_cases: u64,
+    /// How many different data directories the store has recovered from, outside test cases.
     pub(crate) crash_states: u64,
     /// The same for those with a flipped bit.
     pub(crate) flipped_bits: u64,
     /// The faults of those states, and those that were aimed at a recorded call and struck.
     pub(crate) faults: BTreeSet<String>,
-    /// The values with which lives began, each as `NAME=VALUE`.
+    /// The values with which test cases began, each as `NAME=VALUE`.
     pub(crate) drawn: BTreeSet<String>,
-    /// Whether a life had too much data to be recorded in full.
+    /// Whether a test case had too much data to be recorded in full.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_cut_short: bool,
     /// Each describes a state on which the store has not done the same again.

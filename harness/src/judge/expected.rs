@@ -23,7 +23,7 @@ pub(crate) struct Expected {
     pub(crate) rate: f64,
     pub(crate) recovery_limit: Duration,
     pub(crate) is_sql: bool,
-    pub(crate) has_lives: bool,
+    pub(crate) has_test_cases: bool,
     /// Whether the target comes from a definition, in which a user may have made a mistake.
     pub(crate) is_definition: bool,
     /// Whether that definition also says how the workload's calls are made.
@@ -88,8 +88,8 @@ pub(crate) struct Faults {
     pub(crate) asked: Vec<(String, BTreeSet<u64>)>,
     /// Those that must take effect themselves.
     pub(crate) required: Vec<PlannedFault>,
-    /// The names of those that are steps of lives.
-    pub(crate) of_lives: Vec<String>,
+    /// The names of those that are steps of test cases.
+    pub(crate) of_test_cases: Vec<String>,
     /// The names of those that should have files to harm.
     pub(crate) of_disks: Vec<String>,
     pub(crate) at_snapshots: Vec<AtSnapshot>,
@@ -156,7 +156,7 @@ impl Work {
         match &self.counted {
             Counted::Nothing => Vec::new(),
             Counted::SqlTestCases => {
-                let judged = sql::Lives::of(history).ok().map(|it| it.tally.judged());
+                let judged = sql::TestCases::of(history).ok().map(|it| it.tally.judged());
                 Vec::from_iter(judged.filter(|&judged| judged < least).map(|judged| {
                     format!(
                         "the number of test cases that were judged is {judged} (the least for a pass is {least})"

@@ -1,4 +1,4 @@
-//! Reads, writes, removes and measures files, in the directories of runs, hunts and nights.
+//! Reads, writes, removes and measures files, in the directories of runs, hunts and matrix runs.
 
 use std::io::{Read as _, Seek as _};
 use std::ops::Range;
@@ -20,8 +20,8 @@ pub(crate) const SHRINKING: &str = "shrinking";
 
 /// The crash points that a run, or the shards of a hunt, have seen and visited.
 pub(crate) const CRASH_POINTS: &str = "crash-points.json";
-/// What the lives of a run have tried.
-pub(crate) const LIVES: &str = "lives.json";
+/// What the test cases of a run have tried.
+pub(crate) const TEST_CASES: &str = "lives.json";
 
 /// The folder that marks a run of `maelstrom test`, for the same reason.
 pub(crate) const NODE_LOGS: &str = "node-logs";

@@ -113,10 +113,10 @@ impl RunRequest {
             && self.snapshot_entries != Some(0)
             && self.requests.is_none()
             && self.steps.is_none()
-            && self.sql_life.is_none()
+            && self.sql_test_case.is_none()
             && self.known.is_empty()
             && (self.forms.is_some() || self.forms_text.is_none())
-            && self.drawn_by_lives.is_empty()
+            && self.drawn_by_test_cases.is_empty()
             && self.without_calls.is_empty()
             && self.crash_points.is_empty()
             && self
@@ -188,11 +188,11 @@ impl RunRequest {
             steps: _,
             forms,
             forms_text: _,
-            sql_life: _,
+            sql_test_case: _,
             known: _,
-            drawn_by_lives: _,
+            drawn_by_test_cases: _,
             without_calls: _,
-            failed_life: _,
+            failed_test_case: _,
             crash_points: _,
             left_out: _,
             schedule: _,

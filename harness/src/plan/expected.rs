@@ -14,7 +14,7 @@ use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup::built_in_workload;
 
 impl Plan {
-    /// Only the `history` tells which faults a guide or a life has drawn.
+    /// Only the `history` tells which faults a guide or a test case has drawn.
     pub(crate) fn expected(&self, history: &History) -> Expected {
         let facts = self.target.facts();
         let has_replicas = self.nodes.len() > 1 && facts.has_replicas;
@@ -40,7 +40,7 @@ impl Plan {
             rate: self.rate,
             recovery_limit: facts.recovery_limit,
             is_sql: self.is_sql(),
-            has_lives: self.has_lives(),
+            has_test_cases: self.has_test_cases(),
             is_definition: facts.definition.is_some(),
             has_users_client: facts.definition.is_some() && !self.has_workload_script(),
             has_leader: facts.has_leader,
@@ -69,9 +69,9 @@ impl Plan {
     pub(crate) fn least_work(&self) -> Work {
         let names = |functions: &[&str]| Vec::from_iter(functions.iter().map(|&it| it.to_owned()));
         let counted = match self.is_sql() {
-            true if self.sql_life.is_some() => Counted::Nothing,
+            true if self.sql_test_case.is_some() => Counted::Nothing,
             true => Counted::SqlTestCases,
-            false if is_on_map(self.workload) || self.has_lives() => Counted::CallsOnMap,
+            false if is_on_map(self.workload) || self.has_test_cases() => Counted::CallsOnMap,
             false => Counted::Functions {
                 names: names(self.workload.functions()),
                 // A user's workload may call a function only after the load.
@@ -119,7 +119,7 @@ impl Plan {
         Faults {
             asked: self.faults_by_request(),
             required: Vec::from_iter(self.faults.iter().filter(|it| it.required).cloned()),
-            of_lives: Vec::from_iter(self.life_faults().into_iter().map(|it| it.name().to_owned())),
+            of_test_cases: Vec::from_iter(self.test_case_faults().into_iter().map(|it| it.name().to_owned())),
             of_disks: of_disks.map(|it| it.to_string()).collect(),
             at_snapshots: at_snapshots.collect(),
             unpromised: unpromised.collect(),

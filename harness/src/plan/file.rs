@@ -115,7 +115,7 @@ impl RunRequest {
 
     /// Asks for the faults that are planned, and for no others, so that no other counts as not exercised.
     pub(crate) fn name_faults(&mut self) {
-        // Its steps say which faults it has, or its lives end in those that are named.
+        // Its steps say which faults it has, or its test cases end in those that are named.
         if self.steps.is_some() || self.workload.as_deref().is_some_and(is_sql) {
             return;
         }

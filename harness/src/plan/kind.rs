@@ -9,7 +9,7 @@ use partita_nemesis::fault::Fault;
 use partita_nemesis::sandbox::{NetworkChoice, NetworkKind, SandboxOptions};
 use partita_targets::{ClusterOptions, Target};
 use partita_workloads::Workload;
-use partita_workloads::ordered_map::has_lives;
+use partita_workloads::ordered_map::has_test_cases;
 
 use super::{Placement, Plan, RunRequest, failpoints};
 use crate::registry::name_lookup::is_sql;
@@ -19,15 +19,15 @@ pub(crate) enum Load {
     /// Clients work at a rate, while faults follow a schedule.
     Clients,
     /// One client takes an empty store through some steps, again and again. Faults are steps too, so there is no schedule.
-    Lives,
-    /// Sessions interleave a few SQL transactions, again and again. A crash may end such a life.
+    TestCases,
+    /// Sessions interleave a few SQL transactions, again and again. A crash may end such a test case.
     Sql,
 }
 
 impl Load {
     pub(super) fn of(workload: &dyn Workload) -> Load {
-        if has_lives(workload) {
-            Load::Lives
+        if has_test_cases(workload) {
+            Load::TestCases
         } else if is_sql(workload.name()) {
             Load::Sql
         } else {
@@ -81,7 +81,7 @@ impl Clock {
         }
     }
 
-    /// What the start of a process costs beyond the time that passes on this clock. Lives consist mostly of starts, so they count it
+    /// What the start of a process costs beyond the time that passes on this clock. Test cases consist mostly of starts, so they count it
     /// against their time limit.
     pub(crate) fn hidden_start(self) -> Duration {
         match self {
@@ -117,10 +117,10 @@ pub(super) fn check(
     nodes: usize,
 ) -> anyhow::Result<()> {
     match (load, clock) {
-        (Load::Lives, Clock::Paused) => bail!(
+        (Load::TestCases, Clock::Paused) => bail!(
             "a test case reopens a store on its disk, and Maelstrom's protocol has no such store: choose another workload"
         ),
-        (Load::Lives, _) if nodes != 1 || !placement.is_local() => bail!(
+        (Load::TestCases, _) if nodes != 1 || !placement.is_local() => bail!(
             "workload `short-lives` needs a single node on this machine, since it deletes the node's data after each test case: give \
              --nodes 1, and no --hosts or --attach"
         ),
@@ -148,8 +148,8 @@ impl Plan {
         Clock::of(self, self.target)
     }
 
-    pub(crate) fn has_lives(&self) -> bool {
-        self.load() == Load::Lives
+    pub(crate) fn has_test_cases(&self) -> bool {
+        self.load() == Load::TestCases
     }
 
     pub(crate) fn has_virtual_servers(&self) -> bool {
@@ -184,7 +184,7 @@ impl Plan {
     /// Lets its search of crash points go on from what other runs have counted.
     pub(crate) fn continue_search(&mut self, earlier: CrashPoints) {
         // A real run names the calls that it has chosen afterwards. A virtual one must choose them again, from its plan alone.
-        let searches = self.has_failpoints_in_lives() || self.faults.iter().any(failpoints::searches);
+        let searches = self.has_failpoints_in_test_cases() || self.faults.iter().any(failpoints::searches);
         if searches && self.clock() != Clock::Real {
             self.options.crash_points = earlier.clone();
         }
@@ -214,7 +214,7 @@ mod tests {
         }
         let target = asked("raft").unwrap().target;
         for clock in [Clock::Real, Clock::Supervised] {
-            let fits = |nodes| check(Load::Lives, clock, target, &Placement::Local, nodes).is_ok();
+            let fits = |nodes| check(Load::TestCases, clock, target, &Placement::Local, nodes).is_ok();
             assert!(fits(1) && !fits(3));
         }
     }

@@ -14,7 +14,7 @@
 //! - [`nemesis_syntax`]: how faults are named. [`faults_by_role`]: faults that are aimed at a role.
 //! - [`flip_flop`]: the tracks and shapes of `--nemesis-flip-flop`.
 //! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the calls to a disk at which faults strike.
-//! - [`variables`]: the values of a definition's variables. [`lives`]: a run whose faults are steps. [`life_keys`]: the keys in those.
+//! - [`variables`]: the values of a definition's variables. [`test_cases`]: a run whose faults are steps. [`test_case_keys`]: the keys in those.
 //! - [`needs`]: the parts of a plan that a violation may need. [`sql`]: the levels, forms and crashes of that workload.
 //! - [`file`](mod@file): plans that are read from files. [`until`]: where a replay stops.
 
@@ -32,10 +32,7 @@ mod flip_flop;
 mod hosts;
 mod kind;
 mod left_out;
-mod life_keys;
-mod life_options;
 mod liveness;
-mod lives;
 mod needs;
 mod nemesis;
 mod nemesis_syntax;
@@ -52,6 +49,9 @@ mod scripts;
 mod sql;
 mod strict_disks;
 mod target_defaults;
+mod test_case_keys;
+mod test_case_options;
+mod test_cases;
 mod tracing_environment;
 mod unpromised;
 mod until;
@@ -80,8 +80,6 @@ use serde::{Serialize, Serializer};
 pub(crate) use self::attach_syntax::AttachedNode;
 pub(crate) use self::kind::{Clock, Load};
 pub(crate) use self::left_out::LeftOut;
-pub(crate) use self::life_options::DrawnByLives;
-pub(crate) use self::lives::{BIT_ROT, FaultStep, Step, error_ending, form_for, is_crash, is_step};
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::nemesis_syntax::is_asked;
@@ -92,6 +90,8 @@ pub(crate) use self::request::{OnViolation, RunRequest};
 pub(crate) use self::resolve::{fitting_workloads, missing_function};
 pub(crate) use self::schedule_syntax::ScheduleTable;
 pub(crate) use self::target_defaults::LONGEST_MS;
+pub(crate) use self::test_case_options::DrawnByTestCases;
+pub(crate) use self::test_cases::{BIT_ROT, FaultStep, Step, error_ending, form_for, is_crash, is_step};
 pub(crate) use self::until::Until;
 pub(crate) use self::value_size::ValueSize;
 use crate::registry::name_lookup::unknown;
@@ -142,7 +142,7 @@ pub(crate) struct Plan {
     entries: Vec<&'static dyn Fault>,
     /// Whether the run adapts the times of the faults to the system. Times from a file or from `--nemesis-interval` are kept.
     pub(crate) is_paced: bool,
-    /// What the earlier episodes of a hunt have seen and visited.
+    /// What the earlier runs of a hunt have seen and visited.
     pub(crate) crash_points: CrashPoints,
     /// How long they have seen an election take.
     pub(crate) election_ms: Option<u64>,
@@ -360,7 +360,7 @@ impl Plan {
     /// What decides which faults are possible.
     fn constraints(&self, obstacle: Obstacle) -> Constraints<'_> {
         Constraints {
-            lives_flip_bits: self.has_lives() && self.can_flip_bits(),
+            test_cases_flip_bits: self.has_test_cases() && self.can_flip_bits(),
             bears_rewinds: self.bears_rewinds(),
             nodes: &self.nodes,
             target: self.target,
@@ -446,14 +446,15 @@ impl Plan {
 
     /// The names of the planned faults for which nodes must keep their data on disks that can be made to fail.
     pub(crate) fn disk_faults(&self) -> BTreeSet<&'static str> {
-        let in_lives = self.life_faults().into_iter();
-        let in_lives = in_lives.filter(|fault| fault.facts().needs_disks || self.has_failpoints_in_lives());
+        let in_test_cases = self.test_case_faults().into_iter();
+        let in_test_cases =
+            in_test_cases.filter(|fault| fault.facts().needs_disks || self.has_failpoints_in_test_cases());
         self.planned()
             .filter(|(fault, planned)| {
                 fault.facts().needs_disks || Failpoint::of(&planned.settings).is_some()
             })
             .map(|(fault, _)| fault)
-            .chain(in_lives)
+            .chain(in_test_cases)
             .chain(self.guided_faults().filter(|fault| fault.facts().needs_disks))
             .map(|fault| fault.name())
             .collect()

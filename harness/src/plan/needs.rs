@@ -13,7 +13,7 @@ use partita_nemesis::fault::{self, Failpoint};
 use partita_workloads::ordered_map::{is_on_map, keyed};
 
 use super::{FaultStep, Plan, RunRequest, Step, failpoints, nemesis_syntax, variables};
-use crate::verdict::groups::need::{Need, Needs, STOP, with_milder, without_milder};
+use crate::verdict::groups::trigger::{Need, STOP, Trigger, with_milder, without_milder};
 
 impl Plan {
     /// The functions of its object that the load may call.
@@ -33,7 +33,7 @@ impl Plan {
     }
 
     fn offered(&self) -> &'static [&'static str] {
-        match self.has_lives() && !is_on_map(self.workload) {
+        match self.has_test_cases() && !is_on_map(self.workload) {
             true => self.workload.functions(),
             false => self.target.functions(self.workload.object()),
         }
@@ -49,7 +49,7 @@ impl Plan {
         self.without_calls.iter().all(|name| name != called(f)) && !(f == REOPEN && self.is_unpromised(STOP))
     }
 
-    /// Whether no life, and no other test of an ordered map, can do without this function.
+    /// Whether no test case, and no other test of an ordered map, can do without this function.
     fn is_basic(&self, f: &str) -> bool {
         let offered = self.target.functions(self.workload.object());
         let read = ["scan", "range", "get"].into_iter().find(|f| offered.contains(f));
@@ -77,8 +77,8 @@ impl Plan {
     }
 
     /// The most that a violation of this plan can need.
-    pub(crate) fn needs(&self) -> Needs {
-        let mut needs = Needs::from_iter(self.optional_calls().into_iter().map(Need::Call));
+    pub(crate) fn widest_trigger(&self) -> Trigger {
+        let mut trigger = Trigger::from_iter(self.optional_calls().into_iter().map(Need::Call));
         let steps = || self.steps.iter().flatten();
         let in_steps = steps().filter_map(|step| match step {
             Step::Fault(it) => Some((&it.fault, &it.settings)),
@@ -87,27 +87,31 @@ impl Plan {
         for (name, settings) in in_steps.chain(self.faults.iter().map(|it| (&it.fault, &it.settings))) {
             let cause = Failpoint::of(settings).and_then(|it| it.cause().map(str::to_owned));
             let names = [Some(name.as_str()), settings.text(THEN), cause.as_deref()];
-            needs.extend(names.into_iter().flatten().map(|it| Need::Fault(it.into())));
-            needs.extend(place(name, settings));
+            trigger.extend(names.into_iter().flatten().map(|it| Need::Fault(it.into())));
+            trigger.extend(place(name, settings));
         }
-        needs.extend(self.life_faults().iter().map(|it| Need::Fault(it.name().into())));
+        trigger.extend(
+            self.test_case_faults()
+                .iter()
+                .map(|it| Need::Fault(it.name().into())),
+        );
         if steps().any(|it| *it == Step::reopen()) || self.draws_steps() && self.makes_call(REOPEN) {
-            needs.insert(Need::Fault(STOP.into()));
+            trigger.insert(Need::Fault(STOP.into()));
         }
         let unusual = self
             .variables
             .iter()
-            .chain(&self.drawn_by_lives.variables)
+            .chain(&self.drawn_by_test_cases.variables)
             .filter(|it| self.is_unusual(it));
-        needs.extend(unusual.cloned().map(Need::Variable));
+        trigger.extend(unusual.cloned().map(Need::Variable));
         let has_own_size = self.target.facts().run_defaults.value_size.is_some();
-        needs.extend((self.padding().is_some() && !has_own_size).then_some(Need::LargeValues));
-        without_milder(&needs)
+        trigger.extend((self.padding().is_some() && !has_own_size).then_some(Need::LargeValues));
+        without_milder(&trigger)
     }
 
-    /// Whether its run draws one life after another.
+    /// Whether its run draws one test case after another.
     pub(crate) fn draws_steps(&self) -> bool {
-        self.has_lives() && self.steps.is_none()
+        self.has_test_cases() && self.steps.is_none()
     }
 
     /// Whether `NAME=VALUE` gives a variable with several values another than its first.
@@ -121,7 +125,7 @@ impl Plan {
     fn optional_calls(&self) -> Vec<String> {
         let (offered, is_mixed) = (
             self.offered().iter().copied(),
-            is_on_map(self.workload) || self.has_lives(),
+            is_on_map(self.workload) || self.has_test_cases(),
         );
         let offered = offered.filter(|f| is_mixed && !self.is_basic(f) && self.makes_call(f));
         let Some(steps) = &self.steps else {
@@ -131,7 +135,7 @@ impl Plan {
                 .chain(self.plainer_workload().map(|it| it.1));
             return calls.map(|f| called(f).to_owned()).collect();
         };
-        // A life ends with look-ups that are no steps.
+        // A test case ends with look-ups that are no steps.
         let mut calls = Vec::from_iter(offered.filter(|f| *f == "get").map(str::to_owned));
         for op in steps
             .iter()
@@ -150,7 +154,7 @@ impl Plan {
     }
 
     /// Takes out of its request all that is not `allowed`. A fault or a batch gives way to a milder one, if that is allowed.
-    pub(crate) fn keep_only(&self, request: &mut RunRequest, allowed: &Needs) {
+    pub(crate) fn keep_only(&self, request: &mut RunRequest, allowed: &Trigger) {
         let has_call = |name: &str| {
             Need::Call(name.into())
                 .and_milder()
@@ -192,8 +196,8 @@ impl Plan {
         });
         let is_allowed = |it: &String| !self.is_unusual(it) || allowed.contains(&Need::Variable(it.clone()));
         request.variables.retain(is_allowed);
-        request.drawn_by_lives.variables.retain(is_allowed);
-        if self.needs().contains(&Need::LargeValues) && !allowed.contains(&Need::LargeValues) {
+        request.drawn_by_test_cases.variables.retain(is_allowed);
+        if self.widest_trigger().contains(&Need::LargeValues) && !allowed.contains(&Need::LargeValues) {
             request.value_size = None;
         }
         if !self.draws_steps() {
@@ -202,8 +206,8 @@ impl Plan {
     }
 
     /// All that it has, but for this and what includes it.
-    pub(crate) fn all_but(&self, need: &Need) -> Needs {
-        let mut all = with_milder(&self.needs());
+    pub(crate) fn all_but(&self, need: &Need) -> Trigger {
+        let mut all = with_milder(&self.widest_trigger());
         all.retain(|it| it.and_milder().all(|it| it != *need));
         all
     }
@@ -216,7 +220,7 @@ impl Plan {
             && !self.is_unpromised(milder)
     }
 
-    fn milder_step(&self, step: &FaultStep, allowed: &Needs) -> Option<Step> {
+    fn milder_step(&self, step: &FaultStep, allowed: &Trigger) -> Option<Step> {
         let ((fault, settings), seed) = (self.milder(&step.fault, &step.settings, allowed)?, step.seed);
         Some(if fault == STOP {
             Step::reopen()
@@ -230,7 +234,7 @@ impl Plan {
     }
 
     /// The most that is allowed of a fault with these settings.
-    fn milder(&self, name: &str, settings: &Settings, allowed: &Needs) -> Option<(String, Settings)> {
+    fn milder(&self, name: &str, settings: &Settings, allowed: &Trigger) -> Option<(String, Settings)> {
         let is_allowed = |name: &str| allowed.contains(&Need::Fault(name.into()));
         let failpoint = Failpoint::of(settings);
         let is_aimed = |name: &str| {
@@ -363,7 +367,7 @@ fn plainer_calls(op: &Op, has_call: &dyn Fn(&str) -> bool) -> Vec<Step> {
 mod tests {
     use super::*;
     use crate::plan::tests::asked;
-    use crate::verdict::groups::tests::needs;
+    use crate::verdict::groups::tests::trigger;
 
     #[test]
     fn a_batch_gives_way_to_the_plainer_calls_that_are_allowed() {
@@ -389,16 +393,19 @@ mod tests {
             std::fs::write(&file, format!("{definition}\n[run]\nwithout_faults = {without}")).unwrap();
             let plan = asked(&format!("{} --nemesis kill", file.display())).unwrap();
             let mut request = plan.to_request();
-            plan.keep_only(&mut request, &needs("restart"));
-            Plan::of(request).unwrap().needs()
+            plan.keep_only(&mut request, &trigger("restart"));
+            Plan::of(request).unwrap().widest_trigger()
         };
-        assert_eq!((left("[]"), left(r#"["stop"]"#)), (needs("restart"), needs("")));
+        assert_eq!(
+            (left("[]"), left(r#"["stop"]"#)),
+            (trigger("restart"), trigger(""))
+        );
     }
 
     #[test]
     fn each_milder_fault_exists() {
         let milder = fault::all().flat_map(|it| Need::Fault(it.name().into()).and_milder().nth(1));
         let found = milder.filter(|need| matches!(need, Need::Fault(name) if fault::find(name).is_some()));
-        assert_eq!(found.count(), crate::verdict::groups::need::MILDER.len());
+        assert_eq!(found.count(), crate::verdict::groups::trigger::MILDER.len());
     }
 }

@@ -30,8 +30,8 @@ pub(super) struct Constraints<'a> {
     /// The network as asked for.
     pub(super) network: NetworkChoice,
     pub(super) has_other_program: bool,
-    /// Whether `bit-rot` is a step of lives, for which one node is enough.
-    pub(super) lives_flip_bits: bool,
+    /// Whether `bit-rot` is a step of test cases, for which one node is enough.
+    pub(super) test_cases_flip_bits: bool,
     pub(super) bears_rewinds: bool,
     pub(super) clock: Clock,
     pub(super) placement: &'a Placement,
@@ -158,15 +158,15 @@ impl Constraints<'_> {
             return Some("it needs another program for the nodes: --binary-b".into());
         }
         let of_all_shapes = match shape {
-            _ if self.flips_in_lives(fault) => None,
+            _ if self.flips_in_test_cases(fault) => None,
             Some(_) if !fault.facts().runs_twins => None,
             _ => fault::why_no_shape(fault, self.nodes.len(), self.target.facts().has_leader),
         };
         of_all_shapes.or_else(|| self.obstacle_at_nodes(fault))
     }
 
-    fn flips_in_lives(&self, fault: &dyn Fault) -> bool {
-        self.lives_flip_bits && fault.name() == super::BIT_ROT
+    fn flips_in_test_cases(&self, fault: &dyn Fault) -> bool {
+        self.test_cases_flip_bits && fault.name() == super::BIT_ROT
     }
 
     /// Why the machines of the nodes can't inject a fault, as far as that is known.
@@ -321,7 +321,7 @@ impl Constraints<'_> {
         let (shape, role) = shape.map(fault::split_role).unzip();
         let shape = shape.filter(|shape| !shape.is_empty() || role == Some(None));
         let grudge = shape.and_then(|shape| Some((shape, fault::grudge(fault, shape, self.nodes)?)));
-        if self.flips_in_lives(fault) {
+        if self.flips_in_test_cases(fault) {
             shapes = self.nodes.to_vec();
         } else if let Some((links, sense)) = grudge {
             sense.map_err(|wrong| anyhow!("fault `{}`: {wrong}", fault.name()))?;

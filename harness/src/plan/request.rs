@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use partita_checker::sql::Life;
+use partita_checker::sql::TestCase;
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::crash_points::CrashPoints;
 use partita_nemesis::sandbox::TcpChoice;
@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 use super::option_values::{
     self, KEY_COUNTS, RANDOM, READ_PERCENTS, TXN_LENGTHS, USUAL, WRITES_PER_KEY, or_unset, program,
 };
-use super::{AttachedNode, DrawnByLives, ScheduleTable, Step, ValueSize, nemesis_syntax};
+use super::{AttachedNode, DrawnByTestCases, ScheduleTable, Step, ValueSize, nemesis_syntax};
 use crate::registry::consistency::Consistency;
 use crate::text::units;
-use crate::verdict::groups::known::Mark;
+use crate::verdict::groups::known::Suppression;
 
 /// The version of `plan.toml`.
 pub(super) const FORMAT: u32 = 1;
@@ -265,7 +265,7 @@ pub(crate) struct RunRequest {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) requests: Option<Vec<(u32, u64)>>,
-    /// With lives: the steps of the only one. A run lists those of the life that went wrong.
+    /// With test cases: the steps of the only one. A run lists those of the test case that went wrong.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) steps: Option<Vec<Step>>,
@@ -273,27 +273,27 @@ pub(crate) struct RunRequest {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) forms_text: Option<String>,
-    /// With `sql`: the only life. A run lists that of its first violation.
+    /// With `sql`: the only test case. A run lists that of its first violation.
     #[arg(skip)]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) sql_life: Option<Life>,
+    #[serde(rename = "sql_life", skip_serializing_if = "Option::is_none")]
+    pub(crate) sql_test_case: Option<TestCase>,
     /// With `sql`: the violations at which the run does not stop. A hunt lists them.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) known: Vec<Mark>,
+    pub(crate) known: Vec<Suppression>,
     /// The functions of an ordered map and the maintenance calls that the load does not draw. A hunt lists them.
     #[arg(skip)]
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) without_calls: BTreeSet<String>,
-    /// The options that each life draws, after the first. A hunt lists them.
+    /// The options that each test case draws, after the first. A hunt lists them.
     #[arg(skip)]
-    #[serde(skip_serializing_if = "DrawnByLives::is_empty")]
-    pub(crate) drawn_by_lives: DrawnByLives,
-    /// In virtual time, a run lists the steps here instead, since it repeats only with the lives before. They have no effect on a run.
+    #[serde(rename = "drawn_by_lives", skip_serializing_if = "DrawnByTestCases::is_empty")]
+    pub(crate) drawn_by_test_cases: DrawnByTestCases,
+    /// In virtual time, a run lists the steps here instead, since it repeats only with the test cases before. They have no effect on a run.
     #[arg(skip)]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) failed_life: Option<Vec<Step>>,
-    /// In virtual time: what earlier episodes of a hunt have counted. The search of crash points goes on from there.
+    #[serde(rename = "failed_life", skip_serializing_if = "Option::is_none")]
+    pub(crate) failed_test_case: Option<Vec<Step>>,
+    /// In virtual time: what earlier runs of a hunt have counted. The search of crash points goes on from there.
     #[arg(skip)]
     #[serde(skip_serializing_if = "CrashPoints::is_empty")]
     pub(crate) crash_points: CrashPoints,
@@ -371,11 +371,11 @@ impl Default for RunRequest {
             steps: None,
             forms: None,
             forms_text: None,
-            sql_life: None,
+            sql_test_case: None,
             known: Vec::new(),
-            drawn_by_lives: DrawnByLives::default(),
+            drawn_by_test_cases: DrawnByTestCases::default(),
             without_calls: BTreeSet::new(),
-            failed_life: None,
+            failed_test_case: None,
             crash_points: CrashPoints::default(),
             left_out: BTreeMap::new(),
             schedule: Vec::new(),
@@ -385,14 +385,14 @@ impl Default for RunRequest {
 }
 
 impl RunRequest {
-    /// The steps of its only life, or of the one that went wrong.
-    pub(crate) fn life(&self) -> Option<&[Step]> {
-        self.steps.as_deref().or(self.failed_life.as_deref())
+    /// The steps of its only test case, or of the one that went wrong.
+    pub(crate) fn test_case(&self) -> Option<&[Step]> {
+        self.steps.as_deref().or(self.failed_test_case.as_deref())
     }
 
-    /// Asks only for the life that went wrong, if it lists one among others.
-    pub(crate) fn single_out_failed_life(&mut self) {
-        if let Some(steps) = self.failed_life.take() {
+    /// Asks only for the test case that went wrong, if it lists one among others.
+    pub(crate) fn single_out_failed_test_case(&mut self) {
+        if let Some(steps) = self.failed_test_case.take() {
             (self.steps, self.min_ok) = (Some(steps), Some(0));
             // The steps name their calls.
             self.crash_points = CrashPoints::default();

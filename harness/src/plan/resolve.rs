@@ -238,7 +238,7 @@ fn check_fit(workload: &dyn Workload, target: &dyn Target) -> anyhow::Result<()>
                 target.name()
             );
         }
-        if Load::of(workload) == Load::Lives {
+        if Load::of(workload) == Load::TestCases {
             bail!(
                 "workload `{}` needs an ordered map, lists, sets or registers, which target `{}` does not have",
                 workload.name(),

@@ -1,7 +1,7 @@
 //! What a plan of the workload `sql` needs: its levels, its forms and its crashes.
 
 use anyhow::{Context, bail, ensure};
-use partita_checker::sql::{self, Life, Shrinking};
+use partita_checker::sql::{self, Shrinking, TestCase};
 use partita_checker::transactions::Level;
 
 use partita_nemesis::fault::{self, Fault};
@@ -10,11 +10,11 @@ use partita_targets::Target;
 
 use super::{Load, OnViolation, Plan, RunRequest, is_crash};
 use crate::registry::consistency::Consistency;
-use crate::verdict::groups::need::Need;
 use crate::verdict::groups::signature::Signature;
+use crate::verdict::groups::trigger::Need;
 use crate::verdict::groups::{Case, Shrank};
 
-/// The only fault that lives take from a set.
+/// The only fault that test cases take from a set.
 const KILL: &str = "kill";
 
 /// An isolation to ask for, if the target has any, and the level that it must give.
@@ -28,7 +28,7 @@ fn promises(target: &dyn Target, nodes: usize) -> Vec<Promise> {
             .run_defaults
             .consistency
             .unwrap_or(Level::Serializable.name());
-        // Lives ignore real time, so they check a part of the strict and the strong levels.
+        // Test cases ignore real time, so they check a part of the strict and the strong levels.
         let levels = [Level::Serializable, Level::SnapshotIsolation].into_iter();
         let is_meant = |level: &Level| {
             ["", "strict-", "strong-", "strong-session-"]
@@ -114,11 +114,11 @@ impl Plan {
             })
     }
 
-    /// The crashes with which some of its lives end.
+    /// The crashes with which some of its test cases end.
     pub(super) fn sql_crashes(&self) -> Vec<&'static dyn Fault> {
         let named = Vec::from_iter(self.asked_by_name());
-        match &self.sql_life {
-            Some(life) if !life.crash => Vec::new(),
+        match &self.sql_test_case {
+            Some(test_case) if !test_case.crash => Vec::new(),
             Some(_) => Vec::from_iter(named.first().copied().or(fault::find(KILL))),
             None => named,
         }
@@ -128,7 +128,7 @@ impl Plan {
         self.nodes.len() == 1 && !self.placement.is_attached()
     }
 
-    /// Replaces its sets of faults by the one that lives take from them.
+    /// Replaces its sets of faults by the one that test cases take from them.
     pub(super) fn name_sql_crashes(&mut self) {
         let has_kill = self.can_crash() && self.asked().contains(&(KILL, None));
         let nemesis = &mut self.options.nemesis;
@@ -145,7 +145,7 @@ impl Plan {
                 "--forms is for the workload `sql`, not for `{name}`"
             );
             ensure!(
-                self.sql_life.is_none(),
+                self.sql_test_case.is_none(),
                 "`sql_life` is for the workload `sql`, not for `{name}`"
             );
             return Ok(());
@@ -171,8 +171,9 @@ impl Plan {
             self.can_crash() || self.sql_crashes().is_empty(),
             "a test case of workload `sql` can end in a crash only on a single node that Partita starts"
         );
-        if let Some(life) = &self.sql_life {
-            life.validate()
+        if let Some(test_case) = &self.sql_test_case {
+            test_case
+                .validate()
                 .map_err(anyhow::Error::msg)
                 .context("`sql_life`")?;
         }
@@ -188,16 +189,16 @@ impl Plan {
         request.isolation = self.isolation.filter(|it| Some(*it) != usual).map(str::to_owned);
     }
 
-    /// The request for this life alone.
-    pub(crate) fn for_sql_life(&self, life: &Life) -> RunRequest {
+    /// The request for this test case alone.
+    pub(crate) fn for_sql_test_case(&self, test_case: &TestCase) -> RunRequest {
         // Whatever crash it had, the one that loses most can do the same.
         let crash = self
             .sql_crashes()
             .into_iter()
             .max_by_key(|it| it.facts().crash_rank);
         RunRequest {
-            sql_life: Some(life.clone()),
-            nemesis: Vec::from_iter(crash.filter(|_| life.crash).map(|it| it.name().to_owned())),
+            sql_test_case: Some(test_case.clone()),
+            nemesis: Vec::from_iter(crash.filter(|_| test_case.crash).map(|it| it.name().to_owned())),
             forms: None,
             known: Vec::new(),
             on_violation: OnViolation::default(),
@@ -205,17 +206,22 @@ impl Plan {
         }
     }
 
-    /// What tells the violation of this life from others. A mark at one isolation must not cover another.
-    pub(crate) fn sql_case(&self, life: &Life, shrinking: Shrinking) -> Case {
-        let forms = life.forms().into_iter().map(Need::Form);
+    /// What tells the violation of this test case from others. A suppression at one isolation must not cover another.
+    pub(crate) fn sql_case(&self, test_case: &TestCase, shrinking: Shrinking) -> Case {
+        let forms = test_case.forms().into_iter().map(Need::Form);
         let isolation = self.isolation.map(|it| Need::Variable(format!("isolation={it}")));
         Case {
             signature: Signature::sql(),
             symptom: Signature::sql().line(),
             object: self.workload.object().into(),
-            needs: forms
+            trigger: forms
                 .chain(isolation)
-                .chain(self.for_sql_life(life).nemesis.into_iter().map(Need::Fault))
+                .chain(
+                    self.for_sql_test_case(test_case)
+                        .nemesis
+                        .into_iter()
+                        .map(Need::Fault),
+                )
                 .collect(),
             shrank: match shrinking {
                 Shrinking::Done => Shrank::Fully,

@@ -5,7 +5,7 @@ use partita_generator::settings::{Settings, Value};
 use partita_nemesis::fault;
 
 use super::{Plan, RunRequest, Step, failpoints};
-use crate::verdict::groups::need::Need;
+use crate::verdict::groups::trigger::Need;
 
 /// The setting by which a fault does without the strict disks that it usually needs.
 const RULES: &str = "rules";
@@ -19,13 +19,16 @@ fn is_strict(name: &str, settings: &Settings) -> bool {
 impl Plan {
     /// Whether its disks must promise only what POSIX does.
     pub(crate) fn has_strict_disks(&self) -> bool {
-        let in_lives = match &self.steps {
+        let in_test_cases = match &self.steps {
             Some(steps) => steps
                 .iter()
                 .any(|step| matches!(step, Step::Fault(it) if is_strict(&it.fault, &it.settings))),
-            None => self.life_faults().iter().any(|it| it.facts().needs_strict_disks),
+            None => self
+                .test_case_faults()
+                .iter()
+                .any(|it| it.facts().needs_strict_disks),
         };
-        in_lives || self.planned().any(|(_, it)| is_strict(&it.fault, &it.settings))
+        in_test_cases || self.planned().any(|(_, it)| is_strict(&it.fault, &it.settings))
     }
 }
 
@@ -54,7 +57,7 @@ impl RunRequest {
                 Some(Need::Fault(milder)) if variation == 0 => *name = milder,
                 _ => rules = Some((RULES, Value::Text(EXT4.into()))),
             }
-            // In a life, the lowest bits of a seed choose the restart that follows.
+            // In a test case, the lowest bits of a seed choose the restart that follows.
             *seed ^= variation.saturating_sub(1) << 8;
             let others = settings.iter().filter(|(name, _)| *name != RULES);
             *settings = others

@@ -22,8 +22,8 @@ const OPERATIONS_PER_KEY: usize = 150;
 const ELEMENTS: usize = 10;
 /// The default of `--max-writes-per-key`.
 const WRITES_PER_KEY: u32 = 64;
-/// The most keys of a space in a life. One with thousands is drawn only if its values are small.
-const KEYS_IN_A_LIFE: usize = 340;
+/// The most keys of a space in a test case. One with thousands is drawn only if its values are small.
+const KEYS_IN_A_TEST_CASE: usize = 340;
 /// How many values a poll may return when it catches up, or a scan of all that several clients have written.
 const POLLED: usize = 2048;
 
@@ -112,10 +112,10 @@ impl Plan {
             _ if workload.name() == "g-set" => Err("its one set would outgrow any answer"),
             name if !self.target.has_keys(name) => Err("the target has no second object to try them on"),
             "register" | "write-once-register" | "multi-register" => Ok(1),
-            "set" if workload.functions().contains(&"remove") && !self.has_lives() => Ok(ELEMENTS),
+            "set" if workload.functions().contains(&"remove") && !self.has_test_cases() => Ok(ELEMENTS),
             "list" | "set" | "queue" => Ok(OPERATIONS_PER_KEY),
             "multi-list" => Ok(writes),
-            "ordered-map" if self.has_lives() => Ok(KEYS_IN_A_LIFE),
+            "ordered-map" if self.has_test_cases() => Ok(KEYS_IN_A_TEST_CASE),
             "log" | "ordered-map" => Ok(POLLED),
             "mvcc" if facts.takes_padded_values => Ok(POLLED),
             "mvcc" => Err("a trial of them would show in the revisions that are checked"),

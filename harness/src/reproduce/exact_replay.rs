@@ -88,10 +88,10 @@ pub(crate) fn run_in_real_time(
         let mut request = RunRequest {
             virtual_time: false,
             requests: None,
-            // It has the life that went wrong, and the faults that were guided.
+            // It has the test case that went wrong, and the faults that were guided.
             ..Plan::of_run(run, plan.target_as_named())?.to_request()
         };
-        request.single_out_failed_life();
+        request.single_out_failed_test_case();
         // Real time sees no messages, so such a fault hits all that are under way when it is due.
         for fault in &mut request.faults {
             if partita_nemesis::event::Event::of(&fault.settings).is_some_and(|it| it.is_message()) {

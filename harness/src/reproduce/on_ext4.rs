@@ -47,7 +47,7 @@ fn try_it(run: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<String>
     let (folder, began, mut runs, mut passes) = (run.join(FOLDER), Instant::now(), 0, 0);
     while runs < RUNS_MIN || runs < RUNS_MAX && began.elapsed() < TIME {
         let mut request = plan.to_request();
-        request.single_out_failed_life();
+        request.single_out_failed_test_case();
         request.put_on_ext4(runs);
         let plan = Plan::of(request)?;
         ensure!(

@@ -1,4 +1,4 @@
-//! Which options each start of a life has. The n-th start takes the n-th value of a variable that changes.
+//! Which options each start of a test case has. The n-th start takes the n-th value of a variable that changes.
 
 use partita_nemesis::fault::Failpoint;
 
@@ -38,7 +38,7 @@ pub(super) fn remaining(steps: &[Step], heir: Heir, left: impl Fn(usize) -> usiz
     starts
 }
 
-/// The variables of a life that has only these of the starts.
+/// The variables of a test case that has only these of the starts.
 pub(super) fn variables_of(given: &[String], starts: &[usize]) -> Vec<String> {
     let all = by_name(given);
     let Some(period @ 2..) = all.values().map(Vec::len).max() else {

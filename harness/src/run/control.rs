@@ -16,7 +16,7 @@ use super::clients::{CALLS, Calls};
 use super::subprocess;
 use crate::os::files;
 use crate::plan::{Load, OnViolation, Plan};
-use crate::verdict::groups::need::{Need, STOP, with_milder};
+use crate::verdict::groups::trigger::{Need, STOP, with_milder};
 use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, Doubt};
 
@@ -111,7 +111,7 @@ fn is_of_data(check: CheckKind) -> bool {
     check.is_of_history() || check == CheckKind::Replicas
 }
 
-/// Lives have one client anyway, and SQL has known answers of its own.
+/// Test cases have one client anyway, and SQL has known answers of its own.
 fn applies(plan: &Plan) -> bool {
     partita_targets::is_definition(plan.target_as_named())
         && plan.placement.is_local()
@@ -140,7 +140,7 @@ pub(crate) fn explain(
     if !is_wanted(plan, checks) {
         return None;
     }
-    let had = with_milder(&plan.needs());
+    let had = with_milder(&plan.widest_trigger());
     trials(plan)
         .filter(|it| {
             it.fault

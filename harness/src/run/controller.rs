@@ -25,7 +25,7 @@ pub(crate) fn main(directory: PathBuf, is_impatient: bool, quiet: bool) -> Resul
         run.surroundings(),
         seen,
         test.zero,
-        run.clock.failed_life(),
+        run.clock.failed_test_case(),
     )?)
 }
 

@@ -3,7 +3,7 @@
 //! | folder | its part of a run |
 //! |---|---|
 //! | [`cluster`] | starts the nodes, or attaches to them, and polls their status |
-//! | [`load`] | performs operations and injects faults: with [`clients`] and a schedule, or in lives |
+//! | [`load`] | performs operations and injects faults: with [`clients`] and a schedule, or in test cases |
 //! | [`recovery`] | heals all faults, waits for the cluster to serve, and reads everything once more |
 //! | [`observe`] | records what is seen meanwhile |
 //! | [`watchers`] | follow the history, the assertions and the invariants, so that a run can stop at its first violation |

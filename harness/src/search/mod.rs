@@ -2,7 +2,7 @@
 //!
 //! The [`driver`] runs the tries of every search, and the [`tally`] makes a verdict of them. Searches differ in what a try is:
 //!
-//! - [`hunt`]: an episode of real processes, with a schedule of its own.
+//! - [`hunt`]: a run of real processes, with a schedule of its own.
 //! - [`node_search`]: a seed in virtual time, for nodes that speak Maelstrom's protocol.
 //! - [`seed_sweep`]: a simulated seed of one of our own protocols.
 //! - [`calibrate`]: a trial of a deliberate bug in our own servers.

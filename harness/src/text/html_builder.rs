@@ -84,7 +84,7 @@ pub(crate) fn page(title: &str, body: &Html) -> String {
     )
 }
 
-/// The top of the page of a hunt or a night.
+/// The top of the page of a hunt or a matrix run.
 pub(crate) fn banner(verdict: Verdict, reason: &str) -> Html {
     html!(
         "<div class=\"head plain {}\"><h1>{}</h1>\n<p class=\"reason\">{}</div>\n",

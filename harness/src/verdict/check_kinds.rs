@@ -94,7 +94,7 @@ pub(crate) enum CheckKind {
     Messages,
     MedianLatency,
     StableLatency,
-    /// The store was right on the crash states of its lives.
+    /// The store was right on the crash states of its test cases.
     CrashStates,
     /// The faults of disks had files to hit.
     Disks,

@@ -5,7 +5,7 @@ use std::fs;
 
 use partita_generator::random;
 use partita_target::keys;
-use partita_workloads::ordered_map::life::{Offer, Step, draw};
+use partita_workloads::ordered_map::test_case::{Offer, Step, draw};
 use serde_json::json as object;
 use tempfile::TempDir;
 

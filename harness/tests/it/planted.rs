@@ -74,7 +74,7 @@ fn the_table_and_the_stores_have_the_same_bugs() {
 #[test]
 fn each_theme_has_a_bug_and_all_that_a_bug_justifies_exists() {
     let code = SEARCH.map(|folder| text_below(&root().join(folder))).concat();
-    let themes = partita_generator::hunt::themes::names().filter(|it| !WITHOUT_PLANTED_BUG.contains(it));
+    let themes = partita_generator::hunt::strategies::names().filter(|it| !WITHOUT_PLANTED_BUG.contains(it));
     let themes = BTreeSet::from_iter(themes.map(str::to_owned));
 
     let bugs = bugs();

@@ -6,7 +6,6 @@ pub mod diagnostics;
 #[doc(hidden)]
 pub mod hits;
 mod link_faults;
-mod lives;
 mod milestones;
 mod node_names;
 mod node_setup;
@@ -14,6 +13,7 @@ mod restarts;
 mod slow_exits;
 mod stdio_cluster;
 mod supervisor_channel;
+mod test_cases;
 mod through_agents;
 mod twin;
 mod virtual_cluster;
@@ -133,7 +133,7 @@ pub struct Cluster {
     /// How many faults were healed.
     pub(crate) healings: AtomicU64,
     crash_points: Mutex<crate::crash_points::Search>,
-    tempo: Mutex<lives::Tempo>,
+    tempo: Mutex<test_cases::Tempo>,
     relay: stdio_cluster::RelaySlot,
     /// In virtual time, it runs the nodes.
     supervisor: Option<Arc<Mutex<Supervisor>>>,
@@ -233,7 +233,7 @@ impl Cluster {
             breakpoint_gap: Mutex::default(),
             healings: AtomicU64::new(0),
             crash_points: Mutex::default(),
-            tempo: Mutex::new(lives::Tempo::USUAL),
+            tempo: Mutex::new(test_cases::Tempo::USUAL),
             relay: stdio_cluster::RelaySlot::default(),
             supervisor: None,
             twins: twin::Twins::new(sandbox),

@@ -1,11 +1,11 @@
 //! The contexts in which a crash point was visited, such as during a batch, at a write of 8 KiB, or with compression.
 //!
-//! A hunt passes them on to each episode, and a point can have a thousand. So they are a set of hashes. If two collide, the second
+//! A hunt passes them on to each run, and a point can have a thousand. So they are a set of hashes. If two collide, the second
 //! is only less urgent than it should be.
 
 use serde::{Deserialize, Serialize};
 
-use super::{LIFE, Search};
+use super::{Search, TEST_CASE};
 use crate::disk::RecordedCall;
 
 const WORDS: usize = 32;
@@ -59,10 +59,10 @@ impl TryFrom<String> for Contexts {
 }
 
 impl Search {
-    /// A life has made so many calls like this one.
+    /// A test case has made so many calls like this one.
     pub fn saw(&mut self, call: &RecordedCall, count: u64) {
         self.update(&call.point, |it| {
-            *it.seen.entry(LIFE.into()).or_default() += count
+            *it.seen.entry(TEST_CASE.into()).or_default() += count
         });
     }
 

@@ -11,14 +11,14 @@
 //! 3. The fault (`fault/disk_call_trigger.rs`) strikes while the call is held. What was seen and visited is added to the counts, and
 //!    the restart is searched in the same way.
 //!
-//! Lives choose among the calls of a recording instead, by the `contexts.rs` that each point still lacks. For a fault of a life
-//! that waits for any crash point, `in_lives.rs` takes the place of the first step.
+//! Test cases choose among the calls of a recording instead, by the `contexts.rs` that each point still lacks. For a fault of a test case
+//! that waits for any crash point, `in_test_cases.rs` takes the place of the first step.
 //!
-//! A hunt adds up the counts of its episodes, so each goes on where those before it ended.
+//! A hunt adds up the counts of its runs, so each goes on where those before it ended.
 
 pub(crate) mod candidates;
 mod contexts;
-pub(crate) mod in_lives;
+pub(crate) mod in_test_cases;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -36,8 +36,8 @@ pub(crate) const LOAD: &str = "load";
 /// The activity of a node that recovers from a crash.
 pub(crate) const RESTART: &str = "restart";
 
-/// The activity of a node during a life, which may be anything from a call to a clean close.
-pub(crate) const LIFE: &str = "life";
+/// The activity of a node during a test case, which may be anything from a call to a clean close.
+pub(crate) const TEST_CASE: &str = "life";
 
 /// The crash points that were seen.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use partita_history::printable;
 
 use crate::cluster::Cluster;
 use crate::crash_points::candidates::{Wait, choose};
-use crate::crash_points::{LIFE, in_lives};
+use crate::crash_points::{TEST_CASE, in_test_cases};
 use crate::disk::{
     Awaited, Candidates, ChosenCall, CrashPoint, FilePattern, Files, Progress, Reached, file_kind,
 };
@@ -107,8 +107,8 @@ impl<'a> Armed<'a> {
         rng: &mut Random,
     ) -> Armed<'a> {
         let (candidates, preferred) = match wait.activity {
-            LIFE => (
-                in_lives::choose(&cluster.crash_points().all, wait, rng),
+            TEST_CASE => (
+                in_test_cases::choose(&cluster.crash_points().all, wait, rng),
                 Vec::new(),
             ),
             _ => choose(&cluster.crash_points().all, wait, rng),

@@ -39,7 +39,7 @@ pub(crate) struct Evidence {
 
 /// Collects the evidence for an anomaly.
 pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
-    // The time of an SQL life is only that at which it was recorded.
+    // The time of an SQL test case is only that at which it was recorded.
     let is_sql = run
         .summary
         .checks

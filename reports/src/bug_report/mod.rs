@@ -54,7 +54,7 @@ pub struct Schedule {
     pub is_shrunk: bool,
     /// Its nodes and its load, in words.
     pub load: String,
-    /// Each of its faults, or each step of its life, in words.
+    /// Each of its faults, or each step of its test case, in words.
     pub faults: Vec<String>,
 }
 

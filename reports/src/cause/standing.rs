@@ -38,7 +38,7 @@ pub(crate) fn cause(run: &Report<'_>) -> Option<String> {
 
 /// What stands below the headline of a violation: the state of the nodes, and what is known of the cause.
 pub(crate) fn standing(run: &Report<'_>) -> Option<String> {
-    // The script of an SQL life says whether it has a crash.
+    // The script of an SQL test case says whether it has a crash.
     let is_sql = run
         .main_check()
         .is_some_and(|it| partita_checker::Model::is_sql(&it.model));
@@ -78,7 +78,7 @@ fn proof(run: &Report<'_>) -> Option<String> {
             "Without {which}, the same plan passed in {bound}{runs}.{others}"
         ));
     }
-    // A life may record a crash only as a restart.
+    // A test case may record a crash only as a restart.
     let has_faults = all > 0 || run.history.operations().any(|it| it.f == RESTART);
     let text = match (has_faults, &run.clues.shrunk) {
         (true, Some(folder)) => {

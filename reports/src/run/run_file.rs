@@ -27,7 +27,7 @@ pub enum RunFile {
     Circumstances,
     /// The moment at which a run stopped at its first violation.
     Violation,
-    Lives,
+    TestCases,
     Verdict,
     Findings,
     Liveness,
@@ -55,7 +55,7 @@ impl RunFile {
             RunFile::Evidence => "evidence.json",
             RunFile::Circumstances => "circumstances.json",
             RunFile::Violation => "violation.json",
-            RunFile::Lives => "lives.json",
+            RunFile::TestCases => "lives.json",
             RunFile::Verdict => "verdict.json",
             RunFile::Findings => "findings.json",
             RunFile::Liveness => "liveness.json",

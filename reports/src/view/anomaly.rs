@@ -74,7 +74,7 @@ pub(super) struct Drawing {
     /// For revisions and watches: the same along the store's revisions.
     #[serde(skip_serializing_if = "Option::is_none")]
     revisions: Option<RevisionChart>,
-    /// For a life of SQL transactions: what is drawn in place of the operations.
+    /// For a test case of SQL transactions: what is drawn in place of the operations.
     #[serde(skip_serializing_if = "Option::is_none")]
     sessions: Option<partita_checker::findings::SqlLife>,
     partials: Vec<Attempt>,
@@ -215,7 +215,7 @@ fn draw(run: &Report<'_>, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -
         revisions: run
             .findings(check)
             .and_then(|it| revision_chart::chart(history, it.watches.as_ref()?, anomaly)),
-        sessions: run.sql_life(check, anomaly).cloned(),
+        sessions: run.sql_test_case(check, anomaly).cloned(),
         partials: Vec::from_iter(attempts.map(|partial| attempt(partial, &drawn_ids))),
         core_left_out: named.len() - core.len(),
         left_out,

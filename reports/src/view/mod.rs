@@ -73,7 +73,7 @@ pub(crate) struct Page<'a> {
     shrunk: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     picture: Option<Picture>,
-    /// Those of a shrunk life, one on each line.
+    /// Those of a shrunk test case, one on each line.
     #[serde(skip_serializing_if = "Option::is_none")]
     steps: Option<&'a String>,
     /// Further reasons for a verdict other than valid.

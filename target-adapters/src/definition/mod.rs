@@ -128,7 +128,7 @@ pub(crate) fn target(path: &Path, variant: Option<&str>) -> Result<&'static Defi
     }
     let text = std::fs::read_to_string(&key.0).map_err(cannot)?;
     let definition = parse::read(&key.0, &text, variant)?;
-    // A value that makes it invalid must not wait for the episode that draws it.
+    // A value that makes it invalid must not wait for the run that draws it.
     for variable in &definition.variables {
         for value in &variable.values[1..] {
             let chosen = BTreeMap::from([(variable.name.clone(), value.clone())]);

@@ -7,7 +7,7 @@
 //! - [`tracks`]: schedules that the user has written.
 //!
 //! All other schedules of real runs are drawn here too, for the harness alone: `flip_flop` as Jepsen does, `guided_faults` while a
-//! run goes on, and `hunt` for each episode. `failpoints` aims faults at crash points. `possible_fault` is what
+//! run goes on, and `hunt` for each run. `failpoints` aims faults at crash points. `possible_fault` is what
 //! `hunt` and `failpoints` know about a fault. A `milestone` is a moment that a fault waits for.
 
 mod deprecated;

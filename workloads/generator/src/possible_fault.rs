@@ -22,13 +22,13 @@ pub enum FaultRole {
     Cut,
     /// It is a basic way to take a node out of service. Hunts have a track for such faults.
     Outage,
-    /// It takes a node away and does nothing else, so themes use it to depose a leader.
+    /// It takes a node away and does nothing else, so strategies use it to depose a leader.
     PlainAbsence,
     /// It asks the leader to hand over, which deposes it without an outage.
     Handover,
     /// It is over at once, so a storm can repeat it several times a second.
     Storm,
-    /// It only makes things take longer, so a little of it can be in force for a whole episode.
+    /// It only makes things take longer, so a little of it can be in force for a whole run.
     Slowdown,
     /// It changes the order in which the threads of a node run.
     ThreadStall,

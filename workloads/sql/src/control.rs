@@ -1,4 +1,4 @@
-//! Statements with known answers, from one session. Lives are judged by replaying them on the same server, which can't show what
+//! Statements with known answers, from one session. Test cases are judged by replaying them on the same server, which can't show what
 //! is also wrong alone.
 
 use crate::Failure;
@@ -16,7 +16,7 @@ const ROWS: [&str; 2] = ["1, 1, 1, 1", "2, 2, 2, 2"];
 /// What a control has found wrong, in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WrongAlone {
-    /// Rows don't come back as they were written, so no life can be judged.
+    /// Rows don't come back as they were written, so no test case can be judged.
     Rows(String),
     /// A transaction has the wrong effect.
     Transaction(String),

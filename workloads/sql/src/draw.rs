@@ -1,12 +1,12 @@
-//! Draws schemas and lives.
+//! Draws schemas and test cases.
 //!
-//! Lives come in *families*, which share their rows and a few transactions, and so most of their replays. A family has few forms
+//! Test cases come in *families*, which share their rows and a few transactions, and so most of their replays. A family has few forms
 //! and few keys, because a bug usually needs the same two or three forms to meet on one row.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use partita_sql_checker::{Kind, Life, SESSIONS, State, Step};
+use partita_sql_checker::{Kind, SESSIONS, State, Step, TestCase};
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand_chacha::ChaCha8Rng;
@@ -15,14 +15,14 @@ use crate::forms::{Form, Forms, Part};
 use crate::spell::{ASSIGNMENTS, Filling, bare};
 
 const TRANSACTIONS: usize = 5;
-/// How often a family is drawn from. Draws that repeat a life, or in which nothing overlaps, are skipped.
+/// How often a family is drawn from. Draws that repeat a test case, or in which nothing overlaps, are skipped.
 const DRAWS: usize = 80;
 
 fn pick<T: Copy>(rng: &mut ChaCha8Rng, items: &[T]) -> T {
     items[rng.random_range(0..items.len())]
 }
 
-pub(crate) fn schema(forms: &Forms, rng: &mut ChaCha8Rng) -> Life {
+pub(crate) fn schema(forms: &Forms, rng: &mut ChaCha8Rng) -> TestCase {
     let tables = pick(rng, &[1, 1, 1, 2]);
     let mut names = Vec::new();
     // There is at most one foreign key: the order in which two would act is not defined.
@@ -91,7 +91,7 @@ fn filling(rng: &mut ChaCha8Rng, tables: usize, keys: u8, columns: &[&'static st
 
 #[derive(Default)]
 pub(crate) struct Family {
-    start: Life,
+    start: TestCase,
     transactions: Vec<Vec<Step>>,
     /// What each statement was spelled from.
     pub(crate) fillings: BTreeMap<Arc<str>, Filling>,
@@ -100,7 +100,7 @@ pub(crate) struct Family {
 }
 
 impl Family {
-    pub(crate) fn new(forms: &Forms, schema: &Life, rng: &mut ChaCha8Rng) -> Self {
+    pub(crate) fn new(forms: &Forms, schema: &TestCase, rng: &mut ChaCha8Rng) -> Self {
         let (tables, keys) = (schema.rows.len(), pick(rng, &[2, 2, 2, 3, 3, 4]));
         let mut some = |part, first, counts: &[usize]| -> Vec<&Form> {
             let fitting: Vec<_> = forms
@@ -140,7 +140,7 @@ impl Family {
         }
         let columns = [(); 3].map(|()| pick(rng, &columns));
 
-        let start = Life {
+        let start = TestCase {
             rows: rows(rng, tables, keys),
             ..schema.clone()
         };
@@ -196,13 +196,13 @@ impl Family {
         family
     }
 
-    /// A life that the family has not had yet. On a cluster, `writable` says which sessions can write.
+    /// A test case that the family has not had yet. On a cluster, `writable` says which sessions can write.
     pub(crate) fn next(
         &mut self,
         rng: &mut ChaCha8Rng,
         writable: Option<[bool; SESSIONS]>,
         crash: bool,
-    ) -> Option<Life> {
+    ) -> Option<TestCase> {
         loop {
             self.draws_left = self.draws_left.checked_sub(1)?;
             let count = match rng.random_range(0..100) {
@@ -233,7 +233,7 @@ impl Family {
             let mut order: Vec<_> = (0..count)
                 .flat_map(|who| moves[who].clone().map(move |_| who))
                 .collect();
-            // The first always moves first, so that a life doesn't come again with its sessions swapped.
+            // The first always moves first, so that a test case doesn't come again with its sessions swapped.
             order[1..].shuffle(rng);
             let overlaps = order.chunk_by(|a, b| a == b).count() > count;
             if !overlaps
@@ -250,7 +250,7 @@ impl Family {
                     sessions[who..].sort_by_key(|&session| writable[session] != writes);
                 }
             }
-            let mut life = Life {
+            let mut test_case = TestCase {
                 crash,
                 ..self.start.clone()
             };
@@ -260,16 +260,16 @@ impl Family {
                     match step.kind {
                         Kind::Commit if crash && rng.random_bool(0.3) => {}
                         Kind::Commit if rng.random_bool(0.04) => {
-                            life.steps.push(bare(session, Kind::Rollback, "ROLLBACK"))
+                            test_case.steps.push(bare(session, Kind::Rollback, "ROLLBACK"))
                         }
-                        _ => life.steps.push(Step {
+                        _ => test_case.steps.push(Step {
                             session,
                             ..step.clone()
                         }),
                     }
                 }
             }
-            return Some(life);
+            return Some(test_case);
         }
     }
 }

@@ -92,7 +92,8 @@ struct File {
     begin: Option<String>,
     lanes: Option<usize>,
     patience_ms: Option<u32>,
-    lives_per_schema: Option<usize>,
+    #[serde(rename = "lives_per_schema")]
+    test_cases_per_schema: Option<usize>,
     cluster: Option<bool>,
     tuning: Option<Vec<String>>,
     hurry: Option<Vec<String>>,
@@ -119,7 +120,7 @@ pub struct Forms {
     pub(crate) isolation: String,
     pub(crate) begin: String,
     pub(crate) patience_ms: u32,
-    pub(crate) lives_per_schema: usize,
+    pub(crate) test_cases_per_schema: usize,
     pub(crate) cluster: bool,
     /// Whether the server has refused an `INSERT` of several rows.
     pub(crate) inserts_singly: bool,
@@ -195,11 +196,11 @@ impl Forms {
         set(&mut self.begin, file.begin);
         set(&mut self.lanes, file.lanes);
         set(&mut self.patience_ms, file.patience_ms);
-        set(&mut self.lives_per_schema, file.lives_per_schema);
+        set(&mut self.test_cases_per_schema, file.test_cases_per_schema);
         set(&mut self.cluster, file.cluster);
         set(&mut self.tuning, file.tuning);
         set(&mut self.hurry, file.hurry);
-        if !(1..=64).contains(&self.lanes) || self.lives_per_schema == 0 {
+        if !(1..=64).contains(&self.lanes) || self.test_cases_per_schema == 0 {
             return Err("`lanes` must be from 1 to 64, and `lives_per_schema` at least 1".into());
         }
         self.settings.extend(file.settings);
@@ -240,7 +241,7 @@ impl Forms {
         self.all.iter().filter(move |form| form.part == part)
     }
 
-    /// The simplest table or condition. Lives don't name it, since they can't do without one.
+    /// The simplest table or condition. Test cases don't name it, since they can't do without one.
     pub(crate) fn plain(&self, part: Part) -> &Form {
         self.of(part)
             .find(|form| form.fits(1, &[]))

@@ -1,4 +1,4 @@
-//! Sends the steps of a life in their order. One that takes long stays pending, and the other sessions go on.
+//! Sends the steps of a test case in their order. One that takes long stays pending, and the other sessions go on.
 //!
 //! The verdict does not depend on that order, so it does no harm to take a slow statement for one that waits for a lock.
 
@@ -15,14 +15,14 @@ use crate::server::{Server, answers};
 use crate::spell::bare;
 use crate::{Failure, Later, Session};
 
-/// How a life is sent.
+/// How a test case is sent.
 #[derive(Clone, Copy)]
 pub(crate) struct Pace {
     /// Neighbouring steps of a session go in one request.
     pub(crate) batches: bool,
     /// So does a commit. Then an error of unknown meaning leaves its outcome open.
     pub(crate) batches_commits: bool,
-    /// The life ends when errors have left only one transaction.
+    /// The test case ends when errors have left only one transaction.
     pub(crate) gives_up: bool,
     /// The crash does not wait for the answer to the last step.
     pub(crate) crashes_early: bool,
@@ -62,13 +62,13 @@ struct Player<'a> {
     unharmed: usize,
 }
 
-/// Plays the record's life on tables that hold its rows. The record gets the steps as they were sent, and their answers.
+/// Plays the record's test case on tables that hold its rows. The record gets the steps as they were sent, and their answers.
 pub(crate) async fn interleave(server: &mut Server, record: &mut Record, pace: Pace) -> Result<(), Failure> {
-    let (host, crash) = (server.host.clone(), record.life.crash);
+    let (host, crash) = (server.host.clone(), record.test_case.crash);
     let patience =
         (Duration::from_millis(server.forms.patience_ms.into()) + server.latency * 3) * pace.patience;
     server.rows = None;
-    let unsent = std::mem::take(&mut record.life.steps);
+    let unsent = std::mem::take(&mut record.test_case.steps);
     let unharmed = unsent.iter().filter(|step| step.kind == Kind::Begin).count();
     let mut player = Player {
         server,
@@ -138,7 +138,7 @@ impl Player<'_> {
         let to = from + self.unsent[from + 1..].iter().take_while(joins).count();
         let last = self.unsent[to].kind;
         self.open[session] = true;
-        let sent = &mut self.record.life.steps;
+        let sent = &mut self.record.test_case.steps;
         let first = sent.len();
         sent.extend(self.unsent.drain(from..=to));
         self.record.answers.resize(sent.len(), Answer::Unknown);
@@ -191,7 +191,7 @@ impl Player<'_> {
         if last < latest {
             self.record.waits.extend(steps.clone().map(|step| (step, latest)));
         }
-        let kind = self.record.life.steps[last].kind;
+        let kind = self.record.test_case.steps[last].kind;
         let count = steps.len() + if reads { self.server.reads().len() } else { 0 };
         match answers(reply, count, &self.server.prefix) {
             Ok(mut answers) => {

@@ -1,8 +1,8 @@
-//! A lane plays one life after another on tables of its own.
+//! A lane plays one test case after another on tables of its own.
 
 use std::sync::Arc;
 
-use partita_sql_checker::{Kind, Level, Life, Record, SESSIONS, Verdict, judge};
+use partita_sql_checker::{Kind, Level, Record, SESSIONS, TestCase, Verdict, judge};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -18,9 +18,9 @@ use crate::{Failure, Host, Later};
 /// What a lane is to do.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The level that lives must satisfy.
+    /// The level that test cases must satisfy.
     pub level: Level,
-    /// Decides which lives are drawn.
+    /// Decides which test cases are drawn.
     pub seed: u64,
     /// How the names of its tables begin. No other table's name may begin with it and `_`.
     pub prefix: String,
@@ -28,7 +28,7 @@ pub struct Options {
     pub cluster: bool,
 }
 
-/// A life that was played.
+/// A test case that was played.
 #[derive(Clone, Debug)]
 pub struct Played {
     /// What happened.
@@ -45,10 +45,10 @@ pub struct Lane {
     pub(crate) level: Level,
     pub(crate) family: Family,
     rng: ChaCha8Rng,
-    schema: Life,
-    lives_left: usize,
+    schema: TestCase,
+    test_cases_left: usize,
     replays: Replays,
-    /// Whether no error of unknown meaning has ended a life so far.
+    /// Whether no error of unknown meaning has ended a test case so far.
     knows_errors: bool,
 }
 
@@ -61,8 +61,8 @@ impl Lane {
             level: options.level,
             family: Family::default(),
             rng: ChaCha8Rng::seed_from_u64(options.seed),
-            schema: Life::default(),
-            lives_left: 0,
+            schema: TestCase::default(),
+            test_cases_left: 0,
             replays: Replays::default(),
             knows_errors: true,
         }
@@ -92,10 +92,10 @@ impl Lane {
         &self.server.forms
     }
 
-    /// Draws a life, plays it and judges it. An error means that no life began.
+    /// Draws a test case, plays it and judges it. An error means that no test case began.
     pub fn next(&mut self, crash: bool) -> Later<'_, Result<Played, Failure>> {
         Box::pin(async move {
-            let life = self.draw(crash).await.inspect_err(|_| self.server.abandon())?;
+            let test_case = self.draw(crash).await.inspect_err(|_| self.server.abandon())?;
             let pace = Pace {
                 batches: !crash,
                 batches_commits: !crash && self.knows_errors && !self.server.forms.cluster,
@@ -104,29 +104,29 @@ impl Lane {
                 crashes_early: self.rng.random_bool(0.5),
                 patience: if crash { 5 } else { 1 },
             };
-            self.perform(life, pace, true).await
+            self.perform(test_case, pace, true).await
         })
     }
 
-    /// Plays a given life on new tables, a statement at a time.
-    pub fn play(&mut self, life: &Life) -> Later<'_, Result<Played, Failure>> {
-        let mut life = life.clone();
+    /// Plays a given test case on new tables, a statement at a time.
+    pub fn play(&mut self, test_case: &TestCase) -> Later<'_, Result<Played, Failure>> {
+        let mut test_case = test_case.clone();
         Box::pin(async move {
-            life.validate().map_err(Failure::Error)?;
+            test_case.validate().map_err(Failure::Error)?;
             self.server
-                .connect(life.crash)
+                .connect(test_case.crash)
                 .await
                 .inspect_err(|_| self.server.abandon())?;
             (self.server.schema, self.replays) = (None, Replays::default());
-            let mut ready = self.set_up(&life).await;
-            // No probe comes before a stored life.
+            let mut ready = self.set_up(&test_case).await;
+            // No probe comes before a stored test case.
             if matches!(ready, Err(Failure::Error(_))) && try_set_up(&mut self.server).await.is_ok() {
-                ready = self.set_up(&life).await;
+                ready = self.set_up(&test_case).await;
             }
             ready.inspect_err(|_| self.server.abandon())?;
             // A person may have written the rows in another order or spelling than the server's.
-            life.rows = self.server.read().await.inspect_err(|_| self.server.abandon())?;
-            self.perform(life, Pace::single(25), true).await
+            test_case.rows = self.server.read().await.inspect_err(|_| self.server.abandon())?;
+            self.perform(test_case, Pace::single(25), true).await
         })
     }
 
@@ -135,25 +135,25 @@ impl Lane {
         Box::pin(self.server.close())
     }
 
-    async fn draw(&mut self, crash: bool) -> Result<Life, Failure> {
+    async fn draw(&mut self, crash: bool) -> Result<TestCase, Failure> {
         self.server.connect(crash).await?;
         let mut refusals = 0;
-        while self.lives_left == 0 {
+        while self.test_cases_left == 0 {
             self.schema = draw::schema(&self.server.forms, &mut self.rng);
             (self.family, self.server.schema) = (Family::default(), None);
             match self.server.make_tables(&self.schema).await {
-                Ok(()) => self.lives_left = self.server.forms.lives_per_schema,
+                Ok(()) => self.test_cases_left = self.server.forms.test_cases_per_schema,
                 // Forms that work alone may not go together, as partitions and a second unique key.
                 Err(Failure::Error(_)) if refusals < 20 => refusals += 1,
                 Err(failure) => return Err(failure),
             }
         }
         // A crash needs new tables anyway.
-        self.lives_left = if crash { 0 } else { self.lives_left - 1 };
+        self.test_cases_left = if crash { 0 } else { self.test_cases_left - 1 };
         let writable = self.server.forms.cluster.then_some(self.server.writable);
         loop {
-            if let Some(life) = self.family.next(&mut self.rng, writable, crash) {
-                return Ok(life);
+            if let Some(test_case) = self.family.next(&mut self.rng, writable, crash) {
+                return Ok(test_case);
             }
             self.family = Family::new(&self.server.forms, &self.schema, &mut self.rng);
             self.replays = Replays::default();
@@ -162,11 +162,11 @@ impl Lane {
 
     pub(crate) async fn perform(
         &mut self,
-        life: Life,
+        test_case: TestCase,
         pace: Pace,
         confirms: bool,
     ) -> Result<Played, Failure> {
-        if let Err(failure) = self.set_up(&life).await {
+        if let Err(failure) = self.set_up(&test_case).await {
             // A user's constraint may refuse the family's rows.
             self.family = Family::default();
             match &failure {
@@ -177,7 +177,7 @@ impl Lane {
             }
             return Err(failure);
         }
-        let mut record = Record::new(self.level, life);
+        let mut record = Record::new(self.level, test_case);
         record.cluster = self.server.forms.cluster;
         let verdict = self
             .observe(&mut record, pace, confirms)
@@ -191,21 +191,21 @@ impl Lane {
         Ok(Played { record, verdict })
     }
 
-    async fn set_up(&mut self, life: &Life) -> Result<(), Failure> {
+    async fn set_up(&mut self, test_case: &TestCase) -> Result<(), Failure> {
         let server = &mut self.server;
-        server.connect(life.crash).await?;
-        server.make_tables(life).await?;
-        if let Err(failure) = server.load(&life.rows, false).await {
+        server.connect(test_case.crash).await?;
+        server.make_tables(test_case).await?;
+        if let Err(failure) = server.load(&test_case.rows, false).await {
             if matches!(failure, Failure::Broken(_)) {
                 return Err(failure);
             }
-            // An earlier life may have damaged the tables.
+            // An earlier test case may have damaged the tables.
             server.schema = None;
-            server.make_tables(life).await?;
-            server.load(&life.rows, false).await?;
+            server.make_tables(test_case).await?;
+            server.load(&test_case.rows, false).await?;
         }
         let sessions: Vec<_> = (0..SESSIONS)
-            .filter(|&session| life.steps_of(session).next().is_some())
+            .filter(|&session| test_case.steps_of(session).next().is_some())
             .collect();
         server.catch_up(server.keeper, &sessions).await
     }
@@ -213,12 +213,12 @@ impl Lane {
     async fn observe(&mut self, record: &mut Record, pace: Pace, confirms: bool) -> Result<Verdict, Failure> {
         let server = &mut self.server;
         interleave(server, record, pace).await?;
-        if record.life.crash {
+        if record.test_case.crash {
             read_after_crash(server, record).await?;
         } else {
             for session in record.committed() {
                 if record
-                    .life
+                    .test_case
                     .steps_of(session)
                     .any(|(_, step)| step.kind == Kind::Write)
                 {

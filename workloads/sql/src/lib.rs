@@ -1,9 +1,9 @@
-//! The workload `sql`: draws short lives of SQL transactions, plays them, and shrinks those that fail.
+//! The workload `sql`: draws short test cases of SQL transactions, plays them, and shrinks those that fail.
 //!
 //! **This crate is internal to Partita.** It promises nothing, and may change in any release.
 //!
-//! `forms` reads what a dialect can say, `spell` fills a form in, and `draw` makes lives of forms. A `lane` keeps its tables on a
-//! `server`, where it can `probe` the forms, `interleave` a life, `replay` its transactions and `shrink` it. Connections, time and
+//! `forms` reads what a dialect can say, `spell` fills a form in, and `draw` makes test cases of forms. A `lane` keeps its tables on a
+//! `server`, where it can `probe` the forms, `interleave` a test case, `replay` its transactions and `shrink` it. Connections, time and
 //! crashes come from a [`Host`].
 
 mod control;

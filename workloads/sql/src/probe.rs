@@ -58,7 +58,7 @@ pub(crate) async fn probe(server: &mut Server) -> Result<Vec<Refused>, Failure> 
     Ok(refused)
 }
 
-/// Finds out how to give a life its first rows. Otherwise only the lives with the fewest rows might begin, and pass.
+/// Finds out how to give a test case its first rows. Otherwise only the test cases with the fewest rows might begin, and pass.
 pub(crate) async fn try_set_up(server: &mut Server) -> Result<(), Failure> {
     let mut refusal = String::new();
     for singly in [false, true] {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use partita_sql_checker::{Life, Outcome, Progress, Record, Replay, State, Verdict, judge, progress};
+use partita_sql_checker::{Outcome, Progress, Record, Replay, State, TestCase, Verdict, judge, progress};
 
 use crate::Failure;
 use crate::forms::Meaning;
@@ -19,14 +19,15 @@ pub(crate) struct Replays {
 }
 
 /// A session's begin and its lasting steps.
-fn statements(life: &Life, session: Option<usize>) -> Statements {
+fn statements(test_case: &TestCase, session: Option<usize>) -> Statements {
     let steps = session.into_iter().flat_map(|session| {
-        life.steps_of(session)
+        test_case
+            .steps_of(session)
             .map(|(at, _)| at)
             .take(1)
-            .chain(life.lasting(session))
+            .chain(test_case.lasting(session))
     });
-    steps.map(|at| life.steps[at].sql.clone()).collect()
+    steps.map(|at| test_case.steps[at].sql.clone()).collect()
 }
 
 impl Replays {
@@ -36,16 +37,16 @@ impl Replays {
         server: &mut Server,
         record: &mut Record,
     ) -> Result<Verdict, Failure> {
-        if self.schema != record.life.schema {
+        if self.schema != record.test_case.schema {
             *self = Self {
-                schema: record.life.schema.clone(),
+                schema: record.test_case.schema.clone(),
                 ..Self::default()
             };
         }
         for session in record.committed().into_iter().map(Some) {
             let known = self
                 .known
-                .get(&statements(&record.life, session))
+                .get(&statements(&record.test_case, session))
                 .into_iter()
                 .flatten();
             record.replays.extend(known.map(|(on, gave)| Replay {
@@ -57,10 +58,13 @@ impl Replays {
         loop {
             match progress(record) {
                 Progress::Needs(session, on) => {
-                    let known = self.known.entry(statements(&record.life, session)).or_default();
+                    let known = self
+                        .known
+                        .entry(statements(&record.test_case, session))
+                        .or_default();
                     let gave = match known.get(&on) {
                         Some(gave) => gave.clone(),
-                        None => Arc::new(alone(server, &record.life, session, &on, false).await?),
+                        None => Arc::new(alone(server, &record.test_case, session, &on, false).await?),
                     };
                     if !matches!(*gave, Outcome::Failed(_)) {
                         known.insert(on.clone(), gave.clone());
@@ -74,7 +78,7 @@ impl Replays {
                 Progress::NotJudged(_) | Progress::Unexplained => break,
             }
         }
-        // Only the replays that this life's orders ask for stay. The others are on rows of other lives.
+        // Only the replays that this test case's orders ask for stay. The others are on rows of other test cases.
         let all = std::mem::take(&mut record.replays);
         while let Progress::Needs(session, on) = progress(record)
             && let Some(replay) = all
@@ -95,7 +99,7 @@ pub(crate) async fn confirm(server: &mut Server, record: &mut Record) -> Result<
     server.schema = None;
     for Replay { session, on, .. } in record.replays.clone() {
         server.rows = None;
-        let gave = Arc::new(alone(server, &record.life, session, &on, true).await?);
+        let gave = Arc::new(alone(server, &record.test_case, session, &on, true).await?);
         record.replays.push(Replay { session, on, gave });
     }
     Ok(judge(record))
@@ -103,12 +107,12 @@ pub(crate) async fn confirm(server: &mut Server, record: &mut Record) -> Result<
 
 async fn alone(
     server: &mut Server,
-    life: &Life,
+    test_case: &TestCase,
     session: Option<usize>,
     on: &State,
     backwards: bool,
 ) -> Result<Outcome, Failure> {
-    server.make_tables(life).await?;
+    server.make_tables(test_case).await?;
     if server.load(on, backwards).await.is_err() {
         // Only empty tables show that the error is due to these rows.
         if server
@@ -117,7 +121,7 @@ async fn alone(
             .is_err()
         {
             server.schema = None;
-            server.make_tables(life).await?;
+            server.make_tables(test_case).await?;
         }
         match server.load(on, backwards).await {
             Err(Failure::Error(error)) if server.forms.means(&error, Meaning::Constraint) => {
@@ -126,7 +130,7 @@ async fn alone(
             other => other?,
         }
     }
-    let mut sql = statements(life, session);
+    let mut sql = statements(test_case, session);
     if sql.is_empty() {
         return Ok(Outcome::Done(Vec::new(), on.clone()));
     }

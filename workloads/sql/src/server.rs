@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use partita_history::Value;
-use partita_sql_checker::{Answer, Life, Row, SESSIONS, State, with_tables};
+use partita_sql_checker::{Answer, Row, SESSIONS, State, TestCase, with_tables};
 
 use crate::forms::{Forms, Meaning};
 use crate::spell::TABLES;
@@ -26,7 +26,7 @@ pub(crate) struct Server {
     /// Whether the sessions do without the settings that give up durability.
     durable: bool,
     lane_prefix: String,
-    /// How the names of the present tables begin. No name is used twice, so a statement that was given up can't reach a later life.
+    /// How the names of the present tables begin. No name is used twice, so a statement that was given up can't reach a later test case.
     pub(crate) prefix: String,
     generation: u64,
     /// The statements that made the present tables, if those can be used again.
@@ -223,22 +223,22 @@ impl Server {
         dropped?.map_or(Ok(()), Err)
     }
 
-    /// Makes the tables of a life, unless they are there.
-    pub(crate) async fn make_tables(&mut self, life: &Life) -> Result<(), Failure> {
-        if self.schema.as_ref() == Some(&life.schema) {
+    /// Makes the tables of a test case, unless they are there.
+    pub(crate) async fn make_tables(&mut self, test_case: &TestCase) -> Result<(), Failure> {
+        if self.schema.as_ref() == Some(&test_case.schema) {
             return Ok(());
         }
         self.schema = None;
         self.drop_tables().await?;
         self.generation += 1;
         self.prefix = format!("{}_{}_", self.lane_prefix, self.generation);
-        self.tables = life.rows.len();
+        self.tables = test_case.rows.len();
         self.made.extend(
             TABLES[..self.tables]
                 .iter()
                 .map(|table| with_tables(table, &self.prefix)),
         );
-        for sql in &life.schema {
+        for sql in &test_case.schema {
             self.write(sql).await?;
         }
         if self.forms.cluster {
@@ -252,7 +252,7 @@ impl Server {
             self.catch_up(self.keeper, &[0, 1, 2, 3]).await?;
             self.find_writers().await?;
         }
-        self.schema = Some(life.schema.clone());
+        self.schema = Some(test_case.schema.clone());
         self.rows = Some(vec![Vec::new(); self.tables].into());
         Ok(())
     }

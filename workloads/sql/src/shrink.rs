@@ -1,10 +1,10 @@
-//! Shrinks a failing life: fewer steps, rows and tables, and the simplest forms, so that one bug ends in few different lives.
+//! Shrinks a failing test case: fewer steps, rows and tables, and the simplest forms, so that one bug ends in few different test cases.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use partita_sql_checker::{Kind, Level, Life, Record, SESSIONS, Step, Verdict, judge};
+use partita_sql_checker::{Kind, Level, Record, SESSIONS, Step, TestCase, Verdict, judge};
 
 use crate::Later;
 use crate::draw::Family;
@@ -17,8 +17,8 @@ struct Shrinker<'a> {
     lane: &'a mut Lane,
     forms: Forms,
     fillings: BTreeMap<Arc<str>, Filling>,
-    best: Life,
-    tried: Vec<Life>,
+    best: TestCase,
+    tried: Vec<TestCase>,
     /// The anomaly that must stay, if any.
     name: Option<&'static str>,
     /// Whether a candidate must fail on new tables too, which is slow.
@@ -27,7 +27,7 @@ struct Shrinker<'a> {
 }
 
 impl Lane {
-    /// The simplest life that still fails, of those found in about this time. There is none if the violation does not come again.
+    /// The simplest test case that still fails, of those found in about this time. There is none if the violation does not come again.
     pub fn shrink<'a>(&'a mut self, record: &'a Record, limit: Duration) -> Later<'a, Option<Played>> {
         Box::pin(async move {
             let shrunk = shrink(self, record, limit).await;
@@ -46,22 +46,22 @@ async fn shrink(lane: &mut Lane, record: &Record, limit: Duration) -> Option<Pla
     // Below the level that is checked, the kinds of anomalies are what the user wants to see. Else they are faces of one bug.
     let weak = forms.isolation.starts_with("read-")
         || (lane.level == Level::Serializable && forms.isolation != "serializable");
-    let name =
-        Some(violation.anomaly.name()).filter(|name| weak && !name.starts_with("no-") && !record.life.crash);
+    let name = Some(violation.anomaly.name())
+        .filter(|name| weak && !name.starts_with("no-") && !record.test_case.crash);
     let mut shrinker = Shrinker {
         fillings: lane.family.fillings.clone(),
         deadline: lane.server.host.now().saturating_add(limit),
         lane,
         forms,
-        best: Life::default(),
+        best: TestCase::default(),
         tried: Vec::new(),
         name,
         careful: false,
     };
     let mut start = None;
-    for life in real_orders(record) {
-        if shrinker.fails(&life, true).await {
-            start = Some(life);
+    for test_case in real_orders(record) {
+        if shrinker.fails(&test_case, true).await {
+            start = Some(test_case);
             break;
         }
     }
@@ -81,30 +81,30 @@ async fn shrink(lane: &mut Lane, record: &Record, limit: Duration) -> Option<Pla
 }
 
 /// The orders in which the server may have run the steps: as they were sent, or with one that was merely slow put later.
-fn real_orders(record: &Record) -> Vec<Life> {
-    let mut lives = vec![record.life.clone(); 2];
+fn real_orders(record: &Record) -> Vec<TestCase> {
+    let mut test_cases = vec![record.test_case.clone(); 2];
     for &(at, until) in &record.waits {
-        let session = record.life.steps[at].session;
+        let session = record.test_case.steps[at].session;
         for to in at + 1..=until {
-            let life = edited(&record.life, |life| {
-                life.steps[at..=to].sort_by_key(|step| step.session == session)
+            let test_case = edited(&record.test_case, |test_case| {
+                test_case.steps[at..=to].sort_by_key(|step| step.session == session)
             });
-            if !lives.contains(&life) {
-                lives.push(life);
+            if !test_cases.contains(&test_case) {
+                test_cases.push(test_case);
             }
         }
     }
-    lives
+    test_cases
 }
 
-fn edited(life: &Life, edit: impl FnOnce(&mut Life)) -> Life {
-    let mut life = life.clone();
-    edit(&mut life);
-    life
+fn edited(test_case: &TestCase, edit: impl FnOnce(&mut TestCase)) -> TestCase {
+    let mut test_case = test_case.clone();
+    edit(&mut test_case);
+    test_case
 }
 
 impl Shrinker<'_> {
-    /// Takes the first candidate that fails. Each is simpler than the best life, so the rounds end.
+    /// Takes the first candidate that fails. Each is simpler than the best test case, so the rounds end.
     async fn round(&mut self) -> bool {
         let mut shrunk = false;
         for candidates in [Self::fewer_steps, Self::fewer_rows, Self::fewer_turns] {
@@ -125,16 +125,23 @@ impl Shrinker<'_> {
         }
     }
 
-    fn take_first(&mut self, candidates: Vec<Life>) -> Later<'_, bool> {
+    fn take_first(&mut self, candidates: Vec<TestCase>) -> Later<'_, bool> {
         Box::pin(async move {
-            for life in candidates {
-                let harmless = !life.crash && life.steps.iter().all(|step| step.kind != Kind::Write);
-                if harmless || life == self.best || self.tried.contains(&life) || life.validate().is_err() {
+            for test_case in candidates {
+                let harmless =
+                    !test_case.crash && test_case.steps.iter().all(|step| step.kind != Kind::Write);
+                if harmless
+                    || test_case == self.best
+                    || self.tried.contains(&test_case)
+                    || test_case.validate().is_err()
+                {
                     continue;
                 }
-                self.tried.push(life.clone());
-                if self.fails(&life, false).await && (!self.careful || self.fails(&life, true).await) {
-                    self.best = life;
+                self.tried.push(test_case.clone());
+                if self.fails(&test_case, false).await
+                    && (!self.careful || self.fails(&test_case, true).await)
+                {
+                    self.best = test_case;
                     return true;
                 }
             }
@@ -142,7 +149,7 @@ impl Shrinker<'_> {
         })
     }
 
-    async fn fails(&mut self, life: &Life, new_tables: bool) -> bool {
+    async fn fails(&mut self, test_case: &TestCase, new_tables: bool) -> bool {
         let server = &mut self.lane.server;
         if server.host.now() >= self.deadline {
             return false;
@@ -153,10 +160,10 @@ impl Shrinker<'_> {
             server.schema = None;
         }
         let pace = Pace {
-            batches: !life.crash,
+            batches: !test_case.crash,
             ..Pace::single(if new_tables { 10 } else { 2 })
         };
-        match self.lane.perform(life.clone(), pace, new_tables).await {
+        match self.lane.perform(test_case.clone(), pace, new_tables).await {
             Ok(Played {
                 verdict: Verdict::Invalid(violation),
                 ..
@@ -165,19 +172,20 @@ impl Shrinker<'_> {
         }
     }
 
-    fn fewer_steps(&self) -> Vec<Life> {
+    fn fewer_steps(&self) -> Vec<TestCase> {
         let best = &self.best;
-        let mut lives = vec![edited(best, |life| life.crash = false)];
-        lives.extend(
-            (0..SESSIONS)
-                .map(|session| edited(best, |life| life.steps.retain(|step| step.session != session))),
-        );
+        let mut test_cases = vec![edited(best, |test_case| test_case.crash = false)];
+        test_cases.extend((0..SESSIONS).map(|session| {
+            edited(best, |test_case| {
+                test_case.steps.retain(|step| step.session != session)
+            })
+        }));
         for (at, step) in best.steps.iter().enumerate().rev() {
             let undone = best
                 .steps_of(step.session)
                 .any(|(_, step)| step.kind == Kind::Undo);
             if step.kind != Kind::Begin && !step.kind.ends() && !(step.kind == Kind::Savepoint && undone) {
-                lives.push(edited(best, |life| drop(life.steps.remove(at))));
+                test_cases.push(edited(best, |test_case| drop(test_case.steps.remove(at))));
             }
         }
         // Two transactions, one after the other, may do as one.
@@ -194,10 +202,10 @@ impl Shrinker<'_> {
                 .skip(end)
                 .filter(|(_, step)| step.kind == Kind::Begin)
             {
-                lives.push(edited(best, |life| {
-                    life.steps.remove(begin);
-                    life.steps.remove(end);
-                    for step in life
+                test_cases.push(edited(best, |test_case| {
+                    test_case.steps.remove(begin);
+                    test_case.steps.remove(end);
+                    for step in test_case
                         .steps
                         .iter_mut()
                         .filter(|step| step.session == second.session)
@@ -207,35 +215,35 @@ impl Shrinker<'_> {
                 }));
             }
         }
-        lives
+        test_cases
     }
 
-    fn fewer_rows(&self) -> Vec<Life> {
+    fn fewer_rows(&self) -> Vec<TestCase> {
         let tables = self.best.rows.iter().enumerate().rev();
         let rows = tables.flat_map(|(table, rows)| (0..rows.len()).map(move |at| (table, at)));
         rows.map(|(table, at)| {
-            edited(&self.best, |life| {
-                drop(Arc::make_mut(&mut life.rows)[table].remove(at))
+            edited(&self.best, |test_case| {
+                drop(Arc::make_mut(&mut test_case.rows)[table].remove(at))
             })
         })
         .collect()
     }
 
     /// Swaps neighbouring runs of steps where that saves a change of terminals.
-    fn fewer_turns(&self) -> Vec<Life> {
+    fn fewer_turns(&self) -> Vec<TestCase> {
         let same = |a: &Step, b: &Step| a.session == b.session;
         let runs: Vec<_> = self.best.steps.chunk_by(same).collect();
         let swapped = (1..runs.len()).map(|at| {
             let mut runs = runs.clone();
             runs.swap(at - 1, at);
-            edited(&self.best, |life| life.steps = runs.concat())
+            edited(&self.best, |test_case| test_case.steps = runs.concat())
         });
         swapped
-            .filter(|life| life.steps.chunk_by(same).count() < runs.len())
+            .filter(|test_case| test_case.steps.chunk_by(same).count() < runs.len())
             .collect()
     }
 
-    fn simpler_steps(&mut self, at: usize) -> Vec<Life> {
+    fn simpler_steps(&mut self, at: usize) -> Vec<TestCase> {
         let (forms, best, step) = (&self.forms, &self.best, &self.best.steps[at]);
         let mut named = step.forms.split(' ').map(|name| forms.named(name));
         let Some(form) = named.next().flatten().filter(|_| step.kind.touches_rows()) else {
@@ -274,7 +282,7 @@ impl Shrinker<'_> {
             let by_key = variants.iter().filter(|filling| filling.column == "k");
             spellings.extend(by_key.map(|&filling| (form, plain, filling)));
         }
-        let mut lives = Vec::new();
+        let mut test_cases = Vec::new();
         for (form, condition, filling) in spellings {
             if !form.fits(best.rows.len(), &best.schema_forms) {
                 continue;
@@ -288,46 +296,47 @@ impl Shrinker<'_> {
                     }
                 };
                 // A query that is repeated may have to change in both places.
-                lives.push(edited(best, |life| {
-                    life.steps
+                test_cases.push(edited(best, |test_case| {
+                    test_case
+                        .steps
                         .iter_mut()
                         .filter(|old| old.sql == step.sql)
                         .for_each(put)
                 }));
-                lives.push(edited(best, |life| put(&mut life.steps[at])));
+                test_cases.push(edited(best, |test_case| put(&mut test_case.steps[at])));
             }
         }
-        lives
+        test_cases
     }
 
-    fn simpler_schemas(&mut self) -> Vec<Life> {
+    fn simpler_schemas(&mut self) -> Vec<TestCase> {
         let (forms, best) = (&self.forms, &self.best);
         let (tables, names) = (best.rows.len(), &best.schema_forms);
         let with = |tables, names: &[String]| {
-            let Life {
+            let TestCase {
                 schema, schema_forms, ..
             } = forms.schema(tables, names);
-            Life {
+            TestCase {
                 schema,
                 schema_forms,
                 ..best.clone()
             }
         };
-        let mut lives = Vec::new();
+        let mut test_cases = Vec::new();
         for rows in best.rows.iter().filter(|_| tables > 1) {
-            let mut life = with(1, names);
-            life.rows = vec![rows.clone()].into();
-            for step in &mut life.steps {
+            let mut test_case = with(1, names);
+            test_case.rows = vec![rows.clone()].into();
+            for step in &mut test_case.steps {
                 let filling = self.fillings.get(&step.sql).copied();
                 step.sql = step.sql.replace(TABLES[1], TABLES[0]).into();
                 self.fillings
                     .extend(filling.map(|filling| (step.sql.clone(), Filling { table: 0, ..filling })));
             }
-            lives.push(life);
+            test_cases.push(test_case);
         }
         for form in names.iter().filter_map(|name| forms.named(name)) {
             let others: Vec<_> = names.iter().filter(|name| **name != form.name).cloned().collect();
-            lives.push(with(tables, &others));
+            test_cases.push(with(tables, &others));
             // Keys are indexes too, which may be all that they are needed for.
             let index = forms
                 .of(Part::Index)
@@ -342,25 +351,32 @@ impl Shrinker<'_> {
                     &[&others[..], std::slice::from_ref(&simpler.name)].concat(),
                 )
             };
-            if let Some(life) = index.map(instead) {
-                lives.extend([2, 0, 1, 3].map(|column| moved_to_s(&life, column, forms, &mut self.fillings)));
+            if let Some(test_case) = index.map(instead) {
+                test_cases.extend(
+                    [2, 0, 1, 3].map(|column| moved_to_s(&test_case, column, forms, &mut self.fillings)),
+                );
             }
-            lives.extend(alike.map(instead));
+            test_cases.extend(alike.map(instead));
         }
-        lives
+        test_cases
     }
 }
 
 /// Lets `s`, which the plain index is on, play the part of another column.
-fn moved_to_s(life: &Life, column: usize, forms: &Forms, fillings: &mut BTreeMap<Arc<str>, Filling>) -> Life {
-    let (mut life, name) = (life.clone(), ["k", "u", "s", "v"][column]);
-    for row in Arc::make_mut(&mut life.rows).iter_mut().flatten() {
+fn moved_to_s(
+    test_case: &TestCase,
+    column: usize,
+    forms: &Forms,
+    fillings: &mut BTreeMap<Arc<str>, Filling>,
+) -> TestCase {
+    let (mut test_case, name) = (test_case.clone(), ["k", "u", "s", "v"][column]);
+    for row in Arc::make_mut(&mut test_case.rows).iter_mut().flatten() {
         let cells: Vec<_> = row.split(", ").collect();
         if let [k, u, _, v] = cells[..] {
             *row = [k, u, cells[column], v].join(", ");
         }
     }
-    for step in life.steps.iter_mut().filter(|_| name != "s") {
+    for step in test_case.steps.iter_mut().filter(|_| name != "s") {
         let mut named = step.forms.split(' ').filter_map(|name| forms.named(name));
         let (Some(form), Some(mut filling)) = (named.next(), fillings.get(&step.sql).copied()) else {
             continue;
@@ -378,11 +394,11 @@ fn moved_to_s(life: &Life, column: usize, forms: &Forms, fillings: &mut BTreeMap
             step.sql = new.sql;
         }
     }
-    life
+    test_case
 }
 
 /// Fillings with which a plain statement may do what one with `own` did: on all rows, or on one.
-fn variants(own: Filling, life: &Life) -> Vec<Filling> {
+fn variants(own: Filling, test_case: &TestCase) -> Vec<Filling> {
     let all = Filling {
         operator: ">=",
         x: 0,
@@ -394,7 +410,7 @@ fn variants(own: Filling, life: &Life) -> Vec<Filling> {
         all,
         Filling { column: "s", ..all },
     ];
-    let keys = life
+    let keys = test_case
         .rows
         .iter()
         .flatten()
@@ -420,7 +436,7 @@ fn variants(own: Filling, life: &Life) -> Vec<Filling> {
             },
         ]);
     }
-    if life.rows.len() > 1 {
+    if test_case.rows.len() > 1 {
         variants.push(Filling {
             table: 1 - own.table,
             column: "k",

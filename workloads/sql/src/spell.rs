@@ -1,6 +1,6 @@
 //! Fills the holes of forms.
 
-use partita_sql_checker::{Kind, Life, Step};
+use partita_sql_checker::{Kind, Step, TestCase};
 
 use crate::forms::{Form, Forms, Part, fill};
 
@@ -89,8 +89,8 @@ impl Forms {
             .collect()
     }
 
-    /// A life with empty tables and no steps. Each table has all the named forms, but only the second has foreign keys.
-    pub(crate) fn schema(&self, tables: usize, names: &[String]) -> Life {
+    /// A test case with empty tables and no steps. Each table has all the named forms, but only the second has foreign keys.
+    pub(crate) fn schema(&self, tables: usize, names: &[String]) -> TestCase {
         let chosen: Vec<_> = self
             .all
             .iter()
@@ -115,11 +115,11 @@ impl Forms {
                 schema.extend(sql.split(';').map(|sql| sql.trim().to_owned()));
             }
         }
-        Life {
+        TestCase {
             schema,
             schema_forms: chosen.iter().map(|form| form.name.clone()).collect(),
             rows: vec![Vec::new(); tables].into(),
-            ..Life::default()
+            ..TestCase::default()
         }
     }
 }

@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
-use partita_sql_checker::{Level, Life, Reason, Verdict, judge};
+use partita_sql_checker::{Level, Reason, TestCase, Verdict, judge};
 
 use crate::*;
 
@@ -235,7 +235,7 @@ impl Fake {
     }
 }
 
-fn lives(flaw: Flaw, crash: bool) -> (Fake, Lane, Vec<Played>) {
+fn test_cases(flaw: Flaw, crash: bool) -> (Fake, Lane, Vec<Played>) {
     let fake = Fake(Arc::default());
     let forms = Forms::new("fake", "serializable", Some(FORMS), &[]).unwrap();
     let options = Options {
@@ -254,13 +254,13 @@ fn lives(flaw: Flaw, crash: bool) -> (Fake, Lane, Vec<Played>) {
     assert!(lane.forms().named("merge").is_none() && lane.forms().named("fancy").is_some());
     fake.finish(lane.close()).unwrap();
     fake.database().flaw = flaw;
-    let mut lives: Vec<Played> = Vec::new();
-    while lives.len() < 300 && !lives.last().is_some_and(is_invalid) {
+    let mut test_cases: Vec<Played> = Vec::new();
+    while test_cases.len() < 300 && !test_cases.last().is_some_and(is_invalid) {
         let played = fake.finish(lane.next(crash)).unwrap();
         assert_eq!(judge(&played.record), played.verdict);
-        lives.push(played);
+        test_cases.push(played);
     }
-    (fake, lane, lives)
+    (fake, lane, test_cases)
 }
 
 fn is_invalid(played: &Played) -> bool {
@@ -270,12 +270,12 @@ fn is_invalid(played: &Played) -> bool {
 #[test]
 fn a_sound_database_passes_despite_waits_crashes_and_lag() {
     for (flaw, crash) in [(Flaw::None, false), (Flaw::None, true), (Flaw::Replicas, false)] {
-        let (fake, mut lane, lives) = lives(flaw, crash);
-        for played in &lives {
+        let (fake, mut lane, test_cases) = test_cases(flaw, crash);
+        for played in &test_cases {
             assert_eq!(played.verdict, Verdict::Valid);
         }
         assert!(
-            lives.iter().any(|it| it.record.committed().len() > 1
+            test_cases.iter().any(|it| it.record.committed().len() > 1
                 && (flaw == Flaw::Replicas || !it.record.waits.is_empty()))
         );
         fake.finish(lane.close()).unwrap();
@@ -289,10 +289,10 @@ fn what_proves_nothing_is_not_judged() {
         (Flaw::VagueCommits, Reason::Interrupted("40003: no".into())),
         (Flaw::RandomCounts, Reason::Unrepeatable),
     ] {
-        let (fake, mut lane, lives) = lives(flaw, false);
-        assert!(!lives.iter().any(is_invalid));
+        let (fake, mut lane, test_cases) = test_cases(flaw, false);
+        assert!(!test_cases.iter().any(is_invalid));
         assert!(
-            lives
+            test_cases
                 .iter()
                 .any(|it| it.verdict == Verdict::NotJudged(reason.clone()))
         );
@@ -308,21 +308,25 @@ fn a_violation_shrinks_to_plain_forms_and_comes_again_from_a_plan() {
         (Flaw::NoLock, true),
         (Flaw::ForgetsLastCommit, true),
     ] {
-        let (fake, mut lane, lives) = lives(flaw, crash);
-        let life = fake
-            .finish(lane.shrink(&lives.last().unwrap().record, Duration::MAX))
+        let (fake, mut lane, test_cases) = test_cases(flaw, crash);
+        let test_case = fake
+            .finish(lane.shrink(&test_cases.last().unwrap().record, Duration::MAX))
             .unwrap()
             .record
-            .life;
-        assert_eq!(life.crash, flaw == Flaw::ForgetsLastCommit);
-        assert!(life.steps.len() <= 5 && life.schema.len() == 1, "{life:?}");
+            .test_case;
+        assert_eq!(test_case.crash, flaw == Flaw::ForgetsLastCommit);
         assert!(
-            life.forms()
+            test_case.steps.len() <= 5 && test_case.schema.len() == 1,
+            "{test_case:?}"
+        );
+        assert!(
+            test_case
+                .forms()
                 .iter()
                 .all(|form| form == "insert" || form == "update"),
-            "{life:?}"
+            "{test_case:?}"
         );
-        let stored: Life = toml::from_str(&toml::to_string(&life).unwrap()).unwrap();
+        let stored: TestCase = toml::from_str(&toml::to_string(&test_case).unwrap()).unwrap();
         assert!(is_invalid(&fake.finish(lane.play(&stored)).unwrap()));
         fake.database().flaw = Flaw::None;
         assert_eq!(fake.finish(lane.play(&stored)).unwrap().verdict, Verdict::Valid);
@@ -375,13 +379,16 @@ fn the_set_up_does_without_what_a_server_lacks_or_says_that_it_cannot() {
     };
     let (fake, mut lane) = lacking(&["), (", "IF EXISTS"]);
     fake.finish(lane.probe()).unwrap();
-    let mut lives = (0..300).map(|_| fake.finish(lane.next(false)).unwrap().record.life);
-    let life = lives.find(|it| it.rows[0].len() > 1).unwrap();
+    let mut test_cases = (0..300).map(|_| fake.finish(lane.next(false)).unwrap().record.test_case);
+    let test_case = test_cases.find(|it| it.rows[0].len() > 1).unwrap();
     fake.finish(lane.close()).unwrap();
     assert!(fake.database().tables.is_empty());
 
     let (fake, mut lane) = lacking(&["), ("]);
-    assert_eq!(fake.finish(lane.play(&life)).unwrap().verdict, Verdict::Valid);
+    assert_eq!(
+        fake.finish(lane.play(&test_case)).unwrap().verdict,
+        Verdict::Valid
+    );
     let (fake, mut lane) = lacking(&["DROP"]);
     assert_eq!(
         fake.finish(lane.probe()).unwrap().pop().unwrap().form,

@@ -1,4 +1,4 @@
-//! The large writes of a life with thousands of keys. They first fill the store, so that a tree grows deep. Then they overwrite and
+//! The large writes of a test case with thousands of keys. They first fill the store, so that a tree grows deep. Then they overwrite and
 //! delete many keys at once, so that files overlap and pages merge.
 
 use partita_generator::{Op, Random};

@@ -1,6 +1,6 @@
 //! The generator of `ordered-map`: several clients call one store for the whole run.
 //!
-//! Few stores say what a `clear` or a dropped space means for calls that are under way, so only lives have those.
+//! Few stores say what a `clear` or a dropped space means for calls that are under way, so only test cases have those.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,7 +14,7 @@ use super::mix::{self, Mix, call};
 use super::races::Races;
 use crate::Parameters;
 
-const ONLY_IN_LIVES: [&str; 4] = ["clear", "create-space", "drop-space", "spaces"];
+const ONLY_IN_TEST_CASES: [&str; 4] = ["clear", "create-space", "drop-space", "spaces"];
 const SPACES: usize = 2;
 /// One of these is the number of keys. With few, calls conflict. With many, the store has several levels.
 const KEYS: [usize; 3] = [6, 20, 84];
@@ -59,7 +59,7 @@ impl Concurrent {
         let offered = parameters.offered.unwrap_or(object::ORDERED_MAP.functions);
         // A snapshot is held by one process of one node.
         let is_drawn = |f: &&str| {
-            !ONLY_IN_LIVES.contains(f)
+            !ONLY_IN_TEST_CASES.contains(f)
                 && (parameters.sees_restarts || !(f.starts_with("snapshot") || *f == "release"))
         };
         let spaces = mix::spaces(offered, SPACES);

@@ -1,4 +1,4 @@
-//! What a store is known to have during a life. It decides which steps are possible, and how the whole store is read.
+//! What a store is known to have during a test case. It decides which steps are possible, and how the whole store is read.
 //!
 //! A step may have become impossible because a crash has undone an earlier one, or because `shrink` has taken that out.
 
@@ -13,7 +13,7 @@ use super::keyed;
 use super::mix::{self, call};
 use super::spelling::BINARY_BOUNDS;
 
-/// So many keys are also read one by one at the end of a life: a look-up takes other ways through a store than a scan.
+/// So many keys are also read one by one at the end of a test case: a look-up takes other ways through a store than a scan.
 const GETS_MAX: usize = 12;
 
 /// The spaces and snapshots that exist, and the keys that were written.

@@ -1,4 +1,4 @@
-//! The calls of a life on lists, sets or registers: how they are drawn, written and read. Unlike a call on a map, each has a key.
+//! The calls of a test case on lists, sets or registers: how they are drawn, written and read. Unlike a call on a map, each has a key.
 
 use partita_generator::{Op, Random};
 use partita_history::Value;

@@ -2,17 +2,17 @@
 //!
 //! - `mix`: draws calls from a random part of those that the store offers.
 //! - `concurrent`: the generator of `ordered-map`. `races`: which of its writes overlap.
-//! - [`life`]: draws the steps of one life. [`inventory`]: which of them are possible by then, and how the whole store is read.
-//! - `bulk`: lives with thousands of keys. `spelling`: long and binary keys. [`keyed`]: lives on lists, sets and registers.
+//! - [`test_case`]: draws the steps of one test case. [`inventory`]: which of them are possible by then, and how the whole store is read.
+//! - `bulk`: test cases with thousands of keys. `spelling`: long and binary keys. [`keyed`]: test cases on lists, sets and registers.
 
 mod bulk;
 mod concurrent;
 pub mod inventory;
 pub mod keyed;
-pub mod life;
 mod mix;
 mod races;
 mod spelling;
+pub mod test_case;
 
 use partita_history::object;
 
@@ -31,7 +31,7 @@ pub(crate) const ORDERED_MAP: Builtin = Builtin {
     generator: |parameters| Box::new(concurrent::Concurrent::new(parameters)),
 };
 
-/// A run draws its steps by [`life::draw`], and does not ask its generator.
+/// A run draws its steps by [`test_case::draw`], and does not ask its generator.
 pub(crate) const SHORT_LIVES: Builtin = Builtin {
     name: "short-lives",
     summary: "many short test cases, each on an empty store: calls from one client, with reopens and crashes in between",
@@ -39,16 +39,16 @@ pub(crate) const SHORT_LIVES: Builtin = Builtin {
 };
 
 /// The forms of `short-lives`, the best first. A list never overwrites, so it hides no loss.
-pub const LIVES: [&dyn Workload; 6] = [
+pub const TEST_CASES: [&dyn Workload; 6] = [
     &SHORT_LIVES,
-    &in_lives(list_append::LIST_APPEND),
-    &in_lives(set::SET),
-    &in_lives(register::REGISTER),
-    &in_lives(register::PLAIN),
-    &in_lives(set::GROWING),
+    &in_test_cases(list_append::LIST_APPEND),
+    &in_test_cases(set::SET),
+    &in_test_cases(register::REGISTER),
+    &in_test_cases(register::PLAIN),
+    &in_test_cases(set::GROWING),
 ];
 
-const fn in_lives(workload: Builtin) -> Builtin {
+const fn in_test_cases(workload: Builtin) -> Builtin {
     Builtin {
         name: SHORT_LIVES.name,
         summary: SHORT_LIVES.summary,
@@ -62,7 +62,7 @@ pub fn is_on_map(workload: &dyn Workload) -> bool {
         && workload.object() == object::ORDERED_MAP.name
 }
 
-/// Whether it consists of lives.
-pub fn has_lives(workload: &dyn Workload) -> bool {
+/// Whether it consists of test cases.
+pub fn has_test_cases(workload: &dyn Workload) -> bool {
     workload.name() == SHORT_LIVES.name
 }

@@ -1,4 +1,4 @@
-//! Makes the keys of a life long or binary, in the notation of `partita_target::keys`.
+//! Makes the keys of a test case long or binary, in the notation of `partita_target::keys`.
 
 use partita_generator::Random;
 use rand::RngExt;
@@ -16,7 +16,7 @@ const ALPHABETS: [[&str; 4]; 3] = [
     ["%00", "%0a", "a", "~ff"],
 ];
 
-/// How the words of one life become its keys. By default they stay as they are.
+/// How the words of one test case become its keys. By default they stay as they are.
 #[derive(Default)]
 pub(super) struct Spelling {
     alphabet: Option<[&'static str; 4]>,

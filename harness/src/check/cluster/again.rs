@@ -8,10 +8,10 @@ use partita_reports::run::Summary;
 
 use super::ClusterChecks;
 use crate::check::liveness::{Liveness, Stored};
-use partita_reports::node_record::{Event, NodeRecord};
 use crate::os::files;
 use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, CheckResults};
+use partita_reports::node_record::{Event, NodeRecord};
 
 /// Returns the results, and adds to the `notes`. There are none unless `run` is the directory of a run. Promises of liveness are
 /// checked even if not `all` is wanted.

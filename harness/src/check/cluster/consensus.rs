@@ -6,10 +6,10 @@ use partita_consensus::samples::{self, Fall, Seen};
 use partita_history::{clock, printable};
 
 use crate::check::circumstances::BrokenInvariant;
-use partita_reports::node_record::{Event, NodeRecord};
 use crate::check::rewinds::eras;
 use crate::check::trace_file::Trace;
 use crate::verdict::{CheckOutcome, Held};
+use partita_reports::node_record::{Event, NodeRecord};
 
 /// So many characters of a line are quoted.
 const QUOTE_WIDTH: usize = 200;

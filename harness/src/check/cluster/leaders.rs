@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use partita_history::printable;
 
 use super::consensus;
-use partita_reports::node_record::{Entry, Event, NodeRecord, Sample};
 use crate::verdict::{CheckOutcome, Held};
+use partita_reports::node_record::{Entry, Event, NodeRecord, Sample};
 
 /// This many statuses in a row, two seconds' worth, can't be a change in progress.
 const LASTING: u32 = 10;

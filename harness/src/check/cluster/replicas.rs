@@ -5,8 +5,8 @@ use partita_history::{History, counted};
 use super::replica_agreement::{self, ChecksumChanges, Look};
 use super::replica_story;
 use super::replica_trail::{Divergence, ReplicaTrail};
-use partita_reports::node_record::{Entry, Event, NodeRecord};
 use crate::verdict::CheckOutcome::{self, Held, Invalid, Undecided, Unknown};
+use partita_reports::node_record::{Entry, Event, NodeRecord};
 
 /// Also returns since when they differ, if they do.
 pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutcome>, Option<u64>) {

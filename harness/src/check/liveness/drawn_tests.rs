@@ -5,8 +5,8 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::*;
-use partita_reports::node_record::{Entry, Event, ProbeOutcome, Sample};
 use crate::verdict::CheckKind;
+use partita_reports::node_record::{Entry, Event, ProbeOutcome, Sample};
 
 const MS: u64 = 1_000_000;
 const LIMIT: u64 = 3_000;

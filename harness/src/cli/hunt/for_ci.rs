@@ -43,7 +43,7 @@ pub(super) fn markdown(summary: &HuntSummary<'_>) -> String {
         )
     };
     let mut text = format!("## Hunt: {}\n\n{}\n", summary.verdict(), line(&summary.reason()));
-    text.extend(known::blind_spots(summary.marks).map(|it| format!("\nWarning: {}\n", line(&it))));
+    text.extend(known::blind_spots(summary.suppressions).map(|it| format!("\nWarning: {}\n", line(&it))));
     let listing = &summary.groups;
     let groups = Vec::from_iter(listing.groups());
     if !groups.is_empty() {

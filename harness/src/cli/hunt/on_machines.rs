@@ -11,7 +11,7 @@ use serde_json::json;
 use super::super::terminal::painted;
 use super::super::{Failure, last_run, print, print_json, print_painted, say};
 use super::Arguments;
-use crate::nights::night::directory::RESULT;
+use crate::nights::matrix_run::directory::RESULT;
 use crate::nights::remote::Progress;
 use crate::os::files;
 use crate::os::own_executable::{command, quoted};
@@ -27,7 +27,7 @@ use crate::verdict::groups::show::Listing;
 pub(super) fn main(
     arguments: &Arguments,
     mut corpus: Corpus,
-    marks: PathBuf,
+    suppressions: PathBuf,
     home: &Path,
 ) -> Result<Verdict, Failure> {
     let directory = &shards::continue_in(home, &mut corpus).map_err(Failure::Usage)?;
@@ -55,20 +55,17 @@ pub(super) fn main(
                 .fetch_or(!arguments.keep_going && shards::has_violation(text), Relaxed);
         }
         Progress::Arrived(shard, _, text) => {
-            let Ok(Corpus {
-                episodes, seconds, ..
-            }) = Corpus::parse(text)
-            else {
+            let Ok(Corpus { runs, seconds, .. }) = Corpus::parse(text) else {
                 return;
             };
             if !arguments.json
                 && shown
                     .lock()
-                    .is_ok_and(|mut shown| shown.insert(shard, episodes).unwrap_or(0) != episodes)
+                    .is_ok_and(|mut shown| shown.insert(shard, runs).unwrap_or(0) != runs)
             {
                 say(&format!(
                     "shard {shard}: {} in {}",
-                    counted(episodes, "run"),
+                    counted(runs, "run"),
                     minutes(seconds)
                 ));
             }
@@ -85,7 +82,7 @@ pub(super) fn main(
     let groups = Listing {
         cases: corpus.cases,
         directory: home,
-        marks,
+        suppressions,
     };
     let (verdict, reason) = shards::judge(&outcomes, work.shards, &fetched.placements);
     let warning = shards::version_warning(&outcomes, &fetched.placements);

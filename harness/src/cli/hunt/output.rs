@@ -16,20 +16,20 @@ use crate::os::own_executable::command;
 use crate::registry::name_lookup::{is_sql, spelling};
 use crate::search::hunt::Hunt;
 use crate::search::hunt::coverage::ObservationKind;
-use crate::search::hunt::run_episodes::Episode;
+use crate::search::hunt::hunting::RunEnd;
 use crate::search::hunt::saved_state::Corpus;
 use crate::search::hunt::summary::{HuntSummary, minutes};
 use crate::text::console::json_result;
 
-/// So many of an episode's faults fit into its line.
+/// So many of a run's faults fit into its line.
 const FAULTS_MAX: usize = 3;
 
 /// The first lines of a hunt.
 pub(super) fn start(hunt: &Hunt, time: Duration) -> String {
     let corpus = &hunt.dir.corpus;
-    let before = match corpus.episodes {
+    let before = match corpus.runs {
         0 => String::new(),
-        episodes => format!(", after {}", counted(episodes, "run")),
+        runs => format!(", after {}", counted(runs, "run")),
     };
     format!(
         "hunting for {}{before}, with variations of: {}\nin {}",
@@ -39,11 +39,11 @@ pub(super) fn start(hunt: &Hunt, time: Duration) -> String {
     )
 }
 
-/// The progress line of an episode. Observations measure the states of replicas, and tell nothing about an application.
-pub(super) fn line(corpus: &Corpus, passed: Duration, episode: &Episode<'_>, has_replicas: bool) -> String {
+/// The progress line of a run. Observations measure the states of replicas, and tell nothing about an application.
+pub(super) fn line(corpus: &Corpus, passed: Duration, end: &RunEnd<'_>, has_replicas: bool) -> String {
     let (number, seconds) = (corpus.begun(), passed.as_secs_f64());
-    match episode {
-        Episode::Broke(error) => {
+    match end {
+        RunEnd::Broke(error) => {
             // If the hunt gives up, it prints all of the last error.
             let error = format!("{error:#}");
             format!(
@@ -51,12 +51,12 @@ pub(super) fn line(corpus: &Corpus, passed: Duration, episode: &Episode<'_>, has
                 error.lines().next().unwrap_or_default()
             )
         }
-        Episode::SmallValuesOnly(refusal) => {
+        RunEnd::SmallValuesOnly(refusal) => {
             format!(
                 "{seconds:>5.0} s  run {number} was refused its padded values, so values stay small: {refusal}"
             )
         }
-        Episode::Violated(case, is_open) => {
+        RunEnd::Violated(case, is_open) => {
             let run = if case.fails() && case.recent == 1 {
                 format!("; in {}", case.run.display())
             } else {
@@ -73,23 +73,23 @@ pub(super) fn line(corpus: &Corpus, passed: Duration, episode: &Episode<'_>, has
                 case.headline()
             )
         }
-        Episode::Shrunk(case) => format!("{seconds:>5.0} s  run {}, shrunk: {}", case.last, case.headline()),
-        Episode::Late(reason) => format!(
+        RunEnd::Shrunk(case) => format!("{seconds:>5.0} s  run {}, shrunk: {}", case.last, case.headline()),
+        RunEnd::Late(reason) => format!(
             "{seconds:>5.0} s  run {number} can't be judged: {}",
             printable(reason)
         ),
-        Episode::Unjudged(outcome) => format!(
+        RunEnd::Unjudged(outcome) => format!(
             "{seconds:>5.0} s  run {number} can't be judged: {}",
             partita_history::printable(&outcome.reason)
         ),
-        Episode::Ended(schedule, ..) if schedule.workload.as_deref().is_some_and(is_sql) => {
+        RunEnd::Ended(schedule, ..) if schedule.workload.as_deref().is_some_and(is_sql) => {
             let with = String::from_iter(schedule.variables.iter().map(|it| format!("; {it}")));
             format!(
                 "{seconds:>5.0} s  run {number}: {} so far{with}",
-                counted(corpus.lives, "valid test case")
+                counted(corpus.test_cases, "valid test case")
             )
         }
-        Episode::Ended(schedule, verdict, new) => {
+        RunEnd::Ended(schedule, verdict, new) => {
             let mut faults: Vec<String> = Vec::new();
             for fault in &schedule.faults {
                 let name = shrink::briefly(&fault.fault, &fault.shape);
@@ -104,7 +104,7 @@ pub(super) fn line(corpus: &Corpus, passed: Duration, episode: &Episode<'_>, has
             let points = corpus.crash_point_coverage();
             let parts = [
                 Some(verdict.to_string()),
-                schedule.theme.as_ref().map(|it| format!("strategy {it}")),
+                schedule.strategy.as_ref().map(|it| format!("strategy {it}")),
                 schedule
                     .workload
                     .as_ref()
@@ -131,7 +131,7 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
     let found = summary.found.as_ref().map(|(finding, reproduction)| {
         let small = reproduction.small.as_ref();
         json!({
-            "episode": finding.episode,
+            "episode": finding.number,
             "seconds": finding.seconds,
             "findings": finding.outcome.findings(),
             "run_dir": finding.outcome.run_dir,
@@ -145,12 +145,12 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "reason": summary.reason(),
         "directory": summary.directory,
         "command": summary.command(),
-        "episodes": corpus.episodes,
+        "episodes": corpus.runs,
         "reached": summary.session.reached,
         "outages_ms": summary.session.outages,
         "warnings": corpus.warnings,
         "strategies": BTreeMap::from_iter(corpus.effort.rota.accounts().map(|(name, it)| {
-            (name, json!({"episodes": it.episodes, "ms": it.ms, "violated": it.violated}))
+            (name, json!({"episodes": it.runs, "ms": it.ms, "violated": it.violated}))
         })),
         "jobs": summary.session.most_running,
         "starved": corpus.starved,
@@ -167,7 +167,7 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "roles": corpus.roles,
         "crash_points": corpus.crash_point_coverage(),
         "error_points": corpus.error_point_coverage(),
-        "lives": corpus.lives,
+        "lives": corpus.test_cases,
         "crash_states": corpus.crash_states,
         "flipped_bits": corpus.flipped_bits,
         "never_called": summary.unused.never_called,
@@ -177,7 +177,7 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "hour_new": null,
         "groups": summary.groups.json(),
         "avoided": summary.session.avoided,
-        "absent": Vec::from_iter(absent.map(|(mark, _, episodes)| json!({"mark": mark, "episodes": episodes}))),
+        "absent": Vec::from_iter(absent.map(|(suppression, _, runs)| json!({"mark": suppression, "episodes": runs}))),
         "found": found,
     });
     json_result(summary.verdict(), members)

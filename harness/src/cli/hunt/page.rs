@@ -40,10 +40,10 @@ pub(super) fn page(summary: &HuntSummary<'_>) -> String {
         .runs()
         .map(|(name, run)| link(run, &format!("The first run with the warning \"{name}\"")));
     let passed = corpus.kept.iter().rev().filter_map(|it| {
-        let theme = String::from_iter(it.schedule.theme.iter().map(|it| format!(", strategy {it}")));
+        let strategy = String::from_iter(it.schedule.strategy.iter().map(|it| format!(", strategy {it}")));
         Some(link(
             it.run.as_ref()?,
-            &format!("A run without a violation{theme}"),
+            &format!("A run without a violation{strategy}"),
         ))
     });
     let runs = Html::from_iter(warned.chain(passed));

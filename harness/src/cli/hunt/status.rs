@@ -9,7 +9,7 @@ use crate::cli::{say, terminal};
 use crate::run::lock;
 use crate::run::progress::Progress;
 use crate::search::hunt::budget::Budget;
-use crate::search::hunt::run_episodes::Activity;
+use crate::search::hunt::hunting::Activity;
 use crate::search::hunt::summary::minutes;
 use crate::text::units::counted;
 
@@ -25,7 +25,7 @@ pub(super) struct Status<'a> {
 
 struct State {
     activity: Activity,
-    /// What goes on while no episode runs.
+    /// What goes on while no run is under way.
     step: String,
     last_line: Instant,
 }

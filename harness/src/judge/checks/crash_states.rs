@@ -1,10 +1,10 @@
-//! Says on how many crash states the store was right. One on which it is wrong becomes a life, which the other checks judge.
+//! Says on how many crash states the store was right. One on which it is wrong becomes a test case, which the other checks judge.
 
 use super::Case;
 use crate::verdict::{CheckOutcome, EndReason, Held};
 
 pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
-    let tried = &run.evidence.load.lives;
+    let tried = &run.evidence.load.test_cases;
     if run.evidence.ended() == EndReason::Violation || !run.evidence.recovery.failures.is_empty() {
         return None;
     }

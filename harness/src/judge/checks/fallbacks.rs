@@ -79,7 +79,7 @@ pub(super) fn functions(run: &Case<'_>) -> Option<CheckOutcome> {
     let never = named(|count| count.ok == 0).map(|names| format!("no call of {names} succeeded"));
     let unknown = named(|count| count.ok > 0 && count.info > count.ok);
     let unknown = unknown.map(|names| format!("more calls of {names} had an unknown outcome than succeeded"));
-    // A fault or a snapshot may be the reason, which only a life rules out.
+    // A fault or a snapshot may be the reason, which only a test case rules out.
     let unverified = evidence.load.failed_verifies.iter().map(|(node, error)| {
         let error = partita_history::printable(error);
         format!("the files of {node} may be damaged, since its last `verify` failed with: {error}")

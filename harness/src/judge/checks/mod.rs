@@ -35,8 +35,8 @@ use crate::check::circumstances::Circumstances;
 use crate::check::cluster::ClusterChecks;
 use crate::check::late_work::Work;
 use crate::check::liveness::Liveness;
-use partita_reports::node_record::NodeRecord;
 use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, Doubt, EndReason};
+use partita_reports::node_record::NodeRecord;
 
 /// Returns `None` if the run claims nothing of this kind.
 type Check = fn(&Case<'_>) -> Option<CheckOutcome>;

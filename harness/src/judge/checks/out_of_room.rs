@@ -25,8 +25,8 @@ pub(super) fn doubt(expected: &Expected, history: &History) -> Option<Doubt> {
     }
     let errors = Vec::from_iter(history.operations().filter_map(|operation| operation.error));
     let says_full = |error: &&&str| FULL.iter().any(|words| error.to_lowercase().contains(words));
-    // A life ends with the call that keeps failing, and the error just before may be from a failed call.
-    let count = if expected.has_lives { 1 } else { ERRORS };
+    // A test case ends with the call that keeps failing, and the error just before may be from a failed call.
+    let count = if expected.has_test_cases { 1 } else { ERRORS };
     let error = errors.iter().rev().take(count).find(says_full)?;
     Some(Doubt::Full(printable(error).into()))
 }

@@ -32,8 +32,8 @@ pub(super) fn check(
         events.any(|event| event.value.outcome == Some(FaultOutcome::Took))
     };
     missing.extend(
-        (expected.of_lives.iter())
-            .filter(|name| !took(name) && !evidence.load.lives.faults.contains(*name))
+        (expected.of_test_cases.iter())
+            .filter(|name| !took(name) && !evidence.load.test_cases.faults.contains(*name))
             .map(|name| format!("no `{name}` took effect")),
     );
 

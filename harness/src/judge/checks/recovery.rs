@@ -14,7 +14,7 @@ const TOLD_MAX: usize = 3;
 
 pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
     let Evidence { recovery, load, .. } = run.evidence;
-    // Each of its lives shows that the database serves.
+    // Each of its test cases shows that the database serves.
     if run.evidence.expected.is_sql && recovery.failures.is_empty() && recovery.unproven.is_empty() {
         return None;
     }

@@ -1,4 +1,4 @@
-//! Gets the results to compare: reads them from runs and nights, or runs targets and builds.
+//! Gets the results to compare: reads them from runs and matrix runs, or runs targets and builds.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::Context;
 
 use super::measurements::Side;
-use crate::nights::night::directory;
+use crate::nights::matrix_run::directory;
 use crate::plan::{DRAWN_INTERVAL_MS, ParseOptions, Plan};
 use crate::registry::target_and_fault_lookup;
 use crate::run::subprocess;
@@ -39,7 +39,7 @@ pub(crate) struct Sides {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Run,
-    Night,
+    MatrixRun,
     Target,
     Build,
 }
@@ -47,7 +47,7 @@ enum Kind {
 fn kind(word: &str) -> Result<Kind, Failure> {
     match Path::new(word) {
         path if path.join("plan.toml").is_file() => Ok(Kind::Run),
-        path if path.join(directory::FILE).is_file() => Ok(Kind::Night),
+        path if path.join(directory::FILE).is_file() => Ok(Kind::MatrixRun),
         _ if target_and_fault_lookup::is_target(word) => Ok(Kind::Target),
         path if path.is_file() => Ok(Kind::Build),
         _ => Err(usage!(
@@ -78,7 +78,7 @@ impl Sides {
         kinds.dedup();
         let read = match kinds[..] {
             [Kind::Run] => Side::of_run,
-            [Kind::Night] => Side::of_night,
+            [Kind::MatrixRun] => Side::of_matrix_run,
             [kind] => return self.run(kind, parse, progress, warn),
             _ => {
                 return Err(usage!(

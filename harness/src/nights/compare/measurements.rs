@@ -9,7 +9,7 @@ use partita_history::History;
 use partita_reports::run::Summary;
 use serde::Deserialize;
 
-use crate::nights::night::directory::NightDir;
+use crate::nights::matrix_run::directory::MatrixDir;
 use crate::os::files;
 use crate::run::subprocess;
 use crate::statistics::latency;
@@ -110,14 +110,14 @@ impl Side {
         Ok(side)
     }
 
-    /// A night, which gives a pair for every kind of cell, whatever its seeds.
-    pub(crate) fn of_night(directory: &Path) -> anyhow::Result<Side> {
-        let dir = NightDir::read(directory)?;
+    /// A matrix run, which gives a pair for every kind of test, whatever its seeds.
+    pub(crate) fn of_matrix_run(directory: &Path) -> anyhow::Result<Side> {
+        let dir = MatrixDir::read(directory)?;
         let mut side = Side::new(&directory.display().to_string());
-        for (_, done) in dir.results().filter(|(cell, _)| cell.canary.is_none()) {
+        for (_, done) in dir.results().filter(|(test, _)| test.canary.is_none()) {
             side.judged(done.verdict);
         }
-        for (group, rates) in dir.throughput(|cell| &cell.group) {
+        for (group, rates) in dir.throughput(|test| &test.group) {
             let mean = rates.iter().sum::<f64>() / rates.len() as f64;
             side.measured(THROUGHPUT, group, mean);
         }

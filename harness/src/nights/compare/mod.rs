@@ -1,11 +1,11 @@
-//! Compares two sides: runs, nights, builds or targets.
+//! Compares two sides: runs, matrix runs, builds or targets.
 //!
-//! Each side has trials that failed or passed, and measures. A measure has a key (its seed, or its kind of cell), which
+//! Each side has trials that failed or passed, and measures. A measure has a key (its seed, or its kind of test), which
 //! pairs it with a measure of the other side. Measures are compared pair by pair, so that differences between seeds don't
 //! hide differences between the sides.
 //!
 //! - [`gather_results`]: reads or runs each side.
-//! - [`measurements`]: the results of a side, from runs or from a night.
+//! - [`measurements`]: the results of a side, from runs or from a matrix run.
 //! - [`significance`]: confidence intervals.
 //! - [`table`]: the comparison, for people and for programs.
 

@@ -1,10 +1,10 @@
-//! Canaries: runs with a deliberate bug, which must be found. If one is not, the other results of the night prove nothing.
+//! Canaries: runs with a deliberate bug, which must be found. If one is not, the other results of the matrix run prove nothing.
 //!
 //! ```toml
 //! [[canaries]]
 //! protocol = "raft"
 //! defects = ["stale-reads", "early-acks"]  # default: all of the protocol
-//! draw = 1                                 # how many of them per night, drawn by its seed
+//! draw = 1                                 # how many of them per matrix run, drawn by its seed
 //! simulated = false                        # true: simulated instead of real processes
 //! tries = 4                                # maximum number of runs, or of seeds
 //! options = "--time-limit 25s"
@@ -17,7 +17,7 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::toml_line_numbers::Source;
-use crate::nights::night::cell::{Cell, Expected, Kind};
+use crate::nights::matrix_run::matrix_test::{Expected, Kind, MatrixTest};
 use crate::plan::{OnViolation, Plan, RunRequest};
 use crate::registry::name_lookup::unknown;
 
@@ -25,16 +25,16 @@ use crate::registry::name_lookup::unknown;
 const RUNS: u64 = 4;
 /// Simulation allows far more tries.
 const SEEDS: u64 = 400;
-/// No night has time for more runs.
+/// No matrix run has time for more runs.
 const RUNS_MAX: u64 = 1_000;
 /// The time limit of a run whose options have none, in milliseconds.
 const TIME_LIMIT_MS: u64 = 25_000;
 /// The longest time that a simulated seed takes on a busy machine, in milliseconds.
 const SEED_MS: u64 = 100;
-/// The bugs for nights whose file has no canaries: runs find them within seconds.
-const OF_EVERY_NIGHT: [&str; 3] = ["stale-reads", "early-acks", "unsynced-acks"];
+/// The bugs for matrix runs whose file has no canaries: runs find them within seconds.
+const DEFAULT_BUGS: [&str; 3] = ["stale-reads", "early-acks", "unsynced-acks"];
 /// The protocol that has them.
-const PROTOCOL_OF_EVERY_NIGHT: &str = "raft";
+const DEFAULT_PROTOCOL: &str = "raft";
 
 /// `[[canaries]]`.
 #[derive(Deserialize)]
@@ -62,23 +62,21 @@ fn real_faults(defect: &Defect) -> Vec<&'static str> {
     defect.faults.iter().filter(known).copied().collect()
 }
 
-/// The canaries of a night whose file has none.
-pub(super) fn of_every_night(cells: &[Cell], seed: u64) -> Vec<Cell> {
-    let defects = OF_EVERY_NIGHT
-        .iter()
-        .filter_map(|name| Defect::by_name(name).ok());
+/// The canaries of a matrix run whose file has none.
+pub(super) fn by_default(tests: &[MatrixTest], seed: u64) -> Vec<MatrixTest> {
+    let defects = DEFAULT_BUGS.iter().filter_map(|name| Defect::by_name(name).ok());
     let mut defects: Vec<_> = defects.collect();
     defects.shuffle(&mut random(seed, "canaries"));
     let Some(&defect) = defects.first() else {
         return Vec::new();
     };
-    let mut canaries = vec![simulation(PROTOCOL_OF_EVERY_NIGHT, defect, SEEDS, "", seed)];
-    if cells.iter().any(|cell| cell.kind == Kind::Run) {
+    let mut canaries = vec![simulation(DEFAULT_PROTOCOL, defect, SEEDS, "", seed)];
+    if tests.iter().any(|test| test.kind == Kind::Run) {
         let common = RunRequest {
             nemesis: Vec::new(),
             ..RunRequest::default()
         };
-        canaries.push(run(PROTOCOL_OF_EVERY_NIGHT, defect, RUNS, "", &common, seed));
+        canaries.push(run(DEFAULT_PROTOCOL, defect, RUNS, "", &common, seed));
     }
     canaries
 }
@@ -89,7 +87,7 @@ pub(super) fn of_file(
     canaries: &Spanned<Canaries>,
     number: usize,
     seed: u64,
-    cells: &mut Vec<Cell>,
+    tests: &mut Vec<MatrixTest>,
 ) -> anyhow::Result<()> {
     let span = canaries.span();
     let it = canaries.get_ref();
@@ -130,25 +128,25 @@ pub(super) fn of_file(
         .transpose()?;
     let in_table = |error: anyhow::Error| source.error(span.clone(), &format!("{error:#}"));
     for defect in defects.into_iter().take(draw) {
-        let mut cell = if let Some(common) = &common {
+        let mut test = if let Some(common) = &common {
             Plan::new(request_of_try(protocol, defect, common, seed, 0)).map_err(in_table)?;
             run(protocol, defect, tries, &it.options, common, seed)
         } else {
-            let cell = simulation(protocol, defect, tries, &it.options, seed);
-            (source.parsers.simulation)(&cell.tries[0]).map_err(in_table)?;
-            cell
+            let test = simulation(protocol, defect, tries, &it.options, seed);
+            (source.parsers.simulation)(&test.tries[0]).map_err(in_table)?;
+            test
         };
         // Two tables may draw the same defect.
-        if cells.iter().any(|other| other.name == cell.name) {
-            cell.group += &format!(" (table {number})");
-            cell.name = cell.group.clone();
+        if tests.iter().any(|other| other.name == test.name) {
+            test.group += &format!(" (table {number})");
+            test.name = test.group.clone();
         }
-        cells.push(cell);
+        tests.push(test);
     }
     Ok(())
 }
 
-/// A name with the options, as other cells have it.
+/// A name with the options, as other tests have it.
 fn named(name: &str, options: &str) -> String {
     format!("{name} {}", options.trim()).trim_end().to_owned()
 }
@@ -185,11 +183,11 @@ fn run(
     options: &str,
     common: &RunRequest,
     seed: u64,
-) -> Cell {
+) -> MatrixTest {
     let one_try = |number| request_of_try(protocol, defect, common, seed, number).words();
     let name = named(&format!("canary {protocol} {}", defect.name), options);
     let tries: Vec<_> = (0..tries).map(one_try).collect();
-    Cell {
+    MatrixTest {
         group: name.clone(),
         name,
         kind: Kind::Run,
@@ -204,14 +202,14 @@ fn run(
     }
 }
 
-fn simulation(protocol: &str, defect: &'static Defect, seeds: u64, options: &str, seed: u64) -> Cell {
+fn simulation(protocol: &str, defect: &'static Defect, seeds: u64, options: &str, seed: u64) -> MatrixTest {
     let first = seed & u64::from(u32::MAX);
     let line = format!(
         "simulate {protocol} --defect {} --seeds {seeds} --first {first} {options}",
         defect.name
     );
     let name = named(&format!("canary simulated {protocol} {}", defect.name), options);
-    Cell {
+    MatrixTest {
         group: name.clone(),
         name,
         kind: Kind::Simulation,

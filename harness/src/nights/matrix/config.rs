@@ -1,4 +1,4 @@
-//! Parses the TOML file that lists what a night runs, and expands it into cells.
+//! Parses the TOML file that lists the tests of a matrix run, and expands it.
 //!
 //! ```toml
 //! time-budget = "60m"                  # start nothing new after that
@@ -31,8 +31,8 @@ use toml::Spanned;
 
 use super::canary::{self, Canaries};
 use super::toml_line_numbers::{Parsers, Source};
-use crate::nights::night::cell::{Cell, Kind};
-use crate::nights::night::shard::Shard;
+use crate::nights::matrix_run::matrix_test::{Kind, MatrixTest};
+use crate::nights::matrix_run::shard::Shard;
 use crate::plan::{Plan, RunRequest, fitting_workloads};
 use crate::registry::name_lookup::{self, unknown};
 use crate::registry::target_and_fault_lookup;
@@ -98,8 +98,8 @@ pub(crate) struct Matrix {
     pub(crate) time_budget: Option<Duration>,
     pub(crate) shrink_time: Duration,
     pub(crate) retries: u32,
-    /// Canaries first, then one seed of each group after another, so that a night that is cut short covers every group.
-    pub(crate) cells: Vec<Cell>,
+    /// Canaries first, then one seed of each group after another, so that a matrix run that is cut short covers every group.
+    pub(crate) tests: Vec<MatrixTest>,
 }
 
 /// Parses the text of the matrix at `path`, and checks everything in it.
@@ -120,8 +120,8 @@ pub(crate) fn parse(
     };
     let time_budget = contents.time_budget.as_ref().map(time).transpose()?;
     let shrink_time = contents.shrink_time.as_ref().map_or(Ok(SHRINK_TIME), time)?;
-    // One group for each combination, with one cell for each seed.
-    let mut groups: Vec<Vec<Cell>> = Vec::new();
+    // One group for each combination, with one test for each seed.
+    let mut groups: Vec<Vec<MatrixTest>> = Vec::new();
     for runs in &contents.runs {
         of_runs(source, runs, seed, &mut groups)?;
     }
@@ -135,13 +135,13 @@ pub(crate) fn parse(
         );
     }
     let rounds = groups.iter().map(Vec::len).max().unwrap_or(0);
-    let cells = (0..rounds).flat_map(|round| groups.iter().filter_map(move |group| group.get(round)));
+    let tests = (0..rounds).flat_map(|round| groups.iter().filter_map(move |group| group.get(round)));
     let Shard { number, of } = shard.unwrap_or(Shard { number: 1, of: 1 });
-    let mine = cells.zip(0..).filter(|(_, at)| at % of == number - 1);
-    let mine: Vec<Cell> = mine.map(|(cell, _)| cell.clone()).collect();
+    let mine = tests.zip(0..).filter(|(_, at)| at % of == number - 1);
+    let mine: Vec<MatrixTest> = mine.map(|(test, _)| test.clone()).collect();
     let canary_seed = seed.wrapping_add(number - 1);
-    let mut cells = if contents.canaries.is_empty() {
-        canary::of_every_night(&mine, canary_seed)
+    let mut tests = if contents.canaries.is_empty() {
+        canary::by_default(&mine, canary_seed)
     } else {
         let mut canaries = Vec::new();
         for (number, it) in (1..).zip(&contents.canaries) {
@@ -149,8 +149,8 @@ pub(crate) fn parse(
         }
         canaries
     };
-    cells.extend(mine);
-    let mut names: Vec<_> = cells.iter().map(|cell| &cell.name).collect();
+    tests.extend(mine);
+    let mut names: Vec<_> = tests.iter().map(|test| &test.name).collect();
     names.sort();
     if let Some(twice) = names.windows(2).find(|pair| pair[0] == pair[1]) {
         bail!("{}: `{}` is listed twice", path.display(), twice[0]);
@@ -159,7 +159,7 @@ pub(crate) fn parse(
         time_budget,
         shrink_time,
         retries: contents.retries,
-        cells,
+        tests,
     })
 }
 
@@ -167,7 +167,7 @@ fn of_runs(
     source: &Source<'_>,
     runs: &Spanned<Runs>,
     seed: u64,
-    groups: &mut Vec<Vec<Cell>>,
+    groups: &mut Vec<Vec<MatrixTest>>,
 ) -> anyhow::Result<()> {
     let span = runs.span();
     let runs = runs.get_ref();
@@ -214,8 +214,8 @@ fn of_runs(
                 let set = faults.get_ref();
                 let mut group = Vec::new();
                 for number in 0..runs.seeds {
-                    let seed = of_night(seed, runs.seeds).wrapping_add(number);
-                    // A night stores the options as the user wrote them, so that they are equal on all machines.
+                    let seed = of_matrix_run(seed, runs.seeds).wrapping_add(number);
+                    // A matrix run stores the options as the user wrote them, so that they are equal on all machines.
                     let mut arguments: Vec<String> = ["run", &named, "--workload", &given, "--nemesis"]
                         .map(str::to_owned)
                         .into();
@@ -241,7 +241,7 @@ fn of_runs(
                         options => format!(" {options}"),
                     };
                     let name = format!("{} {workload} {set}{options}", found.name());
-                    group.push(Cell {
+                    group.push(MatrixTest {
                         group: name.clone(),
                         name: format!("{name} seed {seed}"),
                         kind: Kind::Run,
@@ -258,9 +258,9 @@ fn of_runs(
     Ok(())
 }
 
-/// The first of a night's seeds. Nights with consecutive seeds, such as the build numbers of a CI system, share none.
+/// The first of a matrix run's seeds. Matrix runs with consecutive seeds, such as the build numbers of a CI system, share none.
 /// Seeds have at most 52 bits, so that every JSON reader keeps them exact.
-fn of_night(seed: u64, seeds: u64) -> u64 {
+fn of_matrix_run(seed: u64, seeds: u64) -> u64 {
     seed.wrapping_mul(seeds) & ((1 << 52) - 1)
 }
 
@@ -303,7 +303,7 @@ fn of_simulations(
     source: &Source<'_>,
     simulations: &Spanned<Simulations>,
     seed: u64,
-    groups: &mut Vec<Vec<Cell>>,
+    groups: &mut Vec<Vec<MatrixTest>>,
 ) -> anyhow::Result<()> {
     let span = simulations.span();
     let simulations = simulations.get_ref();
@@ -317,7 +317,7 @@ fn of_simulations(
         [] => vec![None],
         names => names.iter().map(Some).collect(),
     };
-    let first = of_night(seed, simulations.seeds);
+    let first = of_matrix_run(seed, simulations.seeds);
     for protocol in &simulations.protocols {
         for workload in &workloads {
             let words = |workload: Option<&Spanned<String>>| -> Vec<String> {
@@ -341,7 +341,7 @@ fn of_simulations(
                 simulations.options.trim()
             );
             let name = name.trim_end().to_owned();
-            groups.push(vec![Cell {
+            groups.push(vec![MatrixTest {
                 name: format!("{name} seeds {first}+{}", simulations.seeds),
                 group: name,
                 kind: Kind::Simulation,

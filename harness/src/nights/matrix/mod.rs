@@ -1,19 +1,19 @@
-//! Runs a matrix of targets, workloads, faults and seeds. The results are stored as a [night](crate::nights::night).
+//! Runs a matrix of targets, workloads, faults and seeds. The results are stored as a [matrix run](crate::nights::matrix_run).
 //!
 //! - [`config`]: the TOML file that lists what to run. [`toml_line_numbers`]: errors with its line numbers.
 //! - [`canary`]: runs with a deliberate bug that must be found.
-//! - [`earlier`]: what a night takes over from the one before it.
-//! - [`scheduler`]: runs all cells: in which order, how many at a time, and until when.
-//! - [`run_cell`]: runs one cell as a child process. [`cell_verdict`]: judges its attempts.
-//! - [`on_machines`]: runs the shards of a night on other machines.
+//! - [`earlier`]: what a matrix run takes over from the one before it.
+//! - [`scheduler`]: runs all tests: in which order, how many at a time, and until when.
+//! - [`run_test`]: runs one test as a child process. [`test_verdict`]: judges its attempts.
+//! - [`on_machines`]: runs the shards of a matrix run on other machines.
 
 mod canary;
-mod cell_verdict;
 mod config;
 pub(crate) mod earlier;
 pub(crate) mod on_machines;
-mod run_cell;
+mod run_test;
 pub(crate) mod scheduler;
+mod test_verdict;
 mod toml_line_numbers;
 
 use std::path::{Path, PathBuf};
@@ -22,9 +22,9 @@ use std::time::{Duration, SystemTime};
 use anyhow::Context;
 use humantime::format_rfc3339_seconds;
 
-use crate::nights::night::cell::{Cell, Kind};
-use crate::nights::night::directory::{FORMAT, Night, NightDir};
-use crate::nights::night::shard::Shard;
+use crate::nights::matrix_run::directory::{FORMAT, MatrixDir, MatrixRun};
+use crate::nights::matrix_run::matrix_test::{Kind, MatrixTest};
+use crate::nights::matrix_run::shard::Shard;
 use crate::os::files;
 use crate::plan;
 use crate::registry::target_and_fault_lookup;
@@ -36,9 +36,9 @@ pub(crate) use toml_line_numbers::Parsers;
 /// The plan that runs on any machine.
 const BUILT_IN: &str = include_str!("../../../nightly.toml");
 
-/// The options of a new night.
+/// The options of a new matrix run.
 #[derive(clap::Args)]
-pub(crate) struct NightOptions {
+pub(crate) struct MatrixOptions {
     /// The file that lists what to run [default: nightly.toml if it exists, or else the built-in plan]
     #[arg(conflicts_with = "resume")]
     file: Option<PathBuf>,
@@ -57,7 +57,7 @@ pub(crate) struct NightOptions {
     jobs: Option<u16>,
 }
 
-impl NightOptions {
+impl MatrixOptions {
     fn path(&self) -> &Path {
         self.file.as_deref().unwrap_or(Path::new("nightly.toml"))
     }
@@ -70,18 +70,18 @@ impl NightOptions {
     }
 }
 
-/// Expands the matrix into the cells of a new night. `warn` gets a line for each system that is left out.
-pub(crate) fn plan(options: &NightOptions, parsers: Parsers, warn: fn(&str)) -> anyhow::Result<Night> {
+/// Expands the matrix into the tests of a new matrix run. `warn` gets a line for each system that is left out.
+pub(crate) fn plan(options: &MatrixOptions, parsers: Parsers, warn: fn(&str)) -> anyhow::Result<MatrixRun> {
     let (seed, path, own) = (options.seed, options.path(), options.text()?);
     let text = own.as_deref().unwrap_or(BUILT_IN);
     let mut matrix = config::parse(path, text, seed, options.shard, parsers)?;
     let mut plan = crc32fast::Hasher::new();
     plan.update(text.as_bytes());
     if own.is_none() {
-        // Machines that leave out different systems don't run the same plan, whichever shard has those cells.
-        for (target, why) in missing(&config::parse(path, text, seed, None, parsers)?.cells) {
+        // Machines that leave out different systems don't run the same plan, whichever shard has those tests.
+        for (target, why) in missing(&config::parse(path, text, seed, None, parsers)?.tests) {
             warn(&format!("left out: {why}"));
-            matrix.cells.retain(|cell| !is_run_of(cell, &target));
+            matrix.tests.retain(|test| !is_run_of(test, &target));
             plan.update(target.as_bytes());
         }
     }
@@ -92,10 +92,10 @@ pub(crate) fn plan(options: &NightOptions, parsers: Parsers, warn: fn(&str)) -> 
         .transpose()
         .context("can't read this program for its checksum")?;
     let budget = options.time_budget.or(matrix.time_budget);
-    Ok(Night {
+    Ok(MatrixRun {
         format: FORMAT,
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        matrix: path.display().to_string(),
+        file: path.display().to_string(),
         started: format_rfc3339_seconds(SystemTime::now()).to_string(),
         seed,
         shard: options.shard.map(|shard| shard.to_string()),
@@ -109,18 +109,18 @@ pub(crate) fn plan(options: &NightOptions, parsers: Parsers, warn: fn(&str)) -> 
         retries: matrix.retries,
         shrink_time_ms: u64::try_from(matrix.shrink_time.as_millis()).unwrap_or(u64::MAX),
         jobs: options.jobs.map_or_else(scheduler::jobs_by_default, usize::from),
-        cells: matrix.cells,
+        tests: matrix.tests,
     })
 }
 
-fn is_run_of(cell: &Cell, target: &str) -> bool {
-    cell.kind == Kind::Run && cell.target == target
+fn is_run_of(test: &MatrixTest, target: &str) -> bool {
+    test.kind == Kind::Run && test.target == target
 }
 
-/// The targets of these cells that aren't installed, each with the reason.
-fn missing(cells: &[Cell]) -> Vec<(String, String)> {
+/// The targets of these tests that aren't installed, each with the reason.
+fn missing(tests: &[MatrixTest]) -> Vec<(String, String)> {
     let targets = target_and_fault_lookup::targets();
-    let used = targets.filter(|target| cells.iter().any(|cell| is_run_of(cell, target.name())));
+    let used = targets.filter(|target| tests.iter().any(|test| is_run_of(test, target.name())));
     used.filter_map(|target| {
         let why = target.locate(&partita_targets::Options::default()).err()?;
         Some((target.name().to_owned(), why.to_string()))
@@ -128,9 +128,9 @@ fn missing(cells: &[Cell]) -> Vec<(String, String)> {
     .collect()
 }
 
-/// Resumes an interrupted night, and removes the data of its runs that were killed.
-pub(crate) fn resume(night: &Path) -> anyhow::Result<NightDir> {
-    let dir = NightDir::resume(night)?;
+/// Resumes an interrupted matrix run, and removes the data of its runs that were killed.
+pub(crate) fn resume(matrix: &Path) -> anyhow::Result<MatrixDir> {
+    let dir = MatrixDir::resume(matrix)?;
     for run in directory::killed(&dir.runs()) {
         // What can't be removed only takes room.
         let _ = directory::remove_data(&run);

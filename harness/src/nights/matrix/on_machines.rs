@@ -1,4 +1,4 @@
-//! Runs the shards of a night on other machines, and merges them.
+//! Runs the shards of a matrix run on other machines, and merges them.
 
 use std::path::Path;
 use std::time::Duration;
@@ -6,23 +6,23 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use toml::{Table, Value};
 
-use super::{BUILT_IN, NightOptions};
-use crate::nights::night::directory::{Night, NightDir};
-use crate::nights::night::merge::merge;
+use super::{BUILT_IN, MatrixOptions};
+use crate::nights::matrix_run::directory::{MatrixDir, MatrixRun};
+use crate::nights::matrix_run::merge::merge;
 use crate::nights::remote::{Machines, Progress, SentFiles, Work};
 use crate::os::files;
 
-/// The work of the night whose cells are those of `whole`.
-pub(crate) fn work(machines: &Machines, options: &NightOptions, whole: &Night) -> anyhow::Result<Work> {
+/// The work of the matrix run whose tests are those of `whole`.
+pub(crate) fn work(machines: &Machines, options: &MatrixOptions, whole: &MatrixRun) -> anyhow::Result<Work> {
     let mut words = vec![format!("--seed={}", options.seed)];
     words.extend(
         options
             .time_budget
             .map(|time| format!("--time-budget={}ms", time.as_millis())),
     );
-    let tries = whole.cells.iter().map(|cell| {
-        let tries = cell.tries.len() as u32 + if cell.canary.is_some() { 0 } else { whole.retries };
-        crate::run::subprocess::timeout(Duration::from_millis(cell.load_ms))
+    let tries = whole.tests.iter().map(|test| {
+        let tries = test.tries.len() as u32 + if test.canary.is_some() { 0 } else { whole.retries };
+        crate::run::subprocess::timeout(Duration::from_millis(test.load_ms))
             .saturating_add(Duration::from_millis(whole.shrink_time_ms))
             .saturating_mul(tries)
     });
@@ -94,14 +94,14 @@ pub(crate) fn run(
     job: Option<&serde_json::Value>,
     directory: &Path,
     report: &(dyn Fn(Progress<'_>) + Sync),
-) -> anyhow::Result<NightDir> {
+) -> anyhow::Result<MatrixDir> {
     let folder = std::path::absolute(directory)?.with_added_extension("shards");
     files::create_new(&folder).with_context(|| format!("can't create `{}`", folder.display()))?;
     let fetched = machines.run(work, job, &folder, report)?;
     let shards: anyhow::Result<_> = fetched
         .starts
         .iter()
-        .map(|(_, start)| NightDir::read(start))
+        .map(|(_, start)| MatrixDir::read(start))
         .collect();
     let merged = shards
         .and_then(|shards| merge(shards, fetched.placements, directory))

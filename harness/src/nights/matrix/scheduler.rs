@@ -1,11 +1,11 @@
-//! Runs the cells: in which order, how many at a time, and until when.
+//! Runs the tests: in which order, how many at a time, and until when.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use super::run_cell::{run_cell, sorted};
-use crate::nights::night::cell::{CellResult, Kind};
-use crate::nights::night::directory::NightDir;
+use super::run_test::{run_test, sorted};
+use crate::nights::matrix_run::directory::MatrixDir;
+use crate::nights::matrix_run::matrix_test::{Kind, TestResult};
 use crate::os::jobs::{self, Job};
 use crate::plan::RunRequest;
 
@@ -17,29 +17,29 @@ pub(crate) fn jobs_by_default() -> usize {
     (jobs::cores() / CORES_A_RUN).max(1)
 }
 
-/// Runs all remaining cells and stores their results; `finished` is called with each. `requests` has what the runs ask for, by the
-/// numbers of their cells.
+/// Runs all remaining tests and stores their results; `finished` is called with each. `requests` has what the runs ask for, by the
+/// numbers of their tests.
 ///
 /// A simulation uses every core, so nothing runs beside it.
 ///
 /// # Errors
-/// When the result of a cell can't be stored.
+/// When the result of a test can't be stored.
 pub(crate) fn run_all(
-    dir: &mut NightDir,
+    dir: &mut MatrixDir,
     requests: &BTreeMap<usize, RunRequest>,
-    finished: &dyn Fn(usize, &CellResult),
+    finished: &dyn Fn(usize, &TestResult),
 ) -> anyhow::Result<()> {
     let deadline = dir.time_left().and_then(|left| Instant::now().checked_add(left));
     let mut to_do: VecDeque<usize> = dir.to_do().into();
     while let Some(&first) = to_do.front() {
-        let kind = dir.night.cells[first].kind;
+        let kind = dir.matrix.tests[first].kind;
         let alike = to_do
             .iter()
-            .take_while(|&&number| dir.night.cells[number].kind == kind)
+            .take_while(|&&number| dir.matrix.tests[number].kind == kind)
             .count();
         let batch: Vec<usize> = to_do.drain(..alike).collect();
         let jobs = match kind {
-            Kind::Run => dir.night.jobs,
+            Kind::Run => dir.matrix.jobs,
             Kind::Simulation => 1,
         };
         run_batch(dir, requests, batch, jobs, deadline, finished)?;
@@ -48,27 +48,27 @@ pub(crate) fn run_all(
 }
 
 fn run_batch(
-    dir: &mut NightDir,
+    dir: &mut MatrixDir,
     requests: &BTreeMap<usize, RunRequest>,
     batch: Vec<usize>,
     jobs: usize,
     deadline: Option<Instant>,
-    finished: &dyn Fn(usize, &CellResult),
+    finished: &dyn Fn(usize, &TestResult),
 ) -> anyhow::Result<()> {
-    let (runs, retries) = (dir.runs(), dir.night.retries);
-    let cells = dir.night.cells.clone();
-    let shrink_time = Duration::from_millis(dir.night.shrink_time_ms);
+    let (runs, retries) = (dir.runs(), dir.matrix.retries);
+    let tests = dir.matrix.tests.clone();
+    let shrink_time = Duration::from_millis(dir.matrix.shrink_time_ms);
     let before = dir.done.clone();
     // Without canaries the other results prove nothing, so they run even after the time budget.
     let to_run = batch.into_iter().filter(|&number| {
-        cells[number].canary.is_some() || deadline.is_none_or(|deadline| Instant::now() < deadline)
+        tests[number].canary.is_some() || deadline.is_none_or(|deadline| Instant::now() < deadline)
     });
-    let work = |number: usize, job: &Job<(usize, CellResult)>| {
+    let work = |number: usize, job: &Job<(usize, TestResult)>| {
         let keep = |done| job.send((number, done));
         let (request, before) = (requests.get(&number), before.get(&number).cloned());
-        if let Some(done) = run_cell(&cells[number], request, &runs, retries, before, &keep) {
+        if let Some(done) = run_test(&tests[number], request, &runs, retries, before, &keep) {
             keep(match request {
-                Some(request) => sorted(&cells[number], done, &request.target, &runs, shrink_time, &keep),
+                Some(request) => sorted(&tests[number], done, &request.target, &runs, shrink_time, &keep),
                 None => done,
             });
         }

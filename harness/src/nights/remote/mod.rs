@@ -1,4 +1,4 @@
-//! Runs the shards of a night or a hunt on other machines, and fetches their results as they appear.
+//! Runs the shards of a matrix run or a hunt on other machines, and fetches their results as they appear.
 //!
 //! A shard is an ordinary `partita matrix --shard` or `partita hunt --shard`. Beside it runs the hidden command `send-shard`, which
 //! [sends](send_results) its directory to standard output while it grows. We [receive](receive_results) that through the user's own
@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 pub(crate) use self::sent_files::SentFiles;
-use crate::nights::night::shard::{Placement, SHARDS_MAX, Shard};
+use crate::nights::matrix_run::shard::{Placement, SHARDS_MAX, Shard};
 
 /// Where the shards run.
 #[derive(clap::Args)]

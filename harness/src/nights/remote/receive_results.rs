@@ -12,7 +12,7 @@ use tar::{Archive, EntryType};
 
 use super::send_results::Request;
 use super::{Progress, Report, Work};
-use crate::nights::night::directory::{FILE, RESULT};
+use crate::nights::matrix_run::directory::{FILE, RESULT};
 use crate::os::files;
 
 /// How often to check whether the transfer has ended or is cancelled.
@@ -21,7 +21,7 @@ const POLL: Duration = Duration::from_millis(100);
 /// Launches `send-shard`, sends it the archive of files that the request needs, and stores the shard in `directory`.
 ///
 /// # Errors
-/// When the shard is not complete, with the cause. The cells that have arrived stay.
+/// When the shard is not complete, with the cause. The tests that have arrived stay.
 pub(super) fn receive(
     launcher: Launcher,
     request: &Request,

@@ -1,6 +1,6 @@
 //! The shard's side: sends its directory to the controller while it grows, as a tar file.
 //!
-//! Of a night, `night.json` comes first, and then the runs and the result of each cell as it ends. Of a hunt, `corpus.json` comes
+//! Of a matrix run, `night.json` comes first, and then the runs and the result of each test as it ends. Of a hunt, `corpus.json` comes
 //! whenever it has changed, after the runs with violations that it names. `result.json` is last.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use tar::{Builder, Header};
 
 use super::sent_files;
-use crate::nights::night::directory::{FILE, NightDir, RESULT, cell_path};
+use crate::nights::matrix_run::directory::{FILE, MatrixDir, RESULT, test_path};
 use crate::os::{files, tar_archive};
 use crate::run::subprocess;
 
@@ -122,7 +122,7 @@ fn send(directory: &Path, out: impl Write) -> anyhow::Result<()> {
     }
     let (mut texts, mut runs) = (BTreeMap::new(), BTreeSet::new());
     loop {
-        // Before the cells, so that none of them is missed.
+        // Before the tests, so that none of them is missed.
         let result = fs::read(directory.join(RESULT));
         for (name, text, its_runs) in contents(directory)? {
             if texts.get(&name) == Some(&text) {
@@ -165,7 +165,7 @@ fn send(directory: &Path, out: impl Write) -> anyhow::Result<()> {
     }
 }
 
-/// Whether this directory holds a night or a hunt.
+/// Whether this directory holds a matrix run or a hunt.
 pub(super) fn has_begun(directory: &Path) -> bool {
     [FILE, files::HUNT]
         .iter()
@@ -192,13 +192,13 @@ fn contents(directory: &Path) -> anyhow::Result<Vec<Item>> {
         return Ok(vec![(files::HUNT.into(), corpus, runs)]);
     }
     let mut contents = vec![(FILE.into(), fs::read(directory.join(FILE))?, Vec::new())];
-    for (number, done) in NightDir::read(directory)?.done {
+    for (number, done) in MatrixDir::read(directory)?.done {
         let runs = done
             .attempts
             .iter()
             .filter_map(|attempt| Some((attempt.run.clone()?, false)));
         contents.push((
-            cell_path(number),
+            test_path(number),
             serde_json::to_vec_pretty(&done)?,
             runs.collect(),
         ));

@@ -11,7 +11,7 @@ use super::receive_results::receive;
 use super::send_results::Request;
 use super::sent_files::WORK;
 use super::{Fetched, Progress, Report, Work};
-use crate::nights::night::shard::Placement;
+use crate::nights::matrix_run::shard::Placement;
 use crate::os::{jobs, own_executable};
 
 pub(super) fn run(

@@ -1,4 +1,4 @@
-//! Finds the runs and nights below the served directory, and caches their verdicts.
+//! Finds the runs and matrix runs below the served directory, and caches their verdicts.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -13,7 +13,7 @@ use partita_reports::run::{FaultCount, Outcomes, Rate};
 use serde::Deserialize;
 
 use super::url::encode;
-use crate::nights::night::directory;
+use crate::nights::matrix_run::directory;
 use crate::os::files;
 use crate::os::safe_open::{entries, open_directory, open_file};
 use crate::statistics;
@@ -88,7 +88,7 @@ impl RunRow {
     }
 }
 
-/// All runs below a directory: those in it, and those of the nights, hunts and workloads in it.
+/// All runs below a directory: those in it, and those of the matrix runs, hunts and workloads in it.
 pub(super) struct RunIndex {
     /// The directory, open.
     pub(super) root: File,
@@ -128,12 +128,12 @@ impl RunIndex {
         rows
     }
 
-    /// The nights, the newest last.
-    pub(super) fn nights(&self) -> Vec<(String, directory::NightDir)> {
-        let read = |name: String| Some((name.clone(), self.night(&name)?));
-        let mut nights: Vec<_> = directories(&self.root, "").into_iter().filter_map(read).collect();
-        nights.sort_by(|(_, a), (_, b)| a.night.started.cmp(&b.night.started));
-        nights
+    /// The matrix runs, the newest last.
+    pub(super) fn matrix_runs(&self) -> Vec<(String, directory::MatrixDir)> {
+        let read = |name: String| Some((name.clone(), self.matrix(&name)?));
+        let mut matrix_runs: Vec<_> = directories(&self.root, "").into_iter().filter_map(read).collect();
+        matrix_runs.sort_by(|(_, a), (_, b)| a.matrix.started.cmp(&b.matrix.started));
+        matrix_runs
     }
 
     /// The hunts, each with its findings.
@@ -155,11 +155,11 @@ impl RunIndex {
         directories(&self.root, "").into_iter().filter_map(read).collect()
     }
 
-    /// The night in this directory, if there is one.
-    fn night(&self, name: &str) -> Option<directory::NightDir> {
+    /// The matrix run in this directory, if there is one.
+    fn matrix(&self, name: &str) -> Option<directory::MatrixDir> {
         let directory = open_directory(&self.root, name)?;
         let read = |file: &str| io::read_to_string(open_file(&directory, file)?);
-        directory::NightDir::read_with(Path::new(name), &read).ok()
+        directory::MatrixDir::read_with(Path::new(name), &read).ok()
     }
 
     /// The median and the 99th percentile of a run's latency, in milliseconds, if it has a history.
@@ -229,14 +229,14 @@ pub(super) fn is_in_store(root: &File, path: &str) -> bool {
     has_logs && is_run(root, path) && !is_run(root, workload) && !is_run(root, "")
 }
 
-/// Whether a path is the directory of a night.
-fn is_night(root: &File, path: &str) -> bool {
+/// Whether a path is the directory of a matrix run.
+fn is_matrix_run(root: &File, path: &str) -> bool {
     has(root, path, directory::FILE)
 }
 
-/// Whether a path is the directory of a night or a hunt, which keep their runs in `runs`.
+/// Whether a path is the directory of a matrix run or a hunt, which keep their runs in `runs`.
 pub(super) fn has_runs(root: &File, path: &str) -> bool {
-    is_night(root, path) || has(root, path, files::HUNT)
+    is_matrix_run(root, path) || has(root, path, files::HUNT)
 }
 
 fn has(root: &File, path: &str, name: &str) -> bool {

@@ -55,7 +55,7 @@ pub(super) fn page(runs: &RunIndex, form: &BTreeMap<String, String>) -> String {
     let body = html!(
         "<h1>Runs</h1>\n{}{}{}<p>{} of {} runs\n<form action=\"/compare\">{}<button>Compare the runs chosen in columns a and b</button></form>\n{}",
         findings(runs),
-        trend::section(&runs.nights()),
+        trend::section(&runs.matrix_runs()),
         filters(&all, form, sort),
         rows.len(),
         all.len(),
@@ -65,9 +65,9 @@ pub(super) fn page(runs: &RunIndex, form: &BTreeMap<String, String>) -> String {
     crate::text::html_builder::page("Runs", &body)
 }
 
-/// Each hunt and the latest night, with their findings.
+/// Each hunt and the latest matrix run, with their findings.
 fn findings(runs: &RunIndex) -> Html {
-    let night = runs.nights().pop().map(|(name, it)| {
+    let matrix = runs.matrix_runs().pop().map(|(name, it)| {
         (
             name,
             Vec::from_iter(it.groups().into_values().flat_map(|it| it.cases)),
@@ -76,7 +76,7 @@ fn findings(runs: &RunIndex) -> Html {
     let all = Vec::from_iter(
         runs.hunts()
             .into_iter()
-            .chain(night.filter(|it| !it.1.is_empty())),
+            .chain(matrix.filter(|it| !it.1.is_empty())),
     );
     let rows = all.iter().map(|(name, cases)| {
         let lines = cases.iter().map(|it| {
@@ -184,11 +184,11 @@ mod tests {
 
     use super::super::find_runs::tests::verdict;
     use super::*;
-    use crate::nights::night::summary::tests::sample_night;
+    use crate::nights::matrix_run::summary::tests::sample_matrix_run;
     use crate::text::html_builder::STYLE;
 
     #[test]
-    fn an_index_of_runs_and_nights_as_a_page() {
+    fn an_index_of_runs_and_matrix_runs_as_a_page() {
         let home = tempfile::tempdir().unwrap();
         for (name, told) in [
             ("one-<1>", Some("valid")),
@@ -210,7 +210,7 @@ mod tests {
             verdict("valid").to_string(),
         )
         .unwrap();
-        sample_night(home.path());
+        sample_matrix_run(home.path());
         let runs = RunIndex::new(File::open(home.path()).unwrap());
         let form = BTreeMap::from([("sort".to_owned(), "oldest".to_owned())]);
         let page = page(&runs, &form)

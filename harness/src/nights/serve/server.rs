@@ -176,21 +176,21 @@ fn kind(root: &File, path: &str) -> &'static str {
     }
 }
 
-/// Whether a path is the report of a run or the page of a night, where Partita puts them. Nodes write only further
+/// Whether a path is the report of a run or the page of a matrix run, where Partita puts them. Nodes write only further
 /// down, where they could imitate a run.
 fn is_page(root: &File, path: &str) -> bool {
     let (home, name) = path.rsplit_once('/').unwrap_or(("", path));
     let parts: Vec<&str> = home.split('/').collect();
-    let night_around = match parts.as_slice() {
+    let matrix_around = match parts.as_slice() {
         [_] => None,
         ["runs", _] => Some(""),
-        [night, "runs", _] => Some(*night),
+        [matrix, "runs", _] => Some(*matrix),
         [_, _] => return ["report.html", "messages.svg"].contains(&name) && is_in_store(root, home),
         _ => return false,
     };
     match name {
-        "report.html" => is_run(root, home) && night_around.is_none_or(|night| has_runs(root, night)),
-        "index.html" => has_runs(root, home) && night_around.is_none(),
+        "report.html" => is_run(root, home) && matrix_around.is_none_or(|matrix| has_runs(root, matrix)),
+        "index.html" => has_runs(root, home) && matrix_around.is_none(),
         _ => false,
     }
 }

@@ -1,28 +1,28 @@
-//! The section of the index that shows verdicts and throughput from night to night.
+//! The section of the index that shows verdicts and throughput from one matrix run to the next.
 
 use std::collections::BTreeMap;
 
 use super::url::encode;
-use crate::nights::night::directory::NightDir;
-use crate::nights::night::summary::NightSummary;
+use crate::nights::matrix_run::directory::MatrixDir;
+use crate::nights::matrix_run::summary::MatrixSummary;
 use crate::text::html_builder::Column::{Labeled, Long, Name, Short};
 use crate::text::html_builder::{Html, cells, html, mark, table};
 
-/// How many nights are shown: the last ones.
-const NIGHTS: usize = 30;
+/// How many matrix runs are shown: the last ones.
+const MATRIX_RUNS: usize = 30;
 
-/// A table of the nights, the newest first, and a line for each target's throughput. Nothing where there is no night.
-pub(super) fn section(nights: &[(String, NightDir)]) -> Html {
-    if nights.is_empty() {
+/// A table of the matrix runs, the newest first, and a line for each target's throughput. Nothing where there is no matrix run.
+pub(super) fn section(matrix_runs: &[(String, MatrixDir)]) -> Html {
+    if matrix_runs.is_empty() {
         return Html::default();
     }
-    let shown = &nights[nights.len().saturating_sub(NIGHTS)..];
+    let shown = &matrix_runs[matrix_runs.len().saturating_sub(MATRIX_RUNS)..];
     let rows = shown.iter().rev().map(|(name, dir)| {
-        let summary = NightSummary::of(dir);
+        let summary = MatrixSummary::of(dir);
         let link = html!(
             r#"<a href="/files/{}/index.html">{}</a>"#,
             encode(name),
-            dir.night.started
+            dir.matrix.started
         );
         let canaries = format!("{} of {}", summary.canaries.0, summary.canaries.1);
         cells![
@@ -62,11 +62,11 @@ pub(super) fn section(nights: &[(String, NightDir)]) -> Html {
     )
 }
 
-/// For each target, the nights by number, and the median of its runs in each.
-fn throughput(nights: &[(String, NightDir)]) -> BTreeMap<&str, Vec<(usize, f64)>> {
+/// For each target, the matrix runs by number, and the median of its runs in each.
+fn throughput(matrix_runs: &[(String, MatrixDir)]) -> BTreeMap<&str, Vec<(usize, f64)>> {
     let mut lines: BTreeMap<&str, Vec<(usize, f64)>> = BTreeMap::new();
-    for (number, (_, dir)) in nights.iter().enumerate() {
-        for (target, mut rates) in dir.throughput(|cell| &cell.target) {
+    for (number, (_, dir)) in matrix_runs.iter().enumerate() {
+        for (target, mut rates) in dir.throughput(|test| &test.target) {
             rates.sort_by(f64::total_cmp);
             lines
                 .entry(target)
@@ -78,16 +78,22 @@ fn throughput(nights: &[(String, NightDir)]) -> BTreeMap<&str, Vec<(usize, f64)>
 }
 
 /// A small picture of the points.
-fn sparkline(name: &str, points: &[(usize, f64)], nights: usize) -> Html {
+fn sparkline(name: &str, points: &[(usize, f64)], matrix_runs: usize) -> Html {
     const WIDTH: f64 = 360.0;
     const HEIGHT: f64 = 40.0;
     let most = points.iter().map(|(_, rate)| *rate).fold(1.0, f64::max);
-    let step = WIDTH / (nights.max(2) - 1) as f64;
+    let step = WIDTH / (matrix_runs.max(2) - 1) as f64;
     let places: Vec<_> = points
         .iter()
-        .map(|(night, rate)| format!("{:.1},{:.1}", *night as f64 * step, HEIGHT - HEIGHT * rate / most))
+        .map(|(matrix, rate)| {
+            format!(
+                "{:.1},{:.1}",
+                *matrix as f64 * step,
+                HEIGHT - HEIGHT * rate / most
+            )
+        })
         .collect();
-    // A single night has no line, so it needs a dot.
+    // A single matrix run has no line, so it needs a dot.
     let dots: Html = places
         .iter()
         .filter_map(|dir| dir.split_once(','))
@@ -109,16 +115,16 @@ fn sparkline(name: &str, points: &[(usize, f64)], nights: usize) -> Html {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nights::night::summary::tests::sample_night;
+    use crate::nights::matrix_run::summary::tests::sample_matrix_run;
 
     #[test]
-    fn nights_are_rows_and_targets_are_lines() {
+    fn matrix_runs_are_rows_and_targets_are_lines() {
         let homes = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
-        let nights: Vec<_> = homes
+        let matrix_runs: Vec<_> = homes
             .iter()
-            .map(|home| ("night-<1>".to_owned(), sample_night(home.path())))
+            .map(|home| ("night-<1>".to_owned(), sample_matrix_run(home.path())))
             .collect();
-        let section = section(&nights).0;
+        let section = section(&matrix_runs).0;
         assert!(section.contains("/files/night-%3C1%3E/index.html"), "{section}");
         assert!(
             section.contains("1 of 1") && section.contains("raft: 388 at first"),

@@ -8,7 +8,7 @@ use partita_generator::milestone::Milestone;
 use partita_history::counted;
 use partita_nemesis::fault::{self, Failpoint};
 use partita_reports::bug_report::Schedule;
-use partita_workloads::ordered_map::has_lives;
+use partita_workloads::ordered_map::has_test_cases;
 
 use super::programs::Programs;
 use crate::os::files;
@@ -98,11 +98,11 @@ impl StoredPlan {
         let request = &self.0;
         let variables =
             (!request.variables.is_empty()).then(|| format!("with {}", request.variables.join(" ")));
-        if let Some(life) = &request.sql_life {
+        if let Some(test_case) = &request.sql_test_case {
             return Schedule {
                 is_shrunk: true,
                 load: "the script below, which also works without Partita".into(),
-                faults: Vec::from_iter(life.crash.then(|| "A crash after its last step.".into())),
+                faults: Vec::from_iter(test_case.crash.then(|| "A crash after its last step.".into())),
             };
         }
         if let Some(steps) = &request.steps {
@@ -137,7 +137,7 @@ impl StoredPlan {
             variables,
         ];
         let workload = request.workload.as_deref().and_then(partita_workloads::find);
-        let in_lives = workload.is_some_and(has_lives).then(|| {
+        let in_test_cases = workload.is_some_and(has_test_cases).then(|| {
             format!(
                 "Each test case draws its faults from: {}.",
                 request.nemesis.join(", ")
@@ -148,7 +148,11 @@ impl StoredPlan {
         Schedule {
             is_shrunk,
             load: Vec::from_iter(parts.into_iter().flatten()).join(", "),
-            faults: faults.into_iter().map(fault_in_words).chain(in_lives).collect(),
+            faults: faults
+                .into_iter()
+                .map(fault_in_words)
+                .chain(in_test_cases)
+                .collect(),
         }
     }
 }

@@ -99,7 +99,7 @@ pub(super) struct ChildRuns<'a> {
     doubted: RefCell<Vec<Plan>>,
 }
 
-/// How the error ends with which a life has given up on its store, if it has.
+/// How the error ends with which a test case has given up on its store, if it has.
 fn lasting_error(run: &Path) -> Option<String> {
     let run = partita_reports::load(run).ok()?;
     let mut failed = run

@@ -1,59 +1,63 @@
 //! The passes that learn what a violation needs: which faults, calls and variables.
 
-use super::other_ways::{making_up_for, needs_of};
+use super::other_ways::{making_up_for, trigger_of};
 use super::plan_reductions::changed;
 use super::search::Search;
 use crate::plan::{Plan, Step};
-use crate::verdict::groups::need::{Need, Needs, with_milder};
+use crate::verdict::groups::trigger::{Need, Trigger, with_milder};
 
 const TRYING: &str = "trying what the violation needs";
 /// Where a seed decides what a crash loses, or how threads run, a plan is also tried with so many others.
 const OTHER_SEEDS: u64 = 4;
 
 impl Search<'_, '_> {
-    pub(super) fn needs(&self) -> Needs {
-        needs_of(self.plan(), self.signature)
+    pub(super) fn widest_trigger(&self) -> Trigger {
+        trigger_of(self.plan(), self.signature)
     }
 
-    /// Ends the search if the life fails with only a known trigger, and passes without any part of it. That takes a few runs, where
+    /// Ends the search if the test case fails with only a known trigger, and passes without any part of it. That takes a few runs, where
     /// shrinking takes dozens.
     pub(super) fn known_triggers(&mut self) -> anyhow::Result<()> {
-        // One failure is enough to show what a life does not need.
+        // One failure is enough to show what a test case does not need.
         self.trials.confirms = self.signature.is_incidental();
-        let (known, has) = (self.known.unwrap_or_default(), self.plan().needs());
-        let granted = &has - &self.needs();
+        let (known, has) = (self.known.unwrap_or_default(), self.plan().widest_trigger());
+        let granted = &has - &self.widest_trigger();
         let possible = known.iter().filter(|it| it.is_subset(&with_milder(&has)));
         if self.any_fails(self.with_only(possible.map(|it| with_milder(&(it | &granted)))))? {
-            let needs = self.needs();
-            let fewer = self.with_only(needs.iter().map(|it| self.plan().all_but(it)));
+            let trigger = self.widest_trigger();
+            let fewer = self.with_only(trigger.iter().map(|it| self.plan().all_but(it)));
             self.is_minimal = !self.once(|search| search.improve(TRYING, fewer))?
                 && !self.trials.is_over()
-                && known.contains(&needs);
+                && known.contains(&trigger);
             self.is_done = self.is_minimal;
         }
         Ok(())
     }
 
     pub(super) fn without_faults(&mut self) -> anyhow::Result<()> {
-        let calm = self.with_only([self.needs().into_iter().filter(Need::is_of_load).collect()]);
+        let calm = self.with_only([self
+            .widest_trigger()
+            .into_iter()
+            .filter(Need::is_of_load)
+            .collect()]);
         self.once(|search| search.improve("trying no faults", calm))
             .map(drop)
     }
 
-    /// With fewer needs a life may do with fewer steps, and the other way round.
+    /// With fewer needs a test case may do with fewer steps, and the other way round.
     pub(super) fn find_trigger(&mut self) -> anyhow::Result<()> {
         loop {
-            let before = self.needs();
+            let before = self.widest_trigger();
             self.fewer_needs()?;
-            if self.needs() == before {
+            if self.widest_trigger() == before {
                 break;
             }
             self.once(Self::single_steps)?;
         }
         let known = self.known.unwrap_or_default();
         self.without_stand_ins(known)?;
-        if self.is_minimal && !known.contains(&self.needs()) {
-            self.or_needs = self.other_needs();
+        if self.is_minimal && !known.contains(&self.widest_trigger()) {
+            self.other_triggers = self.other_triggers();
         }
         Ok(())
     }
@@ -61,7 +65,8 @@ impl Search<'_, '_> {
     /// Of many calls and variables few matter, so they go in groups.
     pub(super) fn less_load(&mut self) -> anyhow::Result<()> {
         let plan = self.plan().clone();
-        let (load, faults): (Needs, Needs) = plan.needs().into_iter().partition(Need::is_of_load);
+        let (load, faults): (Trigger, Trigger) =
+            plan.widest_trigger().into_iter().partition(Need::is_of_load);
         self.leave_out(TRYING, Vec::from_iter(load), usize::MAX, |request, left| {
             plan.keep_only(
                 request,
@@ -72,9 +77,9 @@ impl Search<'_, '_> {
 
     /// Takes out one need after another.
     pub(super) fn fewer_needs(&mut self) -> anyhow::Result<()> {
-        let mut needed = Needs::new();
+        let mut needed = Trigger::new();
         loop {
-            let open = (&self.needs() - &needed).into_iter().rev();
+            let open = (&self.widest_trigger() - &needed).into_iter().rev();
             let fewer =
                 open.filter_map(|need| Some((self.with_only([self.plan().all_but(&need)]).pop()?, need)));
             let (plans, open): (Vec<_>, Vec<_>) = fewer.unzip();
@@ -107,7 +112,7 @@ impl Search<'_, '_> {
         Ok(self.once(|search| search.improve(TRYING, first))? || self.improve(TRYING, plans)?)
     }
 
-    fn with_only(&self, allowed: impl IntoIterator<Item = Needs>) -> Vec<Plan> {
+    fn with_only(&self, allowed: impl IntoIterator<Item = Trigger>) -> Vec<Plan> {
         self.with_each(allowed, |request, allowed| {
             self.plan().keep_only(request, &allowed)
         })

@@ -1,16 +1,16 @@
 //! Finds the smallest plan that still fails: the fewest faults, nodes, clients and operations, and the shortest time.
 //!
 //! - [`sighting`]: what a failed run knows.
-//! - [`passes`]: what is tried for each kind of load, in its order. The passes are in [`search`], [`single_events`], [`as_life`],
-//!   [`shorter_life`], [`fewer_needs`] and [`other_ways`].
-//! - The plans that they propose come from [`guesses`], [`plan_reductions`], [`fewer_nodes`], [`life_reductions`], [`plainer_faults`],
+//! - [`passes`]: what is tried for each kind of load, in its order. The passes are in [`search`], [`single_events`], [`as_test_case`],
+//!   [`shorter_test_case`], [`fewer_needs`] and [`other_ways`].
+//! - The plans that they propose come from [`guesses`], [`plan_reductions`], [`fewer_nodes`], [`test_case_reductions`], [`plainer_faults`],
 //!   [`pins`] and [`to_virtual_time`].
 //! - [`trials`]: which plans count as failing. [`child_runs`] runs them, as far as the [`time_budget`] allows.
 //! - [`triage`]: the cases of a run, before and after shrinking. [`sql_cases`] need no runs.
 //! - [`progress`], [`shrunk`]: what the user is told.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
 
-mod as_life;
+mod as_test_case;
 pub(crate) mod build_subhistory;
 mod child_runs;
 mod fewer_needs;
@@ -18,9 +18,6 @@ mod fewer_nodes;
 mod fewer_places;
 mod guesses;
 pub(crate) mod history;
-mod life_reductions;
-#[cfg(test)]
-mod life_tests;
 mod other_ways;
 mod passes;
 mod pins;
@@ -28,13 +25,16 @@ mod plainer_faults;
 mod plan_reductions;
 mod progress;
 mod search;
-mod shorter_life;
+mod shorter_test_case;
 mod shrunk;
 mod sighting;
 mod single_events;
 mod sql_cases;
+mod test_case_reductions;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod tests_of_test_cases;
 mod time_budget;
 mod to_virtual_time;
 mod transactions;
@@ -55,8 +55,8 @@ pub(crate) use self::trials::{FEW_FAULTS, Tally, Totals};
 use self::trials::{Runner as _, Trials};
 use crate::plan::Plan;
 use crate::verdict::groups::Shrank;
-use crate::verdict::groups::need::Needs;
 use crate::verdict::groups::signature::Signature;
+use crate::verdict::groups::trigger::Trigger;
 
 /// After repeats, a smaller plan gets enough tries to fail this often on average. One that fails as often as the original is then
 /// missed about one time in seven.
@@ -72,15 +72,15 @@ pub(crate) struct Shrinking {
     pub(crate) shrunk: Option<Shrunk>,
     pub(crate) totals: Totals,
     shrank: Shrank,
-    or_needs: BTreeSet<Needs>,
+    other_triggers: BTreeSet<Trigger>,
     /// The violation of the shrunk plan.
     sighting: sighting::Sighting,
 }
 
-/// How many runs to make at a time, where a hunt would make `episodes`. More than a few would mostly try plans that the others
+/// How many runs to make at a time, where a hunt would make `of_hunt`. More than a few would mostly try plans that the others
 /// outdate.
-pub(crate) fn jobs(episodes: usize) -> usize {
-    episodes.min(crate::os::jobs::cores().max(3))
+pub(crate) fn jobs(of_hunt: usize) -> usize {
+    of_hunt.min(crate::os::jobs::cores().max(3))
 }
 
 /// Searches for a smaller plan that fails the same way as the run of this one.
@@ -102,7 +102,7 @@ pub(crate) fn shrink(
 /// The same for any of its violations. For `known`, see [`Search::known`].
 pub(crate) fn shrink_to(
     signature: &Signature,
-    known: Option<&[Needs]>,
+    known: Option<&[Trigger]>,
     plan: &Plan,
     options: &Options<'_>,
     report: &dyn Fn(Progress<'_>),
@@ -136,11 +136,11 @@ pub(crate) fn shrink_to(
     trials.move_to(in_virtual_time);
     let mut search = Search::new(&mut trials, signature, known);
     passes::run(&mut search)?;
-    let is_known = search.is_minimal && known.is_some_and(|it| it.contains(&search.needs()));
+    let is_known = search.is_minimal && known.is_some_and(|it| it.contains(&search.widest_trigger()));
     let Search {
         needed,
         is_minimal,
-        or_needs,
+        other_triggers,
         ..
     } = search;
     let best = trials.best().clone();
@@ -161,7 +161,7 @@ pub(crate) fn shrink_to(
     Ok(Shrinking {
         repeats,
         shrank,
-        or_needs,
+        other_triggers,
         sighting: delivered.as_ref().map_or(best.sighting, |it| it.sighting.clone()),
         shrunk: delivered.map(|it| Shrunk {
             renamed: (it
@@ -172,7 +172,7 @@ pub(crate) fn shrink_to(
                 .cloned())
             .zip(names.first().cloned()),
             report: if is_known { None } else { runner.keep_run(&it) },
-            as_life: as_life::is_possible(plan).then_some(trials.totals.lives),
+            as_test_case: as_test_case::is_possible(plan).then_some(trials.totals.test_cases),
             plan: it.plan,
             needed,
             story: it.sighting.story,

@@ -1,4 +1,4 @@
-//! Lives that reach the same state in another way. A store flushes when it is told to, or when it is full. A key goes with a
+//! Test cases that reach the same state in another way. A store flushes when it is told to, or when it is full. A key goes with a
 //! `delete`, or with its range. And a window for a crash spans several calls. So one bug can have many different needs.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,8 +14,8 @@ use super::search::Search;
 use crate::os::files;
 use crate::plan::{Plan, Step, failpoints, is_crash};
 use crate::verdict::CheckKind;
-use crate::verdict::groups::need::{Need, Needs};
 use crate::verdict::groups::signature::Signature;
+use crate::verdict::groups::trigger::{Need, Trigger};
 
 /// So many puts stand in for a maintenance call.
 const FILLS: [usize; 2] = [8, 32];
@@ -23,58 +23,58 @@ const FILLS: [usize; 2] = [8, 32];
 const FILL_VALUES: i64 = 2_000_000;
 /// Each maintenance call is tried in place of so many single puts.
 const PUTS_REPLACED: usize = 5;
-/// Without one of its needs, a life is tried with its fault at so many calls on the same file.
+/// Without one of its needs, a test case is tried with its fault at so many calls on the same file.
 const CALLS_ON_FILE: usize = 3;
 
 /// The most that a violation can need of a plan. The last words of a node say more than where it had crashed before.
-pub(super) fn needs_of(plan: &Plan, signature: &Signature) -> Needs {
-    let mut needs = plan.needs();
-    needs.retain(|it| !(it.is_failpoint() && signature.kind() == CheckKind::Processes));
-    needs
+pub(super) fn trigger_of(plan: &Plan, signature: &Signature) -> Trigger {
+    let mut trigger = plan.widest_trigger();
+    trigger.retain(|it| !(it.is_failpoint() && signature.kind() == CheckKind::Processes));
+    trigger
 }
 
 impl Search<'_, '_> {
-    /// The other needs with which the shrunk life fails too.
+    /// The other needs with which the shrunk test case fails too.
     ///
-    /// They are tried while the bug is new, and not when a violation is compared with its mark. So a bug that comes later can't borrow them.
-    pub(super) fn other_needs(&mut self) -> BTreeSet<Needs> {
-        let life = self.plan().clone();
-        let mut failing = vec![life.clone()];
-        failing.extend(self.trials.failing(filled_otherwise(&life)));
-        let mut all = BTreeSet::from_iter(failing.iter().map(|it| needs_of(it, self.signature)));
+    /// They are tried while the bug is new, and not when a violation is compared with its suppression. So a bug that comes later can't borrow them.
+    pub(super) fn other_triggers(&mut self) -> BTreeSet<Trigger> {
+        let test_case = self.plan().clone();
+        let mut failing = vec![test_case.clone()];
+        failing.extend(self.trials.failing(filled_otherwise(&test_case)));
+        let mut all = BTreeSet::from_iter(failing.iter().map(|it| trigger_of(it, self.signature)));
         let deleting = self
             .trials
             .failing(failing.iter().filter_map(deleted_otherwise).collect());
         if let Some(other) = deleting.first() {
-            all.extend(exchanged(&all, &other.needs(), is_deletion));
+            all.extend(exchanged(&all, &other.widest_trigger(), is_deletion));
         }
-        if self.needs().iter().any(Need::is_failpoint) {
+        if self.widest_trigger().iter().any(Need::is_failpoint) {
             for moved in self.trials.failing(struck_elsewhere(
-                &life,
+                &test_case,
                 &calls_to_disk(&self.trials.original().sighting.run),
             )) {
-                all.extend(exchanged(&all, &moved.needs(), Need::is_failpoint));
+                all.extend(exchanged(&all, &moved.widest_trigger(), Need::is_failpoint));
             }
         }
-        all.remove(&self.needs());
+        all.remove(&self.widest_trigger());
         all
     }
 
-    /// If the shrunk life has one of the `known` needs and maintenance calls besides, those may only bring on a flush. So tries a few
+    /// If the shrunk test case has one of the `known` needs and maintenance calls besides, those may only bring on a flush. So tries a few
     /// puts in their place, and the other calls. More puts would bring on the known bug, whatever this one is.
-    pub(super) fn without_stand_ins(&mut self, known: &[Needs]) -> anyhow::Result<()> {
-        let (life, calls) = (self.plan(), self.plan().target.facts().maintenance);
-        let plain = &self.needs() - &calls.iter().map(|&it| Need::Call(it.into())).collect();
-        if known.contains(&self.needs()) || !known.contains(&plain) {
+    pub(super) fn without_stand_ins(&mut self, known: &[Trigger]) -> anyhow::Result<()> {
+        let (test_case, calls) = (self.plan(), self.plan().target.facts().maintenance);
+        let plain = &self.widest_trigger() - &calls.iter().map(|&it| Need::Call(it.into())).collect();
+        if known.contains(&self.widest_trigger()) || !known.contains(&plain) {
             return Ok(());
         }
-        let by_calls = calls.iter().map(|name| maintained_by(life, name));
-        let lives = by_calls.chain((1..=FILLS[0]).map(|count| filled_by_puts(life, count)));
-        let lives = lives
+        let by_calls = calls.iter().map(|name| maintained_by(test_case, name));
+        let test_cases = by_calls.chain((1..=FILLS[0]).map(|count| filled_by_puts(test_case, count)));
+        let test_cases = test_cases
             .flatten()
-            .filter(|it| known.contains(&needs_of(it, self.signature)))
+            .filter(|it| known.contains(&trigger_of(it, self.signature)))
             .collect();
-        self.once(|search| search.improve("trying other maintenance", lives))
+        self.once(|search| search.improve("trying other maintenance", test_cases))
             .map(drop)
     }
 }
@@ -94,9 +94,9 @@ fn calls_to_disk(run: &Path) -> BTreeSet<String> {
 
 /// All these needs with one part taken from `other`. How a store is filled, how a key goes and where a crash strikes have no bearing
 /// on each other.
-fn exchanged(all: &BTreeSet<Needs>, other: &Needs, is_part: fn(&Need) -> bool) -> Vec<Needs> {
-    let exchanged = all.iter().map(|needs| {
-        let kept = needs.iter().filter(|it| !is_part(it));
+fn exchanged(all: &BTreeSet<Trigger>, other: &Trigger, is_part: fn(&Need) -> bool) -> Vec<Trigger> {
+    let exchanged = all.iter().map(|trigger| {
+        let kept = trigger.iter().filter(|it| !is_part(it));
         kept.chain(other.iter().filter(|it| is_part(it)))
             .cloned()
             .collect()
@@ -120,16 +120,16 @@ fn is_call(step: Option<&Step>, f: &str) -> bool {
     step.and_then(Step::call).is_some_and(|op| op.f == f)
 }
 
-/// The life with other steps in place of those for which `replace` has any. `None` if it stays the same.
-fn replaced(life: &Plan, replace: impl Fn(&[Step], usize, Op) -> Option<Vec<Step>>) -> Option<Plan> {
-    let steps = life.steps.as_ref()?;
+/// The test case with other steps in place of those for which `replace` has any. `None` if it stays the same.
+fn replaced(test_case: &Plan, replace: impl Fn(&[Step], usize, Op) -> Option<Vec<Step>>) -> Option<Plan> {
+    let steps = test_case.steps.as_ref()?;
     let each = |(at, step): (usize, &Step)| {
         step.call()
             .and_then(|op| replace(steps, at, op))
             .unwrap_or_else(|| vec![step.clone()])
     };
     let new = Vec::from_iter(steps.iter().enumerate().flat_map(each));
-    (new != *steps).then(|| changed(life, |request| request.steps = Some(new)))?
+    (new != *steps).then(|| changed(test_case, |request| request.steps = Some(new)))?
 }
 
 /// Puts of new keys into the space that was last used.
@@ -163,39 +163,39 @@ pub(super) fn fill(steps: &[Step], at: usize, count: usize) -> Vec<Step> {
     (first..).take(count).map(put).collect()
 }
 
-/// The life with this one call for all its maintenance.
-fn maintained_by(life: &Plan, name: &str) -> Option<Plan> {
-    replaced(life, |_, _, op| {
+/// The test case with this one call for all its maintenance.
+fn maintained_by(test_case: &Plan, name: &str) -> Option<Plan> {
+    replaced(test_case, |_, _, op| {
         (op.f == MAINTAIN).then(|| vec![call(MAINTAIN, [name.into()])])
     })
 }
 
-/// The life with so many puts for each maintenance call.
-fn filled_by_puts(life: &Plan, count: usize) -> Option<Plan> {
-    replaced(life, |steps, at, op| {
+/// The test case with so many puts for each maintenance call.
+fn filled_by_puts(test_case: &Plan, count: usize) -> Option<Plan> {
+    replaced(test_case, |steps, at, op| {
         (op.f == MAINTAIN).then(|| fill(steps, at, count))
     })
 }
 
-/// Lives that make up for a need with plainer calls, or with those that they have already.
-pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
-    let has = life.needs();
-    let mut lives = match need {
+/// Test cases that make up for a need with plainer calls, or with those that they have already.
+pub(super) fn making_up_for(test_case: &Plan, need: &Need) -> Vec<Plan> {
+    let has = test_case.widest_trigger();
+    let mut test_cases = match need {
         // It may be a threshold.
-        Need::Variable(_) => Vec::from_iter(replaced(life, |steps, at, _| {
+        Need::Variable(_) => Vec::from_iter(replaced(test_case, |steps, at, _| {
             Some([vec![steps[at].clone()], fill(steps, at, 2)].concat())
         })),
-        Need::Call(name) if life.target.facts().maintenance.contains(&name.as_str()) => {
-            let others = life
+        Need::Call(name) if test_case.target.facts().maintenance.contains(&name.as_str()) => {
+            let others = test_case
                 .target
                 .facts()
                 .maintenance
                 .iter()
                 .filter(|it| *it != name && has.contains(&Need::Call((**it).into())));
-            others.filter_map(|it| maintained_by(life, it)).collect()
+            others.filter_map(|it| maintained_by(test_case, it)).collect()
         }
         // A plain read may be as wrong.
-        Need::Call(name) if name == "snapshot" => Vec::from_iter(replaced(life, |_, _, op| {
+        Need::Call(name) if name == "snapshot" => Vec::from_iter(replaced(test_case, |_, _, op| {
             let read = op.f.strip_prefix("snapshot-")?;
             Some(vec![call(
                 read,
@@ -203,7 +203,7 @@ pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
             )])
         })),
         // Any write may do.
-        Need::Call(name) => Vec::from_iter(replaced(life, |steps, at, op| {
+        Need::Call(name) => Vec::from_iter(replaced(test_case, |steps, at, op| {
             (op.f == name).then(|| fill(steps, at, 1))
         })),
         _ => Vec::new(),
@@ -214,43 +214,44 @@ pub(super) fn making_up_for(life: &Plan, need: &Need) -> Vec<Plan> {
         need => need.is_of_load(),
     };
     if moves_window {
-        lives.extend(struck_on_same_file(life));
+        test_cases.extend(struck_on_same_file(test_case));
     }
     let without = |it: &Plan| changed(it, |request| it.keep_only(request, &it.all_but(need)));
-    lives.iter().filter_map(without).collect()
+    test_cases.iter().filter_map(without).collect()
 }
 
 /// With writes in place of maintenance calls, or the other way round.
-fn filled_otherwise(life: &Plan) -> Vec<Plan> {
-    let by_writes = FILLS.map(|count| filled_by_puts(life, count));
-    // No step of a shrunk life can go, so a call must stand in for those that do.
-    let thinner = replaced(life, |steps, at, op| {
+fn filled_otherwise(test_case: &Plan) -> Vec<Plan> {
+    let by_writes = FILLS.map(|count| filled_by_puts(test_case, count));
+    // No step of a shrunk test case can go, so a call must stand in for those that do.
+    let thinner = replaced(test_case, |steps, at, op| {
         let is_named = |it: Op| {
             it.f != "put" && [it.value.get("key"), it.value.get("from")].contains(&op.value.get("key"))
         };
         let is_filler = op.f == "put" && at % 3 > 0 && is_call(steps.get(at - 1), "put");
         (is_filler && !steps.iter().filter_map(Step::call).any(is_named)).then(Vec::new)
     });
-    let thinner = thinner.as_ref().unwrap_or(life);
+    let thinner = thinner.as_ref().unwrap_or(test_case);
     let mut allowed = thinner.all_but(&Need::LargeValues);
     allowed.retain(|it| !matches!(it, Need::Variable(_)));
     let thinner = changed(thinner, |request| thinner.keep_only(request, &allowed));
-    let thinner = thinner.filter(|it| it.steps != life.steps || it.needs() != life.needs());
-    let by_calls = life.target.facts().maintenance.iter().flat_map(|&name| {
+    let thinner =
+        thinner.filter(|it| it.steps != test_case.steps || it.widest_trigger() != test_case.widest_trigger());
+    let by_calls = test_case.target.facts().maintenance.iter().flat_map(|&name| {
         let after_each =
             |steps: &[Step], at: usize, _| Some(vec![steps[at].clone(), call(MAINTAIN, [name.into()])]);
         [
-            maintained_by(life, name),
+            maintained_by(test_case, name),
             thinner.as_ref().and_then(|it| replaced(it, after_each)),
         ]
     });
-    let steps = life.steps.as_deref().unwrap_or_default();
+    let steps = test_case.steps.as_deref().unwrap_or_default();
     let puts =
         (1..steps.len()).filter(|&at| is_call(steps.get(at - 1), "put") && is_call(steps.get(at), "put"));
     let for_one_put = puts.take(PUTS_REPLACED).flat_map(|put| {
-        let calls = life.target.facts().maintenance.iter();
+        let calls = test_case.target.facts().maintenance.iter();
         calls.map(move |&name| {
-            replaced(life, |_, at, _| {
+            replaced(test_case, |_, at, _| {
                 (at == put).then(|| vec![call(MAINTAIN, [name.into()])])
             })
         })
@@ -264,8 +265,8 @@ fn filled_otherwise(life: &Plan) -> Vec<Plan> {
 }
 
 /// With a range for each deleted key, or the other way round.
-fn deleted_otherwise(life: &Plan) -> Option<Plan> {
-    replaced(life, |steps, at, op| {
+fn deleted_otherwise(test_case: &Plan) -> Option<Plan> {
+    replaced(test_case, |steps, at, op| {
         let [space, key, from, to] = [SPACE, "key", "from", "to"].map(|name| op.value.member(name).clone());
         match (op.f, &key) {
             ("delete", Value::Str(text)) => Some(vec![call(
@@ -289,27 +290,34 @@ fn deleted_otherwise(life: &Plan) -> Option<Plan> {
 }
 
 /// With its last failpoint before or after each of these calls.
-fn struck_elsewhere(life: &Plan, calls: &BTreeSet<String>) -> Vec<Plan> {
+fn struck_elsewhere(test_case: &Plan, calls: &BTreeSet<String>) -> Vec<Plan> {
     let points = calls
         .iter()
         .flat_map(|call| [format!("before {call}"), format!("after {call}")]);
-    let moved = points.filter_map(|point| struck_at(life, point));
-    moved.filter(|it| it.needs() != life.needs()).collect()
+    let moved = points.filter_map(|point| struck_at(test_case, point));
+    moved
+        .filter(|it| it.widest_trigger() != test_case.widest_trigger())
+        .collect()
 }
 
-fn struck_on_same_file(life: &Plan) -> Vec<Plan> {
-    let place = life.steps.iter().flatten().rev().find_map(|step| match step {
-        Step::Fault(it) => Failpoint::of(&it.settings)?.call_and_files(),
-        Step::Call(_) => None,
-    });
+fn struck_on_same_file(test_case: &Plan) -> Vec<Plan> {
+    let place = test_case
+        .steps
+        .iter()
+        .flatten()
+        .rev()
+        .find_map(|step| match step {
+            Step::Fault(it) => Failpoint::of(&it.settings)?.call_and_files(),
+            Step::Call(_) => None,
+        });
     let points = place.iter().flat_map(|(call, files)| {
         (1..=CALLS_ON_FILE).map(move |number| format!("before {call} {number} of {files}"))
     });
-    points.filter_map(|point| struck_at(life, point)).collect()
+    points.filter_map(|point| struck_at(test_case, point)).collect()
 }
 
-fn struck_at(life: &Plan, failpoint: String) -> Option<Plan> {
-    changed(life, |request| {
+fn struck_at(test_case: &Plan, failpoint: String) -> Option<Plan> {
+    changed(test_case, |request| {
         if let Some(Step::Fault(fault)) = request.steps.iter_mut().flatten().rfind(|it| it.is_aimed()) {
             fault.settings = failpoints::with(&fault.settings, failpoint);
         }
@@ -324,16 +332,18 @@ mod tests {
 
     #[test]
     fn another_way_to_delete_goes_with_each_way_to_fill() {
-        use crate::verdict::groups::tests::needs;
-        let all = ["delete(), flush(), get()", "delete(), get()"].map(needs).into();
+        use crate::verdict::groups::tests::trigger;
+        let all = ["delete(), flush(), get()", "delete(), get()"]
+            .map(trigger)
+            .into();
         assert_eq!(
-            exchanged(&all, &needs("compact(), delete-range()"), is_deletion),
-            ["delete-range(), flush(), get()", "delete-range(), get()"].map(needs)
+            exchanged(&all, &trigger("compact(), delete-range()"), is_deletion),
+            ["delete-range(), flush(), get()", "delete-range(), get()"].map(trigger)
         );
     }
 
     #[test]
-    fn a_life_is_filled_and_emptied_in_each_way_that_its_store_offers() {
+    fn a_test_case_is_filled_and_emptied_in_each_way_that_its_store_offers() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("map.toml");
         let definition = r#"
@@ -348,26 +358,26 @@ mod tests {
         "#;
         std::fs::write(&file, definition).unwrap();
         let steps = [r#"put("a", 1)"#, r#"maintain("flush")"#, r#"delete("a")"#];
-        let life = Plan::of(RunRequest {
+        let test_case = Plan::of(RunRequest {
             target: file.display().to_string(),
             workload: Some("short-lives".into()),
             nemesis: Vec::new(),
             steps: Some(steps.map(|it| Step::Call(it.into())).into()),
             ..RunRequest::default()
         });
-        let (life, needs) = (life.unwrap(), |lives: &[Plan]| {
-            Vec::from_iter(lives.iter().map(|it| listed(&it.needs())))
+        let (test_case, trigger) = (test_case.unwrap(), |test_cases: &[Plan]| {
+            Vec::from_iter(test_cases.iter().map(|it| listed(&it.widest_trigger())))
         });
         assert_eq!(
-            needs(&filled_otherwise(&life)),
+            trigger(&filled_otherwise(&test_case)),
             ["delete()", "delete()", "compact(), delete()"]
         );
         assert_eq!(
-            needs(&making_up_for(&life, &Need::Call("delete".into()))),
+            trigger(&making_up_for(&test_case, &Need::Call("delete".into()))),
             ["flush()"]
         );
-        let by_range = deleted_otherwise(&life).unwrap();
-        assert_eq!(listed(&by_range.needs()), "delete-range(), flush()");
-        assert_eq!(deleted_otherwise(&by_range).unwrap().steps, life.steps);
+        let by_range = deleted_otherwise(&test_case).unwrap();
+        assert_eq!(listed(&by_range.widest_trigger()), "delete-range(), flush()");
+        assert_eq!(deleted_otherwise(&by_range).unwrap().steps, test_case.steps);
     }
 }

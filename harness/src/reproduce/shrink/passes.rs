@@ -12,32 +12,32 @@ type Pass = (
 );
 
 /// If one client can show the violation, all else is quicker. Each new run is another chance.
-const AS_LIFE: Pass = (always, |it| it.turn_into_life());
+const AS_TEST_CASE: Pass = (always, |it| it.turn_into_test_case());
 
 /// First the faults, which explain the most.
 const CLIENTS: &[Pass] = &[
     (always, |it| it.fewer_places()),
     (|it| it.plan().virtual_time, |it| it.begin_in_virtual_time()),
-    AS_LIFE,
+    AS_TEST_CASE,
     (is_for_triage, |it| it.without_faults()),
     (always, |it| it.likeliest_faults()),
     (always, |it| it.fewer_faults()),
-    AS_LIFE,
+    AS_TEST_CASE,
     (always, |it| it.usual_variables()),
     (always, |it| it.pin_events().map(drop)),
     (is_unpinned, |it| it.fewer_restarts()),
     (is_unpinned, |it| it.fewer_nodes()),
     (is_unpinned, |it| it.fewer_clients()),
     (is_unpinned, |it| it.less_work()),
-    AS_LIFE,
+    AS_TEST_CASE,
     (|it| is_for_triage(it) && is_unpinned(it), |it| it.fewer_needs()),
 ];
 
 /// Large values and tiny thresholds spare steps, so they stay until the steps are few.
-const LIFE: &[Pass] = &[
-    (always, |it| it.single_out_life()),
+const TEST_CASE: &[Pass] = &[
+    (always, |it| it.single_out_test_case()),
     (is_for_triage, |it| it.known_triggers()),
-    (always, |it| it.repeat_life()),
+    (always, |it| it.repeat_test_case()),
     (is_for_triage, |it| it.once(Search::less_load)),
     (always, |it| it.fewer_starts()),
     (always, |it| it.no_reads()),
@@ -52,7 +52,7 @@ const LIFE: &[Pass] = &[
     (is_for_triage, |it| it.find_trigger()),
 ];
 
-/// Its run has shrunk the life while the database was up, so only its rate is left to find.
+/// Its run has shrunk the test case while the database was up, so only its rate is left to find.
 const SQL: &[Pass] = &[(always, |it| {
     it.trials.repeat_original(it.trials.tries);
     Ok(())
@@ -76,10 +76,10 @@ fn is_unpinned(search: &Search<'_, '_>) -> bool {
 /// # Errors
 /// When a plan can't be stored.
 pub(super) fn run(search: &mut Search<'_, '_>) -> anyhow::Result<()> {
-    let is_life = |plan: &Plan| plan.life().is_some();
-    let was_life = is_life(search.plan());
-    let passes = match was_life {
-        true => LIFE,
+    let is_test_case = |plan: &Plan| plan.test_case().is_some();
+    let was_test_case = is_test_case(search.plan());
+    let passes = match was_test_case {
+        true => TEST_CASE,
         false if *search.signature == Signature::sql() => SQL,
         false => CLIENTS,
     };
@@ -87,7 +87,7 @@ pub(super) fn run(search: &mut Search<'_, '_>) -> anyhow::Result<()> {
         if !search.is_done && applies(search) {
             pass(search)?;
         }
-        if is_life(search.plan()) != was_life {
+        if is_test_case(search.plan()) != was_test_case {
             return run(search);
         }
     }

@@ -6,12 +6,12 @@ use partita_generator::failpoints::THEN;
 use partita_generator::settings::Settings;
 use partita_nemesis::fault::{self, Failpoint};
 
-use super::life_reductions::{restarts, steps};
 use super::plan_reductions::changed;
 use super::sighting::Sighting;
+use super::test_case_reductions::{restarts, steps};
 use crate::plan::{FaultStep, Plan, Step, failpoints, is_crash};
 use crate::reproduce::starts::{self, Heir};
-use crate::verdict::groups::need::{Need, STOP};
+use crate::verdict::groups::trigger::{Need, STOP};
 
 /// If a fault may have struck in at most so many calls, a crash is tried after each.
 const PLACES_MAX: usize = 4;
@@ -37,10 +37,10 @@ fn only(settings: &Settings, keeps: impl Fn(&str) -> bool) -> Settings {
     kept.map(|(name, value)| (name, value.clone())).collect()
 }
 
-/// The life with something in place of the fault at `at`, the plainest first: a clean reopen, a crash between two calls, a crash that
+/// The test case with something in place of the fault at `at`, the plainest first: a clean reopen, a crash between two calls, a crash that
 /// loses less, fewer crashes during the restart, or a failpoint that counts fewer calls.
-pub(super) fn in_life(life: &Plan, at: usize) -> Vec<Plan> {
-    let steps = steps(life);
+pub(super) fn in_test_case(test_case: &Plan, at: usize) -> Vec<Plan> {
+    let steps = steps(test_case);
     let Step::Fault(own) = &steps[at] else {
         return Vec::new();
     };
@@ -54,7 +54,7 @@ pub(super) fn in_life(life: &Plan, at: usize) -> Vec<Plan> {
     let aimed_at =
         |failpoint: &Failpoint| step(&own.fault, failpoints::with(&own.settings, failpoint.to_string()));
     let (milder, failpoint) = (
-        milder_crashes(life, &own.fault, &own.settings),
+        milder_crashes(test_case, &own.fault, &own.settings),
         Failpoint::of(&own.settings),
     );
     let mut unaimed = vec![Step::reopen()];
@@ -91,11 +91,14 @@ pub(super) fn in_life(life: &Plan, at: usize) -> Vec<Plan> {
                 usize::MAX
             }
         };
-        let variables = starts::variables_of(&life.variables, &starts::remaining(steps, Heir::Earlier, left));
+        let variables = starts::variables_of(
+            &test_case.variables,
+            &starts::remaining(steps, Heir::Earlier, left),
+        );
         let mut steps = steps.to_vec();
         steps.remove(at);
         steps.insert(place, step);
-        changed(life, |plan| {
+        changed(test_case, |plan| {
             (plan.steps, plan.variables) = (Some(steps), variables)
         })
     };

@@ -12,8 +12,8 @@ use super::sighting::Nearness;
 use super::trials::{FEW_FAULTS, Trials};
 use super::{fewer_nodes, pins, plainer_faults};
 use crate::plan::{Plan, RunRequest, failpoints, variables};
-use crate::verdict::groups::need::Needs;
 use crate::verdict::groups::signature::Signature;
+use crate::verdict::groups::trigger::Trigger;
 
 /// So many groups of a list are proposed at a time: each is a whole plan, and all are outdated once one has failed.
 pub(super) const GROUPS: usize = 8;
@@ -24,11 +24,11 @@ pub(super) struct Search<'a, 'b> {
     /// The variables without whose values a plan has passed.
     pub(super) needed: Vec<String>,
     /// If the trigger is to be found too: those that earlier violations with this signature had.
-    pub(super) known: Option<&'b [Needs]>,
+    pub(super) known: Option<&'b [Trigger]>,
     /// Whether the best plan has passed without each of its needs, and the other needs with which it fails too.
     pub(super) is_minimal: bool,
-    pub(super) or_needs: BTreeSet<Needs>,
-    /// With how many other seeds a smaller life is tried.
+    pub(super) other_triggers: BTreeSet<Trigger>,
+    /// With how many other seeds a smaller test case is tried.
     pub(super) draws: u64,
     /// Whether further passes are pointless.
     pub(super) is_done: bool,
@@ -38,7 +38,7 @@ impl<'a, 'b> Search<'a, 'b> {
     pub(super) fn new(
         trials: &'b mut Trials<'a>,
         signature: &'b Signature,
-        known: Option<&'b [Needs]>,
+        known: Option<&'b [Trigger]>,
     ) -> Self {
         Search {
             trials,
@@ -46,7 +46,7 @@ impl<'a, 'b> Search<'a, 'b> {
             known,
             needed: Vec::new(),
             is_minimal: false,
-            or_needs: BTreeSet::new(),
+            other_triggers: BTreeSet::new(),
             draws: 0,
             is_done: false,
         }
@@ -128,7 +128,7 @@ impl<'a, 'b> Search<'a, 'b> {
                         .retain(|it| !dropped.contains(&variables::split(it).0))
                 });
                 if plans.iter().any(|plan| plan.variables != self.plan().variables) {
-                    self.improve_life(WHAT, &plans, 0)?;
+                    self.improve_test_case(WHAT, &plans, 0)?;
                 }
             }
         }
@@ -144,14 +144,16 @@ impl<'a, 'b> Search<'a, 'b> {
             if self.plan().steps.is_none() {
                 usual = self.with_seeds(&usual);
             }
-            if self.improve(WHAT, usual.clone())? || self.improve_life(WHAT, &usual, self.draws)?.is_some() {
+            if self.improve(WHAT, usual.clone())?
+                || self.improve_test_case(WHAT, &usual, self.draws)?.is_some()
+            {
                 continue;
             }
             if !usual.is_empty() && usual.iter().all(|plan| self.trials.has_only_passed(plan)) {
                 self.needed.push(name.to_owned());
             }
             let constant = values.iter().copied().filter(|_| values.len() > 1).map(Some);
-            self.improve_life(WHAT, &self.with_each(constant, with), 0)?;
+            self.improve_test_case(WHAT, &self.with_each(constant, with), 0)?;
         }
         Ok(())
     }
@@ -231,7 +233,9 @@ impl<'a, 'b> Search<'a, 'b> {
                 })
                 .unzip();
             // Any change gives servers another run, which may miss the bug by chance.
-            if self.plan().has_virtual_servers() && !self.plan().has_lives() && self.plan().requests.is_none()
+            if self.plan().has_virtual_servers()
+                && !self.plan().has_test_cases()
+                && self.plan().requests.is_none()
             {
                 plans.extend(Vec::from_iter(plans.iter().map_while(|it| with_seed(it, 1))));
             }

@@ -21,8 +21,8 @@ pub(crate) struct Shrunk {
     pub(crate) renamed: Option<(String, String)>,
     /// The report of that run.
     pub(crate) report: Option<PathBuf>,
-    /// If the original had clients on an ordered map: the runs of lives in their place.
-    pub(crate) as_life: Option<Tally>,
+    /// If the original had clients on an ordered map: the runs of test cases in their place.
+    pub(crate) as_test_case: Option<Tally>,
     /// How often it failed the same way again. It is 0 only if `runs` is.
     pub(crate) hits: u64,
     /// The number of its runs after that in which it was found.
@@ -48,7 +48,7 @@ impl Shrunk {
             if let Some(requests) = &plan.requests {
                 size["requests"] = requests.len().into();
             }
-            if let Some(steps) = plan.life() {
+            if let Some(steps) = plan.test_case() {
                 size["steps"] = steps.iter().map(ToString::to_string).collect();
             }
             if !plan.variables.is_empty() {
@@ -69,7 +69,7 @@ impl Shrunk {
         if let Some(report) = &self.report {
             members["report"] = report.display().to_string().into();
         }
-        if let Some(Tally { hits, runs }) = self.as_life {
+        if let Some(Tally { hits, runs }) = self.as_test_case {
             (members["life_runs"], members["life_hits"]) = (runs.into(), hits.into());
         }
         json_result(Verdict::Invalid, members)

@@ -13,9 +13,9 @@ use super::sighting::{Nearness, Request, Sighting, Span};
 use super::trials::{Failing, Purpose, Runner, Tally, Trials, Tried};
 use crate::plan::Plan;
 use crate::plan::tests::asked;
-use crate::verdict::groups::need::{Needs, with_milder};
 use crate::verdict::groups::signature::Signature;
-use crate::verdict::groups::tests::needs;
+use crate::verdict::groups::tests::trigger;
+use crate::verdict::groups::trigger::{Trigger, with_milder};
 
 /// What a run of a plan gives, by a random number below 1.
 type System<'a> = &'a dyn Fn(&Plan, f64) -> Tried;
@@ -29,7 +29,7 @@ struct Fake<'a> {
     /// Each plan that was run, and whether it failed the same way.
     runs: RefCell<Vec<(Plan, bool)>>,
     kept: RefCell<Vec<Plan>>,
-    known: Option<&'a [Needs]>,
+    known: Option<&'a [Trigger]>,
 }
 
 impl<'a> Fake<'a> {
@@ -366,7 +366,7 @@ fn triage_finds_the_mildest_faults_and_shrinks_all_else_too() {
         let system = |plan: &Plan, _| {
             fails(
                 loss(plan, &ids(plan)),
-                needs(cause).is_subset(&with_milder(&plan.needs())),
+                trigger(cause).is_subset(&with_milder(&plan.widest_trigger())),
             )
         };
         let fake = Fake {
@@ -374,7 +374,7 @@ fn triage_finds_the_mildest_faults_and_shrinks_all_else_too() {
             ..Fake::new(&system, 1, 0)
         };
         let small = fake.shrink(&fourteen("raft")).unwrap().plan;
-        assert_eq!((small.needs(), small.concurrency), (needs(cause), 1));
+        assert_eq!((small.widest_trigger(), small.concurrency), (trigger(cause), 1));
     }
 }
 
@@ -384,10 +384,13 @@ fn a_fault_that_came_after_the_violation_or_never_is_no_trigger() {
     let mut seen = loss(&plan, &[0]).unwrap();
     assert_eq!(
         super::triage::had(&plan, &seen, &Signature::default()),
-        needs("kill")
+        trigger("kill")
     );
     seen.faults.remove(&0);
-    assert_eq!(super::triage::had(&plan, &seen, &Signature::default()), needs(""));
+    assert_eq!(
+        super::triage::had(&plan, &seen, &Signature::default()),
+        trigger("")
+    );
 }
 
 #[test]

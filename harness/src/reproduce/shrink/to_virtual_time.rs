@@ -2,7 +2,7 @@
 
 use super::guesses::Evidence;
 use super::plan_reductions::{changed, with_rate, with_seed};
-use super::{as_life, pins};
+use super::{as_test_case, pins};
 use crate::plan::{Plan, failpoints};
 use crate::verdict::groups::signature::Signature;
 
@@ -21,9 +21,9 @@ pub(super) fn plans(evidence: Evidence<'_>, signature: &Signature) -> Vec<Plan> 
     if plan.virtual_time
         || is_aimed
         || plan.holds_in_functions()
-        || plan.has_lives()
+        || plan.has_test_cases()
         || plan.is_sql()
-        || as_life::is_possible(plan)
+        || as_test_case::is_possible(plan)
         || signature.is_incidental()
     {
         return Vec::new();

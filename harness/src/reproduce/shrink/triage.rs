@@ -6,14 +6,14 @@ use std::time::{Duration, SystemTime};
 use humantime::format_rfc3339_seconds;
 
 use super::guesses::Evidence;
-use super::other_ways::needs_of;
+use super::other_ways::trigger_of;
 use super::sighting::{Sighting, Violations};
-use super::{Options, Shrinking, as_life, shrink_to, sql_cases};
+use super::{Options, Shrinking, as_test_case, shrink_to, sql_cases};
 use crate::os::files;
 use crate::plan::Plan;
-use crate::verdict::groups::known::{self, Mark};
-use crate::verdict::groups::need::{Needs, has_fault, with_milder};
+use crate::verdict::groups::known::{self, Suppression};
 use crate::verdict::groups::signature::Signature;
+use crate::verdict::groups::trigger::{Trigger, has_fault, with_milder};
 use crate::verdict::groups::{Case, Shrank};
 use crate::verdict::secrets::load_hidden;
 
@@ -24,16 +24,16 @@ const TRIES: u64 = 3;
 ///
 /// # Errors
 /// When the run can't be read, or a plan can't be written into it.
-pub(crate) fn at_sight(plan: &Plan, run: &Path, marks: &[Mark]) -> anyhow::Result<Vec<Case>> {
+pub(crate) fn at_sight(plan: &Plan, run: &Path, suppressions: &[Suppression]) -> anyhow::Result<Vec<Case>> {
     let (violations, mut cases) = (Violations::read(run, plan)?, Vec::new());
     for signature in violations.signatures() {
         if signature == Signature::sql() {
-            cases.extend(sql_cases::of(plan, run, marks)?);
+            cases.extend(sql_cases::of(plan, run, suppressions)?);
         } else if let Some(sighting) = violations.sighting(&signature, run, plan)? {
             cases.push(Case {
                 symptom: signature.line(),
                 is_telling: signature.is_telling(),
-                needs: had(plan, &sighting, &signature),
+                trigger: had(plan, &sighting, &signature),
                 signature,
                 anomalies: sighting.names,
                 story: sighting.story,
@@ -47,18 +47,18 @@ pub(crate) fn at_sight(plan: &Plan, run: &Path, marks: &[Mark]) -> anyhow::Resul
         (case.object, case.workload) = (plan.workload.object().into(), plan.workload.name().into());
         (case.count, case.recent, case.first_seen, case.last_seen) = (1, 1, now.clone(), now.clone());
         case.run = Path::new("runs").join(run.file_name().unwrap_or_default());
-        (case.plan, case.known) = (format!("case-{number}.toml"), known::note(marks, case));
+        (case.plan, case.known) = (format!("case-{number}.toml"), known::note(suppressions, case));
         files::write(run, &case.plan, &case.saved_plan)?;
     }
     Ok(cases)
 }
 
 /// What a run had until its violation. A fault that came later, or never, is no trigger.
-pub(super) fn had(plan: &Plan, sighting: &Sighting, signature: &Signature) -> Needs {
+pub(super) fn had(plan: &Plan, sighting: &Sighting, signature: &Signature) -> Trigger {
     let trimmed = Evidence { plan, sighting }
         .trimmed()
-        .filter(|it| it.life().is_none());
-    needs_of(trimmed.as_ref().unwrap_or(plan), signature)
+        .filter(|it| it.test_case().is_none());
+    trigger_of(trimmed.as_ref().unwrap_or(plan), signature)
 }
 
 impl Shrinking {
@@ -73,18 +73,18 @@ impl Shrinking {
         let Some(small) = self.shrunk.as_ref().map(|it| &it.plan) else {
             return Ok(());
         };
-        let needs = had(small, &self.sighting, &case.signature);
+        let trigger = had(small, &self.sighting, &case.signature);
         // It is chance if only a plan with later faults has shown it again.
-        match small.steps.is_none() && has_fault(&needs) && !has_fault(&case.needs) {
+        match small.steps.is_none() && has_fault(&trigger) && !has_fault(&case.trigger) {
             true => case.shrank = Shrank::Partly,
-            false => (case.needs, case.story) = (needs, self.sighting.story.clone()),
+            false => (case.trigger, case.story) = (trigger, self.sighting.story.clone()),
         }
         let first_names = std::mem::replace(&mut case.anomalies, self.sighting.names.clone());
         case.add_names(&first_names);
         case.workload = small.workload.name().into();
         case.steps = small.steps.iter().flatten().map(ToString::to_string).collect();
         if case.is_proved() {
-            case.or_needs.clone_from(&self.or_needs);
+            case.other_triggers.clone_from(&self.other_triggers);
         }
         // A run in virtual time is one interleaving, which tomorrow's build will not have.
         if small.virtual_time == original.virtual_time {
@@ -96,7 +96,7 @@ impl Shrinking {
 
 /// How cases are shrunk.
 pub(crate) struct Triage<'a> {
-    pub(crate) marks: &'a [Mark],
+    pub(crate) suppressions: &'a [Suppression],
     pub(crate) earlier: &'a [Case],
     /// The time for each.
     pub(crate) time: Duration,
@@ -108,10 +108,10 @@ impl Triage<'_> {
     /// Whether shrinking can tell more about a case: it has no shrunk example yet, or only its trigger can tell it from another.
     pub(crate) fn is_open(&self, plan: &Plan, case: &Case) -> bool {
         let is_suppressed_anyway = self
-            .marks
+            .suppressions
             .iter()
-            .any(|it| it.all_needs().next().is_none() && !it.unrepeated && it.matches(case));
-        let may_have_trigger = plan.life().is_some() || as_life::is_possible(plan);
+            .any(|it| it.triggers().next().is_none() && !it.unrepeated && it.matches(case));
+        let may_have_trigger = plan.test_case().is_some() || as_test_case::is_possible(plan);
         let lacks_example = case.known.is_none()
             && case
                 .among(self.earlier)
@@ -142,9 +142,13 @@ impl Triage<'_> {
     }
 
     fn shrink_one(&self, plan: &Plan, run: &Path, case: &mut Case) -> anyhow::Result<Shrinking> {
-        let earlier = Vec::from_iter(self.earlier.iter().filter(|it| it.has_run()).map(Mark::of));
-        let alike = self.marks.iter().chain(&earlier).filter(|it| it.matches(case));
-        let mut known = Vec::from_iter(alike.flat_map(Mark::all_needs).cloned());
+        let earlier = Vec::from_iter(self.earlier.iter().filter(|it| it.has_run()).map(Suppression::of));
+        let alike = self
+            .suppressions
+            .iter()
+            .chain(&earlier)
+            .filter(|it| it.matches(case));
+        let mut known = Vec::from_iter(alike.flat_map(Suppression::triggers).cloned());
         known.sort_by_key(|it| with_milder(it).len());
         let options = Options {
             original: run.to_owned(),
@@ -160,7 +164,7 @@ impl Triage<'_> {
         };
         let shrinking = shrink_to(&case.signature, Some(&known), plan, &options, &|_| {})?;
         shrinking.update(case, plan)?;
-        case.known = known::note(self.marks, case);
+        case.known = known::note(self.suppressions, case);
         Ok(shrinking)
     }
 
@@ -170,7 +174,7 @@ impl Triage<'_> {
         std::fs::rename(tried, run.join(name))?;
         let (kept, within) = (run.join(name), cases[0].run.join(name));
         let plan = Plan::of_run(&kept, original.target_as_named())?;
-        let mut new = at_sight(&plan, &kept, self.marks)?;
+        let mut new = at_sight(&plan, &kept, self.suppressions)?;
         let is_unseen = |it: &Case| {
             it.among(cases).is_none()
                 && it

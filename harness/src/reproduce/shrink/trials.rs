@@ -112,8 +112,8 @@ struct Record {
 #[derive(Default)]
 pub(crate) struct Totals {
     pub(crate) tally: Tally,
-    /// Those of them that were single lives.
-    pub(super) lives: Tally,
+    /// Those of them that were single test cases.
+    pub(super) test_cases: Tally,
     /// The directories of those that had only another violation.
     pub(crate) others: Vec<PathBuf>,
     /// Why those without a verdict had none.
@@ -134,8 +134,8 @@ pub(super) struct Trials<'a> {
     earlier: Vec<Failing>,
     records: Vec<Record>,
     pub(super) totals: Totals,
-    /// The runs of lives that had failed before.
-    lives_again: Tally,
+    /// The runs of test cases that had failed before.
+    test_cases_again: Tally,
     latest: Option<Sighting>,
     broken_in_a_row: u32,
     is_out_of_time: bool,
@@ -164,7 +164,7 @@ impl<'a> Trials<'a> {
             earlier: Vec::new(),
             records: Vec::new(),
             totals: Totals::default(),
-            lives_again: Tally::default(),
+            test_cases_again: Tally::default(),
             latest: None,
             broken_in_a_row: 0,
             is_out_of_time: false,
@@ -184,9 +184,9 @@ impl<'a> Trials<'a> {
         !self.earlier.is_empty() || self.best.again.hits > 0
     }
 
-    /// Whether the best plan is a life, and lives that have failed mostly did so again. One pass then says enough about a smaller one.
-    pub(super) fn lives_repeat(&self) -> bool {
-        let Tally { hits, runs } = self.lives_again;
+    /// Whether the best plan is a test case, and test cases that have failed mostly did so again. One pass then says enough about a smaller one.
+    pub(super) fn test_cases_repeat(&self) -> bool {
+        let Tally { hits, runs } = self.test_cases_again;
         self.best
             .plan
             .steps
@@ -356,7 +356,7 @@ impl<'a> Trials<'a> {
             Tally::default()
         } else if self.unchanged.contains(plan) {
             if plan.steps.is_some() {
-                self.lives_again += record.tally;
+                self.test_cases_again += record.tally;
             }
             record.tally
         } else {
@@ -371,7 +371,7 @@ impl<'a> Trials<'a> {
                 &is_decided,
             );
             if again.hits < needed {
-                // One pass is too little against a life that may still get more tries.
+                // One pass is too little against a test case that may still get more tries.
                 self.records[at].is_decided = tries > 1 || plan.steps.is_none();
                 return Ok(false);
             }
@@ -422,7 +422,7 @@ impl<'a> Trials<'a> {
             }
         }
         if plan.steps.is_some() {
-            self.lives_again += tally;
+            self.test_cases_again += tally;
         }
         tally
     }
@@ -440,8 +440,8 @@ impl<'a> Trials<'a> {
         for (tried, plan) in tried.iter().zip(plans) {
             self.totals.tally += Tally::of(tried);
             if plan.steps.is_some() {
-                self.totals.lives += Tally::of(tried);
-                // The run that found a life has had others before it.
+                self.totals.test_cases += Tally::of(tried);
+                // The run that found a test case has had others before it.
                 if let Tried::Fails(sighting) = tried
                     && purpose == Purpose::Repeat
                 {
@@ -474,11 +474,14 @@ impl<'a> Trials<'a> {
             // The original has failed, and only a run of its own speaks against it. If smaller plans have only passed,
             // though, nothing shows that the violation can come again.
             let Totals {
-                tally, lives, broken, ..
+                tally,
+                test_cases,
+                broken,
+                ..
             } = &self.totals;
-            // A life that passes says nothing against a race of clients.
-            let unlike = if self.best.plan.life().is_none() {
-                lives.runs
+            // A test case that passes says nothing against a race of clients.
+            let unlike = if self.best.plan.test_case().is_none() {
+                test_cases.runs
             } else {
                 0
             };

@@ -86,33 +86,33 @@ fn cause_of(
     Ok(cause)
 }
 
-/// The first start and the steps of a life. Of a long one only the last, which show the violation.
-pub(crate) fn lines(life: &Plan) -> Vec<String> {
-    let mut steps = starts::steps_in_words(life.life().unwrap_or_default(), &life.variables);
+/// The first start and the steps of a test case. Of a long one only the last, which show the violation.
+pub(crate) fn lines(test_case: &Plan) -> Vec<String> {
+    let mut steps = starts::steps_in_words(test_case.test_case().unwrap_or_default(), &test_case.variables);
     if let Some(earlier @ 2..) = steps.len().checked_sub(STEPS_MAX) {
         steps.splice(
             ..earlier,
             [format!("the first {earlier} steps of the plan, and then")],
         );
     }
-    let first = starts::first(&life.variables).map(|it| format!("the first start has {it}"));
+    let first = starts::first(&test_case.variables).map(|it| format!("the first start has {it}"));
     first.into_iter().chain(steps).collect()
 }
 
 /// The kept run of this run's smallest plan.
 pub(super) fn find(run: &Path) -> Option<PathBuf> {
-    cause::kept_run(run).or_else(|| find_life(run))
+    cause::kept_run(run).or_else(|| find_test_case(run))
 }
 
-/// Older builds kept only lives, and without a cause.
-fn find_life(run: &Path) -> Option<PathBuf> {
-    let life = |file: PathBuf| {
+/// Older builds kept only test cases, and without a cause.
+fn find_test_case(run: &Path) -> Option<PathBuf> {
+    let test_case = |file: PathBuf| {
         let plan = RunRequest::parse_file(&files::read(&file).ok()?).ok()?;
         Some((plan.steps?, plan.variables, plan.value_size, plan.seed))
     };
-    let small = life(run.join(SMALL_PLAN))?;
+    let small = test_case(run.join(SMALL_PLAN))?;
     let is_kept = |folder: &PathBuf| {
-        life(folder.join("plan.toml")).as_ref() == Some(&small)
+        test_case(folder.join("plan.toml")).as_ref() == Some(&small)
             && files::read_json::<Summary>(&folder.join("verdict.json"))
                 .is_ok_and(|it| it.facts.contains_key(SHRUNK_STEPS))
     };

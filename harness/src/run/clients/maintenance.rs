@@ -63,7 +63,7 @@ pub(crate) async fn perform(client: &mut dyn Client, call: &str) -> Completion {
     client.perform(request).await
 }
 
-/// Adds a call of a life whose history has no place for it.
+/// Adds a call of a test case whose history has no place for it.
 pub(crate) fn append(
     run: &Path,
     call: &str,

@@ -10,9 +10,9 @@ use partita_targets::{Client, ClientOptions, Request};
 use tokio::time::MissedTickBehavior;
 
 use super::{ClientFactory, prefixed};
-use partita_reports::node_record::{Event, ProbeOutcome};
 use crate::plan::Plan;
 use crate::run::observe::recorder::Recorder;
+use partita_reports::node_record::{Event, ProbeOutcome};
 
 /// It has the form of a workload's keys, which stay far below this number. That fits into 32 bits.
 const KEY: &str = "r2100000000";

@@ -35,7 +35,7 @@ pub(crate) enum RunClock {
     Paused(PausedClock),
     /// The two sides of [`Clock::Supervised`].
     Supervisor,
-    /// With the steps of the life that went wrong, which the supervisor stores.
+    /// With the steps of the test case that went wrong, which the supervisor stores.
     Controller(Mutex<Option<Vec<Step>>>),
 }
 
@@ -215,17 +215,17 @@ impl RunClock {
             }
             // The same plan decides the same again, and any other would give another run.
             RunClock::Supervisor => Ok(()),
-            RunClock::Controller(failed_life) => {
-                *lock(failed_life) = carried_out.steps;
+            RunClock::Controller(failed_test_case) => {
+                *lock(failed_test_case) = carried_out.steps;
                 Ok(())
             }
         }
     }
 
     /// The steps that a controller was to [keep](Self::keep).
-    pub(crate) fn failed_life(&self) -> Option<Vec<Step>> {
+    pub(crate) fn failed_test_case(&self) -> Option<Vec<Step>> {
         match self {
-            RunClock::Controller(failed_life) => lock(failed_life).clone(),
+            RunClock::Controller(failed_test_case) => lock(failed_test_case).clone(),
             _ => None,
         }
     }

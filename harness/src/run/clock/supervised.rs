@@ -21,7 +21,7 @@ use crate::run::observe::seen::{Seen, TimeZero};
 struct Handover {
     seen: Result<Option<Seen>, String>,
     time_zero_us: Option<i64>,
-    failed_life: Option<Vec<Step>>,
+    failed_test_case: Option<Vec<Step>>,
     facts: BTreeMap<String, String>,
 }
 
@@ -30,12 +30,12 @@ pub(crate) fn hand_over(
     run: Surroundings<'_>,
     seen: anyhow::Result<Option<Seen>>,
     zero: Option<TimeZero>,
-    failed_life: Option<Vec<Step>>,
+    failed_test_case: Option<Vec<Step>>,
 ) -> anyhow::Result<()> {
     virtual_servers::report(serde_json::to_value(Handover {
         seen: seen.map_err(|error| format!("{error:#}")),
         time_zero_us: zero.map(|it| it.us),
-        failed_life,
+        failed_test_case,
         facts: run.facts.all(),
     })?);
     Err(anyhow!("`--supervised` is only for Partita's own use"))
@@ -93,12 +93,12 @@ pub(super) fn supervise(
         ..it
     });
     // The lock on the plan must outlive the controller, so it is written here.
-    if handover.failed_life != run.plan.failed_life {
-        let with_life = RunRequest {
-            failed_life: handover.failed_life,
+    if handover.failed_test_case != run.plan.failed_test_case {
+        let with_test_case = RunRequest {
+            failed_test_case: handover.failed_test_case,
             ..run.plan.to_request()
         };
-        directory::replace_plan(run.directory, run.plan, with_life)?;
+        directory::replace_plan(run.directory, run.plan, with_test_case)?;
     }
     handover.seen.map_err(anyhow::Error::msg)
 }

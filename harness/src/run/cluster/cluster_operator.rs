@@ -44,7 +44,7 @@ pub(crate) struct Launcher {
     pub(crate) collects_assertions: bool,
     pub(super) trace: Option<PathBuf>,
     pub(super) tracing_environment: Vec<(&'static str, &'static str)>,
-    /// Whether a node's data is copied before its first start, for later lives.
+    /// Whether a node's data is copied before its first start, for later test cases.
     pub(crate) keeps_first_data: bool,
     pub(crate) restarter: Restarter,
     pub(crate) rewinds: Mutex<Rewinds>,

@@ -1,4 +1,4 @@
-//! The data with which each life of a node begins.
+//! The data with which each test case of a node begins.
 //!
 //! It is a copy, because the definition's `setup` may take seconds: it often builds the program.
 

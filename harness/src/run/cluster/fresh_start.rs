@@ -1,4 +1,4 @@
-//! Starts a node on its [`first_data`], for each new life.
+//! Starts a node on its [`first_data`], for each new test case.
 
 use std::time::Duration;
 

@@ -5,7 +5,7 @@
 //!   the [`padding_trial`].
 //! - [`cluster_operator`] starts and reconfigures nodes when a fault needs it.
 //! - [`supervision`] restarts the nodes of an application that exit.
-//! - [`fresh_start`] gives a single node its [`first_data`] again, between two short lives.
+//! - [`fresh_start`] gives a single node its [`first_data`] again, between two short test cases.
 //! - [`node_status`] polls the nodes, and [`replica_progress`] finds those that stay behind. A [`line_counter`] finds the snapshots that
 //!   they only log.
 

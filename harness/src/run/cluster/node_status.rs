@@ -19,9 +19,9 @@ use tokio::task::JoinHandle;
 use super::line_counter::LineCounter;
 use super::replica_progress::ReplicaProgress;
 use crate::check::cluster::recovery_failure::RecoveryFailure;
-use partita_reports::node_record::{Event, Sample};
 use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
+use partita_reports::node_record::{Event, Sample};
 
 /// How often nodes are asked: several times within an election timeout.
 const PERIOD: Duration = Duration::from_millis(200);

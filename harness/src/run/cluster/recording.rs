@@ -9,9 +9,9 @@ use regex::bytes::Regex;
 
 use super::setup::RunContext;
 use super::startup::LiveCluster;
-use partita_reports::node_record::{Event, Header};
 use crate::run::lock;
 use crate::run::observe::logged_elections;
+use partita_reports::node_record::{Event, Header};
 
 pub(crate) fn begin(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<()> {
     let (plan, facts) = (run.plan, live.launcher.target.facts());

@@ -7,8 +7,8 @@ use partita_targets::Start;
 use tokio::time::Instant;
 
 use super::cluster_operator::Operator;
-use partita_reports::node_record::Event;
 use crate::run::lock;
+use partita_reports::node_record::Event;
 
 /// The history is checked once more for each.
 const REWINDS_MAX: usize = 20;

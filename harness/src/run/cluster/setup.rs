@@ -128,7 +128,7 @@ impl<'a> RunContext<'a> {
         let file = RunFile::Plan.of(&self.directory);
         // The stored plan gets the test case that has failed.
         let stored = self.plan.is_sql().then(|| Plan::read(&file).ok()).flatten();
-        match stored.filter(|it| it.sql_life.is_some()) {
+        match stored.filter(|it| it.sql_test_case.is_some()) {
             Some(stored) => stored.command(&file),
             None if self.ignores_config => self.plan.command(&file) + " --no-config",
             None => self.plan.command(&file),

@@ -422,7 +422,7 @@ impl LiveCluster {
         if needs.first_data && !launcher.keeps_first_data {
             fresh_start::keep_after_setup(run, &launcher, &faults).await?;
         } else if needs.first_data && large_values.is_some() {
-            // A life must go the same way when it is repeated as the first.
+            // A test case must go the same way when it is repeated as the first.
             let answers = fresh_start::start_anew(run, &launcher, &faults).await?;
             anyhow::ensure!(
                 answers || run.progress.is_interrupted(),

@@ -134,7 +134,7 @@ pub(super) fn replace_plan(run: &Path, plan: &Plan, carried_out: RunRequest) -> 
     replace().with_context(|| format!("`{}` can't be written", path.display()))
 }
 
-/// In a node's directory: the data with which each life begins.
+/// In a node's directory: the data with which each test case begins.
 pub(crate) const DATA_AT_START: &str = "data-at-start";
 
 /// A node's own directory.

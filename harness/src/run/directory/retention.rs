@@ -1,4 +1,4 @@
-//! Removes old runs and nights (`--keep`).
+//! Removes old runs and matrix runs (`--keep`).
 
 use std::fs::{self, File};
 use std::io;
@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use crate::os::files;
 
-/// How many runs and nights to keep.
+/// How many runs and matrix runs to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::Args)]
 pub(crate) struct Retention {
     /// Keep only this many of the newest runs and matrix runs in the directory, and remove the others
@@ -33,11 +33,11 @@ struct StoredVerdict {
     verdict: Verdict,
 }
 
-/// The plan and the result whose presence marks a finished run or night.
+/// The plan and the result whose presence marks a finished run or matrix run.
 const OVER: [(&str, &str); 2] = [("plan.toml", "verdict.json"), ("night.json", "result.json")];
 
 impl Retention {
-    /// Removes the oldest finished runs and nights. Links are never followed. `own` is the one that is just ending, which
+    /// Removes the oldest finished runs and matrix runs. Links are never followed. `own` is the one that is just ending, which
     /// counts as the newest.
     ///
     /// # Errors
@@ -73,7 +73,7 @@ impl Retention {
     }
 }
 
-/// Removes a run or night, unless it was resumed in the meantime. Returns its size.
+/// Removes a run or matrix run, unless it was resumed in the meantime. Returns its size.
 fn remove(path: &Path) -> io::Result<Option<u64>> {
     let Some((plan, result)) = plan_and_result(path) else {
         return Ok(None);
@@ -88,14 +88,14 @@ fn remove(path: &Path) -> io::Result<Option<u64>> {
     Ok(Some(bytes))
 }
 
-/// The paths of the plan and the result, if this is a finished run or night.
+/// The paths of the plan and the result, if this is a finished run or matrix run.
 fn plan_and_result(path: &Path) -> Option<(PathBuf, PathBuf)> {
     OVER.iter()
         .map(|(plan, result)| (path.join(plan), path.join(result)))
         .find(|(plan, result)| plan.is_file() && result.is_file())
 }
 
-/// When a run or night finished, and its verdict if that can be read. Returns `None` for one that is running, and for other
+/// When a run or matrix run finished, and its verdict if that can be read. Returns `None` for one that is running, and for other
 /// directories.
 fn ended(path: &Path) -> Option<(SystemTime, Option<Verdict>)> {
     let (plan, result) = plan_and_result(path)?;
@@ -163,14 +163,14 @@ mod tests {
     }
 
     #[test]
-    fn the_night_that_ends_is_one_of_those_that_are_kept_and_one_that_goes_on_is_left_alone() {
+    fn the_matrix_run_that_ends_is_one_of_those_that_are_kept_and_one_that_goes_on_is_left_alone() {
         let home = tempfile::tempdir().unwrap();
-        let nights = home.path();
+        let matrix_runs = home.path();
         for (name, age) in [("taken-up", 9), ("old", 2), ("older", 3), ("own", 0)] {
-            make(nights, name, OVER[1], "valid", age);
+            make(matrix_runs, name, OVER[1], "valid", age);
         }
         let lock = |name: &str| {
-            let file = File::open(nights.join(name).join("night.json")).unwrap();
+            let file = File::open(matrix_runs.join(name).join("night.json")).unwrap();
             file.lock().unwrap();
             file
         };
@@ -179,12 +179,13 @@ mod tests {
             keep: Some(2),
             keep_failures: false,
         };
-        keep.remove_old(nights, Some(&nights.join("own"))).unwrap();
+        keep.remove_old(matrix_runs, Some(&matrix_runs.join("own")))
+            .unwrap();
         assert_eq!(
-            names(nights),
+            names(matrix_runs),
             ["old", "own", "taken-up"].map(str::to_owned).into()
         );
-        assert_eq!(remove(&nights.join("taken-up")).unwrap(), None);
-        assert_eq!(remove(&nights.join("older")).unwrap(), None);
+        assert_eq!(remove(&matrix_runs.join("taken-up")).unwrap(), None);
+        assert_eq!(remove(&matrix_runs.join("older")).unwrap(), None);
     }
 }

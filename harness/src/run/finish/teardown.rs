@@ -12,7 +12,6 @@ use partita_reports::run::{CRASH, EXCUSED_EXITS};
 use partita_target::stack_trace::{gist, is_fatal};
 
 use crate::check::circumstances::{Circumstances, Crash, LoggedError, UnpromisedKill};
-use partita_reports::node_record::{Entry, Event, NodeRecord};
 use crate::judge::evidence::{Exits, Load, Logs, Recovery};
 use crate::os::files;
 use crate::run::cluster::setup::RunContext;
@@ -21,6 +20,7 @@ use crate::run::observe::{crash, empty_disk, logged_errors, node_diagnostics, sa
 use crate::text::log_templates::{error_template, readable};
 use crate::verdict::NOT_RECOVERED;
 use crate::verdict::secrets::Secrets;
+use partita_reports::node_record::{Entry, Event, NodeRecord};
 
 /// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.
 pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(30);

@@ -25,7 +25,7 @@ use crate::run::watchers::Watchers;
 use crate::run::watchers::online_checker::Alarm;
 use crate::run::watchers::protocol_invariants::InvariantChecker;
 use crate::verdict::EndReason;
-use crate::verdict::groups::need::STOP;
+use crate::verdict::groups::trigger::STOP;
 
 pub(super) struct Clients;
 

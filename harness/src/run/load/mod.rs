@@ -1,14 +1,14 @@
 //! What makes the load of a run: its operations, and the faults among them.
 //!
 //! - [`clients`] work at a rate, while [`pacing`] decides when each fault of the schedule comes. Faults may wait for [`node_events`].
-//! - [`lives`] are lists of steps, each on an empty store.
+//! - [`test_cases`] are lists of steps, each on an empty store.
 //! - [`sql`] interleaves a few transactions at a time.
 
 mod clients;
-mod lives;
 mod node_events;
 mod pacing;
 mod sql;
+mod test_cases;
 
 use futures_util::future::LocalBoxFuture;
 
@@ -47,7 +47,7 @@ pub(super) struct Applied {
 pub(super) fn of(plan: &Plan) -> &'static dyn RunLoad {
     match plan.load() {
         Load::Clients => &clients::Clients,
-        Load::Lives => &lives::Lives,
+        Load::TestCases => &test_cases::TestCases,
         Load::Sql => &sql::Sql,
     }
 }

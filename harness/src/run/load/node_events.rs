@@ -13,13 +13,13 @@ use partita_generator::milestone::Milestone;
 use partita_targets::Status;
 use regex::bytes::Regex;
 
-use partita_reports::node_record::Event;
 use crate::os::tail::Tail;
 use crate::plan::{Clock, Plan};
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 use crate::run::observe::logged_elections::term;
 use crate::run::watchers::trace;
+use partita_reports::node_record::Event;
 
 /// How often the nodes are looked at if a fault is to strike at an event, and otherwise.
 const AIMED_PERIOD: Duration = Duration::from_millis(5);

@@ -17,9 +17,9 @@ use partita_reports::run::RunFile;
 use partita_reports::run::{NODES_FILE, TRACE_FILE};
 use tokio::time::Instant;
 
-use partita_reports::node_record::{self, Entry, Header};
 use crate::run::lock;
 use crate::run::progress::Counts;
+use partita_reports::node_record::{self, Entry, Header};
 
 /// Records events, and counts them.
 ///

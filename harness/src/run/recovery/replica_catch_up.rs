@@ -9,7 +9,6 @@ use tokio::time::{Instant, sleep};
 use crate::check::cluster::members;
 use crate::check::cluster::recovery_failure::RecoveryFailure;
 use crate::check::cluster::replica_agreement::{self, Look};
-use partita_reports::node_record::Event;
 use crate::judge::evidence::Recovery;
 use crate::run::cluster::node_status::StatusPoller;
 use crate::run::cluster::replica_progress::ReplicaProgress;
@@ -17,6 +16,7 @@ use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 use crate::run::observe::recorder::Recorder;
 use crate::verdict::CheckOutcome;
+use partita_reports::node_record::Event;
 
 const PERIOD: Duration = Duration::from_millis(100);
 /// Between checksums during the load, which may be expensive.

@@ -17,7 +17,7 @@ use crate::run::subprocess;
 use crate::search::driver::Driver;
 use crate::search::hunt;
 use crate::search::hunt::budget::Budget;
-use crate::search::hunt::run_episodes::Episodes;
+use crate::search::hunt::hunting::Runs;
 use crate::search::hunt::{Hunt, VARIED};
 use crate::search::tally::Ending;
 use crate::simulate::expected_findings::is_expected_in_simulation;
@@ -216,7 +216,7 @@ impl Experiment<'_> {
                 .join(format!("hunt-{}-{name}-{seed}", protocol.name()));
             let varied = VARIED.map(str::to_owned).into();
             let mut hunt = Hunt::begin(&directory, hunt::plan(options(seed))?, varied)?;
-            let episodes = Episodes {
+            let runs = Runs {
                 jobs: Some(1),
                 budget: Budget {
                     began: std::time::Instant::now(),
@@ -227,9 +227,9 @@ impl Experiment<'_> {
                 is_interrupted: &|| false,
                 on_activity: &|_| {},
                 on_save: &|_| {},
-                on_episode: &|_, _| {},
+                on_run: &|_, _| {},
             };
-            let found = episodes.run(&mut hunt)?;
+            let found = runs.run(&mut hunt)?;
             Ok(Trial {
                 found: found
                     .as_ref()

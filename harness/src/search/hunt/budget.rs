@@ -1,8 +1,8 @@
-//! The time of a hunt: how much is left for episodes, and how much of it shrinking may have.
+//! The time of a hunt: how much is left for runs, and how much of it shrinking may have.
 
 use std::time::{Duration, Instant};
 
-/// An episode may be expected to end so small a part of the budget after it. Otherwise hunts would always end early.
+/// A run may be expected to end so small a part of the budget after it. Otherwise hunts would always end early.
 const SLACK_ONE_IN: u32 = 20;
 /// A hunt that keeps going shrinks for at most one part in so many of its budget.
 const SHRINKING_ONE_IN: u32 = 3;
@@ -24,8 +24,8 @@ impl Budget {
         self.total.saturating_sub(self.began.elapsed())
     }
 
-    /// How long an episode that begins now may be expected to take.
-    pub(super) fn for_episode_ms(&self) -> u64 {
+    /// How long a run that begins now may be expected to take.
+    pub(super) fn for_run_ms(&self) -> u64 {
         let time = self.left().saturating_add(self.total / SLACK_ONE_IN);
         u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
     }

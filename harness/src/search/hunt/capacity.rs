@@ -12,7 +12,7 @@ const SERVED_SHARE: f64 = 0.5;
 /// With all clients waiting in its queue, an operation may take this share of its timeout.
 const TIMEOUT_SHARE: f64 = 0.25;
 
-/// What the episodes so far have shown.
+/// What the runs so far have shown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Capacity {
     /// The most operations that were answered in any second. Faults lower the mean, and leave this alone.
@@ -22,7 +22,7 @@ pub(crate) struct Capacity {
 }
 
 impl Capacity {
-    /// What one episode has shown. Lives have no rate.
+    /// What one run has shown. Test cases have no rate.
     pub(super) fn of(plan: &Plan, history: &History) -> Capacity {
         let mut by_second = BTreeMap::<u64, u64>::new();
         for row in history
@@ -33,7 +33,7 @@ impl Capacity {
             *by_second.entry(ms / 1_000).or_default() += u64::from(ms < plan.time_limit_ms);
         }
         match by_second.into_values().max() {
-            Some(served) if !plan.has_lives() && plan.time_limit_ms >= 2_000 => Capacity {
+            Some(served) if !plan.has_test_cases() && plan.time_limit_ms >= 2_000 => Capacity {
                 served,
                 asked: plan.rate,
             },
@@ -50,7 +50,7 @@ impl Capacity {
     }
 
     /// The most clients and the highest rate, if the system is slow. The rate is twice what it has served, so that one bad
-    /// episode does not hold the others down.
+    /// run does not hold the others down.
     pub(crate) fn heaviest_load(self, timeout_ms: u64) -> Option<(u32, f64)> {
         let served = self.served as f64;
         let clients = (served * TIMEOUT_SHARE * timeout_ms as f64 / 1e3).max(2.0);

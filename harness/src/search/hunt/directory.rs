@@ -1,8 +1,8 @@
 //! The directory of a hunt.
 //!
 //! ```text
-//! corpus.json       the state of the hunt, written after each episode
-//! runs/             the run directories of episodes that showed something new
+//! corpus.json       the state of the hunt, written after each run
+//! runs/             the directories of runs that showed something new
 //! small-plan.toml   after a violation: the smallest plan that still fails
 //! index.html        the result, with the groups of violations
 //! summary.md        the same as Markdown
@@ -34,7 +34,7 @@ pub(crate) const JUNIT: &str = "junit.xml";
 pub(crate) struct HuntDir {
     pub(crate) path: PathBuf,
     pub(crate) corpus: Corpus,
-    /// The run directories of finished episodes. Each is removed once the corpus does not name it.
+    /// The run directories of finished runs. Each is removed once the corpus does not name it.
     pub(crate) ended: BTreeSet<String>,
     /// Whether it was resumed from [its state alone](HuntDir::has_only_state). The program and the machine may then be others.
     pub(crate) is_carried_over: bool,

@@ -1,11 +1,11 @@
-//! Searches for a violation in real processes with a series of episodes: short runs under overlapping random faults.
+//! Searches for a violation in real processes with a series of short runs under overlapping random faults.
 //!
-//! - [`Hunt`]: what all episodes have in common. [`choices`]: how they may differ.
-//!   [`partita_generator::hunt`] draws each episode from that. Those of [`sql`] hardly differ.
-//! - [`crash_point_coverage`]: which crash points the episodes have visited. [`offered`]: which functions and values they have used.
-//!   [`capacity`]: how much load the system bears. [`spent`]: what an episode has tried, and what it cost.
-//! - [`episode`]: runs one, and repeats it if a [`busy_machine`] may explain its violation. [`run_episodes`]: plans and records them.
-//! - [`budget`]: how long it all may take. [`room`]: how many episodes run at a time.
+//! - [`Hunt`]: what all runs have in common. [`choices`]: how they may differ.
+//!   [`partita_generator::hunt`] draws each run from that. Those of [`sql`] hardly differ.
+//! - [`crash_point_coverage`]: which crash points the runs have visited. [`offered`]: which functions and values they have used.
+//!   [`capacity`]: how much load the system bears. [`spent`]: what a run has tried, and what it cost.
+//! - [`one_run`]: runs one, and repeats it if a [`busy_machine`] may explain its violation. [`hunting`]: plans and records them.
+//! - [`budget`]: how long it all may take. [`room`]: how many runs are under way at a time.
 //! - [`reproduce`]: repeats and shrinks the violation that has ended a hunt. [`steering`]: gets past those that have not.
 //!   [`replays`]: those of earlier nights.
 //! - [`coverage`]: what the system did. This is only reported: steering by it found bugs no sooner. [`reached`]: its elections,
@@ -20,14 +20,14 @@ mod choices;
 pub(crate) mod coverage;
 pub(crate) mod crash_point_coverage;
 pub(crate) mod directory;
-mod episode;
+pub(crate) mod hunting;
 pub(crate) mod offered;
+mod one_run;
 pub(crate) mod options;
 pub(crate) mod reached;
 mod replays;
 pub(crate) mod reproduce;
 pub(crate) mod room;
-pub(crate) mod run_episodes;
 pub(crate) mod saved_state;
 pub(crate) mod shards;
 mod spent;
@@ -41,10 +41,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{bail, ensure};
-use partita_generator::hunt::random_schedule::EarlierEpisodes;
+use partita_generator::hunt::random_schedule::EarlierRuns;
 use partita_generator::hunt::rota::Charge;
 use partita_generator::hunt::search_space::SearchSpace;
-use partita_generator::hunt::{crash_schedule, themes};
+use partita_generator::hunt::{crash_schedule, strategies};
 use rand::RngExt;
 
 pub(crate) use self::choices::VARIED;
@@ -53,19 +53,19 @@ use self::directory::HuntDir;
 use self::saved_state::{Corpus, Schedule};
 use self::summary::Work;
 use crate::os::own_executable::command;
-use crate::plan::{DrawnByLives, OnViolation, Plan, RunRequest, node_names, variables};
+use crate::plan::{DrawnByTestCases, OnViolation, Plan, RunRequest, node_names, variables};
 use crate::search::tally::Tally;
 use crate::text::units::stamp;
 use crate::verdict::CheckKind;
 use crate::verdict::failure::Failure;
-use crate::verdict::groups::known::{self, Mark};
-use crate::verdict::groups::need::Need;
+use crate::verdict::groups::known::{self, Suppression};
 use crate::verdict::groups::signature::HISTORY;
+use crate::verdict::groups::trigger::Need;
 
 /// The default faults: those that a correct server survives.
 pub(crate) const FAULTS: &str = "hard";
-/// The default length of an episode's load, in seconds.
-pub(crate) const EPISODE_SECONDS: u64 = 10;
+/// The default length of a run's load, in seconds.
+pub(crate) const RUN_SECONDS: u64 = 10;
 /// Clusters of our own servers for each core. Even a debug build keeps up with that.
 const OURS_PER_CORE: usize = 4;
 
@@ -73,7 +73,7 @@ const OURS_PER_CORE: usize = 4;
 pub(crate) fn default_request() -> RunRequest {
     RunRequest {
         nemesis: vec![FAULTS.to_owned()],
-        time_limit_ms: Some(EPISODE_SECONDS * 1000),
+        time_limit_ms: Some(RUN_SECONDS * 1000),
         ..RunRequest::default()
     }
 }
@@ -116,11 +116,11 @@ pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usiz
 /// A new or resumed hunt.
 pub(crate) struct Hunt {
     pub(crate) dir: HuntDir,
-    /// What all episodes have in common. Its own faults are never injected.
+    /// What all runs have in common. Its own faults are never injected.
     pub(crate) plan: Plan,
     space: SearchSpace,
     /// The violations that the user knows of.
-    pub(crate) marks: Vec<Mark>,
+    pub(crate) suppressions: Vec<Suppression>,
     pub(crate) session: Session,
     /// How the system has refused padded values.
     refusal: Option<String>,
@@ -129,30 +129,30 @@ pub(crate) struct Hunt {
 /// What has happened since a hunt was started or resumed. Only that decides its verdict.
 #[derive(Clone, Default)]
 pub(crate) struct Session {
-    /// How many episodes had ended before, and how many of those had failed.
+    /// How many runs had ended before, and how many of those had failed.
     pub(crate) before: u64,
     pub(crate) failed_before: u64,
     pub(crate) work_before: Work,
     pub(crate) tally: Tally,
-    /// Whether any drawn episode has done enough, with a known violation or without.
+    /// Whether any drawn run has done enough, with a known violation or without.
     pub(crate) has_tested: bool,
     pub(crate) reached: reached::Reached,
     pub(crate) control: Option<crate::run::control::Failed>,
     pub(crate) outages: warnings::WorstOutages,
-    /// The most episodes that have run at a time, and how many the machine has room for now.
+    /// The most runs that have run at a time, and how many the machine has room for now.
     pub(crate) most_running: usize,
     pub(crate) jobs: usize,
-    /// Episodes that broke after they may have had a violation.
+    /// Runs that broke after they may have had a violation.
     pub(crate) broke_late: u64,
     /// How long violations were shrunk.
     pub(crate) sorting: Duration,
-    /// How many episodes went without each need of an earlier violation.
+    /// How many runs went without each need of an earlier violation.
     pub(crate) avoided: BTreeMap<Need, u64>,
     /// Why the hunt could not go on.
     pub(crate) error: Option<String>,
 }
 
-/// The plan that all episodes have in common.
+/// The plan that all runs have in common.
 pub(crate) fn plan(request: RunRequest) -> anyhow::Result<Plan> {
     Plan::new(RunRequest {
         on_violation: OnViolation::Stop,
@@ -160,7 +160,7 @@ pub(crate) fn plan(request: RunRequest) -> anyhow::Result<Plan> {
     })
 }
 
-/// The state of a hunt before its first episode. It has the containers and the context that the plan found, so that a resumed
+/// The state of a hunt before its first run. It has the containers and the context that the plan found, so that a resumed
 /// hunt hits the same ones.
 pub(crate) fn initial_state(plan: &Plan, varied: BTreeSet<String>) -> anyhow::Result<Corpus> {
     ensure!(
@@ -196,12 +196,12 @@ impl Hunt {
         Hunt::new(self.dir, self.plan.with_possible_faults()?).map_err(Failure::Usage)
     }
 
-    /// Suppressions may have changed since the last episode.
-    pub(crate) fn suppress(&mut self, marks: Vec<Mark>) {
+    /// Suppressions may have changed since the last run.
+    pub(crate) fn suppress(&mut self, suppressions: Vec<Suppression>) {
         for case in &mut self.dir.corpus.cases {
-            case.known = known::note(&marks, case);
+            case.known = known::note(&suppressions, case);
         }
-        self.marks = marks;
+        self.suppressions = suppressions;
     }
 
     /// Checks that this hunt, which was found in `directory`, is the one that was asked for.
@@ -246,7 +246,7 @@ impl Hunt {
     }
 
     /// # Errors
-    /// When the plan asks for something that no episode can have.
+    /// When the plan asks for something that no run can have.
     pub(crate) fn new(mut dir: HuntDir, plan: Plan) -> anyhow::Result<Hunt> {
         let space = search_space(&plan, &dir.corpus.varied)?;
         let crashes = space
@@ -266,12 +266,12 @@ impl Hunt {
             dir,
             plan,
             space,
-            marks: Vec::new(),
+            suppressions: Vec::new(),
             refusal: None,
         })
     }
 
-    /// The request of the episode with this number.
+    /// The request of the run with this number.
     fn request(&self, schedule: &Schedule, number: u64) -> RunRequest {
         let purpose = format!("run {number}");
         let mut rng = partita_generator::random(self.plan.seed, &purpose);
@@ -312,28 +312,28 @@ impl Hunt {
             options.nodes = Some(node_names(schedule.nodes));
         }
         options.name_faults();
-        if self.space.lives.is_some() && options.workload == self.space.lives {
+        if self.space.test_cases.is_some() && options.workload == self.space.test_cases {
             options.faults.clear();
-            // In virtual time, the plan must stay as it is after a life has failed.
+            // In virtual time, the plan must stay as it is after a test case has failed.
             if !self.plan.virtual_time {
-                options.drawn_by_lives = DrawnByLives {
-                    variables: self.values_for_lives(),
+                options.drawn_by_test_cases = DrawnByTestCases {
+                    variables: self.values_for_test_cases(),
                     value_size: value_size.is_some(),
                 };
             }
         } else if self
-            .marks
+            .suppressions
             .iter()
-            .any(|it| it.check == HISTORY && it.needs.is_none())
+            .any(|it| it.check == HISTORY && it.trigger.is_none())
         {
-            // A known race would otherwise end most episodes before their faults, and before the check of their recovery.
+            // A known race would otherwise end most runs before their faults, and before the check of their recovery.
             options.on_violation = OnViolation::Continue;
         }
         options
     }
 
-    /// The values that the user has left open, of the variables on which the first data of a life can't depend.
-    fn values_for_lives(&self) -> Vec<String> {
+    /// The values that the user has left open, of the variables on which the first data of a test case can't depend.
+    fn values_for_test_cases(&self) -> Vec<String> {
         let facts = self.plan.target.facts();
         let is_open =
             |name: &str| self.space.variables.iter().any(|it| it.name == name) && !facts.has_setup_steps;
@@ -344,13 +344,13 @@ impl Hunt {
         Vec::from_iter(free.flat_map(|it| it.values.iter().map(|value| format!("{}={value}", it.name))))
     }
 
-    /// The schedule of the episode with this number, if one is expected to end within so many milliseconds.
+    /// The schedule of the run with this number, if one is expected to end within so many milliseconds.
     fn schedule(&mut self, number: u64, left_ms: u64) -> Option<(Schedule, Charge)> {
         let corpus = &self.dir.corpus;
         let bearable = corpus.capacity.heaviest_load(self.plan.operation_timeout_ms);
         // What the user has set stays.
         let is_varied = |name| corpus.varied.contains(name);
-        let earlier = EarlierEpisodes {
+        let earlier = EarlierRuns {
             heaviest_load: bearable.map(|(clients, rate)| {
                 let clients = if is_varied("concurrency") {
                     clients
@@ -362,17 +362,17 @@ impl Hunt {
             ..corpus.into()
         };
         let rota = &mut self.dir.corpus.effort.rota;
-        themes::next(rota, &earlier, &self.space, (self.plan.seed, number), left_ms)
+        strategies::next(rota, &earlier, &self.space, (self.plan.seed, number), left_ms)
     }
 
-    /// The strategies that it may draw, and that have had no episode.
-    fn untried_themes(&self) -> Vec<&'static str> {
+    /// The strategies that it may draw, and that have had no run.
+    fn untried_strategies(&self) -> Vec<&'static str> {
         let has_had = |name: &str| self.dir.corpus.effort.rota.accounts().any(|it| it.0 == name);
-        let possible = themes::possible(&self.space).filter(|_| !self.plan.is_sql());
+        let possible = strategies::possible(&self.space).filter(|_| !self.plan.is_sql());
         possible.filter(|it| !has_had(it)).collect()
     }
 
-    /// What no episode has checked, by subject.
+    /// What no run has checked, by subject.
     fn gaps(&self) -> BTreeMap<String, String> {
         let (plan, padded) = (&self.plan, self.dir.corpus.padded);
         let values = match (&self.refusal, padded) {

@@ -37,7 +37,7 @@ pub(crate) fn check(
     Ok(plan)
 }
 
-/// The options of the run with this plan. The faults, the length of an episode and the seed may be given beside it.
+/// The options of the run with this plan. The faults, the length of a run and the seed may be given beside it.
 pub(crate) fn like_run(file: &Path, typed: RunRequest, names_faults: bool) -> anyhow::Result<RunRequest> {
     let run = Plan::read(file)?.to_request();
     Ok(RunRequest {
@@ -56,11 +56,11 @@ pub(crate) fn like_run(file: &Path, typed: RunRequest, names_faults: bool) -> an
         nemesis_interval_ms: None,
         nemesis_flip_flop: false,
         steps: None,
-        sql_life: None,
+        sql_test_case: None,
         known: Vec::new(),
-        failed_life: None,
+        failed_test_case: None,
         crash_points: Default::default(),
-        drawn_by_lives: Default::default(),
+        drawn_by_test_cases: Default::default(),
         without_calls: Default::default(),
         min_ok: run.min_ok.filter(|_| run.steps.is_none()),
         availability: None,

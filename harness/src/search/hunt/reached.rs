@@ -8,8 +8,8 @@ use partita_nemesis::fault::{self, Capability};
 use partita_reports::Run;
 use serde::Serialize;
 
-use partita_reports::node_record::{Event, NodeRecord};
 use crate::plan::Plan;
+use partita_reports::node_record::{Event, NodeRecord};
 
 /// A restart is just after a vote if it comes so soon. The election may then still be open.
 const JUST_AFTER_NS: u64 = 1_000_000_000;

@@ -36,7 +36,7 @@ impl Hunt {
 /// What the counts of a hunt need to know of a plan.
 pub(super) fn schedule(plan: &Plan) -> Schedule {
     Schedule {
-        theme: None,
+        strategy: None,
         nodes: plan.nodes.len(),
         concurrency: plan.concurrency,
         rate: plan.rate,

@@ -7,7 +7,7 @@ use partita_reports::cause::SMALL_PLAN;
 use partita_reports::run::Summary;
 
 use super::directory::HuntDir;
-use super::run_episodes::Finding;
+use super::hunting::Finding;
 use crate::reproduce::shrink::{self, Options, Progress, Shrunk};
 use crate::reproduce::{exact_replay, on_ext4, small_run};
 
@@ -28,14 +28,14 @@ pub(crate) struct Reproduction {
 }
 
 impl Reproduction {
-    /// The report to read: that of the shrunk steps, or else that of the episode.
+    /// The report to read: that of the shrunk steps, or else that of the run.
     pub(crate) fn report(&self, finding: &Finding) -> PathBuf {
         let small = self.small.as_ref().and_then(|(shrunk, _)| shrunk.report.clone());
         small.unwrap_or_else(|| finding.outcome.run_dir.join("report.html"))
     }
 }
 
-/// Runs the plan of a finding again and shrinks it, both within `time`. The hunt ran `jobs` episodes at a time.
+/// Runs the plan of a finding again and shrinks it, both within `time`. The hunt ran `jobs` runs at a time.
 ///
 /// # Errors
 /// When the result can't be written.

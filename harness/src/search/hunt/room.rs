@@ -1,24 +1,24 @@
-//! How many episodes the machine has room for. Most clusters mainly wait, and a few keep every processor busy, so it is measured.
+//! How many runs the machine has room for. Most clusters mainly wait, and a few keep every processor busy, so it is measured.
 //!
-//! All use of the machine is charged to the episodes that run. So beside other work a hunt takes only what is left, down to one episode.
+//! All use of the machine is charged to the runs that are under way. So beside other work a hunt takes only what is left, down to one run.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use partita_kernel::procfs::Machine;
 
-/// How often the machine is measured. A much longer time has passed while no episode could begin, and says nothing about them.
+/// How often the machine is measured. A much longer time has passed while no run could begin, and says nothing about them.
 const PERIOD: Duration = Duration::from_millis(500);
 const PERIODS_MAX: u32 = 10;
-/// The weight that earlier readings keep at each new one. They then span about one episode, with its start and its check.
+/// The weight that earlier readings keep at each new one. They then span about one run, with its start and its check.
 const MEMORY: f64 = 0.96;
 /// The share of the processors to fill. The rest is for bursts, such as a restart, in which no timer should come late.
 const BUSY: f64 = 0.8;
-/// No episode begins while more than this share is in use.
+/// No run begins while more than this share is in use.
 const FULL: f64 = 0.95;
-/// So many times what an episode takes on average must be free for another. Those that run still grow.
-const SPARE_EPISODES: f64 = 3.0;
-/// For each core: the most episodes until one has ended, since a cluster may be idle while it starts; and the most ever.
+/// So many times what a run takes on average must be free for another. Those that run still grow.
+const SPARE_RUNS: f64 = 3.0;
+/// For each core: the most runs until one has ended, since a cluster may be idle while it starts; and the most ever.
 const FIRST_PER_CORE: usize = 2;
 pub(crate) const MOST_PER_CORE: usize = 8;
 
@@ -34,16 +34,16 @@ struct Reading {
 #[derive(Debug)]
 struct Limit {
     cores: usize,
-    /// It falls when episodes starve, and rises by one with each that does not.
+    /// It falls when runs starve, and rises by one with each that does not.
     ceiling: usize,
     /// Sums over the readings, in which older ones weigh less.
     running: f64,
     busy: f64,
     used: [f64; 2],
-    /// What was free when no episode ran, and what is now.
+    /// What was free when no run ran, and what is now.
     idle: [Option<u64>; 2],
     free: [Option<u64>; 2],
-    /// How many episodes may begin before the next reading. A start is the costliest part of many.
+    /// How many runs may begin before the next reading. A start is the costliest part of many.
     starts: usize,
 }
 
@@ -61,7 +61,7 @@ impl Limit {
         }
     }
 
-    /// So many episodes have run since the last reading.
+    /// So many runs have run since the last reading.
     fn note(&mut self, reading: Reading, running: usize) {
         self.free = reading.free;
         if running == 0 {
@@ -88,17 +88,16 @@ impl Limit {
         by_processors.clamp(1, self.ceiling)
     }
 
-    /// Whether another episode may begin beside so many, which it then does.
+    /// Whether another run may begin beside so many, which it then does.
     fn admits(&mut self, running: usize) -> bool {
-        let is_spare = |at: usize| {
-            self.free[at].is_none_or(|it| it as f64 * self.running >= SPARE_EPISODES * self.used[at])
-        };
+        let is_spare =
+            |at: usize| self.free[at].is_none_or(|it| it as f64 * self.running >= SPARE_RUNS * self.used[at]);
         let admits = running == 0 || self.starts > 0 && running < self.jobs() && is_spare(0) && is_spare(1);
         self.starts = self.starts.saturating_sub(usize::from(admits));
         admits
     }
 
-    /// An episode has ended that was one of `jobs`. Those beside it starve too, so they must not lower the ceiling once more.
+    /// A run has ended that was one of `jobs`. Those beside it starve too, so they must not lower the ceiling once more.
     fn ended(&mut self, jobs: usize, is_starved: bool) {
         self.ceiling = match is_starved {
             true => self.ceiling.min(jobs * 3 / 4).max(1),
@@ -116,7 +115,7 @@ pub(super) struct Room {
 }
 
 impl Room {
-    /// For episodes that are written into this folder.
+    /// For runs that are written into this folder.
     pub(super) fn new(folder: PathBuf) -> Room {
         Room {
             machine: Machine::default(),
@@ -126,7 +125,7 @@ impl Room {
         }
     }
 
-    /// Whether another episode may begin beside so many. It is to be asked several times a second.
+    /// Whether another run may begin beside so many. It is to be asked several times a second.
     pub(super) fn admits(&mut self, running: usize) -> bool {
         let passed = self.read_at.elapsed();
         if passed >= PERIOD || running == 0 {
@@ -148,12 +147,12 @@ impl Room {
         self.limit.admits(running)
     }
 
-    /// How many episodes the processors have room for.
+    /// How many runs the processors have room for.
     pub(super) fn jobs(&self) -> usize {
         self.limit.jobs()
     }
 
-    /// An episode has ended, beside which at most so many `jobs` ran, itself included.
+    /// A run has ended, beside which at most so many `jobs` ran, itself included.
     pub(super) fn ended(&mut self, jobs: usize, is_starved: bool) {
         self.limit.ended(jobs, is_starved);
     }
@@ -165,26 +164,25 @@ mod tests {
 
     const GIB: u64 = 1 << 30;
 
-    /// How many episodes of ten seconds run in the end, and the most that ever did. Each wants so many cores, and a gibibyte of the
-    /// memory and of the disk, while other programs want `foreign` cores. Episodes starve if more than `bearable` run.
+    /// How many runs of ten seconds run in the end, and the most that ever did. Each wants so many cores, and a gibibyte of the
+    /// memory and of the disk, while other programs want `foreign` cores. Runs starve if more than `bearable` run.
     fn settled(cores: usize, (each, foreign): (f64, f64), free: [u64; 2], bearable: usize) -> (usize, usize) {
-        let (mut limit, mut episodes, mut counts) =
-            (Limit::new(cores), Vec::<(u32, usize)>::new(), Vec::new());
+        let (mut limit, mut runs, mut counts) = (Limit::new(cores), Vec::<(u32, usize)>::new(), Vec::new());
         for now in 0..600 {
-            let running = episodes.len();
+            let running = runs.len();
             let reading = Reading {
                 busy: Some(((each * running as f64 + foreign) / cores as f64).min(1.0)),
                 free: free.map(|it| Some(it.checked_sub(running as u64).unwrap() * GIB)),
             };
             limit.note(reading, running);
-            for (_, jobs) in episodes.extract_if(.., |it| it.0 + 20 <= now) {
+            for (_, jobs) in runs.extract_if(.., |it| it.0 + 20 <= now) {
                 limit.ended(jobs, jobs > bearable);
             }
-            while limit.admits(episodes.len()) {
-                episodes.push((now, 0));
+            while limit.admits(runs.len()) {
+                runs.push((now, 0));
             }
-            let running = episodes.len();
-            episodes.iter_mut().for_each(|it| it.1 = it.1.max(running));
+            let running = runs.len();
+            runs.iter_mut().for_each(|it| it.1 = it.1.max(running));
             counts.push(running);
         }
         let mean = counts[300..].iter().sum::<usize>() as f64 / 300.0;
@@ -211,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn fewer_episodes_run_when_they_starve() {
+    fn fewer_runs_run_when_they_starve() {
         let (mean, _) = settled(2, (0.1, 0.0), [999; 2], 3);
         assert!((2..=4).contains(&mean), "{mean}");
     }

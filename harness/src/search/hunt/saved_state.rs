@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
-use partita_generator::hunt::random_schedule::EarlierEpisodes;
+use partita_generator::hunt::random_schedule::EarlierRuns;
 pub(crate) use partita_generator::hunt::search_space::Schedule;
 use partita_generator::hunt::waste::{Effort, Spent, Waste};
 use partita_nemesis::crash_points::CrashPoints;
@@ -18,13 +18,13 @@ use crate::judge::evidence::Tried;
 use crate::text::units::counted;
 use crate::verdict::CheckKind;
 use crate::verdict::groups::Case;
-use crate::verdict::groups::known::Mark;
+use crate::verdict::groups::known::Suppression;
 
 /// The version of `corpus.json`.
 pub(crate) const FORMAT: u32 = 1;
 /// The subject of the gap that counts weak passes.
 pub(crate) const WEAK: &str = "weakly-tested";
-/// How many episodes are kept, with their run directories.
+/// How many runs are kept, with their run directories.
 const KEPT_MAX: usize = 30;
 /// How many unexplained failures are kept. A hunt with more has one cause for most of them.
 const UNEXPLAINED_MAX: usize = 10;
@@ -36,33 +36,34 @@ const OBSERVATIONS_MAX: usize = 20_000;
 pub(crate) struct Corpus {
     /// The version of the format.
     pub(crate) format: u32,
-    /// The command line of `partita run` that all episodes have in common, the seed of the hunt included.
+    /// The command line of `partita run` that all runs have in common, the seed of the hunt included.
     pub(crate) command: Vec<String>,
     /// The options that the hunt varies, because the user did not set them.
     pub(crate) varied: BTreeSet<String>,
-    /// The number of finished episodes.
-    pub(crate) episodes: u64,
-    /// The number of episodes that ended with a harness failure.
+    /// The number of finished runs.
+    #[serde(rename = "episodes")]
+    pub(crate) runs: u64,
+    /// The number of runs that ended with a harness failure.
     pub(crate) broken: u64,
-    /// The number of episodes in which too few operations succeeded to test anything.
+    /// The number of runs in which too few operations succeeded to test anything.
     #[serde(default)]
     pub(crate) starved: u64,
-    /// The number of other episodes in which a check could not be made.
+    /// The number of other runs in which a check could not be made.
     #[serde(default)]
     pub(crate) unchecked: u64,
-    /// The number of episodes that were ended early: by Ctrl-C, by another one's violation, or because their values were refused.
+    /// The number of runs that were ended early: by Ctrl-C, by another one's violation, or because their values were refused.
     #[serde(default)]
     pub(crate) cut_short: u64,
-    /// The number of finished episodes with padded values. Older versions did not count them.
+    /// The number of finished runs with padded values. Older versions did not count them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) padded: Option<u64>,
-    /// What finished episodes have not checked, by subject.
+    /// What finished runs have not checked, by subject.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) gaps: BTreeMap<String, GapCount>,
-    /// The first episodes that broke or could not be judged. Their runs are kept.
+    /// The first runs that broke or could not be judged. Their directories are kept.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unexplained: Vec<Unexplained>,
-    /// What episodes have pointed out that is no violation.
+    /// What runs have pointed out that is no violation.
     #[serde(default)]
     pub(crate) warnings: Warnings,
     /// How many operations succeeded.
@@ -90,10 +91,10 @@ pub(crate) struct Corpus {
     /// The values that variables have had.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) drawn: BTreeSet<String>,
-    /// The lives of all episodes.
-    #[serde(default)]
-    pub(crate) lives: u64,
-    /// The crash states and the flipped bits that episodes without a violation have tried beside their lives.
+    /// The test cases of all runs.
+    #[serde(rename = "lives", default)]
+    pub(crate) test_cases: u64,
+    /// The crash states and the flipped bits that runs without a violation have tried beside their test cases.
     #[serde(default)]
     pub(crate) crash_states: u64,
     #[serde(default)]
@@ -103,8 +104,8 @@ pub(crate) struct Corpus {
     /// From this the search learns what wastes time.
     #[serde(default)]
     pub(crate) effort: Effort,
-    /// The latest episodes that showed something new.
-    pub(crate) kept: Vec<KeptEpisode>,
+    /// The latest runs that showed something new.
+    pub(crate) kept: Vec<KeptRun>,
     /// The violations that were found, and the clusters that did not recover in time.
     pub(crate) found: Vec<StoredViolation>,
     /// The bugs that have shown.
@@ -114,11 +115,11 @@ pub(crate) struct Corpus {
     pub(crate) manner: Manner,
     /// For a shard, which can't read them itself.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) known: Vec<Mark>,
-    /// The number of episodes that were drawn and not run, because their workload would have shown one of these again.
+    pub(crate) known: Vec<Suppression>,
+    /// The number of runs that were drawn and not run, because their workload would have shown one of these again.
     #[serde(default)]
     pub(crate) skipped: u64,
-    /// The version of the target in the latest episode, if it names one.
+    /// The version of the target in the latest run, if it names one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) target_version: Option<String>,
 }
@@ -141,14 +142,15 @@ pub(crate) struct StoredViolation {
     pub(crate) findings: Vec<String>,
 }
 
-/// In how many episodes something was not checked, and what the last of them said.
+/// In how many runs something was not checked, and what the last of them said.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GapCount {
-    pub(crate) episodes: u64,
+    #[serde(rename = "episodes")]
+    pub(crate) runs: u64,
     pub(crate) what: String,
 }
 
-/// An episode that has neither passed nor shown a violation.
+/// A run that has neither passed nor shown a violation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Unexplained {
     /// The name of its run directory, if it got that far.
@@ -161,13 +163,14 @@ pub(crate) struct Unexplained {
 pub(crate) struct ObservationCount {
     pub(crate) kind: ObservationKind,
     pub(crate) name: String,
-    /// The number of the first episode that showed it.
+    /// The number of the first run that showed it.
     pub(crate) first: u64,
-    /// How many episodes did.
-    pub(crate) episodes: u64,
+    /// How many runs did.
+    #[serde(rename = "episodes")]
+    pub(crate) runs: u64,
 }
 
-/// In how many episodes a fault was planned, took effect, and took effect while something new was seen.
+/// In how many runs a fault was planned, took effect, and took effect while something new was seen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FaultCounts {
     pub(crate) planned: u64,
@@ -176,11 +179,12 @@ pub(crate) struct FaultCounts {
     pub(crate) found_new: u64,
 }
 
-/// An episode that showed something new.
+/// A run that showed something new.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct KeptEpisode {
-    /// The number of its episode.
-    pub(crate) episode: u64,
+pub(crate) struct KeptRun {
+    /// Its number.
+    #[serde(rename = "episode")]
+    pub(crate) number: u64,
     /// The name of its run directory, while that is there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) run: Option<String>,
@@ -193,9 +197,9 @@ pub(crate) struct KeptEpisode {
     pub(crate) schedule: Schedule,
 }
 
-/// The result of an episode.
+/// The result of a run.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct EpisodeResult {
+pub(crate) struct RunResult {
     pub(crate) observations: BTreeSet<Observation>,
     /// How many operations succeeded, and whether that is too few for the workload.
     pub(crate) operations: u64,
@@ -205,9 +209,9 @@ pub(crate) struct EpisodeResult {
     pub(crate) gaps: BTreeMap<String, String>,
     /// The ids of the faults that took effect.
     pub(crate) took: BTreeSet<u64>,
-    /// In lives, their names instead.
-    pub(crate) took_in_lives: BTreeSet<String>,
-    pub(crate) lives: Tried,
+    /// In test cases, their names instead.
+    pub(crate) took_in_test_cases: BTreeSet<String>,
+    pub(crate) test_cases: Tried,
     /// How often each function ended ok.
     pub(crate) called: BTreeMap<String, u64>,
     pub(crate) capacity: Capacity,
@@ -228,11 +232,11 @@ pub(crate) fn named(fault: &str, shape: &str) -> String {
     format!("{fault}:{shape}")
 }
 
-impl From<&Corpus> for EarlierEpisodes {
-    fn from(corpus: &Corpus) -> EarlierEpisodes {
+impl From<&Corpus> for EarlierRuns {
+    fn from(corpus: &Corpus) -> EarlierRuns {
         let tried = corpus.faults.keys().filter_map(|name| name.split_once(':'));
-        EarlierEpisodes {
-            finished: corpus.episodes,
+        EarlierRuns {
+            finished: corpus.runs,
             starved: corpus.starved,
             tried: tried.map(|(fault, shape)| (fault.into(), shape.into())).collect(),
             heaviest_load: None,
@@ -276,7 +280,7 @@ impl Corpus {
         Ok(serde_json::from_str(text)?)
     }
 
-    /// A line for the result of a hunt, if its lives have had crash states.
+    /// A line for the result of a hunt, if its test cases have had crash states.
     pub(crate) fn states_text(&self) -> String {
         let counts = [
             (self.crash_states, "crash state"),
@@ -311,11 +315,11 @@ impl Corpus {
         }
     }
 
-    /// Counts the values, functions and faults of an episode, whatever its verdict. Returns the faults that took effect.
-    pub(crate) fn note_use(&mut self, schedule: &Schedule, result: &EpisodeResult) -> Vec<String> {
+    /// Counts the values, functions and faults of a run, whatever its verdict. Returns the faults that took effect.
+    pub(crate) fn note_use(&mut self, schedule: &Schedule, result: &RunResult) -> Vec<String> {
         self.padded = self.padded.map(|padded| padded + u64::from(result.is_padded));
         self.drawn
-            .extend(schedule.variables.iter().chain(&result.lives.drawn).cloned());
+            .extend(schedule.variables.iter().chain(&result.test_cases.drawn).cloned());
         for (function, ok) in &result.called {
             *self.called.entry(function.clone()).or_default() += ok;
         }
@@ -323,8 +327,8 @@ impl Corpus {
         let mut planned: BTreeMap<String, bool> = BTreeMap::new();
         for fault in &schedule.faults {
             *planned.entry(named(&fault.fault, &fault.shape)).or_default() |= result.took.contains(&fault.id)
-                || result.took_in_lives.contains(&fault.fault)
-                || result.lives.faults.contains(&fault.fault);
+                || result.took_in_test_cases.contains(&fault.fault)
+                || result.test_cases.faults.contains(&fault.fault);
         }
         for (name, &took) in &planned {
             let tally = self.faults.entry(name.clone()).or_default();
@@ -337,25 +341,25 @@ impl Corpus {
             .collect()
     }
 
-    /// Counts what has succeeded in an episode, and what it has not checked.
-    pub(crate) fn note_work(&mut self, result: &EpisodeResult) {
+    /// Counts what has succeeded in a run, and what it has not checked.
+    pub(crate) fn note_work(&mut self, result: &RunResult) {
         for (subject, what) in &result.gaps {
             let gap = self.gaps.entry(subject.clone()).or_default();
-            (gap.episodes, gap.what) = (gap.episodes + 1, what.clone());
+            (gap.runs, gap.what) = (gap.runs + 1, what.clone());
         }
         self.operations += result.operations;
-        self.lives += result.lives.lives;
+        self.test_cases += result.test_cases.test_cases;
     }
 
-    /// Adds the result of an episode without a violation. Returns the number of new observations.
-    pub(crate) fn record(&mut self, schedule: Schedule, run: &str, result: EpisodeResult) -> usize {
-        let episode = self.episodes;
-        self.episodes += 1;
+    /// Adds the result of a run without a violation. Returns the number of new observations.
+    pub(crate) fn record(&mut self, schedule: Schedule, run: &str, result: RunResult) -> usize {
+        let number = self.runs;
+        self.runs += 1;
         self.starved += u64::from(result.is_starved);
         let took = self.note_use(&schedule, &result);
         self.note_work(&result);
-        self.crash_states += result.lives.crash_states;
-        self.flipped_bits += result.lives.flipped_bits;
+        self.crash_states += result.test_cases.crash_states;
+        self.flipped_bits += result.test_cases.flipped_bits;
         self.capacity.add(result.capacity);
         self.effort.add(result.spent);
         let mut unseen = result.observations;
@@ -364,7 +368,7 @@ impl Corpus {
                 kind: known.kind,
                 name: known.name.clone(),
             };
-            known.episodes += u64::from(unseen.remove(&it));
+            known.runs += u64::from(unseen.remove(&it));
         }
         if self.observations.len() >= OBSERVATIONS_MAX {
             unseen.clear();
@@ -375,8 +379,8 @@ impl Corpus {
             .map(|Observation { kind, name }| ObservationCount {
                 kind,
                 name,
-                first: episode,
-                episodes: 1,
+                first: number,
+                runs: 1,
             });
         self.observations.extend(unseen);
         for (role, hit) in result.roles {
@@ -387,8 +391,8 @@ impl Corpus {
         }
         let count = new.len();
         if count > 0 {
-            self.kept.push(KeptEpisode {
-                episode,
+            self.kept.push(KeptRun {
+                number,
                 run: Some(run.to_owned()),
                 new,
                 changed: 0,
@@ -412,9 +416,9 @@ impl Corpus {
         })
     }
 
-    /// The number of episodes that have ended, in whatever way.
+    /// The number of runs that have ended, in whatever way.
     pub(crate) fn begun(&self) -> u64 {
-        self.episodes + self.broken + self.cut_short
+        self.runs + self.broken + self.cut_short
     }
 
     /// How many observations of this kind there are.
@@ -446,7 +450,7 @@ pub(crate) mod tests {
             settings: Default::default(),
         });
         Schedule {
-            theme: None,
+            strategy: None,
             nodes: 3,
             concurrency: 10,
             rate: 500.0,
@@ -460,20 +464,20 @@ pub(crate) mod tests {
         }
     }
 
-    /// The result of an episode in which these faults took effect.
-    pub(crate) fn result(seen: &[&str], took: std::ops::Range<u64>) -> EpisodeResult {
+    /// The result of a run in which these faults took effect.
+    pub(crate) fn result(seen: &[&str], took: std::ops::Range<u64>) -> RunResult {
         let observations = seen.iter().map(|name| Observation {
             kind: ObservationKind::LogLine,
             name: (*name).into(),
         });
-        EpisodeResult {
+        RunResult {
             observations: observations.collect(),
             took: took.collect(),
             answered: 1.0,
             operations: 100,
             is_starved: false,
             roles: BTreeMap::from([("leader".into(), 1), ("follower".into(), 0)]),
-            ..EpisodeResult::default()
+            ..RunResult::default()
         }
     }
 
@@ -505,9 +509,9 @@ pub(crate) mod tests {
     #[test]
     fn a_long_hunt_keeps_only_so_much() {
         let mut corpus = corpus();
-        for episode in 0..KEPT_MAX + 5 {
-            let seen = format!("line {episode}");
-            corpus.record(schedule(&[]), &episode.to_string(), result(&[&seen], 0..0));
+        for run in 0..KEPT_MAX + 5 {
+            let seen = format!("line {run}");
+            corpus.record(schedule(&[]), &run.to_string(), result(&[&seen], 0..0));
         }
         assert_eq!(corpus.kept.len(), KEPT_MAX);
         assert_eq!(
@@ -540,6 +544,6 @@ pub(crate) mod tests {
     #[test]
     fn stored_hunts_can_be_resumed() {
         let stored = Corpus::parse(include_str!("stored/corpus.json")).unwrap();
-        assert!(stored.episodes > 0 && !stored.kept.is_empty());
+        assert!(stored.runs > 0 && !stored.kept.is_empty());
     }
 }

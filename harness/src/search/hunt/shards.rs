@@ -9,9 +9,9 @@ use partita_checker::Verdict;
 use serde::{Deserialize, Serialize};
 
 use super::saved_state::Corpus;
-use crate::nights::night::directory::{RESULT, ShardVersion};
-use crate::nights::night::shard::Placement;
-use crate::nights::night::summary::version_warnings;
+use crate::nights::matrix_run::directory::{RESULT, ShardVersion};
+use crate::nights::matrix_run::shard::Placement;
+use crate::nights::matrix_run::summary::version_warnings;
 use crate::nights::remote::{Machines, SentFiles, Work};
 use crate::os::files;
 use crate::text::units::{counted, stamp};
@@ -20,7 +20,7 @@ use crate::verdict::groups::{Case, end_night, known};
 /// The cases of all hunts in a directory.
 const CASES: &str = "cases.json";
 
-/// How much longer than its time a shard may take: its last episodes have to end.
+/// How much longer than its time a shard may take: its last runs have to end.
 const OVERTIME: Duration = Duration::from_secs(1_800);
 
 /// What came of one start of a shard.
@@ -29,7 +29,8 @@ pub(crate) struct Outcome {
     shard: u64,
     verdict: Verdict,
     reason: String,
-    episodes: u64,
+    #[serde(rename = "episodes")]
+    runs: u64,
     target_version: Option<String>,
     /// The run with its violation.
     pub(crate) run_dir: Option<PathBuf>,
@@ -130,7 +131,7 @@ pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<Outcome> {
         shard,
         verdict,
         reason,
-        episodes: corpus.episodes,
+        runs: corpus.runs,
         target_version: corpus.target_version,
         run_dir,
         has_ended,
@@ -221,7 +222,7 @@ pub(crate) fn judge(outcomes: &[Outcome], shards: u64, placements: &[Placement])
     .into_iter()
     .find_map(with);
     let missing = (1..=shards).find(|&shard| !outcomes.iter().any(|it| it.shard == shard && it.has_ended));
-    let episodes = counted(outcomes.iter().map(|outcome| outcome.episodes).sum(), "run");
+    let runs = counted(outcomes.iter().map(|outcome| outcome.runs).sum(), "run");
     let name = |shard| Placement::with_failure(placements, shard);
     let came = if outcomes.iter().any(|it| it.has_known) {
         "only suppressed violations came"
@@ -235,11 +236,11 @@ pub(crate) fn judge(outcomes: &[Outcome], shards: u64, placements: &[Placement])
         ),
         (None, Some(shard)) => (
             Verdict::NotExercised,
-            format!("{came} in {episodes}, but shard {shard} did not run to its end"),
+            format!("{came} in {runs}, but shard {shard} did not run to its end"),
         ),
         (None, None) => (
             Verdict::Valid,
-            format!("{came} in {episodes} of {}", counted(shards, "shard")),
+            format!("{came} in {runs} of {}", counted(shards, "shard")),
         ),
     }
 }
@@ -293,7 +294,7 @@ mod tests {
                 shard,
                 verdict,
                 reason: String::new(),
-                episodes: 1,
+                runs: 1,
                 target_version: None,
                 run_dir: None,
                 has_known: false,

@@ -1,4 +1,4 @@
-//! Reads from the run of an episode what the search [learns](partita_generator::hunt::waste) from.
+//! Reads from a run what the search [learns](partita_generator::hunt::waste) from.
 
 use partita_generator::hunt::waste::Spent;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase};

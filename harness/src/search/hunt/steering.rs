@@ -1,6 +1,6 @@
-//! Steers episodes away from what the violations so far need, so that they don't hide others.
+//! Steers runs away from what the violations so far need, so that they don't hide others.
 //!
-//! An episode that has all that a case needs loses one of those things, drawn anew each time. So another bug that shares some of the
+//! A run that has all that a case needs loses one of those things, drawn anew each time. So another bug that shares some of the
 //! needs is still found. The more of its chances a case takes, the fewer it gets: a rare one is hardly avoided.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,33 +12,33 @@ use rand::seq::IndexedRandom;
 
 use crate::plan::{Plan, failpoints, is_crash};
 use crate::verdict::groups::Case;
-use crate::verdict::groups::need::{Need, Needs, with_milder};
+use crate::verdict::groups::trigger::{Need, Trigger, with_milder};
 
-/// An episode that shows a case again weighs as much as so many that had its needs, and did not.
+/// A run that shows a case again weighs as much as so many that had its needs, and did not.
 const COST_OF_A_REPEAT: u32 = 6;
 
 /// It starts afresh when a hunt is resumed, since a bug may have been mended meanwhile.
 #[derive(Default)]
 pub(super) struct Steering {
     /// The needs that violations have had, each with the position of its first case.
-    avoided: BTreeMap<(String, Needs), usize>,
-    /// By the position of a case, and a workload: the episodes that showed it, and those that had its needs and passed.
+    avoided: BTreeMap<(String, Trigger), usize>,
+    /// By the position of a case, and a workload: the runs that showed it, and those that had its needs and passed.
     counts: BTreeMap<(usize, &'static str), (u32, u32)>,
 }
 
 /// Whether a run of this plan has that object and those needs.
-fn can_show(plan: &Plan, (object, needs): &(String, Needs)) -> bool {
-    object == plan.workload.object() && needs.is_subset(&with_milder(&plan.needs()))
+fn can_show(plan: &Plan, (object, trigger): &(String, Trigger)) -> bool {
+    object == plan.workload.object() && trigger.is_subset(&with_milder(&plan.widest_trigger()))
 }
 
 /// The plan of a single node in which each crash has a failpoint. That is for a system with a known window: a crash at any time hits
 /// it now and then, and could neither be repeated nor told from a new bug.
 pub(super) fn with_aimed_crashes(plan: Plan) -> Plan {
-    if plan.nodes.len() > 1 || plan.has_lives() {
+    if plan.nodes.len() > 1 || plan.has_test_cases() {
         return plan;
     }
     let is_aimable = |name: &str| fault::find(name).is_some_and(is_crash);
-    let mut allowed = with_milder(&plan.needs());
+    let mut allowed = with_milder(&plan.widest_trigger());
     for (fault, planned) in plan.planned() {
         let need = Need::Fault(planned.fault.clone());
         let crashes = need
@@ -62,10 +62,10 @@ pub(super) fn with_aimed_crashes(plan: Plan) -> Plan {
 impl Steering {
     pub(super) fn showed(&mut self, plan: &Plan, at: usize, case: &Case) {
         let mut firsts = BTreeSet::new();
-        for needs in case.all_needs().filter(|_| case.repeats()) {
-            // Where the crashes of an episode will strike is not known before.
-            let needs = needs.iter().filter(|it| !it.is_failpoint()).cloned().collect();
-            firsts.insert(*self.avoided.entry((case.object.clone(), needs)).or_insert(at));
+        for trigger in case.triggers().filter(|_| case.repeats()) {
+            // Where the crashes of a run will strike is not known before.
+            let trigger = trigger.iter().filter(|it| !it.is_failpoint()).cloned().collect();
+            firsts.insert(*self.avoided.entry((case.object.clone(), trigger)).or_insert(at));
         }
         for first in firsts {
             self.counts.entry((first, plan.workload.name())).or_default().0 += 1;
@@ -96,7 +96,7 @@ impl Steering {
         let (mut is_futile, mut chances) = (false, BTreeMap::new());
         // What the fewest needs lose may do for the others too.
         let mut avoided = Vec::from_iter(&self.avoided);
-        avoided.sort_by_key(|((_, needs), _)| needs.len());
+        avoided.sort_by_key(|((_, trigger), _)| trigger.len());
         for (avoided, &at) in avoided {
             let (repeats, passes) = self
                 .counts
@@ -107,9 +107,9 @@ impl Steering {
             if *chances.entry(at).or_insert_with(chance) || !can_show(&plan, avoided) {
                 continue;
             }
-            let needs = Vec::from_iter(avoided.1.iter().filter(may_drop));
+            let trigger = Vec::from_iter(avoided.1.iter().filter(may_drop));
             // More bugs share a fault than a call.
-            let Ok(need) = needs.choose_weighted(rng, |it| if it.is_of_load() { 4 } else { 1 }) else {
+            let Ok(need) = trigger.choose_weighted(rng, |it| if it.is_of_load() { 4 } else { 1 }) else {
                 // A telling symptom is not mistaken for another one in the same run.
                 is_futile |= repeats > 0 && !cases[at].is_telling;
                 continue;
@@ -129,19 +129,20 @@ mod tests {
     use crate::verdict::groups::show::listed;
     use crate::verdict::groups::tests::case;
 
-    /// What a hundred episodes have, after a case with these needs has come twice, and has stayed away so often.
-    fn episodes(needs: &str, passes: u32) -> BTreeMap<String, u32> {
+    /// What a hundred runs have, after a case with these needs has come twice, and has stayed away so often.
+    fn runs(trigger: &str, passes: u32) -> BTreeMap<String, u32> {
         let plan = asked("raft --nemesis kill,pause --time-limit 20s").unwrap();
         let mut steering = Steering::default();
-        (0..2).for_each(|_| steering.showed(&plan, 0, &case("lost write", needs)));
+        (0..2).for_each(|_| steering.showed(&plan, 0, &case("lost write", trigger)));
         (0..passes).for_each(|_| steering.passed(&plan));
         let (rng, mut counts) = (&mut partita_generator::random(1, ""), BTreeMap::new());
         for _ in 0..100 {
-            let (steered, is_futile) = steering.steer(plan.clone(), &plan, &[case("lost write", needs)], rng);
+            let (steered, is_futile) =
+                steering.steer(plan.clone(), &plan, &[case("lost write", trigger)], rng);
             let has = if is_futile {
                 "skipped".into()
             } else {
-                listed(&steered.needs())
+                listed(&steered.widest_trigger())
             };
             *counts.entry(has).or_default() += 1;
         }
@@ -173,13 +174,13 @@ mod tests {
     #[test]
     fn a_common_case_loses_each_of_its_needs_in_turn_and_a_rare_one_hardly_any() {
         const ALL: &str = "cas(), kill, pause";
-        let common = episodes("cas(), kill", 0);
+        let common = runs("cas(), kill", 0);
         assert_eq!(
             Vec::from_iter(common.keys()),
             [ALL, "cas(), pause, restart", "kill, pause"]
         );
-        assert!(common[ALL] < 20 && episodes("cas(), kill", 200)[ALL] > 80);
-        assert_eq!(episodes("partition", 0)[ALL], 100);
-        assert!(episodes("", 0)["skipped"] > 80);
+        assert!(common[ALL] < 20 && runs("cas(), kill", 200)[ALL] > 80);
+        assert_eq!(runs("partition", 0)[ALL], 100);
+        assert!(runs("", 0)["skipped"] > 80);
     }
 }

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use partita_checker::Verdict;
 
+use super::hunting::Finding;
 use super::offered::Unused;
 use super::reproduce::Reproduction;
-use super::run_episodes::Finding;
 use super::saved_state::{Corpus, GapCount};
 use super::{Hunt, Session};
 use crate::os::own_executable::command;
@@ -16,7 +16,7 @@ use crate::search::tally::{Summary, Tally};
 use crate::text::units::counted;
 use crate::verdict::doubt::NEVER_RIGHT;
 use crate::verdict::groups::Case;
-use crate::verdict::groups::known::{self, Mark};
+use crate::verdict::groups::known::{self, Suppression};
 use crate::verdict::groups::show::Listing;
 
 /// So many findings are named in the reason.
@@ -25,7 +25,7 @@ const NAMES_MAX: usize = 3;
 /// The counts of a [`Corpus`] that say whether enough was tested.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Work {
-    episodes: u64,
+    runs: u64,
     starved: u64,
     unchecked: u64,
     broken: u64,
@@ -39,7 +39,7 @@ impl Work {
     pub(crate) fn since(corpus: &Corpus, before: Work) -> Work {
         let faults = || corpus.faults.values();
         Work {
-            episodes: corpus.episodes - before.episodes,
+            runs: corpus.runs - before.runs,
             starved: corpus.starved - before.starved,
             unchecked: corpus.unchecked - before.unchecked,
             broken: corpus.broken - before.broken,
@@ -53,7 +53,7 @@ impl Work {
 /// The result of a hunt so far.
 pub(crate) struct HuntSummary<'a> {
     pub(crate) corpus: &'a Corpus,
-    /// What all episodes have in common.
+    /// What all runs have in common.
     pub(crate) plan: &'a Plan,
     pub(crate) directory: &'a Path,
     /// Faults that were possible, and never took effect.
@@ -65,7 +65,7 @@ pub(crate) struct HuntSummary<'a> {
     pub(crate) gaps: BTreeMap<String, GapCount>,
     pub(crate) session: Session,
     pub(crate) groups: Listing<'a>,
-    pub(crate) marks: &'a [Mark],
+    pub(crate) suppressions: &'a [Suppression],
     pub(crate) keeps_going: bool,
     /// Whether a leader was to be expected.
     pub(crate) has_leader: bool,
@@ -91,10 +91,10 @@ impl<'a> HuntSummary<'a> {
         keeps_going: bool,
         is_interrupted: bool,
     ) -> Self {
-        let episodes = hunt.dir.corpus.episodes;
+        let runs = hunt.dir.corpus.runs;
         let mut gaps = hunt.dir.corpus.gaps.clone();
         let of_all = hunt.gaps().into_iter();
-        gaps.extend(of_all.map(|(subject, what)| (subject, GapCount { episodes, what })));
+        gaps.extend(of_all.map(|(subject, what)| (subject, GapCount { runs, what })));
         HuntSummary {
             gaps,
             corpus: &hunt.dir.corpus,
@@ -102,14 +102,14 @@ impl<'a> HuntSummary<'a> {
             directory: &hunt.dir.path,
             never_took: hunt.never_took(),
             unused: hunt.unused(),
-            untried: hunt.untried_themes(),
+            untried: hunt.untried_strategies(),
             session: hunt.session.clone(),
             groups: Listing {
                 cases: hunt.dir.corpus.cases.clone(),
                 directory: &hunt.dir.path,
-                marks: known::file(hunt.plan.target_as_named()),
+                suppressions: known::file(hunt.plan.target_as_named()),
             },
-            marks: &hunt.marks,
+            suppressions: &hunt.suppressions,
             keeps_going,
             has_leader: hunt.plan.target.facts().has_leader,
             has_replicas: hunt.plan.target.facts().has_replicas,
@@ -124,12 +124,12 @@ impl<'a> HuntSummary<'a> {
         Work::since(self.corpus, self.session.work_before)
     }
 
-    /// Earlier episodes don't count: they would let a night pass in which nothing worked.
+    /// Earlier runs don't count: they would let a night pass in which nothing worked.
     fn judged(&self) -> (Verdict, String) {
         let (work, session) = (self.work(), &self.session);
         let took_any = work.planned == 0 || work.took > 0;
         let too_little = match (work.unchecked, work.starved) {
-            (0, starved) if starved == work.episodes => "too few operations succeeded in each".into(),
+            (0, starved) if starved == work.runs => "too few operations succeeded in each".into(),
             (0, starved) => format!("too few operations succeeded in {starved} of them"),
             (unchecked, 0) => format!("a check could not be made in {unchecked} of them"),
             (unchecked, starved) => format!(
@@ -138,7 +138,7 @@ impl<'a> HuntSummary<'a> {
         };
         let summary = Summary {
             tally: Tally {
-                finished: work.episodes,
+                finished: work.runs,
                 violated: u64::from(self.found.is_some() || self.failing().next().is_some()),
                 known: session.tally.known + session.tally.violated,
                 unjudged: session.tally.unjudged + session.broke_late,
@@ -158,7 +158,7 @@ impl<'a> HuntSummary<'a> {
                 false if session.tally.known > 0 && !session.has_tested => {
                     Some("they left too little to be tested")
                 }
-                false => (!took_any && 2 * work.unchecked <= work.episodes).then_some("no fault took effect"),
+                false => (!took_any && 2 * work.unchecked <= work.runs).then_some("no fault took effect"),
             },
         };
         match &session.error {
@@ -177,7 +177,7 @@ impl<'a> HuntSummary<'a> {
 
     /// The reason for the verdict, in one sentence.
     pub(crate) fn reason(&self) -> String {
-        match (&self.session.control, self.reason_of_episodes()) {
+        match (&self.session.control, self.reason_of_runs()) {
             (Some(control), _) if control.is_never_right => format!("{NEVER_RIGHT}: {}", control.shown),
             (Some(control), reason) => format!(
                 "{}. The control fails {}",
@@ -188,7 +188,7 @@ impl<'a> HuntSummary<'a> {
         }
     }
 
-    fn reason_of_episodes(&self) -> String {
+    fn reason_of_runs(&self) -> String {
         // In the first result of a hunt, all is new.
         let has_past = self.session.before > 0 || !self.groups.cases.iter().all(Case::is_new);
         let names = Vec::from_iter(self.failing().map(|it| match has_past {
@@ -205,7 +205,7 @@ impl<'a> HuntSummary<'a> {
             return format!(
                 "{} in {} ({}){left}: {}",
                 counted(names.len() as u64, "finding"),
-                counted(self.work().episodes, "run"),
+                counted(self.work().runs, "run"),
                 minutes(self.work().seconds),
                 names[..names.len().min(NAMES_MAX)].join("; ")
                     + if names.len() > NAMES_MAX {
@@ -219,7 +219,7 @@ impl<'a> HuntSummary<'a> {
             let reason = self.judged().1;
             return match self.session.failed_before {
                 0 => reason,
-                // Of each case, only one episode is stored.
+                // Of each case, only one run is stored.
                 _ if !self.corpus.cases.is_empty() => {
                     format!("some runs failed before the hunt was resumed; otherwise {reason}")
                 }
@@ -240,19 +240,19 @@ impl<'a> HuntSummary<'a> {
         format!(
             "{}, in run {}, after {}: {}",
             names.join(", "),
-            finding.episode,
+            finding.number,
             minutes(finding.seconds),
             finding.outcome.reason
         )
     }
 
-    /// Each suppression, how often it has matched since the hunt was resumed, and the episodes since it last did.
-    pub(crate) fn matches(&self) -> impl Iterator<Item = (&'a Mark, u64, u64)> {
-        self.marks.iter().map(|mark| {
-            let cases = || self.corpus.cases.iter().filter(|it| mark.matches(it));
+    /// Each suppression, how often it has matched since the hunt was resumed, and the runs since it last did.
+    pub(crate) fn matches(&self) -> impl Iterator<Item = (&'a Suppression, u64, u64)> {
+        self.suppressions.iter().map(|suppression| {
+            let cases = || self.corpus.cases.iter().filter(|it| suppression.matches(it));
             let last = cases().map(|it| it.last).max().unwrap_or(0);
             (
-                mark,
+                suppression,
                 cases().map(|it| it.recent).sum(),
                 self.corpus.begun().saturating_sub(last),
             )

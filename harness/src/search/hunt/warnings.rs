@@ -1,4 +1,4 @@
-//! What the episodes of a hunt have shown that is no violation: their warnings, such as leaks, and their longest outages.
+//! What the runs of a hunt have shown that is no violation: their warnings, such as leaks, and their longest outages.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -17,7 +17,8 @@ pub(crate) struct Warnings(BTreeMap<String, Warning>);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Warning {
     /// How many have had it.
-    episodes: u64,
+    #[serde(rename = "episodes")]
+    runs: u64,
     /// What the first of them said, and the name of its run directory, which is kept.
     what: String,
     run: String,
@@ -27,7 +28,7 @@ impl Warnings {
     pub(super) fn of(run: &Run) -> Warnings {
         let had = WARNINGS.into_iter().filter_map(|name| {
             let warning = Warning {
-                episodes: 1,
+                runs: 1,
                 what: run.summary.facts.get(name)?.clone(),
                 run: run.summary.run.clone(),
             };
@@ -41,7 +42,7 @@ impl Warnings {
             let own = self
                 .0
                 .entry(name.clone())
-                .and_modify(|it| it.episodes += warning.episodes);
+                .and_modify(|it| it.runs += warning.runs);
             own.or_insert_with(|| warning.clone());
         }
     }
@@ -60,7 +61,7 @@ impl Warnings {
     pub(crate) fn told(&self) -> impl Iterator<Item = (&str, u64, &str)> {
         self.0
             .iter()
-            .map(|(name, it)| (name.as_str(), it.episodes, it.what.as_str()))
+            .map(|(name, it)| (name.as_str(), it.runs, it.what.as_str()))
     }
 }
 

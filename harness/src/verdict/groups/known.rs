@@ -10,14 +10,14 @@ use partita_history::printable;
 use serde::{Deserialize, Serialize};
 
 use super::Case;
-use super::need::{Need, Needs, with_milder};
 use super::signature::{HISTORY, LAGGING, ORDER, Signature, UNAVAILABLE, family};
+use super::trigger::{Need, Trigger, with_milder};
 use crate::verdict::CheckKind;
 
 /// One `[[known]]`. A field that is empty matches anything.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Mark {
+pub(crate) struct Suppression {
     pub(crate) check: String,
     pub(crate) family: String,
     pub(crate) object: String,
@@ -25,9 +25,10 @@ pub(crate) struct Mark {
     pub(crate) functions: Vec<String>,
     pub(crate) anomalies: Vec<String>,
     /// The trigger, and others that count as the same.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) needs: Option<Needs>,
-    pub(crate) or_needs: BTreeSet<Needs>,
+    #[serde(rename = "needs", skip_serializing_if = "Option::is_none")]
+    pub(crate) trigger: Option<Trigger>,
+    #[serde(rename = "or_needs")]
+    pub(crate) other_triggers: BTreeSet<Trigger>,
     /// Whether it is only for violations without a proved trigger.
     pub(crate) unrepeated: bool,
     /// Earlier versions printed this beside a trigger that was not to be relied on.
@@ -39,10 +40,10 @@ pub(crate) struct Mark {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct File {
-    known: Vec<Mark>,
+    known: Vec<Suppression>,
 }
 
-/// The file with the marks of a target, as that is named on a command line. Its variants share it.
+/// The file with the suppressions of a target, as that is named on a command line. Its variants share it.
 pub(crate) fn file(target: &str) -> PathBuf {
     let stem = match target.to_ascii_lowercase().rfind(".toml") {
         Some(end) => &target[..end],
@@ -51,16 +52,16 @@ pub(crate) fn file(target: &str) -> PathBuf {
     format!("{stem}.known.toml").into()
 }
 
-/// The marks in a file, which need not exist.
+/// The suppressions in a file, which need not exist.
 ///
 /// # Errors
 /// When it can't be read, or has anything else in it: with the line.
-pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Mark>> {
+pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Suppression>> {
     let read = || match std::fs::read_to_string(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => anyhow::Ok(Vec::new()),
         text => {
-            let marks = toml::from_str::<File>(&text?)?.known;
-            for (number, it) in (1..).zip(&marks) {
+            let suppressions = toml::from_str::<File>(&text?)?.known;
+            for (number, it) in (1..).zip(&suppressions) {
                 let texts = [&it.check, &it.family, &it.object, &it.message];
                 ensure!(
                     texts
@@ -68,11 +69,11 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Mark>> {
                         .chain(&it.functions)
                         .chain(&it.anomalies)
                         .any(|it| !it.is_empty())
-                        || it.all_needs().map(|it| it.len()).min() > Some(0),
+                        || it.triggers().map(|it| it.len()).min() > Some(0),
                     "table {number} gives neither a field of a signature nor a trigger, and would hide every bug"
                 );
             }
-            Ok(marks)
+            Ok(suppressions)
         }
     };
     read().with_context(|| {
@@ -84,19 +85,22 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Mark>> {
 }
 
 /// If a suppression matches this case: the note of the first.
-pub(crate) fn note(marks: &[Mark], case: &Case) -> Option<String> {
-    marks.iter().find(|it| it.matches(case)).map(|it| it.note.clone())
+pub(crate) fn note(suppressions: &[Suppression], case: &Case) -> Option<String> {
+    suppressions
+        .iter()
+        .find(|it| it.matches(case))
+        .map(|it| it.note.clone())
 }
 
 /// Says which whole classes of bugs these hide, if any.
-pub(crate) fn blind_spots(marks: &[Mark]) -> Option<String> {
-    let classes = BTreeSet::from_iter(marks.iter().filter_map(Mark::switches_off));
+pub(crate) fn blind_spots(suppressions: &[Suppression]) -> Option<String> {
+    let classes = BTreeSet::from_iter(suppressions.iter().filter_map(Suppression::switches_off));
     (!classes.is_empty()).then(|| format!("suppressions hide {}", Vec::from_iter(classes).join("; ")))
 }
 
-impl Mark {
+impl Suppression {
     /// The signature of a case, and its trigger if that is proved.
-    pub(crate) fn of(case: &Case) -> Mark {
+    pub(crate) fn of(case: &Case) -> Suppression {
         let Signature {
             check,
             family,
@@ -110,26 +114,26 @@ impl Mark {
         } else {
             (object, Vec::new())
         };
-        Mark {
+        Suppression {
             check,
             family,
             object,
             message,
             functions,
             anomalies,
-            needs: case.is_proved().then(|| case.needs.clone()),
-            or_needs: case.or_needs.clone(),
+            trigger: case.is_proved().then(|| case.trigger.clone()),
+            other_triggers: case.other_triggers.clone(),
             // All bugs of SQL have one signature.
             unrepeated: case.is_sql() && !case.is_proved(),
-            ..Mark::default()
+            ..Suppression::default()
         }
     }
 
     /// Its triggers. Without any, it goes by the signature.
-    pub(crate) fn all_needs(&self) -> impl Iterator<Item = &Needs> {
-        self.needs
+    pub(crate) fn triggers(&self) -> impl Iterator<Item = &Trigger> {
+        self.trigger
             .iter()
-            .chain(&self.or_needs)
+            .chain(&self.other_triggers)
             .filter(|_| !self.unsettled)
     }
 
@@ -142,15 +146,15 @@ impl Mark {
             (&self.object, &case.object),
             (&self.message, &it.message),
         ];
-        let is_trigger = |own: &Needs| {
+        let is_trigger = |own: &Trigger| {
             let may_be_more =
                 |it: &Need| !case.is_proved() || own.contains(&any_form) && matches!(it, Need::Form(_));
-            own.difference(&with_milder(&case.needs))
+            own.difference(&with_milder(&case.trigger))
                 .all(|it| *it == any_form)
-                && case.needs.difference(own).all(may_be_more)
+                && case.trigger.difference(own).all(may_be_more)
         };
         // One bug of SQL has many names, so its trigger tells it, if there is one.
-        let goes_by_trigger = self.unrepeated || self.unsettled || self.all_needs().next().is_some();
+        let goes_by_trigger = self.unrepeated || self.unsettled || self.triggers().next().is_some();
         let is_named = self.object == case.object && case.is_sql() && goes_by_trigger
             || case.anomalies.iter().any(|it| self.anomalies.contains(it));
         texts
@@ -158,7 +162,7 @@ impl Mark {
             .all(|(given, actual)| given.is_empty() || given == actual)
             && it.functions.starts_with(&self.functions)
             && (self.anomalies.is_empty() || is_named)
-            && (self.all_needs().next().is_none() || self.all_needs().any(is_trigger))
+            && (self.triggers().next().is_none() || self.triggers().any(is_trigger))
             && !(self.unrepeated && case.is_proved())
     }
 
@@ -188,7 +192,7 @@ impl Mark {
         if !self.functions.is_empty()
             || !self.anomalies.is_empty()
             || self.unrepeated
-            || self.all_needs().flatten().any(|it| !matches!(it, Need::Call(_)))
+            || self.triggers().flatten().any(|it| !matches!(it, Need::Call(_)))
         {
             return None;
         }
@@ -205,7 +209,7 @@ impl Mark {
         };
         let object = (!self.object.is_empty()).then(|| format!(" on `{}`", self.object));
         // Each run of some workload has these calls.
-        let calls = self.all_needs().filter(|it| !it.is_empty());
+        let calls = self.triggers().filter(|it| !it.is_empty());
         let calls = Vec::from_iter(calls.map(|it| {
             format!(
                 " with {}",
@@ -249,7 +253,7 @@ impl Mark {
             Some(format!("Partita's anomaly is spelt `{}`", it.name))
         } else {
             let unknown = self
-                .all_needs()
+                .triggers()
                 .flatten()
                 .find(|it| matches!(it, Need::Fault(name) if !is_fault(name)))?;
             Some(format!("there is no fault `{unknown}`"))

@@ -1,23 +1,23 @@
 //! Triage: which violations are one bug, and which bugs are [known]. Nothing here starts a run.
 //!
-//! A violation has a [signature] as soon as it is seen. Shrinking may then prove what it [needs](need), its trigger. A [`Case`] counts
+//! A violation has a [signature] as soon as it is seen. Shrinking may then prove what it [needs](trigger), its trigger. A [`Case`] counts
 //! the violations that its own suppression matches, and is [shown](show) as one group.
 
 pub(crate) mod known;
-pub(crate) mod need;
 pub(crate) mod show;
 pub(crate) mod signature;
 #[cfg(test)]
 pub(crate) mod tests;
+pub(crate) mod trigger;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use self::known::Mark;
-use self::need::Needs;
+use self::known::Suppression;
 use self::signature::Signature;
+use self::trigger::Trigger;
 
 /// A case is forgotten once it has stayed away for so many nights.
 const REMEMBERED_NIGHTS: u64 = 30;
@@ -49,9 +49,11 @@ pub(crate) struct Case {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reported_as: Option<String>,
     pub(crate) object: String,
-    pub(crate) needs: Needs,
-    /// Other needs with which the life of the example has failed too.
-    pub(crate) or_needs: BTreeSet<Needs>,
+    #[serde(rename = "needs")]
+    pub(crate) trigger: Trigger,
+    /// Other needs with which the test case of the example has failed too.
+    #[serde(rename = "or_needs")]
+    pub(crate) other_triggers: BTreeSet<Trigger>,
     pub(crate) shrank: Shrank,
     /// Whether shrinking was tried on its example.
     pub(crate) was_shrunk: bool,
@@ -68,12 +70,12 @@ pub(crate) struct Case {
     /// In UTC.
     pub(crate) first_seen: String,
     pub(crate) last_seen: String,
-    /// The numbers of the first and the last episode, or cell, that had it.
+    /// The numbers of the first and the last run, or test of a matrix, that had it.
     pub(crate) first: u64,
     pub(crate) last: u64,
     pub(crate) workload: String,
     pub(crate) story: String,
-    /// Those of the shrunk life, if it is one.
+    /// Those of the shrunk test case, if it is one.
     pub(crate) steps: Vec<String>,
     /// The run that found the example, from the directory of the hunt or the night.
     pub(crate) run: PathBuf,
@@ -93,7 +95,7 @@ impl Case {
         };
         cases
             .iter()
-            .position(|it| it.known == self.known && is_as_exact(it) && Mark::of(it).matches(self))
+            .position(|it| it.known == self.known && is_as_exact(it) && Suppression::of(it).matches(self))
     }
 
     /// Counts it among `cases`. Returns its position there.
@@ -118,8 +120,12 @@ impl Case {
             if example.shrank != Shrank::Fully || old.is_proved() && !example.is_proved() {
                 example.saved_plan = old.saved_plan;
             }
-            (example.needs, example.or_needs, example.shrank, example.steps) =
-                (old.needs, old.or_needs, old.shrank, old.steps);
+            (
+                example.trigger,
+                example.other_triggers,
+                example.shrank,
+                example.steps,
+            ) = (old.trigger, old.other_triggers, old.shrank, old.steps);
         }
         cases[at] = Case {
             reported_as: old.reported_as,
@@ -140,11 +146,11 @@ impl Case {
         self.anomalies.extend(new);
     }
 
-    pub(crate) fn all_needs(&self) -> impl Iterator<Item = &Needs> {
-        [&self.needs].into_iter().chain(&self.or_needs)
+    pub(crate) fn triggers(&self) -> impl Iterator<Item = &Trigger> {
+        [&self.trigger].into_iter().chain(&self.other_triggers)
     }
 
-    /// Whether it is a life of the workload `sql`. Its steps are then the lines of a script.
+    /// Whether it is a test case of the workload `sql`. Its steps are then the lines of a script.
     pub(crate) fn is_sql(&self) -> bool {
         self.symptom == partita_workloads::sql::NAME
     }

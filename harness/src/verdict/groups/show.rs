@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 use partita_history::{counted, printable};
 use serde_json::json;
 
-use super::known::Mark;
-use super::need::{Need, Needs, has_fault};
+use super::known::Suppression;
 use super::signature::{HISTORY, LAGGING, UNAVAILABLE};
+use super::trigger::{Need, Trigger, has_fault};
 use super::{Case, Shrank};
 use crate::os::own_executable::{command, from_here, quoted};
 use crate::text::html_builder::Column::{Long, Name, Short};
 use crate::text::html_builder::{Html, cells, html, table};
 use crate::verdict::CheckKind;
 
-/// A longer life is better read in its plan.
+/// A longer test case is better read in its plan.
 const STEPS_MAX: usize = 12;
 /// So many findings are named on one screen.
 const FINDINGS_MAX: usize = 6;
@@ -28,18 +28,18 @@ pub(crate) struct Listing<'a> {
     /// That of the hunt or the night.
     pub(crate) directory: &'a Path,
     /// Where the target's suppressions belong.
-    pub(crate) marks: PathBuf,
+    pub(crate) suppressions: PathBuf,
 }
 
 /// `clear(), load(), restart`.
-pub(crate) fn listed(needs: &Needs) -> String {
+pub(crate) fn listed(trigger: &Trigger) -> String {
     let name = |need: &Need| match need {
         Need::Failpoint(place) if place == "*" => "at a call to the disk".into(),
         need => need.to_string(),
     };
-    match needs.is_empty() {
+    match trigger.is_empty() {
         true => "no fault".into(),
-        false => Vec::from_iter(needs.iter().map(name)).join(", "),
+        false => Vec::from_iter(trigger.iter().map(name)).join(", "),
     }
 }
 
@@ -62,18 +62,18 @@ impl Case {
 
     /// What it is and what it needs, in one line.
     pub(crate) fn headline(&self) -> String {
-        let had = match has_fault(&self.needs) || !self.steps.is_empty() {
-            true => listed(&self.needs),
-            false => listed(&Needs::new()),
+        let had = match has_fault(&self.trigger) || !self.steps.is_empty() {
+            true => listed(&self.trigger),
+            false => listed(&Trigger::new()),
         };
-        let needs = match self.shrank {
-            Shrank::Fully if self.needs.is_empty() => "comes without any fault".into(),
-            Shrank::Fully => format!("triggered by {}", listed(&self.needs)),
+        let trigger = match self.shrank {
+            Shrank::Fully if self.trigger.is_empty() => "comes without any fault".into(),
+            Shrank::Fully => format!("triggered by {}", listed(&self.trigger)),
             Shrank::Partly => format!("seen with {had}"),
             Shrank::NotRepeated => format!("seen with {had}, and did not repeat"),
         };
         printable(&format!(
-            "{}, in workload {}: {needs}",
+            "{}, in workload {}: {trigger}",
             self.name(),
             crate::registry::name_lookup::spelling("workloads", &self.workload)
         ))
@@ -255,12 +255,12 @@ impl Listing<'_> {
 
     fn suppressions_of<'a>(&self, failing: impl Iterator<Item = (u32, &'a Case)>) -> String {
         match String::from_iter(
-            failing.map(|(_, it)| format!("\n# {}\n{}", printable(&it.name()), Mark::of(it).table())),
+            failing.map(|(_, it)| format!("\n# {}\n{}", printable(&it.name()), Suppression::of(it).table())),
         ) {
             none if none.is_empty() => none,
             tables => format!(
                 "\nTo suppress a bug, add its lines to {}.\n{HIDES}\n{tables}",
-                quoted(&from_here(&self.marks).display().to_string())
+                quoted(&from_here(&self.suppressions).display().to_string())
             ),
         }
     }
@@ -293,7 +293,7 @@ impl Listing<'_> {
                 )),
                 case.known.is_none().then(|| html!(
                     "<details><summary>Suppress it</summary><p>{} Add this to <code>{}</code>:<pre class=\"wide\">{}</pre></details>\n",
-                    HIDES, from_here(&self.marks).display(), Mark::of(case).table()
+                    HIDES, from_here(&self.suppressions).display(), Suppression::of(case).table()
                 )),
             ];
             cells![
@@ -329,8 +329,8 @@ impl Listing<'_> {
                 "first_seen": case.first_seen,
                 "command": Self::command_in(self.directory, case).unwrap_or_default(),
                 "report": self.report(case).unwrap_or_default(),
-                "mark": Mark::of(case).table(),
-                "mark_file": self.marks.display().to_string(),
+                "mark": Suppression::of(case).table(),
+                "mark_file": self.suppressions.display().to_string(),
                 "cases": [case],
             })
         };

@@ -1,12 +1,12 @@
 use std::path::Path;
 
-use super::known::{self, Mark};
-use super::need::Needs;
+use super::known::{self, Suppression};
 use super::show::Listing;
 use super::signature::Signature;
+use super::trigger::Trigger;
 use super::{Case, Shrank, end_night};
 
-pub(crate) fn needs(listed: &str) -> Needs {
+pub(crate) fn trigger(listed: &str) -> Trigger {
     listed
         .split_terminator(", ")
         .map(|it| it.to_owned().into())
@@ -23,7 +23,7 @@ pub(crate) fn case(anomaly: &str, needed: &str) -> Case {
         },
         anomalies: vec![anomaly.into()],
         object: "register".into(),
-        needs: needs(needed),
+        trigger: trigger(needed),
         shrank: Shrank::Fully,
         count: 1,
         recent: 1,
@@ -33,7 +33,7 @@ pub(crate) fn case(anomaly: &str, needed: &str) -> Case {
     }
 }
 
-fn life(needed: &str, shrank: Shrank) -> Case {
+fn test_case(needed: &str, shrank: Shrank) -> Case {
     Case {
         steps: vec!["reopen()".into()],
         shrank,
@@ -41,22 +41,25 @@ fn life(needed: &str, shrank: Shrank) -> Case {
     }
 }
 
-fn read(text: &str) -> anyhow::Result<Vec<Mark>> {
+fn read(text: &str) -> anyhow::Result<Vec<Suppression>> {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, text).unwrap();
     known::read(file.path())
 }
 
-/// The marks that a hunt prints for these cases, as they are read back.
-pub(crate) fn marks_of(cases: &[Case]) -> Vec<Mark> {
-    read(&String::from_iter(cases.iter().map(|it| Mark::of(it).table()))).unwrap()
+/// The suppressions that a hunt prints for these cases, as they are read back.
+pub(crate) fn suppressions_of(cases: &[Case]) -> Vec<Suppression> {
+    read(&String::from_iter(
+        cases.iter().map(|it| Suppression::of(it).table()),
+    ))
+    .unwrap()
 }
 
 #[test]
 fn the_suppression_of_a_race_goes_by_its_signature_whatever_shrinking_leaves() {
-    let marks = marks_of(&[case("lost write", "kill")]);
+    let suppressions = suppressions_of(&[case("lost write", "kill")]);
     for shrank in [Shrank::Fully, Shrank::Partly, Shrank::NotRepeated] {
-        assert!(marks[0].matches(&Case {
+        assert!(suppressions[0].matches(&Case {
             shrank,
             ..case("stale read", "pause")
         }));
@@ -69,20 +72,24 @@ fn the_suppression_of_a_race_goes_by_its_signature_whatever_shrinking_leaves() {
     for change in changes {
         let mut other = case("lost write", "kill");
         change(&mut other);
-        assert!(!marks[0].matches(&other), "{other:?}");
+        assert!(!suppressions[0].matches(&other), "{other:?}");
     }
 }
 
 #[test]
 fn a_trigger_must_equal_a_proved_one_and_be_part_of_any_other() {
-    let marks = marks_of(&[life("clear(), kill", Shrank::Fully)]);
+    let suppressions = suppressions_of(&[test_case("clear(), kill", Shrank::Fully)]);
     for (needed, shrank, fits) in [
         ("clear(), kill", Shrank::Fully, true),
         ("clear(), power-cut", Shrank::Fully, false),
         ("clear(), load(), power-cut", Shrank::Partly, true),
         ("kill", Shrank::Partly, false),
     ] {
-        assert_eq!(marks[0].matches(&life(needed, shrank)), fits, "{needed}");
+        assert_eq!(
+            suppressions[0].matches(&test_case(needed, shrank)),
+            fits,
+            "{needed}"
+        );
     }
 }
 
@@ -114,8 +121,8 @@ fn a_suppression_that_can_not_match_is_pointed_out_and_one_that_matches_all_is_r
         ("family = 'stale read'", "is `lost-or-stale`"),
         ("check = 'crash'", "check `crash`"),
     ] {
-        let marks = read(&format!("[[known]]\n{field}")).unwrap();
-        assert!(marks[0].flaw(|_| false).unwrap().contains(flaw));
+        let suppressions = read(&format!("[[known]]\n{field}")).unwrap();
+        assert!(suppressions[0].flaw(|_| false).unwrap().contains(flaw));
     }
     for all in [
         "note = 'soon'",
@@ -128,8 +135,8 @@ fn a_suppression_that_can_not_match_is_pointed_out_and_one_that_matches_all_is_r
 }
 
 #[test]
-fn marks_are_read_as_windows_saves_them_and_a_slip_is_refused_with_its_line() {
-    let text = Mark::of(&case("lost write", "kill")).table();
+fn suppressions_are_read_as_windows_saves_them_and_a_slip_is_refused_with_its_line() {
+    let text = Suppression::of(&case("lost write", "kill")).table();
     let saved = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     assert_eq!(read(&saved).unwrap(), read(&text).unwrap());
     let refused = format!("{:#}", read(&text.replace("object", "objet")).unwrap_err());
@@ -168,7 +175,7 @@ fn what_the_system_has_said_stays_text() {
     let listing = Listing {
         cases: vec![case],
         directory: Path::new("hunt"),
-        marks: "kv.known.toml".into(),
+        suppressions: "kv.known.toml".into(),
     };
     assert!(listing.text().contains("<script>") && !listing.text().contains('\u{1b}'));
     assert!(listing.html().0.contains("&lt;script&gt;") && !listing.html().0.contains("<script>"));
@@ -192,12 +199,15 @@ fn a_suppression_says_so_if_it_hides_a_whole_class_of_bugs() {
         ("check = 'max-outage'\nneeds = ['pause']", None),
         ("check = 'processes'\nmessage = 'the log has a gap'", None),
     ] {
-        let marks = read(&format!("[[known]]\n{fields}")).unwrap();
+        let suppressions = read(&format!("[[known]]\n{fields}")).unwrap();
         assert_eq!(
-            known::blind_spots(&marks),
+            known::blind_spots(&suppressions),
             hidden.map(|it| format!("suppressions hide every {it}"))
         );
-        assert_eq!(marks[0].table().contains("# This hides every"), hidden.is_some());
+        assert_eq!(
+            suppressions[0].table().contains("# This hides every"),
+            hidden.is_some()
+        );
     }
 }
 
@@ -217,11 +227,15 @@ fn a_later_night_keeps_the_name_and_the_trigger_of_a_finding() {
 
 #[test]
 fn a_suppression_of_a_crash_matches_only_its_top_functions() {
-    let marks = read("[[known]]\nfunctions = ['commit']").unwrap();
+    let suppressions = read("[[known]]\nfunctions = ['commit']").unwrap();
     for (functions, is_known) in [(["commit", "step"], true), (["step", "commit"], false)] {
         let mut crash = Case::default();
         crash.signature.functions = functions.map(String::from).into();
-        assert_eq!(known::note(&marks, &crash).is_some(), is_known, "{functions:?}");
+        assert_eq!(
+            known::note(&suppressions, &crash).is_some(),
+            is_known,
+            "{functions:?}"
+        );
     }
 }
 
@@ -245,7 +259,7 @@ fn news_come_first_with_a_rate_and_a_link_to_the_finding() {
     let listing = Listing {
         cases: vec![ongoing, back, new],
         directory: Path::new("hunt"),
-        marks: "known.toml".into(),
+        suppressions: "known.toml".into(),
     };
     assert_eq!(
         Vec::from_iter(listing.groups().map(|it| it.1.status())),

@@ -52,7 +52,7 @@ impl Source<'_> {
             let given = self.optional(text, in_parts);
             given.map(|it| it.filter(|it| !it.is_zero()).unwrap_or(usual))
         };
-        // Each episode would lose an interval, so the test is repeated at once.
+        // Each run would lose an interval, so the test is repeated at once.
         time(&check.start_interval, INTERVAL)?;
         let retries = check.retries.filter(|&it| it > 0).unwrap_or(RETRIES);
         Ok(Some(StartCheck::Command {

@@ -1,5 +1,5 @@
-//! The themes for an application. It seldom breaks because its database does, but because one of its programs can't know how far it
-//! had come. So each theme interrupts the programs again and again, between one request and the next.
+//! The strategies for an application. It seldom breaks because its database does, but because one of its programs can't know how far it
+//! had come. So each strategy interrupts the programs again and again, between one request and the next.
 
 use std::ops::RangeInclusive;
 
@@ -14,7 +14,7 @@ use crate::faults::{PlannedFault, numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault, Unit};
 use crate::settings::Value;
 
-/// The delay of the dependencies' packets in most episodes. On one machine, the time between two requests is otherwise too short to hit.
+/// The delay of the dependencies' packets in most runs. On one machine, the time between two requests is otherwise too short to hit.
 const DELAY_MS: RangeInclusive<i64> = 1..=5;
 
 pub(super) fn is_reset(it: &PossibleFault) -> bool {
@@ -83,7 +83,7 @@ fn users_shape(rng: &mut Random, space: &SearchSpace, fault: &PossibleFault) -> 
 }
 
 /// One fitting fault after another, each in all the shapes that `aim` draws. The time that it `lasts` and the `rest` after it are in
-/// percent of the episode.
+/// percent of the run.
 fn repeat(
     rng: &mut Random,
     space: &SearchSpace,
@@ -145,18 +145,18 @@ fn delay(rng: &mut Random, space: &SearchSpace) -> Option<PlannedFault> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use crate::hunt::themes::tests::{application, with_theme};
+    use crate::hunt::strategies::tests::{application, with_strategy};
 
     #[test]
-    fn each_theme_hits_the_roles_that_it_is_about() {
+    fn each_strategy_hits_the_roles_that_it_is_about() {
         let space = application();
-        for (theme, expected) in [
+        for (strategy, expected) in [
             ("lost-responses", "cache>worker db>worker"),
             ("program-crashes", "worker"),
             ("program-pauses", "worker"),
             ("outages", "cache cache>worker db db>worker"),
         ] {
-            let hit = with_theme(&space, theme)
+            let hit = with_strategy(&space, strategy)
                 .flat_map(|it| it.faults)
                 .map(|it| it.shape);
             assert_eq!(Vec::from_iter(BTreeSet::from_iter(hit)).join(" "), expected);

@@ -1,4 +1,4 @@
-//! Themes that repeat a few kinds of faults: [`races`], [`functions`], a [`storm`] and [`damage`].
+//! Strategies that repeat a few kinds of faults: [`races`], [`functions`], a [`storm`] and [`damage`].
 //!
 //! A bug that needs these faults to meet gets many tries, and no other fault hides it. For example, a storm asks the leader to hand
 //! over four times a second, while one leader after another is cut off or paused.
@@ -25,8 +25,8 @@ const QUIET_MS: Range<u64> = 400..1_200;
 const STALL_MS: u64 = 2_000;
 /// The longest stall in a function, if no leader is to be deposed. Clients wait that out.
 const QUIET_STALL_MS: i64 = 300;
-/// Such an episode is so many times as long as usual, since a program has hundreds of places, and each needs many tries.
-const QUIET_EPISODE_TIMES: u64 = 2;
+/// Such a run is so many times as long as usual, since a program has hundreds of places, and each needs many tries.
+const QUIET_RUN_TIMES: u64 = 2;
 
 /// The time from one fault of a storm to the next.
 const STORM_MS: Range<u64> = 100..400;
@@ -37,9 +37,9 @@ const ABSENCE_MS: Range<u64> = 1_500..2_500;
 const DAMAGE_BEGINS_PERCENT: u64 = 40;
 /// How long a damage lasts.
 const DAMAGE_MS: u64 = 4_000;
-/// An episode with one damage after another is so many times as long as usual, so that several fit.
-const DAMAGE_EPISODE_TIMES: u64 = 2;
-/// In one of so many episodes, a single damage lingers instead. NATS deletes a damaged stream only after half a minute.
+/// A run with one damage after another is so many times as long as usual, so that several fit.
+const DAMAGE_RUN_TIMES: u64 = 2;
+/// In one of so many runs, a single damage lingers instead. NATS deletes a damaged stream only after half a minute.
 const LINGERS_ONE_IN: u64 = 2;
 const LINGERING_MS: u64 = 40_000;
 /// So many files are damaged at once then, as there is time for only one try.
@@ -125,7 +125,7 @@ pub(super) fn functions(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> O
     let mut schedule = if space.has_peers() && turn.number.is_multiple_of(2) {
         races(rng, space, turn)?
     } else {
-        let load_ms = QUIET_EPISODE_TIMES * space.load_ms;
+        let load_ms = QUIET_RUN_TIMES * space.load_ms;
         let mut stall = planned(rng, &fault.name, fault.widest_shape()?, 0..load_ms);
         stall.settings = all_set_to(fault, Unit::Milliseconds, QUIET_STALL_MS);
         // One race needs a request on the same key during the stall, and another needs a quiet moment before it.
@@ -195,7 +195,7 @@ pub(super) fn damage(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opti
         true => (LINGERING_MS, begin_ms + LINGERING_MS),
         false => (
             DAMAGE_MS * stretch(rng, space.load_ms),
-            space.load_ms * DAMAGE_EPISODE_TIMES,
+            space.load_ms * DAMAGE_RUN_TIMES,
         ),
     };
     let mut faults = Vec::new();

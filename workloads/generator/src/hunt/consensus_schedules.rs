@@ -1,4 +1,4 @@
-//! The themes of [`snapshots`] and of [`members`]. Each has rounds, in which one fault brings the state about, and others strike at its
+//! The strategies of [`snapshots`] and of [`members`]. Each has rounds, in which one fault brings the state about, and others strike at its
 //! [milestones](Milestone).
 //!
 //! For example, a follower is cut off until it needs a snapshot. It loses power while it installs that, and is made the leader as
@@ -28,7 +28,7 @@ const CRASH_MS: u64 = 100;
 const AWAY_MS: u64 = 1_000;
 /// A leader that is to lose a change is cut off for so many elections.
 const LOST_ELECTIONS: u64 = 3;
-/// Of so many episodes of members, one has only changes that are given up.
+/// Of so many runs of members, one has only changes that are given up.
 const GIVEN_UP_ONE_IN: u64 = 3;
 /// The most requests a second while the log is to keep changes of members. A system under test may take a snapshot every hundred
 /// entries, and need twenty seconds for a member to leave, join and leave again.
@@ -82,14 +82,14 @@ impl Strike {
     }
 }
 
-/// The faults of an episode, while they are drawn.
-struct Episode<'a> {
+/// The faults of a run, while they are drawn.
+struct RunEnd<'a> {
     rng: &'a mut Random,
     space: &'a SearchSpace,
     faults: Vec<PlannedFault>,
 }
 
-impl Episode<'_> {
+impl RunEnd<'_> {
     /// When a round is due. It waits for the round before.
     fn round_ms(&self, round: u64) -> u64 {
         1 + first_ms(self.space.load_ms) + round * (self.space.load_ms / (ROUNDS + 1)).max(2)
@@ -163,35 +163,35 @@ pub(super) fn has_snapshots(space: &SearchSpace) -> bool {
 pub(super) fn snapshots(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
     use Strike::{Elect, Restart, RestartAll, Rewrite};
     let (fault, shape) = until_snapshot(space)?;
-    let mut episode = Episode {
+    let mut run = RunEnd {
         rng,
         space,
         faults: Vec::new(),
     };
-    // A system may keep thousands of entries. If nothing tells when a lag is long enough, every other episode ends with a long one.
+    // A system may keep thousands of entries. If nothing tells when a lag is long enough, every other run ends with a long one.
     let is_long = !space.sees_snapshots && turn.number.is_multiple_of(2);
     for round in 0..ROUNDS {
-        let at_ms = episode.round_ms(round);
+        let at_ms = run.round_ms(round);
         let for_ms = if is_long && round + 1 == ROUNDS {
             space.load_ms * LONG_LAG_PERCENT / 100
         } else {
             0
         };
-        episode.add(fault, shape, at_ms, for_ms.max(CRASH_MS));
-        if episode.rng.random() {
-            let call = INSTALLING.choose(episode.rng).filter(|_| has_crash_points(space));
+        run.add(fault, shape, at_ms, for_ms.max(CRASH_MS));
+        if run.rng.random() {
+            let call = INSTALLING.choose(run.rng).filter(|_| has_crash_points(space));
             let during = at(Milestone::CatchingUp, call.map(|call| Aim::Installing(call)));
             // A moment earlier, so that nothing waits for this restart.
-            episode.strike(at_ms - 1, &[Restart, Restart, Rewrite], during);
+            run.strike(at_ms - 1, &[Restart, Restart, Rewrite], during);
         }
-        episode.strike_after(at_ms, &[Elect, Restart, RestartAll], Milestone::CaughtUp);
+        run.strike_after(at_ms, &[Elect, Restart, RestartAll], Milestone::CaughtUp);
     }
     let load = if is_long {
         space.heaviest_load()
     } else {
         space.usual_load()
     };
-    Some(episode.into_schedule(turn, space.clusters.first()?.0, load?))
+    Some(run.into_schedule(turn, space.clusters.first()?.0, load?))
 }
 
 /// One member after another leaves and joins, amid restarts, elections and snapshots.
@@ -205,7 +205,7 @@ pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
     {
         return lost_changes(rng, space, turn);
     }
-    // A node learns of members from its log or from a snapshot. Under little load, the log keeps all changes of an episode. Otherwise
+    // A node learns of members from its log or from a snapshot. Under little load, the log keeps all changes of a run. Otherwise
     // there are more nodes, so that one can miss a change while the others make it.
     let keeps_log = turn.number.is_multiple_of(2);
     let (nodes, kinds) = if keeps_log {
@@ -215,7 +215,7 @@ pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
     };
     let fault = *with_role(kinds, FaultRole::Rejoin).choose(rng)?;
     let lag = until_snapshot(space).filter(|_| !keeps_log && *nodes > 3 && has_snapshots(space));
-    let mut episode = Episode {
+    let mut run = RunEnd {
         rng,
         space,
         faults: Vec::new(),
@@ -223,36 +223,36 @@ pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
     let mut rounds = 0..ROUNDS;
     if keeps_log {
         // One node joins and leaves again, and then all replay that. The same seed picks the same node.
-        let (shape, [first_ms, second_ms]) = (fault.plainest_shape()?, [0, 1].map(|it| episode.round_ms(it)));
-        let seed = episode.add(&fault.name, shape, first_ms, CRASH_MS).seed;
-        episode.add(&fault.name, shape, second_ms, AWAY_MS).seed = seed;
-        episode.strike(second_ms, &[RestartAll], at(MemberRemoved, None));
+        let (shape, [first_ms, second_ms]) = (fault.plainest_shape()?, [0, 1].map(|it| run.round_ms(it)));
+        let seed = run.add(&fault.name, shape, first_ms, CRASH_MS).seed;
+        run.add(&fault.name, shape, second_ms, AWAY_MS).seed = seed;
+        run.strike(second_ms, &[RestartAll], at(MemberRemoved, None));
         rounds.start = 2;
     } else if let Some(shape) = fault.shape(|it| it.name == "grow") {
         // A sole voter has nobody to make up for what it forgets.
-        let at_ms = episode.round_ms(0);
-        episode.add(&fault.name, shape, at_ms, AWAY_MS);
-        episode.strike(at_ms, &[Rewrite], at(MemberRemoved, None));
-        episode.strike(at_ms, &[CrashAll], at(MemberJoining, None));
+        let at_ms = run.round_ms(0);
+        run.add(&fault.name, shape, at_ms, AWAY_MS);
+        run.strike(at_ms, &[Rewrite], at(MemberRemoved, None));
+        run.strike(at_ms, &[CrashAll], at(MemberJoining, None));
         rounds.start = 1;
     }
     if let Some((cut, shape)) = lag {
         // A follower sees the last removal, and learns of the return only from a snapshot. No later change corrects its list.
         rounds.end -= 1;
-        let at_ms = episode.round_ms(rounds.end);
-        episode.add(&fault.name, fault.plainest_shape()?, at_ms, AWAY_MS);
-        episode.add(cut, shape, at_ms, 3 * AWAY_MS).settings = at(MemberRemoved, None);
+        let at_ms = run.round_ms(rounds.end);
+        run.add(&fault.name, fault.plainest_shape()?, at_ms, AWAY_MS);
+        run.add(cut, shape, at_ms, 3 * AWAY_MS).settings = at(MemberRemoved, None);
     }
     for round in rounds {
-        let at_ms = episode.round_ms(round);
-        let shape = &fault.shapes.choose(episode.rng)?.name;
-        let skips_learning = space.has_learners && fault.takes_nodes && episode.rng.random_ratio(1, 4);
+        let at_ms = run.round_ms(round);
+        let shape = &fault.shapes.choose(run.rng)?.name;
+        let skips_learning = space.has_learners && fault.takes_nodes && run.rng.random_ratio(1, 4);
         let join = skips_learning.then(|| ("join", Value::Text("voter".into())));
-        episode.add(&fault.name, shape, at_ms, AWAY_MS).settings = join.into_iter().collect();
-        if let Some((cut, shape)) = lag.filter(|_| episode.rng.random()) {
-            episode.add(cut, shape, at_ms, CRASH_MS);
+        run.add(&fault.name, shape, at_ms, AWAY_MS).settings = join.into_iter().collect();
+        if let Some((cut, shape)) = lag.filter(|_| run.rng.random()) {
+            run.add(cut, shape, at_ms, CRASH_MS);
         } else if !keeps_log {
-            episode.strike(at_ms, &[Rewrite], at(MemberRemoved, None));
+            run.strike(at_ms, &[Rewrite], at(MemberRemoved, None));
         }
         let moments: [(_, &[_]); 3] = [
             (MemberRemoved, &[RestartAll, DeposeLeader]),
@@ -260,22 +260,22 @@ pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
             (LearnerAdded, &[DeposeLeader, Restart, RestartAll]),
         ];
         let possible = moments.len() - usize::from(!space.has_learners || skips_learning);
-        let &(milestone, strikes) = moments[..possible].choose(episode.rng)?;
-        if episode.rng.random() {
-            episode.strike(at_ms - 1, strikes, at(milestone, None));
+        let &(milestone, strikes) = moments[..possible].choose(run.rng)?;
+        if run.rng.random() {
+            run.strike(at_ms - 1, strikes, at(milestone, None));
         }
-        episode.strike_after(at_ms, &[Elect, Restart, RestartAll], MemberAdded);
+        run.strike_after(at_ms, &[Elect, Restart, RestartAll], MemberAdded);
     }
     let (concurrency, usual) = space.usual_load()?;
     let idle = space.idle_rate().filter(|_| keeps_log);
     let rate = idle.map_or(usual, |it| it.min(LOG_KEEPING_RATE));
-    Some(episode.into_schedule(turn, *nodes, (concurrency, rate)))
+    Some(run.into_schedule(turn, *nodes, (concurrency, rate)))
 }
 
 /// One leader after another is cut off, and asked once to remove a follower. Its successor overwrites that entry. A repeated request
 /// would make the change after all, and so hide a node that has kept it.
 fn lost_changes(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
-    let mut episode = Episode {
+    let mut run = RunEnd {
         rng,
         space,
         faults: Vec::new(),
@@ -288,14 +288,13 @@ fn lost_changes(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Sc
             true => "leader+follower<>other-followers",
             false => "leader",
         };
-        episode.add("partition", shape, at_ms, cut_ms);
+        run.add("partition", shape, at_ms, cut_ms);
         let once = [(ONE_REQUEST.0, Value::Text(ONE_REQUEST.1.into()))];
-        episode
-            .add("membership", "follower", at_ms + ASKED_AFTER_MS, cut_ms)
+        run.add("membership", "follower", at_ms + ASKED_AFTER_MS, cut_ms)
             .settings = once.into_iter().collect();
         at_ms += 2 * cut_ms;
     }
-    let schedule = episode.into_schedule(turn, nodes, (space.usual_load()?.0, space.lowest_rate()?));
+    let schedule = run.into_schedule(turn, nodes, (space.usual_load()?.0, space.lowest_rate()?));
     Some(Schedule {
         time_limit_ms: Some(at_ms),
         ..schedule

@@ -1,8 +1,8 @@
-//! The theme that visits crash points: one crash after another, each at a call that a node makes to its disk.
+//! The strategy that visits crash points: one crash after another, each at a call that a node makes to its disk.
 //!
 //! The schedule says only how and how often nodes crash, such as `power-cut:one` at any crash point, five times a second. The run
-//! chooses the calls, as only it sees which come. Episodes with this theme take the kinds of crashes in turn. In this file, a
-//! *round* is one such episode for each kind.
+//! chooses the calls, as only it sees which come. Runs with this strategy take the kinds of crashes in turn. In this file, a
+//! *round* is one such run for each kind.
 //!
 //! The bugs that are named here are planted in `harness/planted`.
 
@@ -19,17 +19,17 @@ use crate::possible_fault::{FaultRole, PossibleFault, with_role};
 
 /// How often a crash is planned. Each waits for the one before, so they follow as fast as the system restarts.
 const CRASH_EVERY_MS: u64 = 200;
-/// One of so many episodes has a slower pace, which leaves time for what a cluster and its clients do only when all is well.
+/// One of so many runs has a slower pace, which leaves time for what a cluster and its clients do only when all is well.
 const SLOW_ONE_IN: u32 = 3;
 const SLOW_EVERY_MS: u64 = 2_400;
 /// A crash has done its work at once, so the node is restarted after this time.
 pub(super) const CRASH_MS: u64 = 10;
-/// Peers make up for what a node has lost. So one of so many episodes has a single node, if the system works alone, and one of so
+/// Peers make up for what a node has lost. So one of so many runs has a single node, if the system works alone, and one of so
 /// many crashes in a cluster hits all nodes.
 const NO_PEERS_ONE_IN: u32 = 3;
 
 /// Some work begins only with more data. So of every three rounds, the second has larger values, which `short-lines` needs. In a
-/// hunt that mostly visits crash points, the third has longer episodes: `three-digits` shows only after a thousand writes.
+/// hunt that mostly visits crash points, the third has longer runs: `three-digits` shows only after a thousand writes.
 const ROUNDS: u64 = 3;
 const LARGE_VALUES_ROUND: u64 = 1;
 const LONG_ROUND: u64 = 2;
@@ -58,7 +58,7 @@ pub(super) fn crashes(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
     let (nodes, kinds) = alone.or(space.clusters.first())?;
     let crashes = crash_faults(space, kinds);
     let round = turn.number.checked_div(crashes.len() as u64)? % ROUNDS;
-    // All crashes of an episode are of one kind. A `kill` waits until the last `kill` is healed, but not for a `power-cut`.
+    // All crashes of a run are of one kind. A `kill` waits until the last `kill` is healed, but not for a `power-cut`.
     let outage = &crashes[turn.number as usize % crashes.len()];
     let rewrites = with_role(kinds, FaultRole::Rewrite);
     let is_long = matches!(space.focus, Focus::Disk | Focus::Failpoints) && round == LONG_ROUND;
@@ -92,7 +92,7 @@ pub(super) fn crashes(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
 
 /// Draws the number of clients and the rate.
 pub(super) fn draw_load(rng: &mut Random, space: &SearchSpace, has_rewrites: bool) -> Option<(u32, f64)> {
-    // A node does its rare work sooner under load, such as the merge of `unlinks-first`, and an episode mostly waits for that work.
+    // A node does its rare work sooner under load, such as the merge of `unlinks-first`, and a run mostly waits for that work.
     if rng.random() {
         return space.heaviest_load();
     }

@@ -1,4 +1,4 @@
-//! The themes that build on crash points: a call that fails, a power cut that follows a kill, and a crash in a state of the cluster
+//! The strategies that build on crash points: a call that fails, a power cut that follows a kill, and a crash in a state of the cluster
 //! that plain load does not have.
 //!
 //! The bugs that are named here are planted in `harness/planted`.

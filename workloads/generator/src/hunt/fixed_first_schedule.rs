@@ -1,7 +1,7 @@
-//! The faults of a hunt's first episode, which are the same for every system.
+//! The faults of a hunt's first run, which are the same for every system.
 //!
 //! Many broken systems fail one of two simple tests: a change of leader while some nodes lag, and a crash of all nodes.
-//! Random schedules take minutes to get to these. With all faults to choose from, the episode has `partition:handover`,
+//! Random schedules take minutes to get to these. With all faults to choose from, the run has `partition:handover`,
 //! `power-cut:all` and `partition:handover` again.
 
 use std::ops::Range;
@@ -12,7 +12,7 @@ use crate::Random;
 use crate::faults::{numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault, PossibleShape};
 
-/// When each fault is in force. Times are in percent of the load, because a system with slow elections gets longer episodes.
+/// When each fault is in force. Times are in percent of the load, because a system with slow elections gets longer runs.
 const FIRST_CUT_PERCENT: Range<u64> = 3..21;
 const CRASH_PERCENT: Range<u64> = 42..43;
 /// The winner of an election is random, so the cut gets a second try.

@@ -1,4 +1,4 @@
-//! The theme of the laggard: one node stays behind while another catches up, comes to lead, and serves it.
+//! The strategy of the laggard: one node stays behind while another catches up, comes to lead, and serves it.
 //!
 //! A node may catch up well enough to follow, and yet keep a log with a hole. That shows only when it passes the log on, to a node that
 //! is still older than the hole. Two nodes are away at once, so this takes five.
@@ -96,11 +96,11 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
 
 #[cfg(test)]
 mod tests {
-    use crate::hunt::themes::tests::{of_five, with_theme};
+    use crate::hunt::strategies::tests::{of_five, with_strategy};
 
     #[test]
     fn the_laggard_returns_only_when_the_node_that_has_caught_up_is_the_leader() {
-        let schedules = Vec::from_iter(with_theme(&of_five(), "laggard"));
+        let schedules = Vec::from_iter(with_strategy(&of_five(), "laggard"));
         assert!(schedules.len() > 1);
         for (turn, schedule) in schedules.into_iter().enumerate() {
             let [laggard, first @ .., away, rest, second] = &schedule.faults[..] else {

@@ -1,4 +1,4 @@
-//! The theme of late messages: one link is held while the cluster changes, and then delivers what was sent before.
+//! The strategy of late messages: one link is held while the cluster changes, and then delivers what was sent before.
 //!
 //! The link is mostly slow at first, so that its sender times out and retries, and the hold parts a request from its repeats. In
 //! the end, the faults are healed one by one in a drawn order. So a deposed leader may wake, take a request, and get an old answer,
@@ -59,7 +59,7 @@ const MOSTLY: f64 = 0.8;
 const DELAY_MS_MAX: u64 = 5_000;
 /// Rounds begin for so many times the usual load, which makes about five. Each tries only one change and one order of healing, of
 /// some dozens.
-const EPISODE_TIMES: u64 = 3;
+const RUN_TIMES: u64 = 3;
 
 pub(super) fn from_start() -> (&'static str, Value) {
     (FROM_START.0, Value::Text(FROM_START.1.into()))
@@ -76,7 +76,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
             .filter(|it| it.fault.is_none_or(|it| space.may_aim(it.0))),
     );
     let (mut faults, mut at_ms) = (Vec::new(), first_ms(space.load_ms));
-    while at_ms < EPISODE_TIMES * space.load_ms {
+    while at_ms < RUN_TIMES * space.load_ms {
         let change = changes.choose_weighted(rng, |it| it.weight).ok()?;
         faults.extend(round(rng, space, change, turn.election_ms, &mut at_ms));
     }

@@ -1,4 +1,4 @@
-//! The theme whose faults last longer than an ordinary episode.
+//! The strategy whose faults last longer than an ordinary run.
 
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
@@ -9,9 +9,9 @@ use crate::Random;
 use crate::faults::{numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault};
 
-/// How many kinds of long faults an episode in virtual time has at most.
+/// How many kinds of long faults a run in virtual time has at most.
 const KINDS: usize = 8;
-/// Their lengths, and the rest before each, in percent of an ordinary episode. By default that gives 7 to 40 s.
+/// Their lengths, and the rest before each, in percent of an ordinary run. By default that gives 7 to 40 s.
 const LENGTHS_PERCENT: [u64; 4] = [70, 70, 150, 400];
 const REST_PERCENT: u64 = 30;
 
@@ -52,7 +52,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hunt::themes::tests::{in_virtual_time, with_theme};
+    use crate::hunt::strategies::tests::{in_virtual_time, with_strategy};
     use crate::possible_fault::tests::possible;
 
     #[test]
@@ -62,7 +62,7 @@ mod tests {
             clusters: vec![(3, kinds.into())],
             ..in_virtual_time()
         };
-        let schedules = Vec::from_iter(with_theme(&space, "long-faults"));
+        let schedules = Vec::from_iter(with_strategy(&space, "long-faults"));
         for schedule in &schedules[..9] {
             let [first, second] = &schedule.faults[..] else {
                 panic!("{schedule:?}")

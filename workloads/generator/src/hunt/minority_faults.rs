@@ -1,4 +1,4 @@
-//! The theme of liveness. Short random faults end a livelock by accident, so this holds one fault on one node for many election
+//! The strategy of liveness. Short random faults end a livelock by accident, so this holds one fault on one node for many election
 //! timeouts, and leaves the others alone.
 
 use rand::RngExt;
@@ -34,7 +34,7 @@ const MARGIN_MS: u64 = 2_000;
 /// The greatest time that every fault takes as a setting.
 const SLOWDOWN_MS_MAX: u64 = 5_000;
 
-/// Its seconds for each second of the other themes. Without a promise it can only measure.
+/// Its seconds for each second of the other strategies. Without a promise it can only measure.
 pub(super) fn weight(space: &SearchSpace) -> f64 {
     if space.liveness.is_some_and(|it| it.is_promised) {
         0.4
@@ -59,7 +59,7 @@ fn holds(space: &SearchSpace) -> Vec<(&PossibleFault, &'static str, u64)> {
     }))
 }
 
-/// Whether each hold has had its episode.
+/// Whether each hold has had its run.
 pub(super) fn has_tried_all(space: &SearchSpace, turns: u64) -> bool {
     turns >= holds(space).len() as u64
 }

@@ -1,23 +1,23 @@
-//! Draws the episodes of a hunt: short runs that differ in their faults, their load and their number of nodes.
+//! Draws the runs of a hunt: short runs that differ in their faults, their load and their number of nodes.
 //!
-//! The harness describes a [`search_space`], and asks [`themes::next`] for one episode after another.
+//! The harness describes a [`search_space`], and asks [`strategies::next`] for one run after another.
 //!
-//! - [`themes`]: the table of what an episode can be about.
-//! - [`rota`]: how themes share the time. `turns`: how workloads and the values of variables take turns.
-//! - [`waste`]: what earlier episodes have shown to be a waste of time.
+//! - [`strategies`]: the table of what a run can be about.
+//! - [`rota`]: how strategies share the time. `turns`: how workloads and the values of variables take turns.
+//! - [`waste`]: what earlier runs have shown to be a waste of time.
 //! - [`random_schedule`]: overlapping random faults, at the times that `fault_timing` draws.
-//! - The other modules have the schedules of the themes.
+//! - The other modules have the schedules of the strategies.
 //!
-//! What a seed draws may change from one release to the next. An episode is repeated from its plan, which lists its faults.
+//! What a seed draws may change from one release to the next. A run is repeated from its plan, which lists its faults.
 //!
 //! # What the planted bugs guard
 //!
 //! `ci/planted` hunts each bug of `harness/planted`, and states its rule. Only some constants
 //! have such a bug. Those name it in their comment, or are listed in `bugs.toml`.
 //!
-//! If every episode had the same chance to find a bug, the job would behave as follows:
+//! If every run had the same chance to find a bug, the job would behave as follows:
 //!
-//! | the mean number of episodes is | one hunt misses | the job fails for that bug |
+//! | the mean number of runs is | one hunt misses | the job fails for that bug |
 //! |---|---|---|
 //! | as recorded | 0.7 % | less than once in a million nights |
 //! | twice that | 8 % | 0.06 % |
@@ -25,7 +25,7 @@
 //!
 //! So a search that is ten times worse for all bugs almost surely fails, but one that is only two or three
 //! times worse mostly passes. Each recorded number is the mean of three to ten hunts on two cores. An
-//! overloaded machine gets less done in an episode, and then misses `trusts-torn-merge`, `three-digits` and
+//! overloaded machine gets less done in a run, and then misses `trusts-torn-merge`, `three-digits` and
 //! `checks-then-appends`.
 
 mod application_schedules;
@@ -37,7 +37,6 @@ mod fault_timing;
 mod fixed_first_schedule;
 mod laggard;
 mod late_messages;
-mod lives;
 mod long_faults;
 mod minority_faults;
 mod procedures;
@@ -45,6 +44,7 @@ pub mod random_schedule;
 mod reactive;
 pub mod rota;
 pub mod search_space;
-pub mod themes;
+pub mod strategies;
+mod test_cases;
 mod turns;
 pub mod waste;

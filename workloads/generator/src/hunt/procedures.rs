@@ -1,4 +1,4 @@
-//! The theme of an operator's procedures. They go wrong when they are repeated, or meet a cluster that is not healthy.
+//! The strategy of an operator's procedures. They go wrong when they are repeated, or meet a cluster that is not healthy.
 
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -53,7 +53,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
     })
 }
 
-/// Each waits for the one before, and so begins from what that has left. In every other episode, single nodes fail meanwhile.
+/// Each waits for the one before, and so begins from what that has left. In every other run, single nodes fail meanwhile.
 fn repeated(
     rng: &mut Random,
     space: &SearchSpace,

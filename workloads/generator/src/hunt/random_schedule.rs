@@ -1,7 +1,7 @@
-//! Draws the schedule of an episode: a cluster, a load, and random faults that overlap. For example, five nodes work at the highest
+//! Draws the schedule of a run: a cluster, a load, and random faults that overlap. For example, five nodes work at the highest
 //! rate, the leader is cut off after 1.2 s, and another node is killed after 1.5 s.
 //!
-//! Earlier episodes matter in only four ways: faults that were never tried come first, faults become rarer if clients starve, a slow
+//! Earlier runs matter in only four ways: faults that were never tried come first, faults become rarer if clients starve, a slow
 //! system gets less load, and what wastes time gets rarer. Preferring faults that showed something new, or mutating earlier
 //! schedules, found bugs no sooner.
 
@@ -32,9 +32,9 @@ const AIMS: [fn(&PossibleShape) -> bool; 4] = [
     |_| true,
 ];
 
-/// All that a schedule takes from the episodes before it.
+/// All that a schedule takes from the runs before it.
 #[derive(Clone, Debug, Default)]
-pub struct EarlierEpisodes {
+pub struct EarlierRuns {
     /// How many have finished.
     pub finished: u64,
     /// In how many of these too few operations succeeded to test anything.
@@ -51,14 +51,14 @@ pub struct EarlierEpisodes {
     pub has_visited_all: (bool, bool),
 }
 
-impl EarlierEpisodes {
+impl EarlierRuns {
     pub(super) fn starved_share(&self) -> f64 {
         (self.starved as f64 / (1 + self.finished) as f64).min(1.0)
     }
 }
 
 /// A random schedule with the default workload, after `turn` others.
-pub(super) fn draw(rng: &mut Random, earlier: &EarlierEpisodes, space: &SearchSpace, turn: u64) -> Schedule {
+pub(super) fn draw(rng: &mut Random, earlier: &EarlierRuns, space: &SearchSpace, turn: u64) -> Schedule {
     // On a single node, they can only show what a client does with a lost answer.
     let has_network_faults = space.focus != Focus::Disk || turn % 2 == 1;
     let (nodes, mut all) = space.clusters.choose(rng).cloned().unwrap_or_default();
@@ -72,7 +72,7 @@ pub(super) fn draw(rng: &mut Random, earlier: &EarlierEpisodes, space: &SearchSp
         faults.extend(draw_slowness(rng, earlier, all, space.load_ms));
     }
     Schedule {
-        theme: None,
+        strategy: None,
         nodes,
         concurrency: space.concurrency.choose(rng).copied().unwrap_or(1),
         rate: space.rates.choose(rng).copied().unwrap_or(1.0),
@@ -86,10 +86,10 @@ pub(super) fn draw(rng: &mut Random, earlier: &EarlierEpisodes, space: &SearchSp
     }
 }
 
-/// A fault that slows something down a little for the whole episode.
+/// A fault that slows something down a little for the whole run.
 fn draw_slowness(
     rng: &mut Random,
-    earlier: &EarlierEpisodes,
+    earlier: &EarlierRuns,
     mut kinds: Vec<PossibleFault>,
     load_ms: u64,
 ) -> Option<PlannedFault> {
@@ -111,7 +111,7 @@ fn draw_slowness(
 /// A fault of one of these kinds. Kinds and shapes that were never tried come first.
 fn draw_fault(
     rng: &mut Random,
-    earlier: &EarlierEpisodes,
+    earlier: &EarlierRuns,
     kinds: Vec<&PossibleFault>,
     ms: Range<u64>,
 ) -> Option<PlannedFault> {
@@ -138,7 +138,7 @@ fn preferring<T>(mut items: Vec<T>, is_preferred: impl Fn(&T) -> bool) -> Vec<T>
 mod tests {
     use super::*;
     use crate::hunt::rota::Rota;
-    use crate::hunt::themes::tests::{drawn, episodes};
+    use crate::hunt::strategies::tests::{drawn, runs};
     use crate::possible_fault::tests::possible;
 
     fn space() -> SearchSpace {
@@ -169,8 +169,8 @@ mod tests {
     }
 
     /// The schedules of a hunt, and what it has tried afterwards.
-    fn hunt(seed: u64, count: u64) -> (EarlierEpisodes, Vec<Schedule>) {
-        let (mut earlier, mut rota, space) = (EarlierEpisodes::default(), Rota::default(), space());
+    fn hunt(seed: u64, count: u64) -> (EarlierRuns, Vec<Schedule>) {
+        let (mut earlier, mut rota, space) = (EarlierRuns::default(), Rota::default(), space());
         let schedules = (0..count).map(|number| {
             let schedule = drawn(&mut rota, &earlier, &space, seed, number);
             let faults = schedule.faults.iter();
@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     fn every_schedule_has_a_cut_and_an_outage() {
-        for Schedule { faults, .. } in episodes(&EarlierEpisodes::default(), &space(), 100) {
+        for Schedule { faults, .. } in runs(&EarlierRuns::default(), &space(), 100) {
             let has = |name| faults.iter().any(|fault| fault.fault == name);
             assert!(has("partition") && (has("pause") || has("kill")), "{faults:?}");
         }
@@ -239,7 +239,7 @@ mod tests {
             kinds[0] = possible("partition", &["one", "leader", "handover"]);
         }
         for seed in 0..10 {
-            let first = drawn(&mut Rota::default(), &EarlierEpisodes::default(), &space, seed, 0);
+            let first = drawn(&mut Rota::default(), &EarlierRuns::default(), &space, seed, 0);
             let shapes: Vec<_> = first.faults.iter().map(|fault| &*fault.shape).collect();
             assert_eq!((first.nodes, shapes), (3, vec!["handover"; 2]));
         }

@@ -1,4 +1,4 @@
-//! The theme whose faults are not drawn beforehand. The [guide](crate::guided_faults) draws them during the episode, at the nodes' events.
+//! The strategy whose faults are not drawn beforehand. The [guide](crate::guided_faults) draws them during the run, at the nodes' events.
 
 use rand::RngExt;
 
@@ -8,10 +8,10 @@ use crate::Random;
 use crate::faults::{numbered, planned};
 use crate::guided_faults::{CRASHES, Tactic};
 
-/// An episode has room for at least so many elections.
+/// A run has room for at least so many elections.
 const ELECTIONS: u64 = 12;
 /// Servers answer each other far sooner than a fault can strike, unless their messages are delayed. But a delay also slows the
-/// clients, so one in so many episodes has none.
+/// clients, so one in so many runs has none.
 const UNDELAYED_ONE_IN: u32 = 3;
 
 pub(super) fn is_possible(space: &SearchSpace) -> bool {

@@ -1,6 +1,6 @@
-//! Which theme is next. Themes share the real time of a hunt by their weights, so one with long episodes has fewer of them.
+//! Which strategy is next. Strategies share the real time of a hunt by their weights, so one with long runs has fewer of them.
 //!
-//! Each theme owes the time of its last episode, and pays that off at a rate that is its weight. The first to be free of debt has the
+//! Each strategy owes the time of its last run, and pays that off at a rate that is its weight. The first to be free of debt has the
 //! next turn. A hunt stores the debts, so one night goes on where the last has stopped.
 
 use std::collections::BTreeMap;
@@ -9,41 +9,42 @@ use serde::{Deserialize, Serialize};
 
 use super::turns::Share;
 
-/// Until one was timed, an episode is taken to last this percentage of its load. The nodes must also start, recover and be read.
+/// Until one was timed, a run is taken to last this percentage of its load. The nodes must also start, recover and be read.
 const USUAL_PERCENT: u64 = 120;
 
-/// The accounts of the themes, by their names.
+/// The accounts of the strategies, by their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rota(BTreeMap<String, Account>);
 
-/// What a theme has had, and what has come of it.
+/// What a strategy has had, and what has come of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Account {
-    /// Its episodes that have ended.
-    pub episodes: u64,
+    /// Its runs that have ended.
+    #[serde(rename = "episodes")]
+    pub runs: u64,
     /// Their real time.
     pub ms: u64,
     /// Those of them that had a violation.
     pub violated: u64,
-    /// Its episodes that were drawn.
+    /// Its runs that were drawn.
     turns: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     owed_ms: Option<u64>,
-    /// How long its latest episodes took, in percent of their planned load.
+    /// How long its latest runs took, in percent of their planned load.
     #[serde(skip_serializing_if = "Option::is_none")]
     percent: Option<u64>,
 }
 
-/// What a theme was charged for an episode that has yet to end.
+/// What a strategy was charged for a run that has yet to end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Charge {
-    pub(super) theme: &'static str,
+    pub(super) strategy: &'static str,
     pub(super) load_ms: u64,
     pub(super) expected_ms: u64,
 }
 
-/// How an episode has ended.
+/// How a run has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lasted {
     /// It has run to its end, so its time tells how long the next will take.
@@ -55,32 +56,32 @@ pub enum Lasted {
 }
 
 impl Rota {
-    /// The themes that have had an episode.
+    /// The strategies that have had a run.
     pub fn accounts(&self) -> impl Iterator<Item = (&str, Account)> {
-        let had = self.0.iter().filter(|(_, it)| it.episodes > 0);
+        let had = self.0.iter().filter(|(_, it)| it.runs > 0);
         had.map(|(name, it)| (name.as_str(), *it))
     }
 
-    /// How many episodes of this theme were drawn. Earlier versions counted only those that had ended.
-    pub(super) fn turns(&self, theme: &str) -> u64 {
-        self.0.get(theme).map_or(0, |it| it.turns.max(it.episodes))
+    /// How many runs of this strategy were drawn. Earlier versions counted only those that had ended.
+    pub(super) fn turns(&self, strategy: &str) -> u64 {
+        self.0.get(strategy).map_or(0, |it| it.turns.max(it.runs))
     }
 
-    /// A new theme begins halfway, as in the method of Sainte-Laguë. So the heavier ones come first.
-    fn owed_ms(&self, theme: &str, usual_ms: u64) -> u64 {
-        let owed = self.0.get(theme).and_then(|it| it.owed_ms);
+    /// A new strategy begins halfway, as in the method of Sainte-Laguë. So the heavier ones come first.
+    fn owed_ms(&self, strategy: &str, usual_ms: u64) -> u64 {
+        let owed = self.0.get(strategy).and_then(|it| it.owed_ms);
         owed.unwrap_or(usual_ms.div_ceil(2))
     }
 
-    /// How long it is until a theme is due, on a scale of its own. `None` if it has no more turns.
-    fn wait(&self, (theme, share): &(&str, Share), usual_ms: u64) -> Option<f64> {
-        match share.opens && self.turns(theme) == 0 {
+    /// How long it is until a strategy is due, on a scale of its own. `None` if it has no more turns.
+    fn wait(&self, (strategy, share): &(&str, Share), usual_ms: u64) -> Option<f64> {
+        match share.opens && self.turns(strategy) == 0 {
             true => Some(0.0),
-            false => (share.weight > 0.0).then(|| self.owed_ms(theme, usual_ms) as f64 / share.weight),
+            false => (share.weight > 0.0).then(|| self.owed_ms(strategy, usual_ms) as f64 / share.weight),
         }
     }
 
-    /// The positions of these themes, in the order in which they are due. `usual_ms` is the length of a usual load.
+    /// The positions of these strategies, in the order in which they are due. `usual_ms` is the length of a usual load.
     pub(super) fn order(&self, shares: &[(&str, Share)], usual_ms: u64) -> Vec<usize> {
         let usual_ms = self.expected_ms("", usual_ms);
         let waits = shares.iter().enumerate();
@@ -89,45 +90,45 @@ impl Rota {
         waits.into_iter().map(|(at, _)| at).collect()
     }
 
-    pub(super) fn has_timed(&self, theme: &str) -> bool {
-        self.0.get(theme).is_some_and(|it| it.percent.is_some())
+    pub(super) fn has_timed(&self, strategy: &str) -> bool {
+        self.0.get(strategy).is_some_and(|it| it.percent.is_some())
     }
 
-    /// How long an episode of this theme will take. One that was never timed is taken to be like the median theme.
-    pub fn expected_ms(&self, theme: &str, load_ms: u64) -> u64 {
+    /// How long a run of this strategy will take. One that was never timed is taken to be like the median strategy.
+    pub fn expected_ms(&self, strategy: &str, load_ms: u64) -> u64 {
         let mut all = Vec::from_iter(self.0.values().filter_map(|it| it.percent));
         all.sort_unstable();
-        let own = self.0.get(theme).and_then(|it| it.percent);
+        let own = self.0.get(strategy).and_then(|it| it.percent);
         let percent = own.or(all.get(all.len() / 2).copied());
         load_ms.saturating_mul(percent.unwrap_or(USUAL_PERCENT)) / 100
     }
 
-    /// Gives the turn to the theme of this charge. One that was passed over saves nothing up, or it would later push all others aside.
+    /// Gives the turn to the strategy of this charge. One that was passed over saves nothing up, or it would later push all others aside.
     pub(super) fn begin(&mut self, shares: &[(&str, Share)], usual_ms: u64, charge: Charge) {
         let usual_ms = self.expected_ms("", usual_ms);
-        let own = shares.iter().find(|it| it.0 == charge.theme);
+        let own = shares.iter().find(|it| it.0 == charge.strategy);
         let waited = own.and_then(|it| self.wait(it, usual_ms)).unwrap_or(0.0);
-        for (theme, share) in shares.iter().filter(|it| it.1.weight > 0.0) {
+        for (strategy, share) in shares.iter().filter(|it| it.1.weight > 0.0) {
             let paid = (waited * share.weight).round() as u64;
-            let owed = self.owed_ms(theme, usual_ms).saturating_sub(paid);
-            self.0.entry((*theme).to_owned()).or_default().owed_ms = Some(owed);
+            let owed = self.owed_ms(strategy, usual_ms).saturating_sub(paid);
+            self.0.entry((*strategy).to_owned()).or_default().owed_ms = Some(owed);
         }
-        let turns = self.turns(charge.theme) + 1;
-        let account = self.0.entry(charge.theme.to_owned()).or_default();
+        let turns = self.turns(charge.strategy) + 1;
+        let account = self.0.entry(charge.strategy.to_owned()).or_default();
         account.turns = turns;
         account.owed_ms = Some(account.owed_ms.unwrap_or(0).saturating_add(charge.expected_ms));
     }
 
-    /// Replaces the expected time of an episode with its real one. One that was drawn and never run has taken none.
+    /// Replaces the expected time of a run with its real one. One that was drawn and never run has taken none.
     pub fn settle(&mut self, charge: Charge, ran: Option<(u64, Lasted)>) {
         let (account, ms) = (
-            self.0.entry(charge.theme.to_owned()).or_default(),
+            self.0.entry(charge.strategy.to_owned()).or_default(),
             ran.map_or(0, |it| it.0),
         );
         let owed = account.owed_ms.unwrap_or(0).saturating_add(ms);
         account.owed_ms = Some(owed.saturating_sub(charge.expected_ms));
         let Some((_, lasted)) = ran else { return };
-        account.episodes += 1;
+        account.runs += 1;
         account.ms += ms;
         account.violated += u64::from(lasted == Lasted::UntilViolation);
         if lasted == Lasted::Fully {
@@ -148,13 +149,13 @@ mod tests {
         Vec::from_iter(named.map(|(name, weight)| (name, Share { weight, opens: false })))
     }
 
-    /// Takes turns, `jobs` at a time. Each theme's episodes take so many seconds, whatever was planned. Returns whose turns they were.
+    /// Takes turns, `jobs` at a time. Each strategy's runs take so many seconds, whatever was planned. Returns whose turns they were.
     fn take(rota: &mut Rota, weights: [f64; 3], seconds: [u64; 3], jobs: usize, turns: usize) -> Vec<usize> {
         let (shares, mut running) = (shares(weights), Vec::new());
         Vec::from_iter((0..turns).map(|_| {
             let at = rota.order(&shares, LOAD_MS)[0];
             let charge = Charge {
-                theme: shares[at].0,
+                strategy: shares[at].0,
                 load_ms: LOAD_MS,
                 expected_ms: rota.expected_ms(shares[at].0, LOAD_MS),
             };
@@ -169,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn seconds_follow_the_weights_however_long_the_episodes_are() {
+    fn seconds_follow_the_weights_however_long_the_runs_are() {
         for jobs in [1, 5] {
             let mut rota = Rota::default();
             take(&mut rota, [3.0, 1.0, 1.0], [12, 60, 3], jobs, 1_000);
@@ -197,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_theme_that_is_new_to_an_old_hunt_gets_only_its_share() {
+    fn a_strategy_that_is_new_to_an_old_hunt_gets_only_its_share() {
         let old = r#"{"a": {"episodes": 900, "ms": 9000000}, "b": {"episodes": 900, "ms": 9000000}}"#;
         let mut rota: Rota = serde_json::from_str(old).unwrap();
         assert_eq!(take(&mut rota, [1.0; 3], [12; 3], 1, 6), [0, 1, 2, 0, 1, 2]);

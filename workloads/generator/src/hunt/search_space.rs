@@ -1,4 +1,4 @@
-//! The ways in which the episodes of a hunt may differ, and what is chosen for one.
+//! The ways in which the runs of a hunt may differ, and what is chosen for one.
 //!
 //! For example, a [`SearchSpace`] offers 3 or 5 nodes, three rates and thirty faults, and a [`Schedule`] has 5 nodes, the lowest
 //! rate and a dozen of these faults, each with its time.
@@ -14,7 +14,7 @@ use crate::possible_fault::{FaultRole, PossibleFault};
 /// delete that is etcd's latest revision.
 const NEARLY_IDLE: f64 = 0.2;
 
-/// What a hunt is mostly about, which decides the weights of its themes.
+/// What a hunt is mostly about, which decides the weights of its strategies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Focus {
     /// Overlapping random faults.
@@ -30,7 +30,7 @@ pub enum Focus {
     Application,
 }
 
-/// The choices for an episode.
+/// The choices for a run.
 #[derive(Clone, Debug, Default)]
 pub struct SearchSpace {
     /// The possible numbers of nodes, the smallest first, each with the faults that such a cluster can have.
@@ -39,7 +39,7 @@ pub struct SearchSpace {
     pub single_node: Option<(usize, Vec<PossibleFault>)>,
     /// The names of the nodes of the largest cluster.
     pub names: Vec<String>,
-    /// Whether faults can be drawn during an episode.
+    /// Whether faults can be drawn during a run.
     pub may_guide: bool,
     /// Whether the nodes' own steps are checked, as in a trace.
     pub checks_invariants: bool,
@@ -55,9 +55,9 @@ pub struct SearchSpace {
     pub strict_crash: Option<PossibleFault>,
     /// The fault that makes error points of crash points.
     pub failed_call: Option<PossibleFault>,
-    /// The fault that ends lives with a flipped bit, if the store has checksums.
+    /// The fault that ends test cases with a flipped bit, if the store has checksums.
     pub flipped_bit: Option<PossibleFault>,
-    /// The fault that only the theme of liveness has.
+    /// The fault that only the strategy of liveness has.
     pub firewall: Option<PossibleFault>,
     /// The faults that may take a node away during a procedure, the best first.
     pub beside_procedures: Vec<String>,
@@ -69,19 +69,19 @@ pub struct SearchSpace {
     pub rates: Vec<f64>,
     /// Entries from one snapshot to the next, the default first.
     pub snapshot_entries: Vec<Option<u64>>,
-    /// Larger values for some episodes, as `--value-size` takes them, until the system has refused them.
+    /// Larger values for some runs, as `--value-size` takes them, until the system has refused them.
     pub value_size: Option<String>,
     /// The workloads that take turns, each with its weight. `None` is the default one.
     pub workloads: Vec<(Option<String>, f64)>,
-    /// The workload that consists of lives, if it fits.
-    pub lives: Option<String>,
-    /// How many episodes have it, for each one that does not.
-    pub lives_rounds: f64,
-    /// Whether every episode has that workload, and not only most.
-    pub has_only_lives: bool,
+    /// The workload that consists of test cases, if it fits.
+    pub test_cases: Option<String>,
+    /// How many runs have it, for each one that does not.
+    pub test_cases_rounds: f64,
+    /// Whether every run has that workload, and not only most.
+    pub has_only_test_cases: bool,
     /// The variables whose values are drawn.
     pub variables: Vec<Variable>,
-    /// The length of an episode's load.
+    /// The length of a run's load.
     pub load_ms: u64,
     /// Whether the hunt is in virtual time.
     pub is_waiting_cheap: bool,
@@ -95,12 +95,12 @@ pub struct SearchSpace {
     pub aimed: BTreeSet<String>,
 }
 
-/// What the theme of liveness needs to know.
+/// What the strategy of liveness needs to know.
 #[derive(Clone, Copy, Debug)]
 pub struct Liveness {
     /// The longest outage that is acceptable: a few election timeouts.
     pub limit_ms: u64,
-    /// Whether the system makes a promise that the theme can show to be broken.
+    /// Whether the system makes a promise that the strategy can show to be broken.
     pub is_promised: bool,
     /// Whether its leader can be aimed at.
     pub has_leader: bool,
@@ -138,7 +138,7 @@ pub struct Variable {
 }
 
 impl SearchSpace {
-    /// The faults of the smallest cluster, which themes use because it starts soonest.
+    /// The faults of the smallest cluster, which strategies use because it starts soonest.
     pub(super) fn faults(&self) -> &[PossibleFault] {
         self.clusters.first().map_or(&[], |(_, kinds)| kinds)
     }
@@ -147,7 +147,7 @@ impl SearchSpace {
         self.faults().iter().any(|it| it.is(role))
     }
 
-    /// Whether themes may choose the victims of the fault with this name.
+    /// Whether strategies may choose the victims of the fault with this name.
     pub(super) fn may_aim(&self, fault: &str) -> bool {
         !self.aimed.contains(fault) && self.faults().iter().any(|it| it.name == fault && it.takes_nodes)
     }
@@ -182,12 +182,12 @@ impl SearchSpace {
     }
 }
 
-/// What distinguishes an episode from the others. A hunt stores it in `corpus.json`.
+/// What distinguishes a run from the others. A hunt stores it in `corpus.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Schedule {
-    /// The name of the theme that has drawn it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub theme: Option<String>,
+    /// The name of the strategy that has drawn it.
+    #[serde(rename = "theme", default, skip_serializing_if = "Option::is_none")]
+    pub strategy: Option<String>,
     /// How many nodes.
     pub nodes: usize,
     /// How many clients.
@@ -209,7 +209,7 @@ pub struct Schedule {
     /// The values of variables, each as `NAME=VALUE`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variables: Vec<String>,
-    /// The seed of the guide, if that draws the faults during the episode. Until then, `faults` has one of each kind that it may use.
+    /// The seed of the guide, if that draws the faults during the run. Until then, `faults` has one of each kind that it may use.
     #[serde(skip)]
     pub guide: Option<u64>,
     /// Its faults, in the order of their times.

@@ -1,6 +1,6 @@
-//! How things take turns from one episode to the next: workloads, and the values of variables.
+//! How things take turns from one run to the next: workloads, and the values of variables.
 //!
-//! Independent draws would leave one of five workloads out of the first ten episodes one time in nine. So the turns of each item are
+//! Independent draws would leave one of five workloads out of the first ten runs one time in nine. So the turns of each item are
 //! spread evenly, as the method of Sainte-Laguë spreads seats: the weights 3 and 1 give A, A, B, A, and then the same again.
 
 use rand::RngExt;
@@ -9,24 +9,24 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use super::search_space::{Schedule, SearchSpace};
 use crate::random;
 
-/// A variable that changes has at most so many values in an episode.
+/// A variable that changes has at most so many values in a run.
 const CHANGES_MAX: usize = 4;
 
-/// What a theme makes its schedule from.
+/// What a strategy makes its schedule from.
 pub(super) struct Turn {
-    /// How many episodes have had this theme before.
+    /// How many runs have had this strategy before.
     pub(super) number: u64,
     /// The seed of the hunt.
     pub(super) seed: u64,
-    /// The share of the episodes so far in which too little succeeded.
+    /// The share of the runs so far in which too little succeeded.
     pub(super) starved: f64,
     /// How long the system takes to replace a leader, which is the scale of its timeouts.
     pub(super) election_ms: u64,
-    /// A random schedule, for all that the theme leaves open.
+    /// A random schedule, for all that the strategy leaves open.
     pub(super) random: Schedule,
 }
 
-/// How often a theme has its turn.
+/// How often a strategy has its turn.
 pub(super) struct Share {
     pub(super) weight: f64,
     /// Whether its first turn is due at once. Without weight, that is its only one.
@@ -47,7 +47,7 @@ fn nth(weights: &[f64], turn: u64) -> usize {
     }
 }
 
-/// The item whose turn it is. Nearby turns are shuffled, or else a workload might always meet the same theme.
+/// The item whose turn it is. Nearby turns are shuffled, or else a workload might always meet the same strategy.
 pub(super) fn in_turn<'a, T>(
     items: &'a [T],
     weight: fn(&T) -> f64,
@@ -63,7 +63,7 @@ pub(super) fn in_turn<'a, T>(
     items.get(nth(&weights, nearby[(turn % count) as usize]))
 }
 
-/// The workload of an episode, unless it is the default one. A hunt begins with that.
+/// The workload of a run, unless it is the default one. A hunt begins with that.
 pub(super) fn workload(space: &SearchSpace, seed: u64, turn: u64) -> Option<String> {
     let (name, _) = in_turn(
         &space.workloads,
@@ -75,7 +75,7 @@ pub(super) fn workload(space: &SearchSpace, seed: u64, turn: u64) -> Option<Stri
     name.clone()
 }
 
-/// The values of all variables for an episode, as `--variable` takes them.
+/// The values of all variables for a run, as `--variable` takes them.
 pub(super) fn variables(space: &SearchSpace, seed: u64, turn: u64) -> Vec<String> {
     let mut all = Vec::new();
     for variable in &space.variables {

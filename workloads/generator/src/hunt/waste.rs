@@ -1,5 +1,5 @@
 //! What wastes the time of a hunt: faults that never take effect, and links that carry nothing. Each becomes rarer, and never
-//! impossible, so that a later episode can prove the judgement wrong.
+//! impossible, so that a later run can prove the judgement wrong.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,13 +15,13 @@ const TRIES: u64 = 4;
 /// So many of the latest elections are kept.
 const ELECTIONS_MAX: usize = 32;
 
-/// What episodes have tried, and what that cost. A hunt stores it in `corpus.json`.
+/// What runs have tried, and what that cost. A hunt stores it in `corpus.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Effort {
     faults: BTreeMap<String, Tries>,
     /// By the shape that names the link.
     links: BTreeMap<String, Tries>,
-    /// The time that each theme has had.
+    /// The time that each strategy has had.
     #[serde(rename = "themes")]
     pub rota: Rota,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -34,7 +34,7 @@ struct Tries {
     hits: u64,
 }
 
-/// What one episode adds to the [`Effort`].
+/// What one run adds to the [`Effort`].
 #[derive(Clone, Debug, Default)]
 pub struct Spent {
     /// For each injection, its fault and whether it took effect.
@@ -58,7 +58,7 @@ pub struct Waste {
 }
 
 impl Effort {
-    /// Adds an episode.
+    /// Adds a run.
     pub fn add(&mut self, spent: Spent) {
         for (counts, tries) in [(&mut self.faults, spent.faults), (&mut self.links, spent.links)] {
             for (name, is_hit) in tries {
@@ -98,7 +98,7 @@ impl Waste {
     pub(super) fn taken_from(&self, space: &SearchSpace) -> SearchSpace {
         let mut left = space.clone();
         for (_, kinds) in left.clusters.iter_mut().chain(&mut left.single_node) {
-            // An episode without any fault would waste still more.
+            // A run without any fault would waste still more.
             if kinds.iter().any(|it| !self.faults.contains(&it.name)) {
                 kinds.retain(|it| !self.faults.contains(&it.name));
             }
@@ -115,9 +115,9 @@ impl Waste {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hunt::random_schedule::EarlierEpisodes;
+    use crate::hunt::random_schedule::EarlierRuns;
     use crate::hunt::search_space::{Focus, Schedule};
-    use crate::hunt::themes::tests::{application, drawn, space};
+    use crate::hunt::strategies::tests::{application, drawn, space};
 
     /// Hunts on a system where something is useful, and on one where it is wasted. `count` says how much of it a schedule has.
     fn assert_rarer(
@@ -126,7 +126,7 @@ mod tests {
         spent: impl Fn(usize, bool) -> Spent,
     ) {
         let [useful, wasted] = [true, false].map(|is_useful| {
-            let (mut effort, mut earlier) = (Effort::default(), EarlierEpisodes::default());
+            let (mut effort, mut earlier) = (Effort::default(), EarlierRuns::default());
             let counts = Vec::from_iter((0..500).map(|number| {
                 let schedule = drawn(&mut effort.rota, &earlier, space, 1, number);
                 effort.add(spent(count(&schedule), is_useful));
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_that_never_takes_gets_rarer_and_so_does_a_theme_that_needs_it() {
+    fn a_fault_that_never_takes_gets_rarer_and_so_does_a_strategy_that_needs_it() {
         for name in ["stop", "stall", "failed-call"] {
             assert_rarer(
                 &space(Focus::Cluster),

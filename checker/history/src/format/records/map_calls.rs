@@ -69,7 +69,7 @@ impl MapCalls {
         let (mut members, mut has_bound_as_input) = (Vec::new(), false);
         for (at, (name, cell)) in record.names.iter().zip(record.cells).enumerate() {
             let is_called = |it: &&str| name.name.eq_ignore_ascii_case(it);
-            // The key of the record may name a life.
+            // The key of the record may name a test case.
             let inner_key =
                 Some("key").filter(|it| is_called(it) && name.is_inner() && place(Column::Key) != Some(at));
             let Some(parameter) = OWN.into_iter().find(is_called).or(inner_key) else {

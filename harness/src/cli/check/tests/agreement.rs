@@ -211,7 +211,7 @@ fn assert_agreement(result: CheckedFile<'_>, history: &History, directory: &Path
 fn every_output_of_every_check_agrees_with_its_verdict() {
     let directory = tempfile::tempdir().unwrap();
     let mut untested = Vec::new();
-    // Only a run can record the lives of `sql`.
+    // Only a run can record the test cases of `sql`.
     for base in partita_checker::model::ALL.iter().filter(|it| it.name != "sql") {
         let sequential = base
             .at(ObjectLevel::Sequential)

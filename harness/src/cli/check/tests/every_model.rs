@@ -124,7 +124,7 @@ fn every_model_has_the_same_ways_in_and_out() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("history");
     let (mut lacks, mut with_missing_keys) = (Vec::new(), Vec::new());
-    // Only a run can record the lives of `sql`.
+    // Only a run can record the test cases of `sql`.
     for model in partita_checker::model::ALL.iter().filter(|it| it.name != "sql") {
         let verdict = |text: String, model| checked(&file, &text, model).map(|it| it.0);
         let mut expect = |what: &str, found: Result<Verdict, String>, expected| {

@@ -95,7 +95,7 @@ fn violation(summary: &HuntSummary<'_>) -> Option<String> {
     let has_steps = reproduction
         .small
         .as_ref()
-        .is_some_and(|(it, _)| it.plan.steps.is_some() || it.plan.sql_life.is_some());
+        .is_some_and(|(it, _)| it.plan.steps.is_some() || it.plan.sql_test_case.is_some());
     let first = finding
         .outcome
         .anomalies
@@ -131,7 +131,7 @@ fn work(summary: &HuntSummary<'_>) -> String {
         );
     }
     text += &format!("  succeeded: {}", counted(corpus.operations, "operation"));
-    text.extend((corpus.lives > 0).then(|| format!(", in {}", counted(corpus.lives, "test case"))));
+    text.extend((corpus.test_cases > 0).then(|| format!(", in {}", counted(corpus.test_cases, "test case"))));
     text += &match corpus.starved {
         0 => "\n".to_owned(),
         starved => format!("; too few in {}\n", counted(starved, "run")),
@@ -187,7 +187,7 @@ fn untried(summary: &HuntSummary<'_>) -> String {
 fn strategies(summary: &HuntSummary<'_>) -> String {
     let accounts = summary.corpus.effort.rota.accounts().map(|(name, it)| {
         let failed = (it.violated > 0).then(|| format!(", {} with a violation", it.violated));
-        let (runs, time) = (counted(it.episodes, "run"), minutes(it.ms as f64 / 1e3));
+        let (runs, time) = (counted(it.runs, "run"), minutes(it.ms as f64 / 1e3));
         format!("{name} ({runs} in {time}{})", failed.unwrap_or_default())
     });
     let jobs = summary.session.most_running as u64;
@@ -250,8 +250,8 @@ fn suppressions(summary: &HuntSummary<'_>, all: bool) -> String {
                 .iter()
                 .any(|it| it.name == name)
     };
-    for (mark, count, since) in summary.matches() {
-        let how_often = match mark.flaw(is_fault) {
+    for (suppression, count, since) in summary.matches() {
+        let how_often = match suppression.flaw(is_fault) {
             Some(flaw) if count == 0 => format!("has not matched, since {flaw}"),
             _ if !all => continue,
             _ if count > 0 => format!("matched {}", counted(count, "time")),
@@ -259,14 +259,14 @@ fn suppressions(summary: &HuntSummary<'_>, all: bool) -> String {
         };
         text += &format!(
             "  suppression {}\n",
-            printable(&format!("{how_often}: {}", mark.fields().join(", ")))
+            printable(&format!("{how_often}: {}", suppression.fields().join(", ")))
         );
     }
-    text.extend(known::blind_spots(summary.marks).map(|it| format!("  {it}\n")));
+    text.extend(known::blind_spots(summary.suppressions).map(|it| format!("  {it}\n")));
     text
 }
 
-/// What the episodes did not check or try.
+/// What the runs did not check or try.
 fn gaps(summary: &HuntSummary<'_>) -> String {
     let (corpus, mut text) = (summary.corpus, String::new());
     for (subject, gap) in &summary.gaps {
@@ -275,8 +275,8 @@ fn gaps(summary: &HuntSummary<'_>) -> String {
         } else {
             "not checked"
         };
-        let share = match gap.episodes < corpus.episodes || subject == WEAK {
-            true => format!(" in {}", counted(gap.episodes, "run")),
+        let share = match gap.runs < corpus.runs || subject == WEAK {
+            true => format!(" in {}", counted(gap.runs, "run")),
             false => String::new(),
         };
         text += &format!("  {label}{share}: {}\n", printable(&gap.what));
@@ -287,7 +287,7 @@ fn gaps(summary: &HuntSummary<'_>) -> String {
     text + &listed("values of variables never tried", &summary.unused.never_drawn)
 }
 
-/// The episodes that came to no result.
+/// The runs that came to no result.
 fn troubles(summary: &HuntSummary<'_>) -> String {
     let corpus = summary.corpus;
     let mut text = String::from_iter(

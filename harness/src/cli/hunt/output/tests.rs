@@ -11,20 +11,20 @@ use crate::plan::tests::plan;
 use crate::reproduce::shrink::Shrunk;
 use crate::run::subprocess::{Anomaly, Outcome};
 use crate::search::hunt::Session;
+use crate::search::hunt::hunting::Finding;
 use crate::search::hunt::reproduce::Reproduction;
-use crate::search::hunt::run_episodes::Finding;
 use crate::search::hunt::saved_state::WEAK;
 use crate::search::hunt::saved_state::tests::{corpus, result, schedule};
 use crate::search::hunt::summary::Work;
 use crate::text::documented_formats::assert_documented;
-use crate::verdict::groups::tests::{case, marks_of};
+use crate::verdict::groups::tests::{case, suppressions_of};
 use crate::verdict::groups::{Case, show};
 
 fn text(summary: &HuntSummary<'_>) -> String {
     super::text(summary, false)
 }
 
-fn three_episodes() -> Corpus {
+fn three_runs() -> Corpus {
     let mut corpus = corpus();
     for seen in [&["starts", "votes"][..], &["starts"], &["starts", "splits"]] {
         let planned = schedule(&[("kill", "leader"), ("kill", "one"), ("pause", "one")]);
@@ -47,9 +47,9 @@ fn ended(corpus: &Corpus) -> HuntSummary<'_> {
         groups: show::Listing {
             cases: corpus.cases.clone(),
             directory: Path::new("runs/a hunt"),
-            marks: "raft.known.toml".into(),
+            suppressions: "raft.known.toml".into(),
         },
-        marks: &[],
+        suppressions: &[],
         keeps_going: false,
         has_leader: true,
         has_replicas: true,
@@ -61,7 +61,7 @@ fn ended(corpus: &Corpus) -> HuntSummary<'_> {
 
 #[test]
 fn a_hunt_in_which_clients_had_hardly_any_answers_is_no_pass() {
-    let mut corpus = three_episodes();
+    let mut corpus = three_runs();
     corpus.starved = 1;
     assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
     assert!(text(&ended(&corpus)).contains("succeeded: 300 operations; too few in 1 run"));
@@ -78,8 +78,8 @@ fn a_hunt_in_which_clients_had_hardly_any_answers_is_no_pass() {
 }
 
 #[test]
-fn a_pass_says_how_many_episodes_were_not_checked() {
-    let mut corpus = three_episodes();
+fn a_pass_says_how_many_runs_were_not_checked() {
+    let mut corpus = three_runs();
     corpus.unchecked = 1;
     assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
     assert!(text(&ended(&corpus)).contains("unchecked: a check could not be made in 1 run"));
@@ -87,8 +87,8 @@ fn a_pass_says_how_many_episodes_were_not_checked() {
 }
 
 #[test]
-fn no_episode_and_no_gap_is_left_out_of_a_pass() {
-    let mut corpus = three_episodes();
+fn no_run_and_no_gap_is_left_out_of_a_pass() {
+    let mut corpus = three_runs();
     let mut blind = result(&[], 0..2);
     blind.gaps.insert(WEAK.into(), "few writes".into());
     blind.gaps.insert("replicas".into(), "n2 gave no checksum".into());
@@ -117,7 +117,7 @@ fn earlier_work_does_not_let_a_resumed_hunt_pass() {
         (true, 1, Verdict::NotExercised),
         (false, 0, Verdict::NotExercised),
     ] {
-        let mut corpus = three_episodes();
+        let mut corpus = three_runs();
         let before = Work::since(&corpus, Work::default());
         let mut tonight = result(&[], 0..took);
         tonight.is_starved = is_starved;
@@ -130,7 +130,7 @@ fn earlier_work_does_not_let_a_resumed_hunt_pass() {
 
 #[test]
 fn a_resumed_hunt_does_not_deny_its_earlier_violations() {
-    let corpus = three_episodes();
+    let corpus = three_runs();
     let resumed = HuntSummary {
         session: Session {
             failed_before: 1,
@@ -146,7 +146,7 @@ fn a_resumed_hunt_does_not_deny_its_earlier_violations() {
 
 #[test]
 fn a_hunt_that_found_nothing_says_how_far_it_got() {
-    let corpus = three_episodes();
+    let corpus = three_runs();
     let ended = ended(&corpus);
     insta::assert_snapshot!("nothing-text", strip_str(&text(&ended)));
     let told = json(&ended);
@@ -157,19 +157,19 @@ fn a_hunt_that_found_nothing_says_how_far_it_got() {
         line(
             &corpus,
             passed,
-            &Episode::Ended(&corpus.kept[0].schedule, Verdict::Valid, 2),
+            &RunEnd::Ended(&corpus.kept[0].schedule, Verdict::Valid, 2),
             true,
         ),
         line(
             &corpus,
             passed,
-            &Episode::Late("the cluster did not recover"),
+            &RunEnd::Late("the cluster did not recover"),
             true,
         ),
         line(
             &corpus,
             passed,
-            &Episode::Broke(&anyhow::anyhow!("no network\nand the end of each log")),
+            &RunEnd::Broke(&anyhow::anyhow!("no network\nand the end of each log")),
             true,
         ),
     ];
@@ -178,7 +178,7 @@ fn a_hunt_that_found_nothing_says_how_far_it_got() {
 
 #[test]
 fn crash_points_are_stored_as_documented() {
-    let mut corpus = three_episodes();
+    let mut corpus = three_runs();
     let point = json!({"link of a following start": {"seen": {"load": 1}, "before": {}, "after": {}, "awaited_ms": 0}});
     corpus.crash_points = serde_json::from_value(point).unwrap();
     assert_documented("corpus.json", &json!(corpus));
@@ -186,7 +186,7 @@ fn crash_points_are_stored_as_documented() {
 
 #[test]
 fn a_violation_is_reported_with_what_repeats_it() {
-    let corpus = three_episodes();
+    let corpus = three_runs();
     let outcome = Outcome {
         verdict: Verdict::Invalid,
         reason: "key r1 is not linearizable".into(),
@@ -199,7 +199,7 @@ fn a_violation_is_reported_with_what_repeats_it() {
         ..Outcome::default()
     };
     let finding = Finding {
-        episode: 4,
+        number: 4,
         is_sorted: false,
         signature: Default::default(),
         seconds: 54.0,
@@ -214,7 +214,7 @@ fn a_violation_is_reported_with_what_repeats_it() {
         story: String::new(),
         renamed: None,
         report: None,
-        as_life: None,
+        as_test_case: None,
         hits: 4,
         runs: 5,
     };
@@ -235,7 +235,7 @@ fn a_violation_is_reported_with_what_repeats_it() {
 
 #[test]
 fn a_warning_is_stored_and_told_whatever_the_verdict() {
-    let mut corpus = three_episodes();
+    let mut corpus = three_runs();
     let leak = json!({"leak": {"episodes": 1, "what": "n1 grew", "run": "b"}});
     let leak = serde_json::from_value(leak).unwrap();
     corpus.warnings.add(&leak);
@@ -249,7 +249,7 @@ fn a_warning_is_stored_and_told_whatever_the_verdict() {
         ..case("lost write", "kill")
     });
     let finding = Finding {
-        episode: 4,
+        number: 4,
         is_sorted: false,
         signature: Default::default(),
         seconds: 54.0,
@@ -269,7 +269,7 @@ fn a_warning_is_stored_and_told_whatever_the_verdict() {
 
 #[test]
 fn a_suppression_says_how_often_it_matched_and_allows_no_pass_of_nothing() {
-    let marks = marks_of(&[case("lost write", "kill")]);
+    let suppressions = suppressions_of(&[case("lost write", "kill")]);
     for (recent, told, verdict) in [
         (3, "matched 3 times", Verdict::NotExercised),
         (0, "has not matched for 2 runs", Verdict::Valid),
@@ -281,10 +281,10 @@ fn a_suppression_says_how_often_it_matched_and_allows_no_pass_of_nothing() {
         }];
         let corpus = Corpus {
             cases,
-            ..three_episodes()
+            ..three_runs()
         };
         let mut summary = HuntSummary {
-            marks: &marks,
+            suppressions: &suppressions,
             ..ended(&corpus)
         };
         summary.session.tally.known = recent;
@@ -296,7 +296,7 @@ fn a_suppression_says_how_often_it_matched_and_allows_no_pass_of_nothing() {
 
 #[test]
 fn the_verdict_is_no_better_than_what_was_done() {
-    let corpus = three_episodes();
+    let corpus = three_runs();
     let with = |broke_late, is_interrupted| HuntSummary {
         session: Session {
             broke_late,
@@ -314,7 +314,7 @@ fn the_verdict_is_no_better_than_what_was_done() {
 
 #[test]
 fn faults_that_missed_are_apart_from_those_never_planned_and_one_node_has_no_roles() {
-    let mut corpus = three_episodes();
+    let mut corpus = three_runs();
     corpus.observations[0].kind = ObservationKind::Role;
     let printed = details(&HuntSummary {
         never_took: vec!["pause", "stop"],
@@ -334,7 +334,7 @@ fn many_findings_and_gaps_fit_one_screen_and_none_is_dropped_without_a_word() {
         (None, "and 24 more findings"),
         (Some(String::new()), "more such lines on the page"),
     ] {
-        let (mut corpus, mut blind) = (three_episodes(), result(&[], 0..2));
+        let (mut corpus, mut blind) = (three_runs(), result(&[], 0..2));
         for number in 0..30 {
             blind.gaps.insert(number.to_string(), format!("gap {number}"));
             corpus.cases.push(Case {

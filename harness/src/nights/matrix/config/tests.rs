@@ -23,23 +23,23 @@ defects = ["stale-reads", "early-acks"]
 draw = 1
 "#;
 
-fn cells(text: &str, seed: u64, shard: Option<Shard>) -> anyhow::Result<Matrix> {
+fn tests(text: &str, seed: u64, shard: Option<Shard>) -> anyhow::Result<Matrix> {
     let path = Path::new("nightly.toml");
     parse(path, text, seed, shard, crate::cli::matrix::PARSERS)
 }
 
 fn refused(text: &str) -> String {
-    format!("{:#}", cells(text, 7, None).unwrap_err())
+    format!("{:#}", tests(text, 7, None).unwrap_err())
 }
 
 #[test]
-fn every_combination_is_a_cell_and_rounds_come_one_after_another() {
-    let matrix = cells(GOOD, 7, None).unwrap();
+fn every_combination_is_a_test_and_rounds_come_one_after_another() {
+    let matrix = tests(GOOD, 7, None).unwrap();
     assert_eq!(
         (matrix.time_budget, matrix.retries),
         (Some(Duration::from_secs(600)), 1)
     );
-    let names: Vec<_> = matrix.cells.iter().map(|cell| cell.name.as_str()).collect();
+    let names: Vec<_> = matrix.tests.iter().map(|test| test.name.as_str()).collect();
     assert_eq!(names.len(), 1 + 2 * 2 * 2 * 2 + 1);
     assert!(names[0].starts_with("canary raft "), "{names:?}");
     assert_eq!(
@@ -47,26 +47,26 @@ fn every_combination_is_a_cell_and_rounds_come_one_after_another() {
         "raft register partition,kill --nodes 3 --time-limit 12s seed 14"
     );
     assert!(names[10].ends_with("seed 15"), "{names:?}");
-    assert_eq!(matrix.cells[1].load_ms, 12_000);
+    assert_eq!(matrix.tests[1].load_ms, 12_000);
     assert_eq!(
-        cells(GOOD, 7, None).unwrap().cells,
-        matrix.cells,
+        tests(GOOD, 7, None).unwrap().tests,
+        matrix.tests,
         "the seed decides all"
     );
 }
 
 #[test]
 fn shards_are_a_partition_and_each_has_its_canary() {
-    let whole: Vec<_> = cells(GOOD, 7, None).unwrap().cells.into_iter().skip(1).collect();
+    let whole: Vec<_> = tests(GOOD, 7, None).unwrap().tests.into_iter().skip(1).collect();
     let mut joined = Vec::new();
     for number in 1..=3 {
-        let part = cells(GOOD, 7, Some(Shard { number, of: 3 })).unwrap().cells;
+        let part = tests(GOOD, 7, Some(Shard { number, of: 3 })).unwrap().tests;
         assert!(part[0].canary.is_some());
         joined.extend(part.into_iter().skip(1));
     }
-    let sorted = |mut cells: Vec<Cell>| {
-        cells.sort_by(|a, b| a.name.cmp(&b.name));
-        cells
+    let sorted = |mut tests: Vec<MatrixTest>| {
+        tests.sort_by(|a, b| a.name.cmp(&b.name));
+        tests
     };
     assert_eq!(sorted(joined), sorted(whole));
     assert_eq!("3/8".parse(), Ok(Shard { number: 3, of: 8 }));
@@ -79,9 +79,9 @@ fn shards_are_a_partition_and_each_has_its_canary() {
 fn a_matrix_without_canaries_gets_some() {
     let runs = "[[runs]]\ntargets = [\"raft\"]\nworkloads = [\"register\"]\nfaults = [\"kill\"]\n";
     let canaries = |text: &str| -> Vec<Kind> {
-        let matrix = cells(text, 3, None).unwrap();
-        let canaries = matrix.cells.iter().filter(|cell| cell.canary.is_some());
-        canaries.map(|cell| cell.kind).collect()
+        let matrix = tests(text, 3, None).unwrap();
+        let canaries = matrix.tests.iter().filter(|test| test.canary.is_some());
+        canaries.map(|test| test.kind).collect()
     };
     assert_eq!(canaries(runs), [Kind::Simulation, Kind::Run]);
     let simulations = "[[simulations]]\nprotocols = [\"raft\"]\nseeds = 5\n";
@@ -93,9 +93,9 @@ fn tables_of_canaries_may_overlap_on_every_seed() {
     let table = "[[canaries]]\nprotocol = \"raft\"\ndefects = [\"stale-reads\", \"early-acks\"]\n";
     let other = format!("{table}options = \"--nodes 3\"\n");
     for seed in 0..10 {
-        let matrix = cells(&format!("{GOOD}{table}{other}"), seed, None).unwrap();
-        let canaries = matrix.cells.iter().filter(|cell| cell.canary.is_some());
-        let names: Vec<_> = canaries.map(|cell| cell.name.as_str()).collect();
+        let matrix = tests(&format!("{GOOD}{table}{other}"), seed, None).unwrap();
+        let canaries = matrix.tests.iter().filter(|test| test.canary.is_some());
+        let names: Vec<_> = canaries.map(|test| test.name.as_str()).collect();
         assert_eq!(names.len(), 3, "seed {seed}: {names:?}");
         assert!(names[2].ends_with(" --nodes 3"), "seed {seed}: {names:?}");
     }
@@ -104,18 +104,18 @@ fn tables_of_canaries_may_overlap_on_every_seed() {
 #[test]
 fn all_workloads_are_those_that_fit() {
     let text = "[[runs]]\ntargets = [\"etcd\"]\nworkloads = [\"all\"]\nfaults = [\"none\"]\n";
-    let matrix = cells(text, 3, None).unwrap();
+    let matrix = tests(text, 3, None).unwrap();
     assert!(
         matrix
-            .cells
+            .tests
             .iter()
-            .any(|cell| cell.name.starts_with("etcd register "))
+            .any(|test| test.name.starts_with("etcd register "))
     );
     assert!(
         !matrix
-            .cells
+            .tests
             .iter()
-            .any(|cell| cell.name.starts_with("etcd queue "))
+            .any(|test| test.name.starts_with("etcd queue "))
     );
 }
 
@@ -193,10 +193,10 @@ fn an_attached_cluster_is_compacted_only_by_a_workload_that_is_named() {
         let text = format!(
             "[[runs]]\ntargets = ['etcd']\nworkloads = ['{asked}']\nfaults = ['none']\nseeds = 1\noptions = '{options}'"
         );
-        let cells = cells(&text, 7, None).unwrap().cells;
-        cells
+        let tests = tests(&text, 7, None).unwrap().tests;
+        tests
             .iter()
-            .any(|cell| cell.name.starts_with(&format!("etcd {workload} ")))
+            .any(|test| test.name.starts_with(&format!("etcd {workload} ")))
     };
     let attach = "--attach n1=127.0.0.1:2379";
     for workload in ["revisions", "plain-revisions", "watch", "kubernetes"] {

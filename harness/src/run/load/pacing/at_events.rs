@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use partita_generator::faults::PlannedFault;
 use partita_generator::guided_faults::ServerGuide;
-use partita_generator::hunt::themes::election_ms;
+use partita_generator::hunt::strategies::election_ms;
 use partita_generator::milestone::Milestone;
 use tokio::sync::mpsc::UnboundedReceiver;
 

@@ -12,7 +12,7 @@ use partita_workloads::sql::{DIALECT, EXECUTE};
 
 use crate::plan::{FaultStep, Plan};
 use crate::run::cluster::startup::LiveCluster;
-use crate::run::load::lives::Running;
+use crate::run::load::test_cases::Running;
 use crate::run::lock;
 
 /// How long to wait before the database is asked again.
@@ -63,7 +63,7 @@ impl Database {
     pub(super) fn new(plan: &Plan, live: &LiveCluster) -> Database {
         Database {
             live: live.clone(),
-            fault: Mutex::new(plan.life_faults().first().map_or("", |it| it.name())),
+            fault: Mutex::new(plan.test_case_faults().first().map_or("", |it| it.name())),
             down: OnceLock::new(),
             seed: plan.seed,
             recovery_limit: plan.target.facts().recovery_limit,

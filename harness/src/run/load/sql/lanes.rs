@@ -1,4 +1,4 @@
-//! Plays lives in several lanes, shrinks those that fail, and now and then lets one end in a crash.
+//! Plays test cases in several lanes, shrinks those that fail, and now and then lets one end in a crash.
 
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context;
 use futures_util::stream::{FuturesOrdered, StreamExt};
-use partita_checker::sql::{Life, Shrinking};
+use partita_checker::sql::{Shrinking, TestCase};
 use partita_generator::random;
 use partita_sql_workload::{Failure, Forms, Host, Lane, Options, Played, WrongAlone};
 use rand::RngExt;
@@ -23,7 +23,7 @@ const SHRINK_LIMIT: Duration = Duration::from_secs(20);
 /// The least time between crashes, and how many times as long as a crash it is at least.
 const BETWEEN_CRASHES: Duration = Duration::from_secs(15);
 const CRASHES_SHARE: u32 = 20;
-/// How often the life of a plan is played until it fails, and a life with a crash until it gets that far.
+/// How often the test case of a plan is played until it fails, and a test case with a crash until it gets that far.
 const TRIES: usize = 5;
 
 pub(super) struct Lanes {
@@ -60,8 +60,8 @@ impl Lanes {
     pub(super) async fn work(self: Arc<Self>) -> anyhow::Result<Option<Failure>> {
         let dialect = self.database.dialect().await.context("can't open a session")?;
         let mut lanes = vec![self.lane(0, self.plan.sql_forms(&dialect)?)];
-        let played = match &self.plan.sql_life {
-            Some(life) => self.repeat(&mut lanes[0], life).await,
+        let played = match &self.plan.sql_test_case {
+            Some(test_case) => self.repeat(&mut lanes[0], test_case).await,
             None => self.search(&mut lanes).await,
         };
         let left = close(&mut lanes).await;
@@ -82,9 +82,9 @@ impl Lanes {
         self.is_stopped.load(Relaxed) || self.progress.is_interrupted() || self.database.down.get().is_some()
     }
 
-    async fn repeat(&self, lane: &mut Lane, life: &Life) -> anyhow::Result<()> {
+    async fn repeat(&self, lane: &mut Lane, test_case: &TestCase) -> anyhow::Result<()> {
         for _ in 0..TRIES {
-            let played = lane.play(life).await;
+            let played = lane.play(test_case).await;
             if let Err(refusal @ Failure::Error(_)) = played {
                 return Err(refusal).context("the database refuses to set up `sql_life`");
             }
@@ -131,7 +131,7 @@ impl Lanes {
         let count = forms.lanes().min(self.plan.concurrency as usize);
         lanes.extend((1..count).map(|number| self.lane(number, forms.clone())));
 
-        let (crashes, limit) = (self.plan.life_faults(), self.plan.time_limit());
+        let (crashes, limit) = (self.plan.test_case_faults(), self.plan.time_limit());
         let end = self.database.now() + limit;
         let mut until = self.database.now()
             + if crashes.is_empty() {
@@ -219,7 +219,7 @@ impl Lanes {
             shrunk,
             shrinking,
         };
-        let case = self.plan.sql_case(&found.smallest().record.life, shrinking);
+        let case = self.plan.sql_case(&found.smallest().record.test_case, shrinking);
         let is_known = self.plan.known.iter().any(|mark| mark.matches(&case));
         if !is_known && self.plan.on_violation == OnViolation::Stop {
             self.is_stopped.store(true, Relaxed);

@@ -1,24 +1,26 @@
-//! Decides which lives go into the history, and counts the others.
+//! Decides which test cases go into the history, and counts the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use partita_checker::sql::{LIFE, Level, Life, LifeVerdict, Record, SHRINK, Shrinking, TALLY, Tally};
+use partita_checker::sql::{
+    Level, Record, SHRINK, Shrinking, TALLY, TEST_CASE, Tally, TestCase, TestCaseVerdict,
+};
 use partita_history::{EventType, OpEvent, Value, counted};
 use partita_sql_workload::{Failure, Played};
 
 use crate::run::observe::recorder::Recorder;
 use crate::run::progress::Counts;
 
-/// So many valid lives are recorded, and as many again that end in a crash.
+/// So many valid test cases are recorded, and as many again that end in a crash.
 const VALID_KEPT: u64 = 200;
 /// So many are recorded for each reason not to judge them, and so many violations that were not shrunk.
 const OTHERS_KEPT: u64 = 30;
 /// Shrinking what was seen before may take one part in so many of the time.
 const REPEATS_SHARE: u32 = 3;
 
-/// A life that has failed.
+/// A test case that has failed.
 pub(super) struct Found {
     pub(super) drawn: Played,
     pub(super) shrunk: Option<Played>,
@@ -36,15 +38,15 @@ pub(super) struct Ledger {
     level: Level,
     /// What the history does not have yet.
     pub(super) tally: Tally,
-    /// Of all lives: `ok` were judged, `info` were not, and `fail` did not begin.
+    /// Of all test cases: `ok` were judged, `info` were not, and `fail` did not begin.
     pub(super) counts: Counts,
     pub(super) last_error: Option<Failure>,
     /// Why the statements with known answers allow no pass.
     pub(super) control: Option<String>,
-    /// The life of the violation that the report will show first.
-    pub(super) first: Option<(Shrinking, Life)>,
+    /// The test case of the violation that the report will show first.
+    pub(super) first: Option<(Shrinking, TestCase)>,
     kept: BTreeMap<&'static str, u64>,
-    /// Of each shrunk life: its forms, whether it crashes, and its anomaly.
+    /// Of each shrunk test case: its forms, whether it crashes, and its anomaly.
     seen: BTreeSet<(Vec<String>, bool, &'static str)>,
     spent_on_repeats: Duration,
     /// They are recorded last, so that a report begins with a new one.
@@ -81,7 +83,7 @@ impl Ledger {
         *kept <= most
     }
 
-    /// Notes a life. One that has failed is returned instead, for [`Ledger::found`] or [`Ledger::pass_over`].
+    /// Notes a test case. One that has failed is returned instead, for [`Ledger::found`] or [`Ledger::pass_over`].
     pub(super) fn note(&mut self, played: Result<Played, Failure>) -> Option<Played> {
         self.counts.invoked += 1;
         let played = match played {
@@ -93,27 +95,27 @@ impl Ledger {
                 return None;
             }
         };
-        let is_judged = !matches!(played.verdict, LifeVerdict::NotJudged(_));
+        let is_judged = !matches!(played.verdict, TestCaseVerdict::NotJudged(_));
         self.counts.ok += u64::from(is_judged);
         self.counts.info += u64::from(!is_judged);
         let is_kept = match &played.verdict {
-            LifeVerdict::Invalid(_) => return Some(played),
-            LifeVerdict::Valid if played.record.life.crash => self.has_room("crash", VALID_KEPT),
-            LifeVerdict::Valid => self.has_room("valid", VALID_KEPT),
-            LifeVerdict::NotJudged(why) => self.has_room(why.name(), OTHERS_KEPT),
+            TestCaseVerdict::Invalid(_) => return Some(played),
+            TestCaseVerdict::Valid if played.record.test_case.crash => self.has_room("crash", VALID_KEPT),
+            TestCaseVerdict::Valid => self.has_room("valid", VALID_KEPT),
+            TestCaseVerdict::NotJudged(why) => self.has_room(why.name(), OTHERS_KEPT),
         };
         match is_kept {
-            true => self.write(LIFE, EventType::Ok, played.record.to_value()),
+            true => self.write(TEST_CASE, EventType::Ok, played.record.to_value()),
             false => self.tally.count(&played.record, &played.verdict),
         }
         None
     }
 
-    /// Whether repeats have had their share of the time, and this life has all that one of them needs.
-    pub(super) fn looks_like_a_repeat(&self, Record { life, .. }: &Record) -> bool {
+    /// Whether repeats have had their share of the time, and this test case has all that one of them needs.
+    pub(super) fn looks_like_a_repeat(&self, Record { test_case, .. }: &Record) -> bool {
         let has = |form: &String| {
-            life.schema_forms.contains(form)
-                || life
+            test_case.schema_forms.contains(form)
+                || test_case
                     .steps
                     .iter()
                     .any(|step| step.forms.split(' ').any(|it| it == form))
@@ -122,7 +124,7 @@ impl Ledger {
             && self
                 .seen
                 .iter()
-                .any(|(forms, crash, _)| *crash == life.crash && forms.iter().all(has))
+                .any(|(forms, crash, _)| *crash == test_case.crash && forms.iter().all(has))
     }
 
     pub(super) fn pass_over(&mut self) {
@@ -134,7 +136,7 @@ impl Ledger {
     pub(super) fn found(&mut self, found: Found, is_known: bool, took: Duration) -> Option<String> {
         let Played {
             record,
-            verdict: LifeVerdict::Invalid(violation),
+            verdict: TestCaseVerdict::Invalid(violation),
         } = found.smallest()
         else {
             return None;
@@ -143,7 +145,7 @@ impl Ledger {
         let is_first = match found.shrinking {
             Shrinking::Done => self
                 .seen
-                .insert((violation.forms.clone(), record.life.crash, name)),
+                .insert((violation.forms.clone(), record.test_case.crash, name)),
             _ => self.has_room(if is_known { "known" } else { "not shrunk" }, OTHERS_KEPT),
         };
         if !is_first {
@@ -155,8 +157,8 @@ impl Ledger {
             .forms
             .iter()
             .map(String::as_str)
-            .chain(record.life.crash.then_some("a crash"));
-        let size = counted(record.life.steps.len() as u64, "statement");
+            .chain(record.test_case.crash.then_some("a crash"));
+        let size = counted(record.test_case.steps.len() as u64, "statement");
         let line = format!(
             "{name} in {size}{}",
             String::from_iter(parts.map(|it| format!(", {it}")))
@@ -169,14 +171,14 @@ impl Ledger {
     }
 
     fn record(&mut self, found: &Found) {
-        self.write(LIFE, EventType::Ok, found.drawn.record.to_value());
+        self.write(TEST_CASE, EventType::Ok, found.drawn.record.to_value());
         match (&found.shrunk, found.shrinking) {
             (Some(shrunk), _) => self.write(SHRINK, EventType::Ok, shrunk.record.to_value()),
             (None, Shrinking::NotRepeated) => self.write(SHRINK, EventType::Fail, Value::Null),
             (None, _) => {}
         }
         if self.first.as_ref().is_none_or(|first| found.shrinking < first.0) {
-            self.first = Some((found.shrinking, found.smallest().record.life.clone()));
+            self.first = Some((found.shrinking, found.smallest().record.test_case.clone()));
         }
     }
 

@@ -1,6 +1,6 @@
-//! The load of the workload `sql`. Each life is judged as soon as it ends, so there are no final reads.
+//! The load of the workload `sql`. Each test case is judged as soon as it ends, so there are no final reads.
 //!
-//! [`lanes`] play the lives on the database of the [`host`], and the [`ledger`] records them.
+//! [`lanes`] play the test cases on the database of the [`host`], and the [`ledger`] records them.
 
 mod host;
 mod lanes;
@@ -102,7 +102,7 @@ async fn play(run: &RunContext<'_>, live: &LiveCluster, lanes: &Arc<Lanes>) -> a
     })
 }
 
-/// Notes how the load has ended, and puts the life of its first violation into the plan.
+/// Notes how the load has ended, and puts the test case of its first violation into the plan.
 async fn conclude(run: &RunContext<'_>, lanes: &Lanes, mut load: Load) -> anyhow::Result<Applied> {
     let mut recovery = Recovery::default();
     let failure = |what: &str, why| {
@@ -132,8 +132,9 @@ async fn conclude(run: &RunContext<'_>, lanes: &Lanes, mut load: Load) -> anyhow
     if let Some(why) = &ledger.last_error {
         run.facts.note("last error before a life", why.to_string());
     }
-    if let Some((_, life)) = ledger.first.as_ref().filter(|_| run.plan.sql_life.is_none()) {
-        run.clock.keep(run.surroundings(), run.plan.for_sql_life(life))?;
+    if let Some((_, test_case)) = ledger.first.as_ref().filter(|_| run.plan.sql_test_case.is_none()) {
+        run.clock
+            .keep(run.surroundings(), run.plan.for_sql_test_case(test_case))?;
     }
     Ok(Applied {
         load,

@@ -1,4 +1,4 @@
-//! The faults that the episodes of a hunt may have.
+//! The faults that the runs of a hunt may have.
 
 use std::collections::BTreeSet;
 
@@ -52,7 +52,7 @@ fn has_disks(plan: &Plan) -> bool {
 pub(super) fn focus(plan: &Plan, has_programs: bool) -> Focus {
     match &plan.nemesis[..] {
         [only] if only == failpoints::SET => Focus::Failpoints,
-        // Most of their defects need overlapping faults, so themes would only take time from those.
+        // Most of their defects need overlapping faults, so strategies would only take time from those.
         _ if plan.target.facts().is_ours && !asks_for(plan, &[failpoints::SET]) => Focus::RandomFaults,
         _ if plan.nodes.len() == 1 && has_disks(plan) && asks_for(plan, WIDE_SETS) => Focus::Disk,
         _ if has_programs => Focus::Application,
@@ -67,7 +67,7 @@ pub(super) fn of_cluster(plan: &Plan, nodes: usize) -> anyhow::Result<(usize, Ve
             request.nodes = Some(node_names(nodes));
         }
     })?;
-    // For a definition, sets leave out the faults of connections, as they may find none. Themes can use them all the same,
+    // For a definition, sets leave out the faults of connections, as they may find none. Strategies can use them all the same,
     // and also those that a plain run gets only by name.
     let is_users = |name: &str| plan.target.facts().faults.iter().any(|own| own.name == name);
     let may_miss = resized
@@ -110,7 +110,7 @@ fn is_named(plan: &Plan, fault: &PossibleFault) -> bool {
     plan.asked_by_name().any(|named| named.name() == fault.name)
 }
 
-/// A fault that no set has, but a theme does.
+/// A fault that no set has, but a strategy does.
 fn beyond_sets(plan: &Plan, role: FaultRole) -> Option<PossibleFault> {
     let found = fault::all().find(|fault| {
         fault::roles(*fault).contains(&role)
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn themes_choose_no_victims_for_a_fault_that_a_role_is_spared() {
+    fn strategies_choose_no_victims_for_a_fault_that_a_role_is_spared() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("app.toml");
         let roles = "node.command = 'a'\nclient.command = 'c'\nrole.api.nodes = 1\nrole.worker.nodes = 1";

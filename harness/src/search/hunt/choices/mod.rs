@@ -1,4 +1,4 @@
-//! Describes to the generator how the episodes of a hunt may differ: in their [`faults`], their [`workloads`], their size and their load.
+//! Describes to the generator how the runs of a hunt may differ: in their [`faults`], their [`workloads`], their size and their load.
 
 mod faults;
 mod workloads;
@@ -15,14 +15,14 @@ use crate::plan::{Plan, node_names, variables};
 /// Factors for the number of clients and for the rate. The default load comes first, and finds the most bugs.
 const CLIENTS: [f64; 4] = [1.0, 1.0, 0.3, 3.0];
 const RATES: [f64; 4] = [1.0, 1.0, 0.2, 4.0];
-/// In virtual time an episode costs in proportion to its requests, so more episodes with fewer find more.
+/// In virtual time a run costs in proportion to its requests, so more runs with fewer find more.
 const VIRTUAL_RATE: f64 = 100.0;
 /// Cluster sizes besides the default one.
 const NODES: [usize; 2] = [3, 5];
 /// A second snapshot interval for our own servers: snapshot bugs need many snapshots.
 const SNAPSHOT_ENTRIES: u64 = 20;
 
-/// With these values, most stores flush within an episode. Records also outgrow small buffers, as the planted bug `short-lines` needs.
+/// With these values, most stores flush within a run. Records also outgrow small buffers, as the planted bug `short-lines` needs.
 const VALUE_SIZE: &str = "100B..4KiB";
 
 /// The options that a hunt varies unless they are given.
@@ -67,7 +67,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     let many_snapshots = (is_varied("snapshot_entries") && facts.is_ours).then_some(Some(SNAPSHOT_ENTRIES));
     // It is part of the load, so a given rate fixes it, too.
     let may_pad = is_varied("rate") && plan.value_size.is_none() && !has_callers && plan.placement.is_local();
-    let (lives, others) = workloads::lives_and_others(plan, is_varied("workload"));
+    let (test_cases, others) = workloads::test_cases_and_others(plan, is_varied("workload"));
     Ok(SearchSpace {
         clusters: clusters.collect::<anyhow::Result<_>>()?,
         single_node: single_node.flatten(),
@@ -88,7 +88,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         has_disks_anyway: faults::has_disks_anyway(plan),
         strict_crash: faults::strict_crash(plan, focus),
         failed_call: faults::failed_call(plan, focus),
-        flipped_bit: faults::flipped_bit(plan).filter(|_| lives.is_some()),
+        flipped_bit: faults::flipped_bit(plan).filter(|_| test_cases.is_some()),
         aimed: faults::aimed(plan),
         firewall: faults::firewall(plan),
         beside_procedures: faults::beside_procedures(plan),
@@ -109,9 +109,9 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
             .collect(),
         value_size: may_pad.then(|| VALUE_SIZE.to_owned()),
         workloads: workloads::weighted(plan, &others),
-        lives_rounds: workloads::lives_rounds(plan, &others),
-        has_only_lives: lives == Some(plan.workload.name()),
-        lives: lives.map(str::to_owned),
+        test_cases_rounds: workloads::test_cases_rounds(plan, &others),
+        has_only_test_cases: test_cases == Some(plan.workload.name()),
+        test_cases: test_cases.map(str::to_owned),
         variables: open_variables(plan),
         load_ms: plan.time_limit_ms,
         lacks_breakpoints: false,
@@ -186,10 +186,10 @@ fn links(plan: &Plan, roles: &[Role], nodes: usize) -> Vec<Link> {
 #[cfg(test)]
 mod tests {
     use partita_generator::hunt::crash_schedule::crash_faults;
-    use partita_generator::hunt::random_schedule::EarlierEpisodes;
+    use partita_generator::hunt::random_schedule::EarlierRuns;
     use partita_generator::hunt::rota::Rota;
     use partita_generator::hunt::search_space::Schedule;
-    use partita_generator::hunt::themes::next;
+    use partita_generator::hunt::strategies::next;
     use partita_nemesis::fault;
 
     use super::*;
@@ -197,12 +197,12 @@ mod tests {
     use crate::plan::{LeftOut, RunRequest};
     use crate::search::hunt::Hunt;
 
-    fn episodes(space: &SearchSpace, seed: u64) -> impl Iterator<Item = Schedule> {
+    fn runs(space: &SearchSpace, seed: u64) -> impl Iterator<Item = Schedule> {
         first(space, seed, 50)
     }
 
     fn first(space: &SearchSpace, seed: u64, count: u64) -> impl Iterator<Item = Schedule> {
-        let (mut rota, earlier) = (Rota::default(), EarlierEpisodes::default());
+        let (mut rota, earlier) = (Rota::default(), EarlierRuns::default());
         (0..count).map(move |number| {
             next(&mut rota, &earlier, space, (seed, number), u64::MAX)
                 .unwrap()
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stored_plan_of_an_episode_keeps_its_faults_whatever_its_seed_would_draw() {
+    fn the_stored_plan_of_a_run_keeps_its_faults_whatever_its_seed_would_draw() {
         if crate::plan::tests::lacks_disks() {
             return;
         }
@@ -228,7 +228,7 @@ mod tests {
             VARIED.map(str::to_owned).into(),
         )
         .unwrap();
-        for schedule in episodes(&hunt.space, 1) {
+        for schedule in runs(&hunt.space, 1) {
             for it in &schedule.faults {
                 fault::check(fault::find(&it.fault).unwrap(), &it.settings).unwrap();
             }
@@ -243,7 +243,7 @@ mod tests {
     fn the_workloads_with_etcds_bugs_come_early_and_often_and_none_is_left_out() {
         let space = space("etcd --nemesis hard");
         for seed in 0..10 {
-            // After the first episode, workloads are shuffled in rounds.
+            // After the first run, workloads are shuffled in rounds.
             let until_round = |round| 1 + round * space.workloads.len();
             let drawn = Vec::from_iter(first(&space, seed, until_round(4) as u64).map(|it| it.workload));
             assert!(space.workloads.iter().all(|(name, _)| drawn.contains(name)));
@@ -265,13 +265,13 @@ mod tests {
     }
 
     #[test]
-    fn a_named_victim_is_the_only_one_of_its_fault_and_the_themes_stay() {
+    fn a_named_victim_is_the_only_one_of_its_fault_and_the_strategies_stay() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("shop.toml");
         let text = "client.command = 'c'\nrole.bank.command = 'b'\nrole.api = { command = 'a', depends_on = ['bank'] }";
         std::fs::write(&file, text).unwrap();
         let space = space(&format!("{} --nemesis kill:api,partition", file.display()));
-        let faults = Vec::from_iter(episodes(&space, 1).flat_map(|it| it.faults));
+        let faults = Vec::from_iter(runs(&space, 1).flat_map(|it| it.faults));
         let killed = faults.iter().filter(|it| it.fault == "kill").map(|it| &*it.shape);
         assert_eq!(BTreeSet::from_iter(killed), ["api"].into());
         assert!(faults.iter().any(|it| it.shape == "bank>api"));
@@ -284,9 +284,9 @@ mod tests {
             let file = folder.path().join("library.toml");
             std::fs::write(&file, format!("node.command = 's'\nclient.command = 'c'\n{more}")).unwrap();
             let space = space(&format!("{} --nemesis hard", file.display()));
-            let lost = episodes(&space, 1)
+            let lost = runs(&space, 1)
                 .take(3)
-                .find(|it| it.theme.as_deref() == Some("lost-responses"));
+                .find(|it| it.strategy.as_deref() == Some("lost-responses"));
             lost.map(|it| (it.nodes, it.faults[0].shape.clone()))
         };
         if fault::find("reset").and_then(|it| it.impossible()).is_none() {

@@ -1,13 +1,13 @@
-//! The workloads that the episodes of a hunt may have, and how often each comes.
+//! The workloads that the runs of a hunt may have, and how often each comes.
 
 use partita_nemesis::fault;
 use partita_targets::Reads;
-use partita_workloads::ordered_map::{LIVES, has_lives, is_on_map};
+use partita_workloads::ordered_map::{TEST_CASES, has_test_cases, is_on_map};
 use partita_workloads::{Workload, covered_by};
 
 use crate::plan::{Plan, fitting_workloads, is_crash};
 use crate::registry::name_lookup::built_in_workload;
-use crate::verdict::groups::need::STOP;
+use crate::verdict::groups::trigger::STOP;
 
 /// A workload weighs as much as it has functions, up to this number: more kinds of calls reach more code. The known bugs of etcd need
 /// its workloads with compactions and watches, and none needs one of the many that only make transactions.
@@ -17,8 +17,8 @@ const MAIN_TIMES: [f64; 2] = [0.5, 0.5];
 /// The same for our own servers. Their defects are in the protocol, which treats all calls alike.
 const OUR_MAIN_TIMES: [f64; 2] = [2.5, 1.25];
 
-/// The name of the workload that consists of lives, if one fits, and the others besides the plan's own.
-pub(super) fn lives_and_others(
+/// The name of the workload that consists of test cases, if one fits, and the others besides the plan's own.
+pub(super) fn test_cases_and_others(
     plan: &Plan,
     is_varied: bool,
 ) -> (Option<&'static str>, Vec<&'static dyn Workload>) {
@@ -27,16 +27,16 @@ pub(super) fn lives_and_others(
         false => Vec::new(),
     };
     let mut all = [plan.workload].into_iter().chain(others.clone());
-    let lives = all.find(|it| has_lives(*it)).map(|it| it.name());
-    others.retain(|it| Some(it.name()) != lives);
+    let test_cases = all.find(|it| has_test_cases(*it)).map(|it| it.name());
+    others.retain(|it| Some(it.name()) != test_cases);
     (
-        lives.or_else(|| (is_varied && has_lives_without_map(plan)).then(|| LIVES[0].name())),
+        test_cases.or_else(|| (is_varied && has_test_cases_without_map(plan)).then(|| TEST_CASES[0].name())),
         others,
     )
 }
 
-/// The weight of lives, which grows with their share of what the store offers.
-pub(super) fn lives_rounds(plan: &Plan, others: &[&'static dyn Workload]) -> f64 {
+/// The weight of test cases, which grows with their share of what the store offers.
+pub(super) fn test_cases_rounds(plan: &Plan, others: &[&'static dyn Workload]) -> f64 {
     let on_map = Vec::from_iter(others.iter().chain([&plan.workload]).map(|it| is_on_map(*it)));
     match (on_map.contains(&true), on_map.contains(&false)) {
         (true, false) => 4.0,
@@ -45,16 +45,16 @@ pub(super) fn lives_rounds(plan: &Plan, others: &[&'static dyn Workload]) -> f64
     }
 }
 
-/// Whether a system that offers lists, sets or registers gets lives unasked. Its definition was not written with them in mind, so
-/// they must demand nothing that the other episodes don't.
-fn has_lives_without_map(plan: &Plan) -> bool {
+/// Whether a system that offers lists, sets or registers gets test cases unasked. Its definition was not written with them in mind, so
+/// they must demand nothing that the other runs don't.
+fn has_test_cases_without_map(plan: &Plan) -> bool {
     let facts = plan.target.facts();
-    // The systems that we ship take seconds to start, and so would each life.
+    // The systems that we ship take seconds to start, and so would each test case.
     let is_own_store = partita_targets::is_definition(plan.target_as_named())
         && facts.roles.is_empty()
         && facts.image.is_none()
         && !facts.works_in_background;
-    // What it keeps elsewhere would last into the next life.
+    // What it keeps elsewhere would last into the next test case.
     let can_be_emptied = facts
         .definition
         .is_some_and(|it| it.contains("{data}") && !it.contains("{shared}"));
@@ -68,7 +68,7 @@ fn has_lives_without_map(plan: &Plan) -> bool {
         && can_be_emptied
         && must_survive_restarts
         && has_our_checks
-        && with_workload(plan, LIVES[0])
+        && with_workload(plan, TEST_CASES[0])
             .is_some_and(|it| it.consistency.is_none() && it.reads != Reads::Local)
 }
 
@@ -77,7 +77,7 @@ fn with_workload(plan: &Plan, workload: &dyn Workload) -> Option<Plan> {
     let rewinds = plan.asked_by_name().any(crate::plan::procedures::rewinds);
     let plan = plan.varied(|request| {
         (request.workload, request.model) = (Some(workload.name().to_owned()), None);
-        // Those of an episode are chosen for its workload.
+        // Those of a run are chosen for its workload.
         (request.nemesis, request.faults) = Default::default();
     });
     plan.ok().filter(|it| !rewinds || it.bears_rewinds())

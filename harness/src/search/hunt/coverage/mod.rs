@@ -1,4 +1,4 @@
-//! The coverage of an episode: a set of observations with readable names.
+//! The coverage of a run: a set of observations with readable names.
 //!
 //! It uses only what every system has: logs, the status of nodes, the errors of clients, and messages if they are recorded. A
 //! system with assertions adds those that say what a test should reach.
@@ -56,7 +56,7 @@ impl ObservationKind {
     ];
 }
 
-/// Something that an episode showed.
+/// Something that a run showed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Observation {
     pub(crate) kind: ObservationKind,
@@ -72,7 +72,7 @@ const ACROSS_US: i64 = 50_000;
 /// Larger numbers of concurrent terms are not distinguished.
 const TERMS_MAX: usize = 3;
 
-/// All that an episode showed.
+/// All that a run showed.
 ///
 /// `messages` has what each node sent and received, in order, if the target records it.
 pub(crate) fn observe(run: &Run, messages: &[Vec<RecordedMessage>]) -> BTreeSet<Observation> {

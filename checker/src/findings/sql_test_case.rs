@@ -1,0 +1,48 @@
+//! A test case of SQL transactions that has failed, ready to be drawn.
+
+use partita_history::OpId;
+use partita_sql_checker::Violation;
+use serde::{Deserialize, Serialize};
+
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SqlLife {
+    /// The culprit of its anomaly.
+    pub operation: OpId,
+    pub script: String,
+    setup: Vec<String>,
+    names: Vec<String>,
+    steps: Vec<Step>,
+    end: String,
+    orders: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Step {
+    column: usize,
+    sql: String,
+    answer: String,
+    pending_until: Option<usize>,
+    disputed: bool,
+}
+
+impl SqlLife {
+    pub(crate) fn new(operation: OpId, it: Violation) -> SqlLife {
+        let steps = it.lines.into_iter().map(|line| Step {
+            column: line.column,
+            sql: line.sql,
+            answer: line.answer,
+            pending_until: line.pending_until,
+            disputed: line.disputed,
+        });
+        SqlLife {
+            operation,
+            setup: it.setup,
+            names: it.sessions,
+            steps: steps.collect(),
+            end: it.end,
+            orders: it.orders,
+            script: it.script,
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! What a hunt does with a violation. It is stored and told at once, and shrunk when no run is under way any more.
+
+use std::time::Instant;
+
+use anyhow::ensure;
+
+use super::{Finding, Hunting, Planned, REPLAY, RunEnd};
+use crate::reproduce::shrink;
+use crate::reproduce::shrink::triage::{Triage, at_sight};
+use crate::run::directory;
+use crate::search::hunt::one_run::{self, Finished};
+use crate::search::tally::Ending;
+use crate::verdict::groups::{Case, are_known};
+use crate::verdict::{CheckKind, EndReason};
+
+const GAVE_UP: &str = "the checker gave up, beside a known violation";
+
+/// The runs that wait to be shrunk, with their cases.
+#[derive(Default)]
+pub(super) struct Unshrunk {
+    runs: Vec<(Finding, Vec<Case>)>,
+    /// The hunt's cases without these. Shrinking may move a violation to another case.
+    others: Vec<Case>,
+}
+
+impl Unshrunk {
+    pub(super) fn is_empty(&self) -> bool {
+        self.runs.is_empty()
+    }
+}
+
+impl Hunting<'_> {
+    pub(super) fn violated(
+        &mut self,
+        planned: Planned,
+        (outcome, run, result): Finished,
+    ) -> anyhow::Result<Ending> {
+        self.keep_failed(&outcome, run.clone());
+        // Otherwise the search would go back to the point that has failed, before all others.
+        self.count_visits(&outcome)?;
+        let plan = one_run::as_carried_out(&planned.plan, &outcome.run_dir)?;
+        let mut cases = at_sight(&plan, &outcome.run_dir, &self.hunt.suppressions)?;
+        ensure!(
+            !cases.is_empty(),
+            "`{run}` is invalid, but names no violation: {}",
+            outcome.reason
+        );
+        let corpus = &mut self.hunt.dir.corpus;
+        corpus.note_use(&planned.schedule, &result);
+        corpus.note_work(&result);
+        corpus.starved += u64::from(result.is_starved && outcome.ended != EndReason::Violation);
+        self.hunt.session.has_tested |= !result.is_starved && planned.number != REPLAY;
+        cases
+            .iter_mut()
+            .for_each(|it| (it.first, it.last) = (corpus.begun(), corpus.begun()));
+        let ending = match are_known(&cases) {
+            true if outcome.has_unjudged_history() => {
+                corpus.keep_unexplained(Some(run), GAVE_UP);
+                Ending::Unjudged
+            }
+            true => Ending::Known,
+            false => Ending::Violated,
+        };
+        if self.unshrunk.is_empty() {
+            self.unshrunk.others.clone_from(&corpus.cases);
+        }
+        let (number, seconds) = (corpus.runs, self.how.budget.began.elapsed().as_secs_f64());
+        let counted = Vec::from_iter(cases.iter().map(|it| it.clone().add_to(&mut corpus.cases)));
+        self.save()?;
+
+        // The violation that ends a hunt is shrunk afterwards, with more time.
+        let has_triggers = self
+            .hunt
+            .suppressions
+            .iter()
+            .any(|it| it.triggers().next().is_some());
+        let is_sorted =
+            self.how.budget.keeps_going || has_triggers && self.found.is_none() || cases[0].is_sql();
+        let mut waits = false;
+        for (case, at) in cases.iter().zip(counted) {
+            let is_open = is_sorted && self.triage().is_open(&plan, case);
+            let Case {
+                count,
+                recent,
+                absent_for,
+                ..
+            } = self.hunt.dir.corpus.cases[at];
+            self.tell(RunEnd::Violated(
+                &Case {
+                    count,
+                    recent,
+                    absent_for,
+                    ..case.clone()
+                },
+                is_open,
+            ));
+            waits |= is_open;
+        }
+        let signature = cases
+            .iter()
+            .find(|it| it.fails())
+            .unwrap_or(&cases[0])
+            .signature
+            .clone();
+        let finding = Finding {
+            number,
+            signature,
+            seconds,
+            outcome,
+            plan,
+            is_sorted,
+        };
+        match waits {
+            true => self.unshrunk.runs.push((finding, cases)),
+            false => self.settle(finding, cases),
+        }
+        Ok(ending)
+    }
+
+    fn triage(&self) -> Triage<'_> {
+        Triage {
+            suppressions: &self.hunt.suppressions,
+            earlier: &self.unshrunk.others,
+            time: self.how.budget.for_shrinking(self.hunt.session.sorting),
+            jobs: shrink::jobs(self.hunt.session.jobs),
+            is_interrupted: self.how.is_interrupted,
+        }
+    }
+
+    pub(super) fn shrink_all(&mut self) -> anyhow::Result<()> {
+        while !self.unshrunk.is_empty() {
+            let (finding, before) = self.unshrunk.runs.remove(0);
+            let (began, mut cases) = (Instant::now(), before.clone());
+            if let Err(error) = self
+                .triage()
+                .shrink(&finding.plan, &finding.outcome.run_dir, &mut cases)
+            {
+                self.hunt
+                    .dir
+                    .corpus
+                    .keep_unexplained(None, &format!("a violation could not be shrunk: {error:#}"));
+            }
+            self.hunt.session.sorting += began.elapsed();
+            // Beside another violation, nothing has ruled out yet that a busy machine made the recovery late.
+            let is_doubtful = |it: &mut Case| {
+                it.fails() && it.signature.kind() == CheckKind::Recovery && !it.repeats() && before.len() > 1
+            };
+            for it in cases.extract_if(.., is_doubtful) {
+                let run = it.run.file_name().map(|it| it.to_string_lossy().into_owned());
+                self.hunt
+                    .dir
+                    .corpus
+                    .keep_unexplained(run, &format!("{}; but that did not repeat", it.story));
+                self.hunt.session.tally.unjudged += 1;
+            }
+            if are_known(&cases) && !are_known(&before) && finding.outcome.has_unjudged_history() {
+                let run = finding
+                    .outcome
+                    .run_dir
+                    .file_name()
+                    .map(|it| it.to_string_lossy().into_owned());
+                self.hunt.dir.corpus.keep_unexplained(run, GAVE_UP);
+                self.hunt.session.tally.unjudged += 1;
+            }
+            cases
+                .iter_mut()
+                .for_each(|it| (it.first, it.last) = (before[0].first, before[0].last));
+            self.settle(finding, cases.clone());
+            self.save()?;
+            cases
+                .iter()
+                .filter(|it| !before.contains(it))
+                .for_each(|it| self.tell(RunEnd::Shrunk(it)));
+        }
+        Ok(())
+    }
+
+    /// Counts the cases of a run for good. One run of each case is enough.
+    fn settle(&mut self, finding: Finding, cases: Vec<Case>) {
+        let (Unshrunk { runs, others }, corpus) = (&mut self.unshrunk, &mut self.hunt.dir.corpus);
+        let (run, fails) = (&finding.outcome.run_dir, cases.iter().any(Case::fails));
+        let mut is_kept = fails && self.found.is_none();
+        for case in cases {
+            let (own, at) = (case.run.clone(), case.add_to(others));
+            is_kept |= others[at].run == own;
+            self.steering.showed(&finding.plan, at, &others[at]);
+        }
+        corpus.cases.clone_from(others);
+        for case in runs.iter().flat_map(|it| &it.1) {
+            case.clone().add_to(&mut corpus.cases);
+        }
+        corpus.found.retain(|it| is_kept || !run.ends_with(&it.run));
+        if fails {
+            self.found.get_or_insert(finding);
+        } else {
+            // The nodes' data is most of an artifact, and serves only to find a cause.
+            let _ = directory::remove_data(run);
+        }
+    }
+}

@@ -1,0 +1,293 @@
+//! Makes one run of a hunt, and reads what it has done.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::anyhow;
+use partita_checker::Verdict;
+use partita_history::{FaultOutcome, FaultPhase};
+use partita_reports::Run;
+use partita_targets::RecordedMessage;
+
+use super::capacity::Capacity;
+use super::coverage::observe;
+use super::reached::Reached;
+use super::saved_state::{RunResult, WEAK};
+use super::warnings::{Warnings, WorstOutages};
+use super::{busy_machine, offered};
+use crate::check::liveness::Stored;
+use crate::os::files;
+use crate::plan::{Load, Plan};
+use crate::run::directory;
+use crate::run::finish::message_diagram;
+use crate::run::subprocess::{self, Check, Outcome};
+use crate::text::units::counted;
+use crate::verdict::{CheckKind, EndReason};
+use partita_reports::node_record::NodeRecord;
+
+/// How often a run is tried again whose cluster did not recover in time.
+const LATE_TRIES: usize = 3;
+
+/// A run's outcome, the name of its directory, and its result.
+pub(super) type Finished = (Outcome, String, RunResult);
+
+/// A run without a verdict.
+pub(super) struct Broken {
+    pub(super) error: anyhow::Error,
+    /// None if its process has crashed, hung or refused the plan.
+    pub(super) outcome: Option<Box<Outcome>>,
+}
+
+impl<E: Into<anyhow::Error>> From<E> for Broken {
+    fn from(error: E) -> Broken {
+        let error = error.into();
+        Broken { error, outcome: None }
+    }
+}
+
+/// The repeats of a late recovery, none of which had a violation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Repeats {
+    recovered: u64,
+    /// Those that broke, were cut short, or could not check the recovery.
+    open: u64,
+}
+
+impl Repeats {
+    /// Repeats for so long, and returns `None` at a violation. The first repeat may take longer, since no less than the whole
+    /// limit of the recovery can confirm the failure.
+    fn within(time: Duration, mut run: impl FnMut(Duration) -> Option<Outcome>) -> Option<Repeats> {
+        let (began, mut repeats) = (Instant::now(), Repeats::default());
+        let has_recovered = |it: &Check| it.checker == CheckKind::Recovery && it.verdict == Verdict::Valid;
+        for number in 0..LATE_TRIES {
+            let left = time.saturating_sub(began.elapsed());
+            if left.is_zero() {
+                break;
+            }
+            match run(if number == 0 { Duration::MAX } else { left }) {
+                Some(it) if it.verdict == Verdict::Invalid => return None,
+                Some(it) if it.ended != EndReason::Interrupted && it.checks.iter().any(has_recovered) => {
+                    repeats.recovered += 1
+                }
+                _ => repeats.open += 1,
+            }
+        }
+        Some(repeats)
+    }
+
+    /// The failure, and why it is no violation.
+    pub(super) fn explain(self, outcome: &Outcome) -> String {
+        let repeats = match (self.recovered, self.open) {
+            (0, 0) => "there was no time for a repeat (--shrink-time)".into(),
+            (0, _) => "no repeat came to a result".into(),
+            (recovered, 0) => format!("it recovered in {}", counted(recovered, "repeat")),
+            (recovered, open) => format!(
+                "it recovered in {}, while {open} more came to no result",
+                counted(recovered, "repeat")
+            ),
+        };
+        let failure = outcome.reason.lines().next().unwrap_or_default();
+        format!(
+            "{failure}; but its machine may have been busy, and {repeats}. To try again: {}",
+            outcome.command
+        )
+    }
+}
+
+/// What the repeats did, if the only violation is a late recovery that a busy machine may explain, and no repeat has any.
+pub(super) fn unconfirmed(
+    plan: &Plan,
+    outcome: &Outcome,
+    runs: &Path,
+    time: Duration,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Option<Repeats> {
+    let repeat = |limit| {
+        let began = Instant::now();
+        let plan = as_carried_out(plan, &outcome.run_dir)
+            .ok()
+            .filter(|_| !is_cancelled())?;
+        subprocess::run(&plan, runs, &[], limit, &|| {
+            is_cancelled() || began.elapsed() >= limit
+        })
+        .ok()
+    };
+    let is_doubtful = outcome.is_only_late()
+        && !plan.has_virtual_servers()
+        && (!plan.placement.is_local() || busy_machine::may_be_to_blame());
+    is_doubtful.then(|| Repeats::within(time, repeat))?
+}
+
+/// Whether a check could not be made that leaves a run without a result. A fault that misses is common in a hunt, and without
+/// files, one that only delays fsync has merely missed. A crash that had no files to harm would be counted as survived.
+pub(super) fn is_open(check: &Check, plan: &Plan) -> bool {
+    let only_delays = || {
+        plan.disk_faults()
+            .iter()
+            .all(|it| ["slow-fsync", "stuck-fsync"].contains(it))
+    };
+    check.verdict == Verdict::NotExercised && !(check.checker == CheckKind::Disks && only_delays())
+}
+
+/// The plan with the calls at which its run has crashed nodes, or with the steps of the test case that went wrong.
+pub(super) fn as_carried_out(plan: &Plan, run: &Path) -> anyhow::Result<Plan> {
+    let mut faults = plan.faults.iter();
+    match plan.draws_steps()
+        || faults.any(|it| crate::plan::failpoints::of(&it.fault, &it.settings).is_some())
+    {
+        true => Plan::of_run(run, plan.target_as_named()),
+        false => Ok(plan.clone()),
+    }
+}
+
+/// Makes a run. If it `is_guided`, the faults of its plan only say which may be drawn.
+pub(super) fn run(
+    plan: &Plan,
+    is_guided: bool,
+    runs: &Path,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Result<Finished, Broken> {
+    let corpus = runs.with_file_name(files::HUNT).to_string_lossy().into_owned();
+    let mut options = vec!["--keep-data", "--corpus", &corpus];
+    options.extend(is_guided.then_some("--guided"));
+    let outcome = subprocess::run(plan, runs, &options, Duration::MAX, is_cancelled)?;
+    if outcome.verdict == Verdict::HarnessFailure {
+        return Err(Broken {
+            error: anyhow!("{}", outcome.reason),
+            outcome: Some(Box::new(outcome)),
+        });
+    }
+    let run = partita_reports::load(&outcome.run_dir)?;
+    let messages = message_diagram::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
+    let test_cases = outcome.run_dir.join(files::TEST_CASES);
+    let liveness = Stored::read(&run.directory)?.unwrap_or_default();
+    let mut result = RunResult {
+        test_cases: test_cases
+            .exists()
+            .then(|| files::read_json(&test_cases))
+            .transpose()?
+            .unwrap_or_default(),
+        called: offered::called(plan, &run.history, &outcome.run_dir),
+        reached: Reached::of(plan, &run, &NodeRecord::read(&run.directory)?),
+        outages: WorstOutages::of(&liveness),
+        held_up: liveness.starved_share(),
+        ..result(plan, &run, &messages)
+    };
+    if is_guided {
+        // Its faults are meant to drag elections out.
+        result.spent.elections_ms.clear();
+    }
+    if plan.is_sql() {
+        super::sql::count(&run.history, &mut result)?;
+    }
+    // The nodes' data is large, and only needed to investigate a failure.
+    if outcome.verdict < Verdict::Unknown {
+        let _ = directory::remove_data(&outcome.run_dir);
+    }
+    Ok((outcome, run.summary.run, result))
+}
+
+/// Extracts what a hunt counts from a run.
+fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> RunResult {
+    let injected = run.history.faults.iter().map(|event| &event.value);
+    let took = injected
+        .filter(|value| value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took));
+    let in_test_cases = run.history.faults.iter();
+    let in_test_cases = in_test_cases
+        .filter(|event| plan.load() != Load::Clients && event.value.outcome == Some(FaultOutcome::Took));
+    let seen = run.metrics.iter().filter_map(|metric| metric.role.clone());
+    let mut roles: BTreeMap<String, u64> = seen.map(|role| (role, 0)).collect();
+    for role in took.clone().flat_map(|value| value.roles.values()) {
+        *roles.entry(role.clone()).or_default() += 1;
+    }
+    let answered = run.summary.tested.as_ref().map_or(1.0, |tested| {
+        1.0 - tested.without_success_ms as f64 / tested.asked_ms.max(1) as f64
+    });
+    let is_starved = !plan.least_work().shortfalls(&run.history).is_empty();
+    let checks = run.summary.checks.iter();
+    let unmade = checks.filter(|check| {
+        check.verdict == Verdict::NotExercised && !is_starved && run.summary.verdict != Verdict::Invalid
+    });
+    // The hunt as a whole says which values and functions it has not tried.
+    let is_own =
+        |subject: &str| ![CheckKind::Values, CheckKind::Functions].contains(&subject.to_owned().into());
+    let gaps = run.summary.gaps().filter(|(subject, _)| is_own(subject));
+    let gaps = gaps.chain(unmade.map(|check| (&*check.checker, &*check.reason)));
+    let weak = run.summary.tested.as_ref().filter(|it| it.weakly && !is_starved);
+    let weak = weak.map(|it| (WEAK.to_owned(), format!("in the latest, {}", it.why.join(", "))));
+    RunResult {
+        // A database logs each statement that fails, and hardly two are alike.
+        observations: if plan.is_sql() {
+            Default::default()
+        } else {
+            observe(run, messages)
+        },
+        operations: run.summary.operations.values().map(|outcomes| outcomes.ok).sum(),
+        is_starved,
+        is_padded: plan.padding().is_some(),
+        gaps: gaps
+            .map(|(subject, what)| (subject.into(), what.into()))
+            .chain(weak)
+            .collect(),
+        answered: answered.clamp(0.0, 1.0),
+        took: took
+            .filter(|_| plan.load() == Load::Clients)
+            .map(|value| value.id)
+            .collect(),
+        roles,
+        spent: super::spent::of(plan, run),
+        capacity: Capacity::of(plan, &run.history),
+        warnings: Warnings::of(run),
+        took_in_test_cases: in_test_cases.map(|event| event.f.clone()).collect(),
+        ..RunResult::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::tests::plan;
+
+    fn check(checker: CheckKind, verdict: Verdict) -> Check {
+        Check {
+            checker,
+            verdict,
+            reason: String::new(),
+        }
+    }
+
+    #[test]
+    fn the_first_repeat_runs_to_its_end_and_one_that_is_cut_short_has_not_recovered() {
+        let hour = Duration::from_secs(3_600);
+        let repeats = |time, verdict| {
+            Repeats::within(time, |limit| {
+                (limit > hour).then(|| Outcome {
+                    verdict,
+                    ended: EndReason::TimeLimit,
+                    checks: vec![check(CheckKind::Recovery, verdict)],
+                    ..Outcome::default()
+                })
+            })
+        };
+        assert_eq!(repeats(hour, Verdict::Invalid), None);
+        assert_eq!(
+            repeats(hour, Verdict::Valid),
+            Some(Repeats {
+                recovered: 1,
+                open: 2
+            })
+        );
+        assert_eq!(
+            repeats(Duration::ZERO, Verdict::Invalid),
+            Some(Repeats::default())
+        );
+    }
+
+    #[test]
+    fn without_files_a_power_cut_voids_a_run_and_a_slow_fsync_does_not() {
+        let no_files = check(CheckKind::Disks, Verdict::NotExercised);
+        assert!(is_open(&no_files, &plan("power-cut")));
+        assert!(!is_open(&no_files, &plan("slow-fsync,stuck-fsync")));
+    }
+}

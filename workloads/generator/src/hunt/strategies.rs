@@ -1,0 +1,378 @@
+//! The table of strategies, and which of them a run has. A strategy aims at a state that overlapping random faults hardly ever reach,
+//! such as a follower that lags by thousands of entries.
+//!
+//! The bugs that are named here are planted in `harness/planted`.
+
+use rand::RngExt;
+
+use super::random_schedule::{self, EarlierRuns};
+use super::rota::{Charge, Rota};
+use super::search_space::{Focus, Schedule, SearchSpace};
+use super::turns::{Share, Turn};
+use super::waste::RARER;
+use super::{application_schedules as application, churn_schedules as churn, disk_schedules as disk};
+use super::{
+    consensus_schedules as consensus, crash_schedule, fixed_first_schedule, laggard, late_messages,
+    long_faults, minority_faults, procedures, reactive, test_cases, turns,
+};
+use crate::milestone::Milestone;
+use crate::possible_fault::FaultRole;
+use crate::{Random, random};
+
+/// Until an election was measured, a load is taken to have room for so many.
+const ELECTIONS_A_LOAD: u64 = 10;
+/// Faults can't be timed on a finer scale.
+const ELECTION_MS_MIN: u64 = 200;
+const RANDOM: &str = "random";
+const TEST_CASES: &str = "lives";
+const LIVENESS: &str = "liveness";
+const REACTIVE: &str = "reactive";
+const CRASH_POINTS: &str = "crash-points";
+const ERROR_POINTS: &str = "error-points";
+
+struct Strategy {
+    name: &'static str,
+    needs: fn(&SearchSpace) -> bool,
+    weight: Weight,
+    /// Whether its first turn comes ahead of the other strategies, whatever the weights are.
+    opens: bool,
+    schedule: fn(&mut Random, &SearchSpace, &Turn) -> Option<Schedule>,
+}
+
+enum Weight {
+    /// So many seconds in a round of a hunt with this focus, and none with any other.
+    Seconds(&'static [(Focus, u8)]),
+    /// So many times the seconds of the whole round, so that its share does not depend on which strategies are possible.
+    Rounds(fn(&SearchSpace) -> f64),
+}
+
+/// Of strategies that are due at the same time, the earlier one here comes first.
+const STRATEGIES: &[Strategy] = {
+    use Focus::{Application, Cluster, Disk, Failpoints, RandomFaults};
+    use Weight::{Rounds, Seconds};
+    &[
+        Strategy {
+            name: TEST_CASES,
+            needs: |it| it.test_cases.is_some(),
+            weight: Rounds(|it| it.test_cases_rounds),
+            opens: true,
+            schedule: test_cases::draw,
+        },
+        Strategy {
+            name: "common-bugs",
+            needs: fixed_first_schedule::is_possible,
+            weight: Seconds(&[]),
+            opens: true,
+            schedule: fixed_first_schedule::draw,
+        },
+        Strategy {
+            name: "lost-responses",
+            needs: |it| !it.links.is_empty() && it.faults().iter().any(application::is_reset),
+            weight: Seconds(&[(Application, 2), (Cluster, 1), (Disk, 1)]),
+            opens: true,
+            schedule: application::lost_responses,
+        },
+        Strategy {
+            name: "program-crashes",
+            needs: |it| !it.programs.is_empty() && it.faults().iter().any(application::is_kill),
+            weight: Seconds(&[(Application, 2)]),
+            opens: true,
+            schedule: application::crashes,
+        },
+        Strategy {
+            name: "outages",
+            needs: |it| {
+                it.focus == Application
+                    && !it.links.is_empty()
+                    && it.faults().iter().any(application::is_outage)
+            },
+            weight: Seconds(&[(Application, 1)]),
+            opens: true,
+            schedule: application::outages,
+        },
+        Strategy {
+            name: "program-pauses",
+            needs: |it| !it.programs.is_empty() && it.faults().iter().any(application::is_pause),
+            weight: Seconds(&[(Application, 1)]),
+            opens: true,
+            schedule: application::pauses,
+        },
+        Strategy {
+            name: "long-faults",
+            needs: long_faults::is_possible,
+            weight: Rounds(|_| 0.5),
+            opens: true,
+            schedule: long_faults::draw,
+        },
+        // `etcd-without-pre-vote` needs one node that is flaky for long, while the others have no fault.
+        Strategy {
+            name: LIVENESS,
+            needs: minority_faults::is_possible,
+            weight: Rounds(minority_faults::weight),
+            opens: false,
+            schedule: minority_faults::draw,
+        },
+        // A vote that is not stored shows only if its node restarts within that term.
+        Strategy {
+            name: REACTIVE,
+            needs: reactive::is_possible,
+            weight: Seconds(&[(Cluster, 8), (RandomFaults, 3)]),
+            opens: false,
+            schedule: reactive::draw,
+        },
+        // `mislabelled-state` is in the code that sends the whole state.
+        Strategy {
+            name: "snapshots",
+            needs: consensus::has_snapshots,
+            weight: Seconds(&[(Cluster, 3), (RandomFaults, 1)]),
+            opens: false,
+            schedule: consensus::snapshots,
+        },
+        // etcd 3.6.0 panics if it replays the promotion of a member that was removed since.
+        Strategy {
+            name: "members",
+            needs: |it| it.has(FaultRole::Rejoin),
+            weight: Seconds(&[(Cluster, 6), (RandomFaults, 1)]),
+            opens: false,
+            schedule: consensus::members,
+        },
+        // ZooKeeper serves a node from a log on disk that has a hole, where it had itself got a snapshot.
+        Strategy {
+            name: "laggard",
+            needs: laggard::is_possible,
+            weight: Seconds(&[(Cluster, 3), (RandomFaults, 1)]),
+            opens: false,
+            schedule: laggard::draw,
+        },
+        // A random kill hardly ever falls between two particular calls to the disk, as `unlinks-log` needs.
+        Strategy {
+            name: CRASH_POINTS,
+            needs: disk::has_crash_points,
+            weight: Seconds(&[(Cluster, 3), (Disk, 7), (Failpoints, 7)]),
+            opens: false,
+            schedule: crash_schedule::crashes,
+        },
+        // Only a node that catches up makes the calls of `catches-up-in-place`.
+        Strategy {
+            name: "situations",
+            needs: disk::has_situations,
+            weight: Seconds(&[(Cluster, 1), (Failpoints, 1)]),
+            opens: false,
+            schedule: disk::situations,
+        },
+        // Under `io-errors` the second fsync of `believes-retry` fails too, and so the store is safe.
+        Strategy {
+            name: ERROR_POINTS,
+            needs: |it| it.failed_call.is_some() && disk::has_crash_points(it),
+            weight: Seconds(&[(Cluster, 1), (Disk, 2), (Failpoints, 1)]),
+            opens: false,
+            schedule: disk::errors,
+        },
+        // `shows-unsynced` loses only what was written before a kill. Situations have such cuts too.
+        Strategy {
+            name: "late-cuts",
+            needs: |it| disk::crashes(it, it.faults()).len() > 1 && !disk::has_situations(it),
+            weight: Seconds(&[(Cluster, 1), (Disk, 1), (Failpoints, 1)]),
+            opens: false,
+            schedule: disk::late_cuts,
+        },
+        Strategy {
+            name: RANDOM,
+            needs: |_| true,
+            weight: Seconds(&[(RandomFaults, 10), (Cluster, 3), (Disk, 2), (Application, 2)]),
+            opens: false,
+            schedule: |_, _, turn| Some(turn.random.clone()),
+        },
+        // `checks-then-appends` needs a thread that stands still until its peer has given up.
+        Strategy {
+            name: "races",
+            needs: |it| it.has_peers() && it.has(FaultRole::ThreadStall),
+            weight: Seconds(&[(Cluster, 2)]),
+            opens: false,
+            schedule: churn::races,
+        },
+        // `stale-offset` needs two snapshots within a second, while a node is away.
+        Strategy {
+            name: "storm",
+            needs: |it| it.has_peers() && it.has(FaultRole::Storm),
+            weight: Seconds(&[(Cluster, 2)]),
+            opens: false,
+            schedule: churn::storm,
+        },
+        // `drops-damaged-snapshot` needs damage to a file that a graceful stop has written.
+        Strategy {
+            name: "damage",
+            needs: |it| it.has(FaultRole::FileDamage),
+            weight: Seconds(&[(Cluster, 3), (Disk, 2)]),
+            opens: false,
+            schedule: churn::damage,
+        },
+        // `late-fill` has no system call between its two locks.
+        Strategy {
+            name: "functions",
+            needs: |it| it.has(FaultRole::ThreadStall) && !it.lacks_breakpoints,
+            weight: Seconds(&[(Cluster, 2), (Disk, 4)]),
+            opens: false,
+            schedule: churn::functions,
+        },
+        // `etcd-confirms-late-read` needs a retry that reaches a leader after it was deposed.
+        Strategy {
+            name: "late-messages",
+            needs: late_messages::is_possible,
+            weight: Seconds(&[(Cluster, 6)]),
+            opens: false,
+            schedule: late_messages::draw,
+        },
+        // etcd 3.4.13 panics at a second forced cluster, and NATS 2.9 lets an empty node elect a laggard.
+        Strategy {
+            name: "procedures",
+            needs: procedures::is_possible,
+            weight: Seconds(&[(Cluster, 3), (Disk, 3), (Application, 2)]),
+            opens: false,
+            schedule: procedures::draw,
+        },
+    ]
+};
+
+/// The names of all strategies.
+pub fn names() -> impl Iterator<Item = &'static str> {
+    STRATEGIES.iter().map(|strategy| strategy.name)
+}
+
+/// The names of the strategies that a hunt in this space may draw.
+pub fn possible(space: &SearchSpace) -> impl Iterator<Item = &'static str> {
+    let shares = shares(&Rota::default(), &EarlierRuns::default(), space, space);
+    let drawn = shares.into_iter().filter(|(_, it)| it.opens || it.weight > 0.0);
+    drawn.map(|(name, _)| name)
+}
+
+/// Whether a strategy has little to find, as when it has come to the end of its list.
+fn gives_way(strategy: &str, rota: &Rota, earlier: &EarlierRuns, space: &SearchSpace) -> bool {
+    match strategy {
+        LIVENESS => minority_faults::has_tried_all(space, rota.turns(strategy)),
+        // It provokes single wrong steps, such as a second vote, which seldom reach a client.
+        REACTIVE => !space.checks_invariants,
+        CRASH_POINTS => earlier.has_visited_all.0,
+        ERROR_POINTS => earlier.has_visited_all.1,
+        _ => false,
+    }
+}
+
+/// The share of each strategy of the table. `useful` is the space without what has wasted time.
+fn shares(
+    rota: &Rota,
+    earlier: &EarlierRuns,
+    space: &SearchSpace,
+    useful: &SearchSpace,
+) -> Vec<(&'static str, Share)> {
+    let is_possible = |strategy: &Strategy| {
+        (strategy.needs)(space) && (strategy.name == TEST_CASES || !space.has_only_test_cases)
+    };
+    let factor = |strategy: &Strategy| match is_possible(strategy) {
+        false => 0.0,
+        true if !(strategy.needs)(useful) || gives_way(strategy.name, rota, earlier, space) => {
+            1.0 / f64::from(RARER)
+        }
+        true => 1.0,
+    };
+    let weight = |strategy: &Strategy, round: f64| match strategy.weight {
+        _ if space.has_only_test_cases => factor(strategy),
+        Weight::Seconds(seconds) => {
+            let own = seconds.iter().find(|(focus, _)| *focus == space.focus);
+            own.map_or(0.0, |&(_, seconds)| factor(strategy) * f64::from(seconds))
+        }
+        Weight::Rounds(times) => factor(strategy) * times(space) * round,
+    };
+    let round: f64 = STRATEGIES.iter().map(|strategy| weight(strategy, 0.0)).sum();
+    Vec::from_iter(STRATEGIES.iter().map(|strategy| {
+        let (weight, opens) = (weight(strategy, round), strategy.opens && is_possible(strategy));
+        (strategy.name, Share { weight, opens })
+    }))
+}
+
+/// How long the system takes to replace a leader: as `measured`, within the bounds that a load of this length sets.
+pub fn election_ms(measured: Option<u64>, load_ms: u64) -> u64 {
+    let election_ms = measured.unwrap_or(load_ms / ELECTIONS_A_LOAD);
+    election_ms.min(load_ms / 2).max(ELECTION_MS_MIN)
+}
+
+/// The schedule of the run with this number. It is of the first strategy that is due and is expected to end within `left_ms`, if there
+/// is one. The number 0 gives the run with which a hunt begins, whatever has come since.
+pub fn next(
+    rota: &mut Rota,
+    earlier: &EarlierRuns,
+    space: &SearchSpace,
+    (seed, number): (u64, u64),
+    left_ms: u64,
+) -> Option<(Schedule, Charge)> {
+    let (useful, new) = (earlier.waste.taken_from(space), Rota::default());
+    let had = if number == 0 { &new } else { &*rota };
+    let shares = shares(had, earlier, space, &useful);
+    let mut order = had.order(&shares, space.load_ms);
+    if order.is_empty() {
+        order.extend(STRATEGIES.iter().position(|it| it.name == RANDOM));
+    }
+    let (schedule, charge) = order.into_iter().find_map(|at| {
+        let strategy = &STRATEGIES[at];
+        let schedule = draw(strategy, had, earlier, [space, &useful], (seed, number));
+        let load_ms = schedule.time_limit_ms.unwrap_or(space.load_ms);
+        let mut awaited = schedule
+            .faults
+            .iter()
+            .filter_map(|it| Milestone::awaited(&it.settings));
+        // Until it was timed, nothing says how long the system takes to reach them.
+        let is_open_ended = !rota.has_timed(strategy.name) && awaited.any(|it| !it.is_event());
+        let times = if is_open_ended { Milestone::LOAD_TIMES } else { 1 };
+        let charge = Charge {
+            strategy: strategy.name,
+            load_ms,
+            expected_ms: rota.expected_ms(strategy.name, times * load_ms),
+        };
+        (charge.expected_ms <= left_ms).then_some((schedule, charge))
+    })?;
+    rota.begin(&shares, space.load_ms, charge);
+    Some((schedule, charge))
+}
+
+fn draw(
+    strategy: &Strategy,
+    rota: &Rota,
+    earlier: &EarlierRuns,
+    [space, useful]: [&SearchSpace; 2],
+    (seed, number): (u64, u64),
+) -> Schedule {
+    let rng = &mut random(seed, &format!("episode {number}"));
+    let (before, is_of_test_cases) = (rota.turns(strategy.name), strategy.name == TEST_CASES);
+    let avoids_waste = (strategy.needs)(useful) && !rng.random_ratio(1, RARER);
+    let space = if avoids_waste { useful } else { space };
+
+    // Test cases and the other runs each go through all values of the variables.
+    let of_its_kind = match is_of_test_cases {
+        true => before,
+        false => number.saturating_sub(rota.turns(TEST_CASES)),
+    };
+    let turn = Turn {
+        number: before,
+        seed,
+        starved: earlier.starved_share(),
+        election_ms: election_ms(earlier.election_ms, space.load_ms),
+        random: Schedule {
+            workload: turns::workload(space, seed, of_its_kind),
+            variables: turns::variables(space, seed ^ u64::from(is_of_test_cases), of_its_kind),
+            ..random_schedule::draw(rng, earlier, space, before)
+        },
+    };
+    let with_strategies = (strategy.schedule)(rng, space, &turn).map(|schedule| Schedule {
+        strategy: Some(strategy.name.to_owned()),
+        ..schedule
+    });
+    let mut schedule = with_strategies.unwrap_or(turn.random);
+    if let Some((concurrency, rate)) = earlier.heaviest_load.filter(|_| !is_of_test_cases) {
+        schedule.concurrency = schedule.concurrency.min(concurrency);
+        schedule.rate = schedule.rate.min(rate);
+    }
+    schedule
+}
+
+#[cfg(test)]
+pub(super) mod tests;
