@@ -5,7 +5,7 @@ use partita_checker::run::all_and_write_outages;
 use std::path::Path;
 
 use crate::load_run::{LoadError, Run, load};
-use crate::roles::roles;
+use crate::timeline::Timeline;
 
 /// How stable the leadership of a cluster was.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -30,7 +30,7 @@ pub struct Availability {
 /// Measures the availability of a run up to `until_ns`.
 pub fn availability(run: &Run, until_ns: u64) -> Availability {
     let (all, writes) = all_and_write_outages(&run.summary.checks, &run.history, until_ns, u64::MAX);
-    let led = crate::leadership::leadership(run, &roles(run), until_ns);
+    let led = crate::leadership::leadership(run, &Timeline::of_run(run), until_ns);
     Availability {
         longest_without_success_ns: all.longest_ns,
         longest_without_write_ns: writes.map(|writes| writes.longest_ns),

@@ -1,4 +1,4 @@
-//! Which node was the leader when, and when there was none. It is derived from the roles that nodes logged or reported,
+//! Which node was the leader when, and when there was none. It is derived from the [`Timeline`] of the nodes,
 //! from the faults that hit them, and from the writes that they acknowledged.
 //!
 //! A leadership begins when the node first reports that it leads. It ends at the first of these:
@@ -21,8 +21,8 @@ use partita_history::{FaultEvent, Operation, Outcome};
 use crate::anomaly_context::{self, NoMajority};
 use crate::history_queries::{began, were};
 use crate::load_run::Run;
-use crate::roles::{RoleSamples, is_pause, leads};
 use crate::run::Metric;
+use crate::timeline::{Timeline, is_pause, leads, with_pauses};
 
 /// Why a leadership ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,11 +140,11 @@ impl<'a> Acknowledgements<'a> {
 }
 
 /// The leaders up to `until`, in nanoseconds; none if no node ever reported that it leads.
-pub(crate) fn leadership(run: &Run, samples: &RoleSamples<'_>, until: u64) -> Option<LeaderHistory> {
+pub(crate) fn leadership(run: &Run, timeline: &Timeline, until: u64) -> Option<LeaderHistory> {
     let (faults, nodes) = (Vec::from_iter(run.history.applied_faults()), &run.summary.nodes);
     let acks = Acknowledgements::of(run);
     let mut by_node: BTreeMap<&str, Vec<&Metric>> = BTreeMap::new();
-    let metrics = samples.with_pauses(&run.history.faults);
+    let metrics = with_pauses(&timeline.samples, &run.history.faults);
     for metric in metrics.iter().filter(|metric| metric.time < until) {
         by_node.entry(&metric.node).or_default().push(metric);
     }

@@ -5,7 +5,8 @@
 //! - Files. [`run`]: the files of a run directory. [`compression`]: its JSONL files, plain or gzipped. [`load()`] reads a
 //!   directory, complete or not, into a [`Run`]; `old_run_formats` and `summary_from_history` fill in what old and killed runs lack.
 //!   [`write()`] puts the reports into it. A [`Report`] adds the findings of the run's checks, and its `clues`. Nothing else touches the disk.
-//! - Analysis. `roles` and `leadership`: who led when. [`availability()`], `missing_failover`: how much a run shows.
+//! - Analysis. `timeline`: who led when, by the `node_record`. `leadership`: when nobody did.
+//!   [`availability()`], `missing_failover`: how much a run shows.
 //!   `missed_operation` and `crash_between`: which write a read missed, and which crash came between them.
 //!   `fault_names`: which faults are crashes and pauses.
 //!   `anomaly_context`: the state of the nodes during an anomaly. `item_table`: the items of a set or queue.
@@ -59,13 +60,14 @@ mod old_run_formats;
 mod report;
 #[doc(hidden)]
 pub mod resources;
-mod roles;
 pub mod run;
 mod save_reports;
 pub mod sequence;
 mod summary_from_history;
 mod svg;
 mod terminal_summary;
+#[doc(hidden)]
+pub mod timeline;
 mod transaction_labels;
 mod view;
 

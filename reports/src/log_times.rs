@@ -1,7 +1,9 @@
 //! Gives each line of a log its time: by its own timestamp in whatever time zone, or else by when it arrived.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
+use partita_history::FaultEvent;
 use serde::{Deserialize, Serialize};
 
 use crate::load_run::{NodeLog, Run, log_end, read_records};
@@ -13,7 +15,7 @@ pub const FILE: &str = "log-times.jsonl";
 const QUARTER_US: i64 = 15 * 60 * 1_000_000;
 const QUARTERS_MAX: i64 = 14 * 4;
 /// A line that is not buffered is noticed within so many microseconds, and threads disorder their lines by less.
-const SOON_US: i64 = 100_000;
+pub(crate) const SOON_US: i64 = 100_000;
 
 /// How long a log was at some time.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -22,6 +24,11 @@ pub struct Length {
     pub at_us: i64,
     /// Its size then.
     pub bytes: u64,
+}
+
+/// When a log had first grown to this size, as far as it was watched.
+pub fn arrival_us(lengths: &[Length], bytes: u64) -> Option<i64> {
+    Some(lengths.get(lengths.partition_point(|it| it.bytes < bytes))?.at_us)
 }
 
 /// How far a timestamp is ahead of UTC, if it was written within minutes of `near_us`.
@@ -37,18 +44,32 @@ fn zone_us(stamp_us: i64, near_us: i64) -> i64 {
     }
 }
 
-/// The same for a log as a whole. A node logs when it starts, and one whose log is cut logs all the time.
+/// The same, but a timestamp within the run is taken as it is.
+pub(crate) fn zone_in(run_us: &RangeInclusive<i64>, stamp_us: i64, near_us: i64) -> i64 {
+    if run_us.contains(&stamp_us) {
+        0
+    } else {
+        zone_us(stamp_us, near_us)
+    }
+}
+
+/// From the beginning of the load to its last event, in microseconds since 1970.
+pub(crate) fn run_us(run: &Run, zero_us: i64) -> RangeInclusive<i64> {
+    zero_us..=zero_us.saturating_add_unsigned(run.summary.duration_ms.saturating_mul(1_000))
+}
+
+/// The zone of a log as a whole. A node logs when it starts, and one whose log is cut logs all the time.
 pub(crate) fn zone_of(run: &Run, log: &NodeLog, zero_us: i64) -> i64 {
-    let mut stamps = log.lines.iter().filter_map(|it| logged_us(it));
-    let end_us = zero_us.saturating_add_unsigned(run.summary.duration_ms.saturating_mul(1_000));
+    let (mut stamps, run_us) = (
+        log.lines.iter().filter_map(|it| logged_us(it)),
+        run_us(run, zero_us),
+    );
     let (stamp, near_us) = if log.cut {
-        (stamps.next_back(), end_us)
+        (stamps.next_back(), *run_us.end())
     } else {
         (stamps.next(), zero_us)
     };
-    stamp
-        .filter(|it| !(zero_us..=end_us).contains(it))
-        .map_or(0, |it| zone_us(it, near_us))
+    stamp.map_or(0, |it| zone_in(&run_us, it, near_us))
 }
 
 /// The time of a line that had arrived by then. Its timestamp is better, if it has a fraction and is over a millisecond earlier.
@@ -64,7 +85,7 @@ pub fn of_line(line: &str, arrived_us: i64) -> i64 {
 /// The time of each line, in microseconds since the run began, and whether arrivals were recorded.
 pub(crate) fn of_log(run: &Run, log: &NodeLog, zero_us: i64) -> (Vec<Option<i64>>, bool) {
     let (arrivals, zone) = (arrivals(run, log).unwrap_or_default(), zone_of(run, log, zero_us));
-    let watched = match skewed(run).contains(log.node.as_str()) {
+    let watched = match skewed(&run.history.faults).contains(log.node.as_str()) {
         true => arrivals,
         false => by_arrivals(&log.lines, &arrivals),
     };
@@ -115,7 +136,7 @@ fn by_arrivals(lines: &[String], arrivals: &[i64]) -> Vec<i64> {
 }
 
 /// For the first of these lines, as far as the log was watched.
-fn arrivals(run: &Run, log: &NodeLog) -> Option<Vec<i64>> {
+pub(crate) fn arrivals(run: &Run, log: &NodeLog) -> Option<Vec<i64>> {
     let folder = run.directory.join("nodes").join(&log.node);
     let lengths: Vec<Length> = read_records(
         &Some(folder.join(FILE)).filter(|it| it.is_file())?,
@@ -129,19 +150,12 @@ fn arrivals(run: &Run, log: &NodeLog) -> Option<Vec<i64>> {
         end
     }));
     let own = ends[ends.len().checked_sub(log.lines.len())?..].iter();
-    Some(
-        own.map_while(|&end| Some(lengths.get(lengths.partition_point(|it| it.bytes < end))?.at_us))
-            .collect(),
-    )
+    Some(own.map_while(|&end| arrival_us(&lengths, end)).collect())
 }
 
 /// The nodes whose wall clock was changed by a fault, so that the timestamps in their logs are wrong.
-pub(crate) fn skewed(run: &Run) -> BTreeSet<&str> {
-    let effects = run
-        .history
-        .faults
-        .iter()
-        .filter_map(|fault| fault.value.effect.as_ref());
+pub(crate) fn skewed(faults: &[FaultEvent]) -> BTreeSet<&str> {
+    let effects = faults.iter().filter_map(|fault| fault.value.effect.as_ref());
     let clocks = effects.flat_map(|effect| &effect.clocks);
     clocks
         .filter(|change| change.clock == "wall")

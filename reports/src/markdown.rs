@@ -12,7 +12,7 @@ use crate::headline::{self, Headline};
 use crate::item_table::{self, ItemTable, Line};
 use crate::load_run::Run;
 use crate::markup::{escape_markdown as plain, fence};
-use crate::missing_failover::no_failover;
+use crate::missing_failover::failover_note;
 use crate::report::Report;
 use crate::run::Summary;
 
@@ -49,7 +49,7 @@ fn render(run: &Report<'_>) -> String {
         paragraph(&mut out, &run.sentence(&why));
     }
     paragraph(&mut out, &Headline::of(run).whole());
-    for note in no_failover(run).iter().chain(&run.all_notes()) {
+    for note in failover_note(run, run.timeline()).iter().chain(&run.all_notes()) {
         paragraph(&mut out, note);
     }
     cause(&mut out, run, usize::MAX);
@@ -102,7 +102,9 @@ pub(crate) fn describe(out: &mut String, run: &Report<'_>, check: &Analysis, ano
     let title = headline::title(anomaly);
     let _ = write!(out, "### {}\n\n", plain(&title));
     paragraph(out, &display::story(&anomaly.story));
-    let evidence = anomaly_context::evidence(run, anomaly).sentences.join(" ");
+    let evidence = anomaly_context::evidence(run, run.timeline(), anomaly)
+        .sentences
+        .join(" ");
     paragraph(out, &display::printable(&evidence));
     for line in anomaly.severity.iter().flat_map(Severity::lines) {
         let _ = writeln!(out, "- {}", plain(&line));

@@ -6,16 +6,19 @@ use partita_checker::Verdict;
 use crate::display;
 use crate::leadership::{End, Gap, leadership};
 use crate::load_run::Run;
-use crate::roles::roles;
+use crate::timeline::Timeline;
 
 /// A note to show beside the verdict, if faults took the leader away and no other node ever led. Returns `None` for a run
 /// that found a violation or failed, which has more urgent news.
 pub fn no_failover(run: &Run) -> Option<String> {
+    failover_note(run, &Timeline::of_run(run))
+}
+
+pub(crate) fn failover_note(run: &Run, timeline: &Timeline) -> Option<String> {
     if matches!(run.verdict(), Verdict::Invalid | Verdict::HarnessFailure) || run.summary.nodes.len() < 2 {
         return None;
     }
-    let reported = roles(run);
-    let led = leadership(run, &reported, reported.metrics.last()?.time)?;
+    let led = leadership(run, timeline, timeline.samples.last()?.time)?;
     let is_by_fault = |gap: &&Gap| matches!(gap.why, End::Hit(_) | End::CutOff);
     let hits: Vec<&Gap> = led.gaps.iter().filter(is_by_fault).collect();
     let leader = &hits.first()?.last;

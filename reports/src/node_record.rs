@@ -13,6 +13,9 @@ use crate::compression;
 use crate::load_run::read_records;
 use crate::run::{FORMAT, Metric, NODES_FILE};
 
+/// The role of a leader in a status.
+pub const LEADER: &str = "leader";
+
 /// Why the record could not be read or written.
 #[derive(Debug, thiserror::Error)]
 #[error("{what}")]
@@ -97,7 +100,7 @@ pub enum Event {
         began: u64,
         outcome: ProbeOutcome,
     },
-    /// Its log says that it has won this term. The time is when that was read.
+    /// Its log says that it has won this term.
     Elected {
         term: u64,
         line: String,
@@ -105,7 +108,17 @@ pub enum Event {
         /// How many had ended before the line.
         #[serde(default)]
         rewinds: usize,
+        /// Whether the time is when the line was written, or 0 for one from before the load. If not, it is when the log was read.
+        #[serde(default)]
+        is_timed: bool,
     },
+    /// Its log says, with an exact timestamp, that it has taken this role. A system without terms has 0.
+    Role {
+        role: String,
+        term: u64,
+    },
+    /// Its log has been read for the last two.
+    LogRead {},
     /// A procedure begins that may undo what was acknowledged from `kept_until` on. Like the next, it is about all nodes.
     Rewinding {
         kept_until: u64,
@@ -142,6 +155,17 @@ pub struct Sample {
     pub commit: u64,
     pub applied: u64,
     pub members: Option<Vec<String>>,
+}
+
+impl Sample {
+    pub fn leads(&self) -> bool {
+        self.role == LEADER
+    }
+
+    /// The term that the node says it leads, if the system has terms.
+    pub fn led_term(&self) -> Option<u64> {
+        (self.leads() && self.term > 0).then_some(self.term)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::ops::Deref;
+use std::sync::OnceLock;
 
 use partita_checker::findings::{Findings, SqlLife};
 use partita_checker::{Analysis, Anomaly};
@@ -9,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::clues::Clues;
 use crate::load_run::{LoadError, Run, read_json};
-use crate::run::{FORMAT, WARNINGS};
+use crate::run::{FORMAT, NODES_FILE, WARNINGS};
+use crate::timeline::Timeline;
 use crate::{display, old_run_formats};
 
 pub(crate) const FILE: &str = "findings.json";
@@ -40,6 +42,7 @@ pub struct Report<'a> {
     /// Why the stored findings could not be used.
     problem: Option<LoadError>,
     pub(crate) clues: Clues,
+    timeline: OnceLock<Timeline>,
 }
 
 impl Deref for Report<'_> {
@@ -57,6 +60,7 @@ impl<'a> Report<'a> {
             run,
             findings: findings.into(),
             clues: Clues::of(run),
+            timeline: OnceLock::new(),
             problem: None,
         }
     }
@@ -77,8 +81,13 @@ impl<'a> Report<'a> {
             run,
             findings: findings.into(),
             clues: Clues::of(run),
+            timeline: OnceLock::new(),
             problem,
         }
+    }
+
+    pub(crate) fn timeline(&self) -> &Timeline {
+        self.timeline.get_or_init(|| Timeline::of_run(self.run))
     }
 
     /// The findings of one of the run's checks. Those that came with another verdict are not its own.
@@ -120,6 +129,10 @@ impl<'a> Report<'a> {
                 "The stored findings are left out, and those of built-in checks were made again: {error}."
             )
         });
+        let unread = self.timeline().problem.iter();
+        let unread = unread.map(|why| {
+            format!("Roles are from the metrics and logs, since {NODES_FILE} can't be read: {why}.")
+        });
         let warnings = WARNINGS
             .iter()
             .filter_map(|&name| self.run.summary.facts.get(name));
@@ -128,6 +141,7 @@ impl<'a> Report<'a> {
             .chain(self.run.summary.caveat())
             .chain(self.run.notes.iter().cloned())
             .chain(problem)
+            .chain(unread)
             .chain(self.clues.notes.iter().cloned())
             .collect()
     }

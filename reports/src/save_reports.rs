@@ -32,7 +32,7 @@ impl Report<'_> {
     pub fn write(&self) -> Result<PathBuf, LoadError> {
         let directory = &self.directory;
         replace(&directory.join("junit.xml"), &self.junit())?;
-        if let Some(picture) = crate::svg(self) {
+        if let Some(picture) = crate::svg::anomaly_svg(self, self.timeline()) {
             replace(&directory.join("anomaly.svg"), &picture)?;
         }
         let path = directory.join("report.html");

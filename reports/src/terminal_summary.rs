@@ -12,7 +12,7 @@ use crate::display;
 use crate::headline::{self, Headline};
 use crate::item_table;
 use crate::load_run::Run;
-use crate::missing_failover::no_failover;
+use crate::missing_failover::failover_note;
 use crate::report::Report;
 use crate::run::times;
 
@@ -184,7 +184,7 @@ fn head(page: &mut Sheet, run: &Report<'_>) {
 
 fn explanation(page: &mut Sheet, run: &Report<'_>, is_verbose: bool) {
     // Not with the verdict, which is printed before the nodes' logs are read.
-    if let Some(note) = no_failover(run) {
+    if let Some(note) = failover_note(run, run.timeline()) {
         page.paragraph(&note, 2);
         page.gap();
     }
@@ -202,7 +202,12 @@ fn story(page: &mut Sheet, run: &Report<'_>, is_verbose: bool) {
         let _ = writeln!(page.out, "  {title}");
         page.paragraph(anomaly.unsaid().unwrap_or_default(), 2);
         page.paragraph(&display::story(&anomaly.story), 2);
-        page.paragraph(&anomaly_context::evidence(run, anomaly).sentences.join(" "), 2);
+        page.paragraph(
+            &anomaly_context::evidence(run, run.timeline(), anomaly)
+                .sentences
+                .join(" "),
+            2,
+        );
         for line in anomaly
             .severity
             .iter()

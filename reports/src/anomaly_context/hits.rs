@@ -7,7 +7,7 @@ use super::context::Context;
 use crate::crash_between::{crash_between, ends_node};
 use crate::fault_names::STALL;
 use crate::history_queries::{began, ended, injected, were};
-use crate::roles::is_pause;
+use crate::timeline::is_pause;
 
 /// The most faults that are told of those between the operations.
 const BETWEEN_MAX: usize = 3;

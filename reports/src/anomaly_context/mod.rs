@@ -1,4 +1,4 @@
-//! Explains an anomaly by the state of the nodes at the time, from faults, metrics and logs.
+//! Explains an anomaly by the state of the nodes at the time, from the faults and the timeline.
 //!
 //! A checker sees only the responses that clients got. The cause shows elsewhere: in which node a node believed to be
 //! the leader, which nodes it was cut off from, and which faults hit it. All of that is told of two operations: the
@@ -18,7 +18,8 @@ use partita_history::{OpId, Outcome};
 use crate::anomaly_op_labels::OpLabels;
 use crate::history_queries::ended;
 use crate::load_run::Run;
-use crate::{missed_operation, roles};
+use crate::missed_operation;
+use crate::timeline::Timeline;
 use claim::{Claim, Gist};
 use context::Context;
 use role_history::Roles;
@@ -38,7 +39,7 @@ pub(crate) struct Evidence {
 }
 
 /// Collects the evidence for an anomaly.
-pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
+pub(crate) fn evidence(run: &Run, timeline: &Timeline, anomaly: &Anomaly) -> Evidence {
     // The time of an SQL test case is only that at which it was recorded.
     let is_sql = run
         .summary
@@ -53,7 +54,7 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
         culprit: anomaly.culprit,
         labels: OpLabels::of(run, anomaly),
     };
-    let (gist, claims) = context.claims(anomaly);
+    let (gist, claims) = context.claims(anomaly, timeline);
     Evidence {
         gist: gist.map(|gist| context.gist_in_words(&gist)),
         sentences: claims
@@ -71,13 +72,12 @@ pub(crate) fn defect_note(run: &Run) -> Option<String> {
 }
 
 impl<'r> Context<'r> {
-    fn claims(&self, anomaly: &Anomaly) -> (Option<Gist<'r>>, Vec<Claim<'r>>) {
+    fn claims(&self, anomaly: &Anomaly, timeline: &Timeline) -> (Option<Gist<'r>>, Vec<Claim<'r>>) {
         if anomaly.is_unreadable() {
             return (None, self.last_hit());
         }
         let (history, culprit) = (&self.run.history, self.culprit);
-        let samples = roles::roles(self.run);
-        let roles = Roles::of(&samples);
+        let roles = Roles::of(timeline);
         let missed = missed_operation::missed(history, anomaly)
             .filter(|&id| self.operation(id).outcome == Outcome::Ok);
         // Without one, faults are placed by the last earlier operation. A script's story tells only some of the steps that

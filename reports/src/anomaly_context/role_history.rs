@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::roles::{self, RoleSamples};
+use crate::timeline::{Timeline, leads};
 
 /// The role and term that a node reported.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub(super) struct Newer {
 impl Role {
     /// Whether it considered itself the leader.
     pub(super) fn leads(&self) -> bool {
-        roles::leads(&self.role)
+        leads(&self.role)
     }
 }
 
@@ -49,13 +49,13 @@ impl Role {
 pub(super) struct Roles<'a> {
     nodes: BTreeMap<&'a str, Vec<Sample>>,
     /// Nodes that log every change of role.
-    logged: &'a BTreeSet<&'a str>,
+    logged: &'a BTreeSet<String>,
 }
 
 impl<'a> Roles<'a> {
-    pub(super) fn of(samples: &'a RoleSamples<'_>) -> Self {
+    pub(super) fn of(timeline: &'a Timeline) -> Self {
         let mut nodes: BTreeMap<&str, Vec<Sample>> = BTreeMap::new();
-        for metric in &samples.metrics {
+        for metric in &timeline.samples {
             // Where nodes have no roles, each is recorded as a `node`. Those of an application have theirs in their names.
             let is_news = |role: &str| role != "node" && metric.node.split('-').next() != Some(role);
             let said = metric
@@ -73,7 +73,7 @@ impl<'a> Roles<'a> {
         }
         Roles {
             nodes,
-            logged: &samples.logged,
+            logged: &timeline.logged,
         }
     }
 

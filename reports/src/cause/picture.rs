@@ -18,7 +18,7 @@ use crate::history_queries::{began, ended, injected};
 use crate::hit::{Exchange, Hit, Message, What};
 use crate::load_run::Run;
 use crate::report::Report;
-use crate::{display, fault_names, log_timestamps, missed_operation, roles};
+use crate::{display, fault_names, log_timestamps, missed_operation};
 
 /// How many of each are drawn, so that the usual picture fits on one screen.
 const FAULTS_MAX: usize = 6;
@@ -196,24 +196,20 @@ fn is_during(run: &Run, fault: &FaultEvent, span: Range<u64>) -> bool {
 }
 
 /// The changes of the leader between this time and the violation.
-fn elections(run: &Run, since: u64) -> Vec<Row> {
+fn elections(run: &Report<'_>, since: u64) -> Vec<Row> {
     let until = run
         .main_anomaly()
         .and_then(|it| run.history.get(it.culprit))
         .map_or(u64::MAX, |it| ended(&it));
     let (mut latest, mut rows) = (None, Vec::new());
-    for it in roles::roles(run)
-        .metrics
-        .iter()
-        .filter(|it| it.role.as_deref().is_some_and(roles::leads))
-    {
-        if let Some(term) = it.term.filter(|_| it.term > latest) {
-            latest = it.term;
-            let text = format!("{} had become the leader of term {term}", it.node);
+    for (time, node, term) in run.timeline().seen_leading() {
+        if let Some(term) = term.filter(|_| term > latest) {
+            latest = Some(term);
+            let text = format!("{node} had become the leader of term {term}");
             rows.extend(
                 (since..=until)
-                    .contains(&it.time)
-                    .then(|| Row::new(us(it.time), Kind::Log, &[&it.node], &text)),
+                    .contains(&time)
+                    .then(|| Row::new(us(time), Kind::Log, &[&node.to_owned()], &text)),
             );
         }
     }

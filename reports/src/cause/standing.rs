@@ -47,7 +47,7 @@ pub(crate) fn standing(run: &Report<'_>) -> Option<String> {
     }
     let gist = run
         .main_anomaly()
-        .and_then(|it| anomaly_context::evidence(run, it).gist);
+        .and_then(|it| anomaly_context::evidence(run, run.timeline(), it).gist);
     let gist = gist.map(|gist| format!("Circumstances: {}.", display::printable(&gist)));
     // The proof refers to the faults of the headline, and the gist may name others.
     let sentences = Vec::from_iter(proof(run).into_iter().chain(gist));

@@ -5,8 +5,8 @@ use partita_history::{FaultEvent, FaultOutcome, clock};
 use crate::clues::{CLIENTS, Clues};
 use crate::display;
 use crate::hit::{Exchange, Message, Stall, What};
-use crate::roles::leads;
 use crate::sequence::traffic::{self, DUE_US, Fate};
+use crate::timeline::leads;
 
 /// How much of a message or a log line stands in a sentence, in characters.
 const QUOTE_MAX: usize = 110;

@@ -4,7 +4,6 @@ use partita_history::{FaultOutcome, FaultPhase};
 
 use super::*;
 use crate::load_run::NodeLog;
-use crate::roles;
 
 const MS: u64 = 1_000_000;
 const END: u64 = 12_000;
@@ -78,7 +77,7 @@ fn log(run: &mut Run, node: &str, lines: &[&str]) {
 }
 
 fn of(run: &Run) -> LeaderHistory {
-    leadership(run, &roles::roles(run), END * MS).unwrap()
+    leadership(run, &Timeline::of_run(run), END * MS).unwrap()
 }
 
 /// From, to, why, and who was next; in milliseconds.
@@ -319,5 +318,5 @@ fn a_deposed_leader_does_not_hide_a_later_one() {
 #[test]
 fn nobody_leads_where_nobody_says_so() {
     let run = run(|_, _| None, |_, _| false);
-    assert_eq!(leadership(&run, &roles::roles(&run), END * MS), None);
+    assert_eq!(leadership(&run, &Timeline::of_run(&run), END * MS), None);
 }

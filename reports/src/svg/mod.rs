@@ -16,6 +16,7 @@ use crate::anomaly_context;
 use crate::anomaly_op_labels::{self, OpLabels};
 use crate::load_run::Run;
 use crate::markup::escape_line;
+use crate::timeline::Timeline;
 use crate::{display, headline, view};
 use layout::Layout;
 pub use linearization::order;
@@ -40,6 +41,10 @@ text-anchor:middle}";
 
 /// Draws the first anomaly of the run; none if there is none, or its operations are not in the history.
 pub fn svg(run: &Run) -> Option<String> {
+    anomaly_svg(run, &Timeline::of_run(run))
+}
+
+pub(crate) fn anomaly_svg(run: &Run, timeline: &Timeline) -> Option<String> {
     let (_, anomaly) = run.anomalies().next()?;
     let ids = view::core(&run.history, anomaly);
     if ids.is_empty() {
@@ -68,7 +73,7 @@ pub fn svg(run: &Run) -> Option<String> {
         arrow(&mut body, edge, index, &operations, &layout);
     }
     let mut bottom = TOP + LANE * layout.lanes.len() as f64 + 26.0;
-    let evidence = anomaly_context::evidence(run, anomaly);
+    let evidence = anomaly_context::evidence(run, timeline, anomaly);
     let title = headline::of_anomaly(anomaly);
     let story = [vec![display::story(&anomaly.story)], evidence.sentences]
         .concat()

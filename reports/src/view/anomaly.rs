@@ -181,7 +181,7 @@ fn draw(run: &Report<'_>, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -
         allowed_by: None,
         headline: None,
         story: display::story(&anomaly.story),
-        evidence: anomaly_context::evidence(run, anomaly).sentences,
+        evidence: anomaly_context::evidence(run, run.timeline(), anomaly).sentences,
         moment: seconds(
             history
                 .get(anomaly.culprit)

@@ -30,7 +30,7 @@ pub(super) fn progress(metrics: &[Metric], nodes: &[String], end_ns: u64) -> Vec
             let cell = cells.entry(metric.time / cell_ns).or_insert((metric, false));
             *cell = (metric, silent.remove(metric.node.as_str()) || cell.1);
         } else if !metric.up || metric.commit.or(metric.applied).is_some() {
-            // A status has 0 for what the node did not report. A sample from its log has no indexes, and is no gap.
+            // A status has 0 for what the node did not report.
             silent.insert(&metric.node);
         }
     }

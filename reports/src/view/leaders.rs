@@ -7,8 +7,8 @@ use serde::Serialize;
 use super::seconds;
 use crate::leadership::{Change, End, Gap, leadership};
 use crate::load_run::Run;
-use crate::roles::RoleSamples;
 use crate::run::Metric;
+use crate::timeline::Timeline;
 
 /// How many stretches and changes are listed.
 const LISTED_MAX: usize = 200;
@@ -45,11 +45,16 @@ struct LeaderEvent {
 }
 
 /// None if the nodes do not report their roles.
-pub(super) fn leaders(run: &Run, samples: &RoleSamples<'_>, end_ns: u64) -> Option<Leaders> {
-    let led = leadership(run, samples, end_ns)?;
+pub(super) fn leaders(run: &Run, timeline: &Timeline, end_ns: u64) -> Option<Leaders> {
+    let led = leadership(run, timeline, end_ns)?;
     let without = led.gaps.iter().take(LISTED_MAX);
     let at_once = led.changes.iter().filter(|change| change.without_ns == 0);
-    let mut events: Vec<LeaderEvent> = led.gaps.iter().map(gap).chain(at_once.map(change)).collect();
+    let mut events: Vec<LeaderEvent> = led
+        .gaps
+        .iter()
+        .map(gap)
+        .chain(at_once.map(|it| change(it, timeline)))
+        .collect();
     events.sort_by(|a, b| a.at.total_cmp(&b.at));
     let left_out = events.len().saturating_sub(LISTED_MAX);
     events.truncate(LISTED_MAX);
@@ -67,7 +72,7 @@ pub(super) fn leaders(run: &Run, samples: &RoleSamples<'_>, end_ns: u64) -> Opti
             .summary
             .nodes
             .iter()
-            .all(|node| samples.logged.contains(node.as_str())),
+            .all(|node| timeline.logged.contains(node)),
     })
 }
 
@@ -93,11 +98,15 @@ fn gap(gap: &Gap) -> LeaderEvent {
     }
 }
 
-fn change(change: &Change) -> LeaderEvent {
+fn change(Change { node, term, at, .. }: &Change, timeline: &Timeline) -> LeaderEvent {
+    let text = match term.and_then(|term| Some((term, timeline.rival(node, term)?))) {
+        Some((term, rival)) => format!("{node} became leader of term {term}, which {rival} led too"),
+        None => format!("{node} became leader at once{}", in_term(*term)),
+    };
     LeaderEvent {
-        at: seconds(change.at),
+        at: seconds(*at),
         without: 0.0,
-        text: format!("{} became leader at once{}", change.node, in_term(change.term)),
+        text,
     }
 }
 

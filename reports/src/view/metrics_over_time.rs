@@ -11,7 +11,8 @@ use super::performance::{self, Measures};
 use super::seconds;
 use crate::history_queries;
 use crate::load_run::Run;
-use crate::roles;
+use crate::report::Report;
+use crate::timeline::with_pauses;
 
 /// How many buckets of time there are at most.
 const BUCKETS_MAX: u64 = 160;
@@ -59,14 +60,14 @@ struct Throughput {
 }
 
 /// The run over time; none for a history without times.
-pub(super) fn timeline(run: &Run, bands: Vec<Band>) -> Option<Timeline> {
+pub(super) fn timeline(run: &Report<'_>, bands: Vec<Band>) -> Option<Timeline> {
     let end_ns = end_ns(run);
     if end_ns == 0 {
         return None;
     }
     let bucket_ns = bucket_ns(end_ns);
-    let samples = roles::roles(run);
-    let metrics = samples.with_pauses(&run.history.faults);
+    let [roles, positions] =
+        [&run.timeline().samples, &run.metrics].map(|it| with_pauses(it, &run.history.faults));
     Some(Timeline {
         to: seconds(end_ns),
         bucket: seconds(bucket_ns),
@@ -79,9 +80,9 @@ pub(super) fn timeline(run: &Run, bands: Vec<Band>) -> Option<Timeline> {
         unended: run.unended(),
         latency: latency::latency(&run.history, end_ns, bucket_ns),
         faults: bands,
-        nodes: node_roles::strips(&metrics, &run.summary.nodes, end_ns),
-        progress: commit_index::progress(&metrics, &run.summary.nodes, end_ns),
-        measures: performance::measures(run, &samples, end_ns),
+        nodes: node_roles::strips(&roles, &run.summary.nodes, end_ns),
+        progress: commit_index::progress(&positions, &run.summary.nodes, end_ns),
+        measures: performance::measures(run, run.timeline(), end_ns),
         outage: None,
     })
 }

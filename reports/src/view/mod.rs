@@ -34,7 +34,7 @@ use crate::display;
 use crate::headline::Headline;
 use crate::history_queries;
 use crate::load_run::Run;
-use crate::missing_failover::no_failover;
+use crate::missing_failover::failover_note;
 use crate::report::Report;
 use crate::run::Outcomes;
 use crate::run::SHRUNK_STEPS;
@@ -157,7 +157,7 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         word: summary.headline(),
         weak: summary.weakness().map(|why| run.sentence(&why)),
         exit_code: summary.exit_code,
-        failover: no_failover(run),
+        failover: failover_note(run, run.timeline()),
         headline: headline.brief(),
         also_failed: run
             .also_failed()

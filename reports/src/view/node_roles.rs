@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::seconds;
-use crate::roles;
 use crate::run::Metric;
+use crate::timeline::leads;
 
 /// The most intervals shown per node. Beyond that, time is divided into this many cells.
 const STRETCHES_MAX: u64 = 800;
@@ -96,7 +96,7 @@ fn condense<'a>(samples: &[&'a Metric], end_ns: u64) -> Vec<&'a Metric> {
     let cell_ns = (end_ns / STRETCHES_MAX).max(1);
     let priority = |metric: &Metric| match role(metric) {
         "down" => 3,
-        role if roles::leads(role) => 2,
+        role if leads(role) => 2,
         "candidate" => 1,
         _ => 0,
     };

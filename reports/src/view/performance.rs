@@ -12,8 +12,8 @@ use super::leaders::{self, Leaders};
 use super::seconds;
 use crate::display;
 use crate::load_run::Run;
-use crate::roles::RoleSamples;
 use crate::run::{LOAD_ENDED, Metric};
+use crate::timeline::Timeline;
 
 /// How many stretches of each kind are listed.
 const STRETCHES_MAX: usize = 200;
@@ -73,11 +73,11 @@ struct Stretches {
 }
 
 /// Measures a run whose history has times.
-pub(super) fn measures(run: &Run, samples: &RoleSamples<'_>, end_ns: u64) -> Measures {
+pub(super) fn measures(run: &Run, timeline: &Timeline, end_ns: u64) -> Measures {
     Measures {
         latencies: latencies(&run.history),
         unavailable: unavailable(run),
-        leaders: leaders::leaders(run, samples, end_ns),
+        leaders: leaders::leaders(run, timeline, end_ns),
         silence: silence(&run.metrics),
     }
 }

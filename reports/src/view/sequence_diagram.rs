@@ -1,9 +1,8 @@
 //! The message sequence diagram of a run, with the roles of its nodes.
 
-use crate::load_run::Run;
 use crate::report::Report;
-use crate::roles;
 use crate::sequence::{Diagram, State, StateKind};
+use crate::timeline::{leads, with_pauses};
 
 impl Diagram {
     /// The SVG for the report. There is none if the run has a record of all messages, which the page's script draws.
@@ -24,16 +23,16 @@ pub(super) fn is_drawn_by_script(run: &Report<'_>) -> bool {
 }
 
 /// The roles that the nodes reported: messages recorded in a real run come without states.
-pub(super) fn reported_states(run: &Run, lanes: &[String], to_us: u64) -> Vec<State> {
+pub(super) fn reported_states(run: &Report<'_>, lanes: &[String], to_us: u64) -> Vec<State> {
     let mut states = Vec::new();
     let mut last = vec![None; lanes.len()];
-    for metric in roles::roles(run).with_pauses(&run.history.faults) {
+    for metric in with_pauses(&run.timeline().samples, &run.history.faults) {
         let Some(lane) = lanes.iter().position(|lane| *lane == metric.node) else {
             continue;
         };
         let kind = match metric.role.as_deref() {
             _ if !metric.up => StateKind::Down,
-            Some(role) if roles::leads(role) => StateKind::Leads,
+            Some(role) if leads(role) => StateKind::Leads,
             Some("candidate") => StateKind::Stands,
             _ => StateKind::Follows,
         };

@@ -11,6 +11,7 @@ mod replicated_log;
 mod sample;
 mod size;
 mod snapshots;
+mod split_brain;
 mod timeline;
 
 use std::path::PathBuf;

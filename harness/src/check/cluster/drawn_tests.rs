@@ -37,6 +37,7 @@ fn judged(seed: u64, bug: Option<Bug>) -> Vec<String> {
                     line,
                     is_guess: true,
                     rewinds: 0,
+                    is_timed: true,
                 },
             ));
         }

@@ -1,19 +1,16 @@
 //! Checks election safety (Raft, section 5.2): two leaders in one term are a violation, whatever clients saw.
-//!
-//! A log line names a role and a term together, but a status need not. A leader that is being deposed may show its old role
-//! with the new term until its disk has stored the change, and a new leader may show its new role with the old term. So a
-//! status counts only if it is repeated, and either can't be such a mixture or lasts too long for one.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use partita_history::printable;
+use partita_reports::timeline::{Sign, Tenure, tenures};
 
 use super::consensus;
 use crate::verdict::{CheckOutcome, Held};
-use partita_reports::node_record::{Entry, Event, NodeRecord, Sample};
+use partita_reports::node_record::{Event, NodeRecord};
 
-/// This many statuses in a row, two seconds' worth, can't be a change in progress.
-const LASTING: u32 = 10;
+/// A leader's term may change so often without casting doubt on what it is.
+const CHANGES_MAX: u32 = 5;
 /// For each form of line that is guessed: a part of it, and the pattern that would declare it.
 const PATTERNS: [(&str, &str); 3] = [
     ("election won", r"election won.*term\W+(\d+)"),
@@ -21,74 +18,19 @@ const PATTERNS: [(&str, &str); 3] = [
     ("", r#""role": ?"leader".*"term": ?(\d+)"#),
 ];
 
-/// Statuses in a row in which a node says that it leads one term.
-#[derive(Debug)]
-struct Claim {
-    term: u64,
-    times: u32,
-    /// Did the node say just before that it leads another term? Then the role may be left over.
-    has_led: bool,
-    /// What it had applied when it first said so.
-    applied: u64,
-    /// Has it applied more since? Then it does not hang in the middle of a change.
-    has_worked: bool,
-}
-
-/// What came after a claim.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Then {
-    AnotherRole,
-    /// The term may have lagged behind the role.
-    AnotherTerm,
-    /// The end of the run, when no fault holds the node up any more.
-    Nothing,
-}
-
-impl Claim {
-    fn counts(&self, then: Then) -> bool {
-        let lasts = self.times >= LASTING;
-        let is_its_role = !self.has_led || (lasts && (self.has_worked || then == Then::Nothing));
-        let is_its_term = then != Then::AnotherTerm || lasts;
-        self.times >= 2 && is_its_role && is_its_term
-    }
-}
-
-/// The leader of each term, as far as the nodes reported it.
-#[derive(Debug, Default)]
-struct Leaders<'a> {
-    by_term: BTreeMap<u64, String>,
-    /// Describes the first two leaders of one term.
-    conflict: Option<String>,
-    /// What each node claims at present.
-    claims: BTreeMap<String, Claim>,
-    /// How many statuses have counted as showing a leader with its term, and how many lines of logs.
-    samples: u64,
-    elections: u64,
-    /// The first such line of each term, with its node.
-    logged: BTreeMap<u64, (&'a str, &'a str)>,
-    /// Quotes the first two guessed lines that seem to conflict.
-    doubt: Option<String>,
-}
-
 /// Returns `None` if a term may have several leaders.
 pub(super) fn check(record: &NodeRecord) -> Option<CheckOutcome> {
-    let (header, mut leaders) = (&record.header, Leaders::default());
-    for Entry { node, event, .. } in &record.entries {
-        match event {
-            Event::Status(status) if header.one_leader_by_status => leaders.note_status(node, status),
-            Event::Elected {
-                term, line, is_guess, ..
-            } => leaders.note_logged(node, *term, line, *is_guess),
-            _ => {}
-        }
-    }
+    let (header, tenures) = (&record.header, tenures(record));
     match (header.one_leader_by_status, header.one_leader_by_logs) {
-        (true, _) => Some(leaders.outcome(header.nodes.iter().find_map(|it| odd_terms(record, it)))),
+        (true, _) => Some(outcome(
+            &tenures,
+            header.nodes.iter().find_map(|it| odd_terms(record, it)),
+        )),
         // The leader of a cluster that already runs was elected before Partita began to read its logs.
-        (false, true) if header.is_attached && leaders.elections == 0 => Some(CheckOutcome::Skipped(
+        (false, true) if header.is_attached && tenures.is_empty() => Some(CheckOutcome::Skipped(
             "two leaders in one term would be missed, since no log within reach names an election".into(),
         )),
-        (false, by_logs) => by_logs.then(|| leaders.outcome(None)),
+        (false, by_logs) => by_logs.then(|| outcome(&tenures, None)),
     }
 }
 
@@ -105,7 +47,7 @@ fn odd_terms(record: &NodeRecord, node: &str) -> Option<String> {
     let (mut before, mut kept, mut changed) = (None, 0, 0);
     for entry in record.of_node(node) {
         match &entry.event {
-            Event::Status(now) if now.term > 0 && now.role == "leader" => match before.replace(now.term) {
+            Event::Status(now) if now.led_term().is_some() => match before.replace(now.term) {
                 Some(old) if old == now.term => kept += 1,
                 old => changed += u32::from(old.is_some()),
             },
@@ -113,101 +55,55 @@ fn odd_terms(record: &NodeRecord, node: &str) -> Option<String> {
             _ => {}
         }
     }
-    (changed > kept.max(LASTING / 2)).then(|| {
+    (changed > kept.max(CHANGES_MAX)).then(|| {
         format!("the term of {node} changed {changed} times while it stayed leader, so check that `term` under [status] points to the term")
     })
 }
 
-impl<'a> Leaders<'a> {
-    fn note_status(&mut self, node: &str, status: &Sample) {
-        // A status without a term has 0.
-        let leads = status.role == "leader" && status.term > 0;
-        if let Some(claim) = self
-            .claims
-            .get_mut(node)
-            .filter(|claim| leads && claim.term == status.term)
-        {
-            claim.times += 1;
-            claim.has_worked |= status.applied > claim.applied;
-            return;
-        }
-        let before = self.claims.remove(node);
-        let then = if leads {
-            Then::AnotherTerm
-        } else {
-            Then::AnotherRole
+fn outcome(tenures: &[Tenure<'_>], oddity: Option<String>) -> CheckOutcome {
+    let mut doubt = None;
+    for (at, second) in tenures.iter().enumerate() {
+        let Some(first) = tenures[..at].iter().find(|it| it.contradicts(second)) else {
+            continue;
         };
-        if let Some(claim) = before.as_ref().filter(|claim| claim.counts(then)) {
-            self.note_claim(node, claim);
-        }
-        if leads {
-            let claim = Claim {
-                term: status.term,
-                times: 1,
-                has_led: before.is_some(),
-                applied: status.applied,
-                has_worked: false,
-            };
-            self.claims.insert(node.to_owned(), claim);
-        }
-    }
-
-    /// The result, once no more statuses come.
-    fn outcome(mut self, oddity: Option<String>) -> CheckOutcome {
-        for (node, claim) in std::mem::take(&mut self.claims) {
-            if claim.counts(Then::Nothing) {
-                self.note_claim(&node, &claim);
-            }
-        }
-        if let Some(conflict) = self.conflict.clone() {
+        let ([one, other], term) = ([first.node, second.node], second.term);
+        let conflict = format!("{one} and {other} both reported being the leader of term {term}");
+        let (Sign::Line { text: its_text, .. }, Sign::Line { text, is_guess, .. }) =
+            (first.sign, second.sign)
+        else {
             return CheckOutcome::Invalid(conflict);
-        }
-        let is_sampled = self.by_term.keys().any(|term| !self.logged.contains_key(term));
-        let between = "a node that led only between two status samples would be missed, since the logs don't name every election";
-        Held::new("no term had two leaders", "in", self.samples, "status sample")
-            .and("in", self.elections, "logged election")
-            .skipping(is_sampled.then(|| between.to_owned()))
-            .weakly(self.doubt.into_iter().chain(oddity))
-            .or_else("A sample counts only if it shows a leader and its term; `partita check-target` shows what the nodes report")
-            .into()
-    }
-
-    fn note_claim(&mut self, node: &str, claim: &Claim) {
-        self.samples += u64::from(claim.times);
-        self.note(node, claim.term);
-    }
-
-    /// A node has led a term.
-    fn note(&mut self, node: &str, term: u64) {
-        let first = self.by_term.entry(term).or_insert_with(|| node.to_owned());
-        if first != node && self.conflict.is_none() {
-            self.conflict = Some(format!(
-                "{first} and {node} both reported being the leader of term {term}"
-            ));
-        }
-    }
-
-    /// Lines are compared only with lines, since a status may be about another group.
-    fn note_logged(&mut self, node: &'a str, term: u64, line: &'a str, is_guess: bool) {
-        self.elections += 1;
-        let (first, its_line) = *self.logged.entry(term).or_insert((node, line));
-        if first == node {
-            return;
-        }
+        };
         let quotes = format!(
-            "{first} logged `{}`, and {node} `{}`",
-            printable(its_line),
-            printable(line)
+            "{one} logged `{}`, and {other} `{}`",
+            printable(its_text),
+            printable(text)
         );
         // A follower may log who has won, and a node may host several groups, each with its own terms.
-        match PATTERNS.iter().find(|it| is_guess && line.contains(it.0)) {
-            Some((_, pattern)) => self.doubt.get_or_insert(format!(
-                "term {term} may have had two leaders: {quotes}. If only the winner logs that, and there is one group, write \
-                 election_log = '{pattern}' under [status], and otherwise a narrower pattern"
-            )),
-            None => self.conflict.get_or_insert(format!("{first} and {node} both reported being the leader of term {term}: {quotes}")),
+        let Some((_, pattern)) = PATTERNS.iter().find(|it| is_guess && text.contains(it.0)) else {
+            return CheckOutcome::Invalid(format!("{conflict}: {quotes}"));
         };
+        doubt.get_or_insert(format!(
+            "term {term} may have had two leaders: {quotes}. If only the winner logs that, and there is one group, write \
+             election_log = '{pattern}' under [status], and otherwise a narrower pattern"
+        ));
     }
+    let (mut samples, mut sampled, mut logged) = (0, BTreeSet::new(), Vec::new());
+    for it in tenures {
+        match it.sign {
+            Sign::Statuses { count } => {
+                samples += u64::from(count);
+                sampled.insert(it.term);
+            }
+            Sign::Line { .. } => logged.push(it.term),
+        }
+    }
+    let between = "a node that led only between two status samples would be missed, since the logs don't name every election";
+    Held::new("no term had two leaders", "in", samples, "status sample")
+        .and("in", logged.len() as u64, "logged election")
+        .skipping(sampled.iter().any(|it| !logged.contains(it)).then(|| between.to_owned()))
+        .weakly(doubt.into_iter().chain(oddity))
+        .or_else("A sample counts only if it shows a leader and its term; `partita check-target` shows what the nodes report")
+        .into()
 }
 
 #[cfg(test)]
@@ -215,14 +111,14 @@ mod tests {
     use partita_checker::Verdict;
 
     use super::*;
-    use partita_reports::node_record::Header;
+    use partita_reports::node_record::{Header, Sample};
 
     #[test]
     fn a_role_and_a_term_from_two_moments_make_no_second_leader() {
         // n2 leads term 4. Each of n1's stretches: its role, its term, its sample count, and whether it applies more.
         let is_apart = |stretches: &[(&str, u64, u64, bool)]| {
-            let mut leaders = Leaders::default();
-            for (node, stretches) in [("n2", &[("leader", 4, 2, false)][..]), ("n1", stretches)] {
+            let mut events = Vec::new();
+            for (node, stretches) in [(2, &[("leader", 4, 2, false)][..]), (1, stretches)] {
                 for &(role, term, times, works) in stretches {
                     for time in 0..times {
                         let status = Sample {
@@ -231,11 +127,11 @@ mod tests {
                             applied: if works { time } else { 0 },
                             ..Sample::default()
                         };
-                        leaders.note_status(node, &status);
+                        events.push((node, Event::Status(status)));
                     }
                 }
             }
-            matches!(leaders.outcome(None), CheckOutcome::Invalid(_))
+            matches!(outcome_of(events), CheckOutcome::Invalid(_))
         };
         let (led, follows) = (("leader", 3, 5, true), ("follower", 5, 1, true));
         assert!(!is_apart(&[led, ("leader", 4, 1, false), follows]));
@@ -261,17 +157,7 @@ mod tests {
 
     #[test]
     fn leaders_without_a_term_are_no_pass() {
-        let judged = |term| {
-            let mut leaders = Leaders::default();
-            let role = "leader".into();
-            let status = Sample {
-                role,
-                term,
-                ..Sample::default()
-            };
-            (0..3).for_each(|_| leaders.note_status("n1", &status));
-            leaders.outcome(None).judged().unwrap()
-        };
+        let judged = |term| outcome_of(vec![(1, leads(term)); 3]).judged().unwrap();
         assert_eq!(judged(0).0, Verdict::NotExercised);
         let sampled = "no term had two leaders, in 3 status samples";
         assert_eq!(judged(1), (Verdict::Valid, sampled.into()));
@@ -286,12 +172,16 @@ mod tests {
     }
 
     fn told(events: impl IntoIterator<Item = (u8, Event)>) -> String {
+        outcome_of(events).told()
+    }
+
+    fn outcome_of(events: impl IntoIterator<Item = (u8, Event)>) -> CheckOutcome {
         let header = Header {
             one_leader_by_status: true,
             follows_statuses: true,
             ..Header::default()
         };
-        check(&NodeRecord::of_events(header, events)).unwrap().told()
+        check(&NodeRecord::of_events(header, events)).unwrap()
     }
 
     #[test]
@@ -316,12 +206,15 @@ mod tests {
                 line: line.into(),
                 is_guess,
                 rewinds: 0,
+                is_timed: true,
             };
             assert!(told([(1, won(3, false)), (2, won(4, false))]).starts_with("valid"));
             let quoted = format!(
                 "invalid: n1 and n2 both reported being the leader of term 3: n1 logged `{line}`, and n2 `{line}`"
             );
             assert_eq!(told([(1, won(3, false)), (2, won(3, false))]), quoted);
+            let swapped = told([(2, won(3, false)), (1, won(3, false))]);
+            assert_eq!(swapped, quoted, "the sentence does not depend on who won first");
             let guessed = told([(1, won(3, true)), (2, won(3, true))]);
             let pattern = guessed
                 .strip_prefix("weak: ")

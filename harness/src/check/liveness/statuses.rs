@@ -60,7 +60,7 @@ impl<'a> Statuses<'a> {
                 last = match event {
                     Event::Status(it) => Status {
                         time: *time,
-                        is_leader: it.role == "leader",
+                        is_leader: it.leads(),
                         term: it.term,
                         leader: it.leader.as_ref(),
                         applied: it.applied,

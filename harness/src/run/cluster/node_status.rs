@@ -12,6 +12,7 @@ use anyhow::Context;
 use futures_util::future::{join_all, try_join_all};
 use partita_nemesis::fault;
 use partita_reports::run::Metric;
+use partita_reports::timeline;
 use partita_targets::{BoxFuture, Checksum, Node, Observer, Role, Status, Target};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -259,28 +260,6 @@ impl StatusPoller {
         }
     }
 
-    /// The role of every node that answered the last poll. If several claim to lead, only the one with the highest term is the
-    /// leader.
-    fn roles_known(&self) -> BTreeMap<String, String> {
-        let last = &lock(&self.seen).last;
-        let leading = last
-            .iter()
-            .flatten()
-            .filter(|status| status.role == "leader")
-            .map(|status| status.term)
-            .max();
-        self.cluster
-            .iter()
-            .zip(last.iter())
-            .filter_map(|(node, status)| {
-                let status = status.as_ref().filter(|status| !status.role.is_empty())?;
-                let deposed = status.role == "leader" && Some(status.term) != leading;
-                let role = if deposed { "deposed leader" } else { &status.role };
-                Some((node.name.clone(), role.to_owned()))
-            })
-            .collect()
-    }
-
     /// The status that each node gave when it was last asked.
     pub(crate) fn latest(&self) -> Vec<Option<Status>> {
         lock(&self.seen).last.clone()
@@ -336,7 +315,15 @@ impl StatusPoller {
 
 impl fault::Observer for StatusPoller {
     fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>> {
-        Box::pin(async { self.roles_known() })
+        Box::pin(async {
+            let last = &lock(&self.seen).last;
+            let answered = self
+                .cluster
+                .iter()
+                .zip(last)
+                .filter_map(|(node, it)| Some((&*node.name, it.as_ref()?)));
+            timeline::present_roles(&Vec::from_iter(answered))
+        })
     }
 
     fn nodes_of_role(&self, role: &str) -> Vec<usize> {

@@ -1,16 +1,19 @@
 //! What goes into the [record of the nodes](partita_reports::node_record) before the load, and when all is over.
 
 use std::fs::File;
-use std::io::{BufReader, Read};
+use std::io::BufReader;
 
 use anyhow::Context;
 use partita_nemesis::NodeChange;
+use partita_reports::log_times;
+use partita_reports::run::RunFile;
+use partita_reports::timeline::LogReader;
 use regex::bytes::Regex;
 
 use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::run::lock;
-use crate::run::observe::logged_elections;
+use crate::run::observe::logged_elections::Log;
 use partita_reports::node_record::{Event, Header};
 
 pub(crate) fn begin(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<()> {
@@ -59,21 +62,34 @@ pub(crate) fn finish(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result
         live.recorder.node_at(time.try_into()?, cluster.name(node), event);
     }
     let pattern = facts.election_log.map(Regex::new).transpose()?;
-    for node in (0..cluster.len()).filter(|_| facts.logs_one_leader_a_term()) {
+    let faults = partita_history::jsonl::read(
+        BufReader::new(File::open(RunFile::Faults.of(&run.directory))?),
+        true,
+    )?
+    .faults;
+    let now = live.recorder.now();
+    let run_us = live.zero.us..=live.zero.us.saturating_add_unsigned(now / 1_000);
+    for node in 0..cluster.len() {
         // A node that was never started has none.
-        let Some(log) = run.deployment.log(cluster, node).filter(|it| it.exists()) else {
+        let Some(path) = run.deployment.log(cluster, node).filter(|it| it.is_file()) else {
             continue;
         };
-        // Terms may begin anew at each rewind.
-        let ends = Vec::from_iter(lock(&live.launcher.rewinds).log_lengths.iter().map(|it| it[node]));
-        let cannot = || format!("can't read {}", log.display());
-        let (mut text, mut done) = (BufReader::new(File::open(&log).with_context(cannot)?), 0);
-        for (rewinds, end) in ends.into_iter().chain([u64::MAX]).enumerate() {
-            let part = (&mut text).take(end.saturating_sub(std::mem::replace(&mut done, end)));
-            for event in logged_elections::read(part, pattern.as_ref(), rewinds).with_context(cannot)? {
-                live.recorder.node(cluster.name(node), event);
-            }
+        let name = cluster.name(node);
+        let mut reader = LogReader::new(name, run_us.clone(), &faults);
+        let log = Log {
+            pattern: pattern.as_ref(),
+            lengths: partita_reports::read_records(&path.with_file_name(log_times::FILE), &mut Vec::new())?,
+            rewinds: Vec::from_iter(lock(&live.launcher.rewinds).log_lengths.iter().map(|it| it[node])),
+        };
+        let elections =
+            File::open(&path).and_then(|it| log.read(BufReader::with_capacity(1 << 20, it), &mut reader));
+        let elections = elections.with_context(|| format!("can't read {}", path.display()))?;
+        for (time, event) in elections.into_iter().filter(|_| facts.logs_one_leader_a_term()) {
+            live.recorder.node_at(time.unwrap_or(now), name, event);
         }
+        reader
+            .finish()
+            .for_each(|it| live.recorder.node_at(it.time, name, it.event));
     }
     written(live)
 }

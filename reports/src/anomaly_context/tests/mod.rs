@@ -11,6 +11,10 @@ use crate::run::Metric;
 
 const MS: u64 = 1_000_000;
 
+fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
+    super::evidence(run, &Timeline::of_run(run), anomaly)
+}
+
 fn operation(
     history: &mut History,
     process: u64,
@@ -168,7 +172,7 @@ fn the_logs_of_a_node_whose_clock_was_changed_are_not_believed() {
             }],
             ..FaultEffect::default()
         });
-        Roles::of(&roles::roles(&run)).at("n3", 3_000 * MS).is_some()
+        Roles::of(&Timeline::of_run(&run)).at("n3", 3_000 * MS).is_some()
     };
     assert!(is_believed("monotonic"));
     assert!(!is_believed("wall"));

@@ -350,7 +350,7 @@ fn every_claim_about_nodes_is_true_and_no_fault_is_told_twice() {
             culprit: anomaly.culprit,
             labels: OpLabels::of(&run, anomaly),
         };
-        let (gist, claims) = context.claims(anomaly);
+        let (gist, claims) = context.claims(anomaly, &crate::timeline::Timeline::of_run(&run));
         let mut told = BTreeSet::new();
         for (at, claim) in claims.iter().enumerate() {
             let previous = at.checked_sub(1).map(|at| &claims[at]);
