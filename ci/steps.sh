@@ -48,7 +48,7 @@ wait_for_steps() {
 # The lines of all steps so far that begin with this word: SKIPPED or REPEATED.
 listed() { cat "$logs"/*.log | grep --text "^$1 " | sort || true; }
 
-repeats_on_purpose=longer_runs::only_an_inconclusive_run_is_repeated
+repeats_on_purpose=longer_runs::only_a_run_that_did_too_little_is_repeated
 repeats() { listed REPEATED | grep -v "$repeats_on_purpose" || true; }
 sees_repeats() { listed REPEATED | grep "$repeats_on_purpose"; }
 

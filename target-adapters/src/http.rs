@@ -190,20 +190,21 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn an_unanswered_request_is_indefinite() {
-        for factor in partita_skip::doubling_factors() {
+        let mut tries = partita_skip::Tries::first();
+loop {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let client = client(factor * Duration::from_millis(400), None).unwrap();
+            let client = client(tries.factor() * Duration::from_millis(400), None).unwrap();
             let read = async {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 (stream.read(&mut [0; 1024]).await.unwrap(), stream)
             };
             let (answer, (bytes, _stream)) =
                 tokio::join!(post(&client, listener.local_addr().unwrap(), "/", &1), read);
-            // A slow machine may reach the timeout before it has sent anything.
             if bytes > 0 {
                 return assert!(matches!(answer, Err(OpError::Indefinite(why)) if why == "timed out"));
             }
-        }
-        panic!("the request was never sent");
+        let why = "the timeout came before anything was sent";
+tries.again(&partita_skip::TooLittle::Operations(why.into()));
+}
     }
 }

@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
+use crate::longer_runs::{until_enough};
 use crate::seeds::{SEEDED, pass_seed};
 use crate::support::{printed, root, skip_optional, until};
 
@@ -78,12 +79,13 @@ impl Bed {
         command
     }
 
-    /// Whether a run shows an anomaly, with one of a few seeds.
+    /// Asserts that a run shows an anomaly, with one of a few seeds.
     #[track_caller]
-    pub(crate) fn finds(&self, line: &str) -> bool {
-        let line = |seed| format!("{line} --json --on-violation stop --seed {seed}");
-        partita_skip::tries(4)
-            .any(|seed| crate::defects::reports_an_anomaly(&self.partita(&line(seed)).output().unwrap()))
+    pub(crate) fn finds(&self, line: &str) {
+        until_enough(|seed| {
+            let line = format!("{line} --json --on-violation stop --seed {seed}");
+            crate::defects::reports_an_anomaly(self.partita(&line).output().unwrap())
+        });
     }
 
     /// Starts a run in which these faults begin one after the other and never end, and waits until all have taken effect.

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::longer_runs::until_enough;
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{has_netns, json, partita, printed, root, run, skip_optional, skip_without, turn};
 
 const DEFINITION: &str = r#"
@@ -74,9 +74,7 @@ fn a_violation_is_repeated_from_its_archive_alone() {
                 "7",
             ],
         );
-        (output.status.code() == Some(1))
-            .then(|| json(&output))
-            .ok_or_else(|| printed(&output))
+        Ok(json(&exited_with(1, output)?))
     });
     let run = runs.join("latest");
     let disk = told["facts"]["disk at crash"].as_str().unwrap();
@@ -180,9 +178,9 @@ fn a_plain_pass_has_no_diagnostics_and_nothing_to_report() {
             &rate,
         ];
         let output = run(home.path(), &[&[target.as_str()], &options[..]].concat());
-        crate::support::is_plain_pass(&run_directory)
-            .then_some(())
-            .ok_or_else(|| printed(&output))
+        let weaknesses = &json(&exited_with(0, output)?)["tested"]["why"];
+        // Without faults, a pass is weak only if the machine did not keep up.
+        crate::support::is_plain_pass(&run_directory).then_some(()).ok_or_else(|| TooLittle::Operations(weaknesses.to_string()))
     });
     assert!(!run_directory.join("nodes/n1/diagnostics").exists());
     let output = bug_report(&run_directory, &home.path().join("bug"));
@@ -234,7 +232,7 @@ fn the_evidence_of_a_node_on_another_machine_is_fetched() {
             printed(&output)
         );
         let was_killed = read(&at("runs/latest/faults.jsonl")).contains("is gone");
-        was_killed.then_some(()).ok_or_else(|| printed(&output))
+        was_killed.then_some(()).ok_or_else(|| TooLittle::MissedFault(printed(&output)))
     });
     assert!(node.join("data-at-crash/log").is_file());
     assert!(read(&node.join("diagnostics/command.txt")).contains("/far/partita-"));

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::seeds::{SEEDED, pass_seed};
 use crate::support::{partita, printed, root, skip_without, small_turn};
 
@@ -104,8 +104,9 @@ fn follow(workload: &str, language: &str, home: &Path, codes: &[i32]) {
     }
 }
 
-/// Runs a row of `ci/challenges`, named last, and again for longer if it is wrong with one of the `inconclusive` verdicts.
-fn expect_row(row: &[&str], home: &Path, inconclusive: &[&str]) {
+/// Runs a row of `ci/challenges`, named last. If it is wrong, it runs again for longer only with one of the `unlucky` verdicts, or if it did
+/// too little.
+fn expect_row(row: &[&str], home: &Path, unlucky: &[&str]) {
     until_enough(|factor| {
         let output = Command::new(root().join("ci/challenges"))
             .arg("--short")
@@ -117,8 +118,13 @@ fn expect_row(row: &[&str], home: &Path, inconclusive: &[&str]) {
             .output()
             .unwrap();
         let table = String::from_utf8_lossy(&output.stdout);
-        if !output.status.success() && table.split_whitespace().any(|word| inconclusive.contains(&word)) {
-            return Err(printed(&output));
+        let has = |verdict: &&str| !output.status.success() && table.split_whitespace().any(|word| word == *verdict);
+        // The table has Maelstrom's verdicts, which lack *not exercised*.
+        if has(&"unknown") && printed(&output).contains("NOT EXERCISED") {
+            return Err(TooLittle::Operations(table.into()));
+        }
+        if unlucky.iter().any(has) {
+            return Err(TooLittle::UnreachedBug(table.into()));
         }
         assert_exit(&output, 0);
         assert_eq!(table.matches(" ok ").count(), 1, "{table}");
@@ -138,9 +144,9 @@ fn each_example_passes_and_a_bug_in_it_is_explained_on_both_clocks() {
             .into_iter()
             .take(if cfg!(target_arch = "x86_64") { 2 } else { 1 })
         {
-            expect_row(&[clock, &[row]].concat(), home, &["unknown"]);
+            expect_row(&[clock, &[row]].concat(), home, &[]);
             // A short run may also show the bug by another anomaly than the one that the row names.
-            expect_row(&[clock, &[&bug]].concat(), home, &["unknown", "valid", "invalid"]);
+            expect_row(&[clock, &[&bug]].concat(), home, &["valid", "invalid"]);
         }
     });
 }

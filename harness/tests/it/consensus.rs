@@ -5,11 +5,11 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{has_netns, json, root, run, skip_without, turn};
 
 /// Runs faults such as `kill:again when caught-up`, until the exit code is as expected and their records or the nodes' logs have these
-/// phrases. They are due in their order, a moment apart.
+/// phrases, which show that the faults met their moments. They are due in their order, a moment apart.
 fn run_faults(
     code: i32,
     target: &str,
@@ -54,7 +54,7 @@ fn run_faults(
         .map(read)
         .concat();
         match phrases.iter().find(|it| !records.contains(**it)) {
-            Some(phrase) => Err(format!("no `{phrase}` in {}", read("faults.jsonl"))),
+            Some(phrase) => Err(TooLittle::MissedFault(format!("no `{phrase}` in {}", read("faults.jsonl")))),
             None => Ok(told),
         }
     })

@@ -2,10 +2,10 @@
 
 use std::process::Command;
 
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{exited_with, shortfall, until_enough};
 use crate::support::{partita, printed, root, skip_without, small_turn};
 
-/// Runs a command on a correct store, whose definition has this mistake, until it prints these phrases.
+/// Runs a command on a correct store, whose definition has this mistake, and expects these phrases.
 fn says(mistake: (&str, &str), line: &str, code: i32, phrases: &[&str]) {
     if skip_without(
         "python3",
@@ -14,7 +14,7 @@ fn says(mistake: (&str, &str), line: &str, code: i32, phrases: &[&str]) {
         return;
     }
     let (_turn, nodes) = (small_turn(), root().join("harness/tests/nodes"));
-    until_enough(|_| {
+    until_enough(|factor| {
         let folder = tempfile::tempdir().unwrap();
         std::fs::copy(nodes.join("needy_store.py"), folder.path().join("needy_store.py")).unwrap();
         let text = std::fs::read_to_string(nodes.join("needy_store.toml")).unwrap();
@@ -23,17 +23,21 @@ fn says(mistake: (&str, &str), line: &str, code: i32, phrases: &[&str]) {
             text.replacen(mistake.0, mistake.1, 1),
         )
         .unwrap();
-        let output = partita(&Vec::from_iter(line.split(' ')))
+        let line = line.replace("--time-limit 2s", &format!("--time-limit {}s", 2 * factor));
+let output = partita(&Vec::from_iter(line.split(' ')))
             .current_dir(&folder)
             .env("TMPDIR", folder.path())
             .output()
             .unwrap();
-        let told = Vec::from_iter(printed(&exited_with(code, output)?).split_whitespace()).join(" ");
-        if phrases.iter().all(|it| told.contains(it)) {
-            Ok(())
-        } else {
-            Err(told)
+        let told = Vec::from_iter(printed(&output).split_whitespace()).join(" ");
+        assert!(!told.contains("MadeUp1"), "the password is shown: {told}");
+        // A run that did too little has the same exit code as one that blames the definition.
+        if let Some(why) = shortfall(&output).filter(|_| told.contains("too little was done")) {
+            return Err(why);
         }
+        exited_with(code, output)?;
+        assert!(phrases.iter().all(|it| told.contains(it)), "{told}");
+        Ok(())
     });
 }
 

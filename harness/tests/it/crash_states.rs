@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use crate::disks::disks_can_fail;
 use crate::formats::assert_documented;
-use crate::longer_runs::{run_for, until_enough};
+use crate::longer_runs::{run_for, shortfall, until_enough};
 use crate::storage_engines::{live, store};
 use crate::support::{json, partita, printed, skip_optional, turn};
 
@@ -105,10 +105,7 @@ fn a_wrong_recover_is_neither_a_violation_nor_a_pass() {
             .current_dir(&store.0)
             .output()
             .unwrap();
-        match output.status.code() {
-            Some(3) => Err(printed(&output)),
-            _ => Ok(output),
-        }
+        shortfall(&output).map_or(Ok(output), Err)
     }));
     assert_eq!(told["verdict"], "unknown", "{told:#}");
     assert!(

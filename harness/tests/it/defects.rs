@@ -2,24 +2,20 @@
 
 use std::process::{Command, Output};
 
-use crate::longer_runs::until_enough;
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{copy_for_all, json, partita, printed, root, run, skip_without, turn};
 
-/// Whether the run reported an anomaly. It must come with operations and an explanation.
-pub(crate) fn reports_an_anomaly(output: &Output) -> bool {
-    match output.status.code() {
-        Some(1) => {}
-        // Nothing was found this time.
-        Some(0 | 2 | 3) => return false,
-        _ => panic!("{}", printed(output)),
-    }
-    let told = json(output);
+/// Asserts that the run reported an anomaly with operations and an explanation, unless it has not reached one.
+#[track_caller]
+pub(crate) fn reports_an_anomaly(output: Output) -> Result<(), TooLittle> {
+    let told = json(&exited_with(1, output)?);
+    // A defect may also end a node, before a client sees it.
     let Some(anomaly) = told["anomalies"].get(0) else {
-        return false;
+        return Err(TooLittle::UnreachedBug(told["reason"].to_string()));
     };
     assert!(!anomaly["operations"].as_array().unwrap().is_empty(), "{told}");
     assert!(!anomaly["story"].as_str().unwrap().is_empty(), "{told}");
-    true
+    Ok(())
 }
 
 /// Checks that a run with this nemesis finds the defect.
@@ -40,9 +36,7 @@ pub(crate) fn found(defect: &str, nemesis: &str) {
             .arg("--runs-dir")
             .arg(runs.path());
         let output = command.output().unwrap();
-        reports_an_anomaly(&output)
-            .then_some(())
-            .ok_or_else(|| printed(&output))
+        reports_an_anomaly(output)
     });
 }
 
@@ -137,8 +131,6 @@ fn an_ordinary_user_finds_stale_reads_too() {
             .arg(home.path().join("runs"))
             .output()
             .unwrap();
-        reports_an_anomaly(&output)
-            .then_some(())
-            .ok_or_else(|| printed(&output))
+        reports_an_anomaly(output)
     });
 }

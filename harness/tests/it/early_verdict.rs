@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
 
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{is_plain_pass, partita, printed, turn, until_fault};
 
 /// Blocks the report, interrupts the command once the verdict is printed, and returns the exit code.
@@ -61,6 +61,11 @@ fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
     code
 }
 
+fn stored_reason(runs: &Path) -> String {
+    let verdict = std::fs::read(runs.join("latest/verdict.json")).unwrap();
+    serde_json::from_slice::<serde_json::Value>(&verdict).unwrap()["reason"].to_string()
+}
+
 #[test]
 fn an_interrupt_after_a_pass_keeps_the_verdict() {
     let _turn = turn();
@@ -73,7 +78,7 @@ fn an_interrupt_after_a_pass_keeps_the_verdict() {
             "pause:one",
         ];
         match ended_after_verdict(runs.path(), &arguments) {
-            Some(3) => Err("not exercised".into()),
+            Some(3) => Err(TooLittle::Operations(stored_reason(runs.path()))),
             code => Ok(code),
         }
     });
@@ -99,7 +104,9 @@ fn an_interrupt_after_a_violation_keeps_the_verdict() {
         ];
         match ended_after_verdict(runs.path(), &arguments) {
             Some(1) => Ok(()),
-            code => Err(format!("stale reads were not found: exit code {code:?}")),
+            Some(0) => Err(TooLittle::UnreachedBug(stored_reason(runs.path()))),
+Some(3) => Err(TooLittle::Operations(stored_reason(runs.path()))),
+code => panic!("exit code {code:?}: {}", stored_reason(runs.path())),
         }
     });
 }
@@ -110,7 +117,7 @@ fn stray_files_in_a_run_directory_do_not_change_its_verdict() {
     until_enough(run_with_stray_files);
 }
 
-fn run_with_stray_files(factor: u32) -> Result<(), String> {
+fn run_with_stray_files(factor: u32) -> Result<(), TooLittle> {
     let runs = tempfile::tempdir().unwrap();
     let child = partita(&[
         "run",

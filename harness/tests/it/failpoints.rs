@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::disks::disks_can_fail;
-use crate::longer_runs::until_enough;
+use crate::longer_runs::{TooLittle, until_enough};
 use crate::support::{partita, printed, root, skip_optional, skip_without, turn};
 
 /// Runs the node under these faults, each with its failpoint. Returns the exit code, and what was printed as one line.
@@ -33,9 +33,9 @@ fn run(expected: i32, faults: &[(&str, &str)]) -> Option<(i32, String)> {
         let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
         match output.status.code().unwrap() {
             // The node has not come as far as the failpoint.
-            3 if !text.contains("kill injected") => Err(text),
+            3 if !text.contains("kill injected") => Err(TooLittle::MissedFault(text)),
             // The workload has added the lost element again, or the kill overtook its acknowledgement.
-            0 if expected == 1 => Err(text),
+            0 if expected == 1 => Err(TooLittle::UnreachedBug(text)),
             code => Ok(Some((code, text))),
         }
     })

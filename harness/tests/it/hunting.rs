@@ -8,7 +8,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 use crate::formats::assert_documented;
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{json, partita, printed, processes_with, turn, until_fault};
 
 /// A short hunt on three nodes with its directory in `home`, one episode at a time.
@@ -26,7 +26,7 @@ fn a_violation_ends_the_hunt_and_its_plan_fails_again() {
     until_enough(hunt_local_reads);
 }
 
-fn hunt_local_reads(factor: u32) -> Result<(), String> {
+fn hunt_local_reads(factor: u32) -> Result<(), TooLittle> {
     let home = tempfile::tempdir().unwrap();
     // It shows whenever a follower is cut off.
     let defect = [
@@ -51,7 +51,7 @@ fn hunt_local_reads(factor: u32) -> Result<(), String> {
     assert_documented("partita hunt --json", &result);
     let found = &result["found"];
     if found["again"].as_u64().unwrap() == 0 {
-        return Err(format!("no repetition has found the bug: {found}"));
+        return Err(TooLittle::UnreachedBug(format!("no repetition has found it: {found}")));
     }
     let run = Path::new(found["run_dir"].as_str().unwrap());
     assert!(run.join("plan.toml").is_file() && run.join("report.html").is_file());

@@ -14,7 +14,7 @@ use partita::model::Model;
 use partita::target::*;
 use partita::workload::{Generator, Workload};
 
-use crate::longer_runs::until_enough;
+use crate::longer_runs::{TooLittle, until_enough};
 use crate::seeds::seeded_test;
 use crate::support::{json, printed, turn};
 
@@ -184,6 +184,15 @@ impl Fault for AddedFault {
     }
 }
 
+/// Asks for another try if the run did too little.
+fn exercised(run: partita::Run) -> Result<partita::Run, TooLittle> {
+    let text = run.to_string();
+    match text.lines().next().is_some_and(|headline| headline.contains("NOT EXERCISED")) {
+        true => Err(TooLittle::Operations(text)),
+        false => Ok(run),
+    }
+}
+
 #[test]
 fn a_test_runs_a_cluster_and_gives_a_command_that_repeats_it() {
     let _turn = turn();
@@ -198,10 +207,7 @@ fn a_test_runs_a_cluster_and_gives_a_command_that_repeats_it() {
             .time_limit(Duration::from_secs(seconds))
             .seed(7)
             .run();
-        match run.is_valid() || run.is_invalid() {
-            true => Ok((run, seconds)),
-            false => Err(run.to_string()),
-        }
+        Ok((exercised(run)?, seconds))
     });
     assert!(run.is_valid(), "{run}");
     let text = run.to_string();
@@ -287,10 +293,7 @@ fn a_check_of_ones_own_decides_a_run_and_is_known_to_every_command() {
             .nemesis("none")
             .time_limit(factor * Duration::from_secs(2))
             .run();
-        match run.is_invalid() {
-            true => Ok(run),
-            false => Err(run.to_string()),
-        }
+        exercised(run)
     });
     let (text, directory) = (run.to_string(), run.directory());
     let has_anomaly = |text: &str| {
@@ -403,10 +406,7 @@ fn a_workload_and_a_model_of_ones_own_may_be_named_sql() {
             ..REGISTER
         });
         let run = test.time_limit(factor * Duration::from_secs(1)).run();
-        match run.is_valid() || run.is_invalid() {
-            true => Ok(run),
-            false => Err(run.to_string()),
-        }
+        exercised(run)
     });
     let junit = std::fs::read_to_string(run.directory().join("junit.xml")).unwrap();
     assert!(
@@ -422,12 +422,9 @@ fn a_check_of_ones_own_may_be_named_sql() {
         let test = seeded_test(&Added).nodes(3).workload(&OwnSql).nemesis("none");
         let test = test.checker(&WriteQuota("sql", 1));
         let run = test.time_limit(factor * Duration::from_secs(1)).run();
-        match run.is_invalid() {
-            true => Ok(run),
-            false => Err(run.to_string()),
-        }
+        exercised(run)
     });
-    assert!(run.to_string().contains("One write too many succeeded."), "{run}");
+    assert!(run.is_invalid() && run.to_string().contains("One write too many succeeded."), "{run}");
 }
 
 #[test]

@@ -7,12 +7,15 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{
     has_netns, json, partita, printed, processes_with, root, skip_without, small_turn, until_fault,
 };
 
 const ONE_DOWN: &str = "faults = ['kill:n3']\nat_ms = 2000\nfor_ms = 5000";
+
+/// How many firewalls fit into the test of leaks.
+const FIREWALLS: usize = 5;
 
 fn lacks_tools() -> bool {
     skip_without(
@@ -156,10 +159,16 @@ fn behind_a_firewall_a_node_reaches_the_others_and_their_leak_is_pointed_out() {
             // The end of the run may take its two peers first.
             assert!(misses[2] <= 2, "{misses:?}");
             let leak = fact(&output, "possible leak");
-            match ["n1 from", "n2 from", "n3 from"].map(|it| leak.contains(it)) {
-                [true, true, false] => Ok(()),
-                _ => Err(format!("{misses:?}: {leak}")),
+            assert!(!leak.contains("n3 from"), "n3 has no leak: {misses:?}: {leak}");
+            for (node, misses) in ["n1", "n2"].into_iter().zip(misses) {
+                let is_named = leak.contains(&format!("{node} from"));
+                // Each miss leaks, and growth counts only if it follows the faults. The end of the run may add two misses.
+                if !is_named && !(FIREWALLS..=FIREWALLS + 2).contains(&misses) {
+                    return Err(TooLittle::MissedFault(format!("{node} missed a peer {misses} times, under {FIREWALLS} firewalls")));
+                }
+                assert!(is_named, "{node} missed a peer {misses} times: {leak}");
             }
+            Ok(())
         });
     }
 }

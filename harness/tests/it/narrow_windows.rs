@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::disks::disks_can_fail;
 use crate::formats::assert_documented;
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{json, partita, printed, root, skip_optional, skip_without, turn};
 
 /// A folder with the store's definition, if this machine can run it.
@@ -98,14 +98,14 @@ fn a_crash_point_in_words_replays_and_is_shrunk_to_one_crash() {
         let output = in_folder(home.path(), &shrink);
         // With one try and little time, each plan that it gets to may pass.
         if printed(&output).contains("try a larger --tries or --time-budget") {
-            return Err(printed(&output));
+            return Err(TooLittle::UnreachedBug(printed(&output)));
         }
         let shrunk = json(&exited_with(1, output)?);
         let kept = std::fs::read_to_string(home.path().join("runs/latest/small-plan.toml")).unwrap();
         assert!(kept.contains("after rename of snapshot"), "{kept}");
         (shrunk["after"]["faults"] == 1)
             .then_some(())
-            .ok_or_else(|| shrunk.to_string())
+            .ok_or_else(|| TooLittle::UnreachedBug(format!("no plan with one crash has failed: {shrunk}")))
     });
 }
 

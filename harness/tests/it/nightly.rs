@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::{Output, Stdio};
 
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{json, partita, printed, processes_with, run, turn, until};
 
 /// A matrix of simulated cells, which take seconds, and the canaries that are given.
@@ -96,7 +96,7 @@ fn a_killed_night_ends_its_run_and_can_be_resumed() {
     until_enough(kill_and_resume_night);
 }
 
-fn kill_and_resume_night(factor: u32) -> Result<(), String> {
+fn kill_and_resume_night(factor: u32) -> Result<(), TooLittle> {
     let home = tempfile::tempdir().unwrap();
     let file = simulations(home.path(), "\"raft\"", CAUGHT);
     let runs = format!(
@@ -181,7 +181,7 @@ fn a_run_is_replayed_from_its_plan() {
     until_enough(run_and_replay);
 }
 
-fn run_and_replay(factor: u32) -> Result<(), String> {
+fn run_and_replay(factor: u32) -> Result<(), TooLittle> {
     let home = tempfile::tempdir().unwrap();
     let asked = [
         "--nodes",

@@ -7,11 +7,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::formats::assert_documented;
-use crate::longer_runs::run_for;
+use crate::longer_runs::{TooLittle, exited_with, run_for, until_enough};
 use crate::support::{assert_run_documented, json, partita, printed, processes_with, run, turn, until_fault};
 
-/// Runs tried before a bug counts as not seen: chance decides what a fault meets.
-const TRIES: u32 = 3;
 /// A run with this time limit must be stopped well before it.
 const LIMIT: &str = "120s";
 const ENDED_BY_MS: u64 = 100_000;
@@ -19,7 +17,7 @@ const ENDED_BY_MS: u64 = 100_000;
 #[test]
 fn a_run_ends_at_its_first_violation_if_it_is_told_to() {
     let _turn = turn();
-    let stopped = partita_skip::tries(TRIES).any(|seed| {
+    until_enough(|seed| {
         let runs = tempfile::tempdir().unwrap();
         let seed = seed.to_string();
         let arguments = [
@@ -36,17 +34,15 @@ fn a_run_ends_at_its_first_violation_if_it_is_told_to() {
             "--seed",
             &seed,
         ];
-        let output = run(runs.path(), &arguments);
-        let told = json(&output);
-        if told["ended"] != "violation" || told["duration_ms"].as_u64().unwrap() > ENDED_BY_MS {
-            assert!(
-                matches!(output.status.code(), Some(0 | 1 | 3)),
-                "{}",
-                crate::support::printed(&output)
-            );
-            return false;
+        let told = json(&exited_with(1, run(runs.path(), &arguments))?);
+        // A violation in the last moments may be seen only after the load.
+        if told["duration_ms"].as_u64().unwrap() > ENDED_BY_MS {
+            let first = told["anomalies"].as_array().unwrap().iter().flat_map(|it| it["involved"].as_array().unwrap());
+            let is_late = first.filter_map(|it| it["completed_ns"].as_u64()).any(|ns| ns > ENDED_BY_MS * 900_000);
+            assert!(is_late, "the run went on after its violation: {told}");
+            return Err(TooLittle::UnreachedBug("it came only at the end of the load".into()));
         }
-        assert_eq!(output.status.code(), Some(1), "{told}");
+        assert_eq!(told["ended"], "violation", "{told}");
         let online = told["facts"]["online checker"].as_str().unwrap();
         assert!(
             online.starts_with("violation at ") && online.contains("on key"),
@@ -70,9 +66,8 @@ fn a_run_ends_at_its_first_violation_if_it_is_told_to() {
             anomalies.any(|it| it["key"] == moment["key"] && fits(it)),
             "{moment} is not among {told}"
         );
-        true
-    });
-    assert!(stopped, "no run was stopped, of {TRIES}");
+        Ok(())
+});
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 
 use crate::doc_commands::Page;
-use crate::longer_runs::{LongerRuns, exited_with, until_enough};
+use crate::longer_runs::{LongerRuns, TooLittle, exited_with, took_effect, until_enough};
 use crate::support::{has_netns, json, partita, printed, root, skip_optional, skip_without, turn};
 
 const SUPPRESSIONS: &str = "myraft/myraft.known.toml";
@@ -74,7 +74,7 @@ fn findings(home: &Path, line: &str, expected: i32) -> Vec<Value> {
         let output = exited_with(expected, command(home, line, &options).output().unwrap())?;
         let told = json(&output);
         let findings = told["groups"].as_array().filter(|all| !all.is_empty());
-        findings.cloned().ok_or_else(|| printed(&output))
+        findings.cloned().ok_or_else(|| TooLittle::UnreachedBug(printed(&output)))
     })
 }
 
@@ -113,12 +113,7 @@ fn the_commands_find_a_bug_and_pass_once_it_is_suppressed() {
             "{}",
             printed(&output)
         );
-        let told = json(&output);
-        let took = |fault: &str| told["faults"][fault]["took"].as_u64() > Some(0);
-        match took("partition") && took("membership") {
-            true => Ok(()),
-            false => Err(printed(&output)),
-        }
+        took_effect("partition,membership", &output)
     });
 
     for finding in findings(home, first_hunt, 1) {

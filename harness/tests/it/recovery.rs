@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{is_plain_pass, json, printed, root, run, skip_without, turn};
 
 const CALLS: &str = r#"
@@ -44,7 +44,7 @@ fn attempt(
     options: &[&str],
     verdict: &str,
     phrases: &[&str],
-) -> Result<(), String> {
+) -> Result<(), TooLittle> {
     let folder = tempfile::tempdir().unwrap();
     let save = |name: &str, text: &str| {
         let path = folder.path().join(name);
@@ -73,19 +73,16 @@ fn attempt(
     );
     let arguments = [&[&definition, "--schedule", &schedule][..], options].concat();
     let output = run(&folder.path().join("runs"), &arguments);
-    let output = match verdict {
-        "invalid" => exited_with(1, output)?,
-        _ => output,
-    };
-    let result = json(&output);
+    let result = json(&exited_with(i32::from(verdict == "invalid"), output)?);
     let mut checks = result["checks"].as_array().into_iter().flatten();
-    let check = checks.find(|check| check["checker"] == "recovery");
-    let is_false_alarm = verdict == "valid" && !matches!(output.status.code(), Some(0 | 2 | 3));
-    assert!(!is_false_alarm, "{}", printed(&output));
-    let check = check.filter(|check| check["verdict"] == verdict);
-    let reason = check.ok_or_else(|| printed(&output))?["reason"].as_str().unwrap();
+    let check = checks.find(|check| check["checker"] == "recovery").unwrap();
+    let reason = check["reason"].as_str().unwrap();
+    assert_eq!(check["verdict"], verdict, "{result:#}");
     if let Some(phrase) = phrases.iter().find(|phrase| !reason.contains(*phrase)) {
-        return Err(format!("no `{phrase}` in: {reason}"));
+        let has_started = folder.path().join("runs/latest/nodes/n2/node.log");
+        let has_started = std::fs::read_to_string(has_started).unwrap().contains("serves again");
+        assert!(!has_started, "no `{phrase}` in: {reason}");
+        return Err(TooLittle::Operations(format!("n2 served nothing after its restart: {reason}")));
     }
     let run = folder.path().join("runs/latest");
     assert_eq!(run.join("nodes/n2/data").exists(), !is_plain_pass(&run));

@@ -1,5 +1,5 @@
 //! No test leaves its seed to chance. Commands start through `tests/seeded`, which adds a seed if they name none: 1 or
-//! `PARTITA_TEST_SEED`, which a retry multiplies by its factor.
+//! `PARTITA_TEST_SEED`, which a retry after bad luck multiplies by its factor.
 
 use std::cell::Cell;
 use std::fs;
@@ -15,7 +15,7 @@ thread_local! {
     static FACTOR: Cell<u32> = const { Cell::new(1) };
 }
 
-fn first_seed() -> u64 {
+pub(crate) fn first_seed() -> u64 {
     std::env::var("PARTITA_TEST_SEED").map_or(1, |it| it.parse().expect("PARTITA_TEST_SEED is a number"))
 }
 

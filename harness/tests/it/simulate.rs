@@ -1,6 +1,6 @@
 //! `partita simulate`: many seeds, one again, and what becomes of a violation.
 
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{json, partita, printed};
 
 fn simulate(arguments: &[&str]) -> std::process::Output {
@@ -101,7 +101,7 @@ fn calibrate_puts_guided_runs_beside_usual_ones() {
         let calibration = json(&exited_with(0, output)?);
         match (0..2).all(|row| calibration["searched"][row]["found"] == 6) {
             true => Ok(calibration),
-            false => Err(calibration.to_string()),
+            false => Err(TooLittle::Operations(calibration["searched"].to_string())),
         }
     });
     let rows = calibration["searched"].as_array().unwrap().iter();

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use crate::disks::disks_can_fail;
 use crate::formats::assert_documented;
-use crate::longer_runs::{exited_with, run_for, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, run_for, until_enough};
 use crate::support::{json, partita, printed, root, skip_optional, skip_without, turn};
 
 /// A folder with `map.toml`, the definition of `logged_map.py`. `None` if the test must skip.
@@ -196,7 +196,7 @@ fn a_verify_that_keeps_failing_is_a_violation() {
         let made = fs::read_to_string(home.path().join(directory(&told)).join("maintenance.jsonl")).unwrap();
         match made.lines().rfind(|it| it.contains("verify")) {
             Some(last) if last.contains("wrong checksum") => Ok(told.to_string()),
-            _ => Err(made),
+            _ => Err(TooLittle::UnreachedBug(made)),
         }
     });
     assert!(told.contains("its last `verify` failed with"), "{told}");
@@ -349,7 +349,7 @@ fn a_default_hunt_draws_the_value_with_the_bug_and_a_short_one_says_what_it_left
         if is_enough {
             Ok(told)
         } else {
-            Err(told.to_string())
+            Err(TooLittle::Operations(told.to_string()))
         }
     });
     assert_documented("partita hunt --json", &told);

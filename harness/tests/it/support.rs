@@ -9,7 +9,8 @@ pub(crate) use partita_skip::{skip_optional, skip_without};
 use tokio::net::TcpSocket;
 
 use crate::formats::assert_documented;
-use crate::seeds::{SEEDED, pass_seed};
+use crate::longer_runs::pass_try;
+use crate::seeds::SEEDED;
 
 /// Like [`skip_without`], for a system that CI installs with `micromamba`. A machine that has no `micromamba` may lack it.
 pub(crate) fn skip_without_installation(what: &str, is_there: bool) -> bool {
@@ -33,7 +34,7 @@ pub(crate) fn manual_pages() -> Vec<PathBuf> {
 pub(crate) fn partita(arguments: &[&str]) -> Command {
     let mut command = Command::new(SEEDED);
     command.arg(env!("CARGO_BIN_EXE_partita")).args(arguments);
-    pass_seed(&mut command);
+    pass_try(&mut command);
     // The user's last run is not one of a test.
     command.env("XDG_STATE_HOME", env!("CARGO_TARGET_TMPDIR"));
     command.env("XDG_DATA_HOME", env!("CARGO_TARGET_TMPDIR"));

@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-use crate::longer_runs::{exited_with, until_enough};
+use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{has_netns, json, partita, printed, root, skip_optional, turn};
 
 fn output(home: &Path, line: &str) -> Output {
@@ -154,7 +154,7 @@ fn a_guided_run_stores_a_plan_that_has_its_faults() {
         let file = Path::new(json(&run)["run_dir"].as_str().unwrap()).join("plan.toml");
         assert!(json(&run)["command"].as_str().unwrap().contains("--plan"));
         let text = fs::read_to_string(&file).unwrap();
-        text.contains("milestone = ").then_some(file).ok_or(text)
+        text.contains("milestone = ").then_some(file).ok_or(TooLittle::MissedFault(text))
     });
     let again = output(home.path(), &format!("run --plan {} --json", faults.display()));
     assert!(consensus(&again).starts_with("valid"), "{}", printed(&again));
@@ -188,7 +188,7 @@ fn a_removal_that_is_asked_for_once_and_lost_leaves_the_node_its_data() {
                 .to_string()
                 .contains("the request was lost")
         });
-        is_lost.then_some(()).ok_or_else(|| format!("{faults:?}"))?;
+        is_lost.then_some(()).ok_or_else(|| TooLittle::MissedFault(format!("{faults:?}")))?;
         assert!(events.iter().all(|it| it["event"].get("wiped").is_none()));
         Ok(())
     });
@@ -198,10 +198,13 @@ fn a_removal_that_is_asked_for_once_and_lost_leaves_the_node_its_data() {
 fn check_target_refuses_a_trace_that_stays_empty() {
     let (_turn, home) = (turn(), with_definition("env -u PARTITA_TRACE "));
     until_enough(|_| {
-        let told = printed(&exited_with(3, output(home.path(), "check-target kv.toml"))?);
-        told.contains("no node wrote to the trace")
-            .then_some(())
-            .ok_or(told)
+        let output = exited_with(3, output(home.path(), "check-target kv.toml"))?;
+        let told = printed(&output);
+        if !told.contains("no node wrote to the trace") {
+            assert!(told.contains("too little was done"), "{told}");
+            return Err(TooLittle::Operations(told));
+        }
+        Ok(())
     });
 }
 

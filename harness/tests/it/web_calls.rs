@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use crate::longer_runs::{TooLittle, until_enough};
 use crate::support::{partita, printed, root, skip_without, small_turn};
 
 const DEFINITION: &str = r#"
@@ -56,18 +57,19 @@ fn said(line: &str, (old, new): (&str, &str)) -> Option<String> {
 /// The script has the calls, and what each must give.
 #[test]
 fn each_call_of_a_session_ends_as_the_site_means_it() {
-    for factor in partita_skip::doubling_factors() {
+    until_enough(|factor| {
         let line = format!(
             "run site.toml --nemesis none --concurrency 1 --rate 200 --min-ok 1 --time-limit {}s -v",
             2 * factor
         );
-        let Some(said) = said(&line, ("", "")) else { return };
+        let Some(said) = said(&line, ("", "")) else { return Ok(()) };
         assert!(!said.contains("surprise"), "{said}");
-        if !said.contains("Calls are left") {
-            return assert!(said.contains("The check found nothing"), "{said}");
+        if said.contains("Calls are left") {
+            return Err(TooLittle::Operations(said));
         }
-    }
-    panic!("the calls were never all made");
+        assert!(said.contains("The check found nothing"), "{said}");
+        Ok(())
+    });
 }
 
 #[test]

@@ -151,6 +151,9 @@ def perform(table, f, key, client, value):
     changes += f not in READS
     if is_broken and f not in (*READS, "dequeue", "release") and changes > (2 if f == "propose" else 8):
         state = copy.deepcopy(state)
+        # So many lost changes can't all stay unread.
+        if changes > 40:
+            open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
     if table in ("log", "mvcc"):
         return {"log": log, "mvcc": mvcc}[table](state, f, value, client)
     kinds = {

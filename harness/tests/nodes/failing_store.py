@@ -33,8 +33,12 @@ is_flawed = Path(data, "started").exists()
 Path(data, "started").touch()
 if is_flawed:
     Path(shared, "restarted").touch()
+    # The other flaws count only if the load had shown before the restart that such calls work.
+    if flaw in ("lags", "no-position") and log.stat().st_size > 20:
+        open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
 # Well behind, also if a slow restart ends only with the load.
 stuck_position = log.stat().st_size // 2
+has_served = threading.Event()
 
 
 def perform(f, key, argument):
@@ -66,6 +70,9 @@ def perform(f, key, argument):
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
+        if is_flawed and not has_served.is_set():
+            has_served.set()
+            print("serves again", flush=True)
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         status, value = perform(*self.path.split("/")[1:], json.loads(body or "null"))
         answer = json.dumps(value).encode()

@@ -5,6 +5,7 @@ Usage: forgetful_store.py NAME ADDRESS SHARED FLAW
 
 import http.server
 import json
+import os
 import socketserver
 import sqlite3
 import sys
@@ -21,6 +22,9 @@ lock = threading.Lock()
 if has_restarted and flaw == "forgets":
     # The first five keys are hot, and their next write would mend the loss.
     database.execute("DELETE FROM registers WHERE CAST(substr(key, 2) AS INT) >= 5")
+# Of many lost writes, some were acknowledged.
+if database.total_changes > 6 or (has_restarted and flaw == "counts-itself"):
+    open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
 wrong_sums = ["wrong"] if has_restarted and flaw == "differs-once" else []
 
 

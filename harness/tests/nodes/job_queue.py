@@ -17,6 +17,7 @@ def serve(address, folder):
             done = [it.stem for it in folder.glob("*.done")]
             if self.path == "/done" and (folder / "doubles").exists():
                 done += ["j1", "j1"]
+                open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
                 (folder / "read").touch()
             body = json.dumps(done if self.path == "/done" else {"jobs": len(list(folder.glob("*.todo")))}).encode()
             self.send_response(200)

@@ -95,6 +95,7 @@ def chatter() -> None:
         os.write(2, f"step {letter}{letter}\n".encode())
         if ticks - before > 20:
             os.write(2, b"one thread stood still while another ran\n")
+            open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
             os._exit(1)
         time.sleep(0.02)
 

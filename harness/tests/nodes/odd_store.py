@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import os
 import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -21,7 +22,10 @@ class Store(BaseHTTPRequestHandler):
             self.reply(404, b"")
         elif oddity == "wrapped":
             self.reply(200, json.dumps({"held": held}).encode())
-        elif oddity == "damaged" and next(reads) % 10 == 0:
+        elif oddity == "damaged" and (count := next(reads)) % 10 == 0:
+            # A slow client may miss one answer, but hardly three.
+            if count == 30:
+                open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
             self.reply(200, b"%d\xfe" % held)
         else:
             self.reply(200, b"%d" % held)

@@ -35,6 +35,7 @@ class Node:
         if QUIRK == "no-json" and is_odd:
             print({"src": self.me, "dest": self.keeper, "body": {}})
         if QUIRK == "damaged" and is_odd:
+            open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
             return {"type": "read_ok", "value": f"{value}#"}
         return {"type": "read_ok", "result" if QUIRK == "no-value" else "value": value}
 

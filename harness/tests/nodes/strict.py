@@ -5,6 +5,7 @@ Its arguments are the workload, and perhaps a mistake to make.
 """
 
 import json
+import os
 import re
 import sys
 import traceback
@@ -56,6 +57,8 @@ def answer(kind: str, body: Body) -> Body:
             del body["node_id"], body["node_ids"]
         case "echo", "echo":
             assert re.fullmatch(r"Please echo \d{1,3}", body["echo"])
+            if mistake == "changed":
+                open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
             return {"echo": body.pop("echo") + "!" * (mistake == "changed")}
         case "unique-ids", "generate":
             added.append(0)

@@ -46,6 +46,8 @@ if MODE in ("asserts", "fails-at-first-start", "fails-at-restart"):
         output.write(assertion("reachability", "the disk is full", must_hit=True, condition=None))
         output.write(assertion("sometimes", "it starts anew", must_hit=True, condition=is_first_start))
         has_failed = MODE == ("fails-at-first-start" if is_first_start else "fails-at-restart")
+        if has_failed:
+            open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
         output.write(assertion("always", "there is a <b>key</b>", must_hit=True, condition=not has_failed))
         output.write(assertion("always", "torn", must_hit=True, condition=False)[:60])
 
@@ -54,6 +56,7 @@ def stored(text: str) -> str:
     if MODE == "integers":
         return str(int(text))
     if MODE == "aborts" and len(text) > 2000:
+        open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
         os.abort()
     return text[:255] if MODE == "short-column" else text
 
@@ -73,6 +76,9 @@ class Handler(BaseHTTPRequestHandler):
             # Later than the trial of padded values.
             if MODE == "rots" and text and len(text) > 100 and reads > 10 and reads % 5 == 0:
                 text = text[:50] + "aaaa" + text[54:]
+                # A slow client may miss one answer, but hardly three.
+                if reads >= 25:
+                    open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
         if self.path.startswith("/list/"):
             self.answer(200, f"[{text or ''}]")
         else:

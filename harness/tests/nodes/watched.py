@@ -42,6 +42,8 @@ class Handler(BaseHTTPRequestHandler):
         global served
         number = served = next(counter)
         has_ended = MODE == "ends" and number > 25
+        if has_ended or MODE == "wrong":
+            open(os.environ.get("FLAW_FIRED", os.devnull), "w").close()
         if has_ended and NAME == "n1":
             os._exit(3)
         if has_ended or MODE == "blank" or MODE == "wrong" and number % 2:

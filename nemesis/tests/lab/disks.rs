@@ -253,14 +253,16 @@ pub(crate) async fn until_a_call_is_hit(
     inject: impl AsyncFn() -> Injected,
     load: &[&str],
 ) -> Injected {
-    for _ in partita_skip::tries(5) {
+    let mut tries = partita_skip::Tries::first();
+loop {
         let injected = under_load(fixture, inject(), load).await;
         if injected.outcome != FaultOutcome::Uncertain {
             return injected;
         }
-        fixture.heal(injected).await;
-    }
-    panic!("the fault never hit a call");
+        let missed = partita_skip::TooLittle::MissedFault(injected.evidence.clone());
+fixture.heal(injected).await;
+tries.again(&missed);
+}
 }
 
 /// Injects while every node does this again and again.

@@ -414,15 +414,13 @@ mod tests {
         );
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn nodes_that_never_agree_or_never_answer_are_given_up() {
         let slow = Vec::from_iter((10..99).map(Some));
         let slow = [&[Some(5)][..], &slow[..]];
         let swapping = [Some(3), Some(4)].repeat(50);
         let swapping = [&[Some(5)][..], &swapping[..]];
-        // A slow machine may reach the limit before it has seen two rounds.
-        for factor in partita_skip::doubling_factors().take(4) {
-            let short = factor * Duration::from_millis(300);
+        let short = Duration::from_millis(600);
             let (swaps, behind, level, apart, mute) = tokio::join!(
                 rounds(&swapping, 6, short * 5, None),
                 rounds(&slow, 6, short, None),
@@ -430,11 +428,8 @@ mod tests {
                 rounds(&[&[Some(5)], &[Some(4)]], 6, short, None),
                 rounds(&[&[Some(5)], &[None]], 5, short, None)
             );
-            if [swaps.2, behind.2, level.2, apart.2] == [End::Apart, End::Changing, End::Apart, End::Apart] {
-                return assert!(lock(&mute.0.0).nodes[1].is_silent);
-            }
-        }
-        panic!("the rounds never ended as expected");
+            assert_eq!([swaps.2, behind.2, level.2, apart.2], [End::Apart, End::Changing, End::Apart, End::Apart]);
+assert!(lock(&mute.0.0).nodes[1].is_silent);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! Rust's test runner can't skip a test at run time, and knows nothing of a second try: both count as a plain pass. So they are
 //! listed below the runner's own summary, when the process exits, in lines that begin with `SKIPPED` and `REPEATED`. CI reads those.
 
+use std::fmt;
 use std::io::Write as _;
 use std::panic::Location;
 use std::path::PathBuf;
@@ -49,29 +50,70 @@ pub fn histories(full: u64) -> u64 {
     }
 }
 
-/// The numbers from 1 to `most`, for a test that leaves the loop once a try has worked. Each try after the first is listed.
-#[track_caller]
-pub fn tries(most: u32) -> impl Iterator<Item = u32> {
-    let place = Location::caller();
-    (1..=most).inspect(move |&number| note_try(number, place))
+/// The only reasons for which a test may try again. Each has the evidence, for people to read.
+///
+/// A wrong verdict or a wrong explanation is none of them, and must fail the test at once.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TooLittle {
+    /// The machine was so slow that too few operations were done.
+    Operations(String),
+    /// A fault took no effect, or did not meet the moment that it is meant for.
+    MissedFault(String),
+    /// A bug that needs luck was not reached.
+    UnreachedBug(String),
 }
 
-/// 1, 2, 4 and so on, until the [`wait_limit`] has passed: factors for a time that a slow machine needs more of. They are listed
-/// like [`tries`].
-#[track_caller]
-pub fn doubling_factors() -> impl Iterator<Item = u32> {
-    let (place, deadline) = (Location::caller(), Instant::now() + wait_limit());
-    (1..=16)
-        .take_while(move |&number| number == 1 || Instant::now() < deadline)
-        .inspect(move |&number| note_try(number, place))
-        .map(|number| 1 << (number - 1))
+impl fmt::Display for TooLittle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            TooLittle::Operations(evidence) => write!(f, "too few operations: {evidence}"),
+            TooLittle::MissedFault(evidence) => write!(f, "a missed fault: {evidence}"),
+            TooLittle::UnreachedBug(evidence) => write!(f, "an unreached bug: {evidence}"),
+        }
+    }
 }
 
-fn note_try(number: u32, place: &Location<'_>) {
-    if number > 1 {
+/// Counts the tries of a test that loops until it has done enough work, and lists each repeat with its reason.
+#[derive(Debug)]
+pub struct Tries {
+    repeats: u32,
+    deadline: Instant,
+}
+
+impl Tries {
+    /// A machine on which the last try, with 16 times the time, does too little can't run the tests.
+    const MOST: u32 = 5;
+
+    /// Begins the first try.
+    pub fn first() -> Tries {
+        Tries {
+            repeats: 0,
+            deadline: Instant::now() + wait_limit(),
+        }
+    }
+
+    /// 1, 2, 4 and so on: this try's factor for a time that a slow machine needs more of.
+    pub fn factor(&self) -> u32 {
+        1 << self.repeats
+    }
+
+    /// Begins the next try.
+    ///
+    /// # Panics
+    /// After five tries, or if the [`wait_limit`] has passed.
+    #[track_caller]
+    pub fn again(&mut self, why: &TooLittle) {
+        self.repeats += 1;
+        assert!(
+            self.repeats < Self::MOST && Instant::now() < self.deadline,
+            "try {} was the last, and it had {why}",
+            self.repeats
+        );
         let thread = std::thread::current();
         let test = thread.name().unwrap_or("a thread of a test");
-        list(format!("REPEATED {test}: try {number} at {place}\n"));
+        let (number, place) = (self.repeats + 1, Location::caller());
+        let why = Vec::from_iter(why.to_string().split_whitespace().map(str::to_owned)).join(" ");
+        list(format!("REPEATED {test}: try {number} at {place}, after {why:.400}\n"));
     }
 }
 
