@@ -9,12 +9,12 @@ use tempfile::TempDir;
 
 use crate::formats::assert_documented;
 use crate::longer_runs::LongerRuns;
-use crate::support::{has_netns, json, partita, printed, root, skip_without, turn};
+use crate::support::{has_netns, has_python, json, partita, printed, root, skip_without, turn};
 
 /// A folder with the sample in `shop`.
 fn sample() -> Option<TempDir> {
     let has = |program: &str| Command::new(program).arg("--version").output().is_ok();
-    let is_possible = has_netns() && has("python3") && has("redis-server");
+    let is_possible = has_netns() && has_python() && has("redis-server");
     if skip_without("namespaces, python3 and redis-server", is_possible) {
         return None;
     }
@@ -190,8 +190,7 @@ fn a_role_that_exits_with_0_is_told_of_once() {
 /// Runs `job_queue.py` with this flaw and these lines under `[cluster]`, and asserts the exit code and a part of what is printed.
 #[track_caller]
 fn queue(flaw: &str, cluster: &str, code: i32, part: &str) {
-    let has_python = Command::new("python3").arg("--version").output().is_ok();
-    if skip_without("namespaces and python3", has_netns() && has_python) {
+    if skip_without("namespaces and python3", has_netns() && has_python()) {
         return;
     }
     let home = tempfile::tempdir().unwrap();

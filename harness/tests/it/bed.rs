@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::longer_runs::{until_enough};
+use crate::longer_runs::until_enough;
 use crate::seeds::{SEEDED, pass_seed};
 use crate::support::{printed, root, skip_optional, until};
 

@@ -5,7 +5,9 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
-use crate::support::{has_netns, json, partita, printed, root, run, skip_optional, skip_without, turn};
+use crate::support::{
+    has_netns, json, lacks_python, partita, printed, root, run, skip_optional, skip_without, turn,
+};
 
 const DEFINITION: &str = r#"
 [node]
@@ -33,7 +35,7 @@ fn bug_report(run: &Path, into: &Path) -> Output {
 
 /// Writes the definition into `home/store`. `None` without Python.
 fn store(home: &Path, definition: &str) -> Option<String> {
-    if skip_without("python3", Command::new("python3").arg("-V").output().is_ok()) {
+    if lacks_python() {
         return None;
     }
     let folder = home.join("store");
@@ -180,7 +182,9 @@ fn a_plain_pass_has_no_diagnostics_and_nothing_to_report() {
         let output = run(home.path(), &[&[target.as_str()], &options[..]].concat());
         let weaknesses = &json(&exited_with(0, output)?)["tested"]["why"];
         // Without faults, a pass is weak only if the machine did not keep up.
-        crate::support::is_plain_pass(&run_directory).then_some(()).ok_or_else(|| TooLittle::Operations(weaknesses.to_string()))
+        crate::support::is_plain_pass(&run_directory)
+            .then_some(())
+            .ok_or_else(|| TooLittle::Operations(weaknesses.to_string()))
     });
     assert!(!run_directory.join("nodes/n1/diagnostics").exists());
     let output = bug_report(&run_directory, &home.path().join("bug"));
@@ -232,7 +236,9 @@ fn the_evidence_of_a_node_on_another_machine_is_fetched() {
             printed(&output)
         );
         let was_killed = read(&at("runs/latest/faults.jsonl")).contains("is gone");
-        was_killed.then_some(()).ok_or_else(|| TooLittle::MissedFault(printed(&output)))
+        was_killed
+            .then_some(())
+            .ok_or_else(|| TooLittle::MissedFault(printed(&output)))
     });
     assert!(node.join("data-at-crash/log").is_file());
     assert!(read(&node.join("diagnostics/command.txt")).contains("/far/partita-"));

@@ -118,7 +118,9 @@ fn expect_row(row: &[&str], home: &Path, unlucky: &[&str]) {
             .output()
             .unwrap();
         let table = String::from_utf8_lossy(&output.stdout);
-        let has = |verdict: &&str| !output.status.success() && table.split_whitespace().any(|word| word == *verdict);
+        let has = |verdict: &&str| {
+            !output.status.success() && table.split_whitespace().any(|word| word == *verdict)
+        };
         // The table has Maelstrom's verdicts, which lack *not exercised*.
         if has(&"unknown") && printed(&output).contains("NOT EXERCISED") {
             return Err(TooLittle::Operations(table.into()));

@@ -1,19 +1,15 @@
 //! Watches on a system that is not etcd, through a definition whose client program offers a part of the object `mvcc`.
 
 use std::fs;
-use std::process::Command;
 
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{partita, printed, root, skip_without, turn};
+use crate::support::{lacks_python, partita, printed, root, turn};
 
 /// Runs `plain-watch` on the toy store with this bug, and expects an exit code and a text.
 #[track_caller]
 fn ends(bug: &str, code: i32, text: &str) {
     let _turn = turn();
-    if skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) {
+    if lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();

@@ -7,7 +7,7 @@ use std::process::Command;
 use partita_nemesis::fault;
 use partita_nemesis::sandbox::NetworkKind;
 
-use crate::support::{partita, printed, root, skip_optional, skip_without, turn, until};
+use crate::support::{lacks_python, partita, printed, root, skip_optional, turn, until};
 
 /// All that a template caches of a hunt.
 const STATE: &str = ".partita/hunt/corpus.json";
@@ -57,10 +57,7 @@ fn night(home: &Path, seconds: u64, more: &str) -> (i32, String) {
 fn a_night_fails_for_a_new_bug_or_an_error_and_goes_on_from_its_cache() {
     assert_eq!(hunt_step("github.yml"), hunt_step("gitlab.yml"));
     let _turn = turn();
-    if skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) {
+    if lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();

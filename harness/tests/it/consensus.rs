@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
-use crate::support::{has_netns, json, root, run, skip_without, turn};
+use crate::support::{has_netns, json, lacks_python, root, run, skip_without, turn};
 
 /// Runs faults such as `kill:again when caught-up`, until the exit code is as expected and their records or the nodes' logs have these
 /// phrases, which show that the faults met their moments. They are due in their order, a moment apart.
@@ -54,7 +54,10 @@ fn run_faults(
         .map(read)
         .concat();
         match phrases.iter().find(|it| !records.contains(**it)) {
-            Some(phrase) => Err(TooLittle::MissedFault(format!("no `{phrase}` in {}", read("faults.jsonl")))),
+            Some(phrase) => Err(TooLittle::MissedFault(format!(
+                "no `{phrase}` in {}",
+                read("faults.jsonl")
+            ))),
             None => Ok(told),
         }
     })
@@ -66,8 +69,7 @@ fn run_store(code: i32, variant: &str, options: &str, fault: &str) -> Option<Val
         "{}/harness/tests/nodes/forgetful_store.toml{variant}",
         root().display()
     );
-    let has_python = Command::new("python3").arg("--version").output().is_ok();
-    (!skip_without("python3", has_python)).then(|| run_faults(code, &store, options, 7, &[fault], &[]))
+    (!lacks_python()).then(|| run_faults(code, &store, options, 7, &[fault], &[]))
 }
 
 #[track_caller]

@@ -1,16 +1,11 @@
 //! A mistake in a definition is not blamed on the system alone.
 
-use std::process::Command;
-
 use crate::longer_runs::{exited_with, shortfall, until_enough};
-use crate::support::{partita, printed, root, skip_without, small_turn};
+use crate::support::{lacks_python, partita, printed, root, small_turn};
 
 /// Runs a command on a correct store, whose definition has this mistake, and expects these phrases.
 fn says(mistake: (&str, &str), line: &str, code: i32, phrases: &[&str]) {
-    if skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) {
+    if lacks_python() {
         return;
     }
     let (_turn, nodes) = (small_turn(), root().join("harness/tests/nodes"));
@@ -24,7 +19,7 @@ fn says(mistake: (&str, &str), line: &str, code: i32, phrases: &[&str]) {
         )
         .unwrap();
         let line = line.replace("--time-limit 2s", &format!("--time-limit {}s", 2 * factor));
-let output = partita(&Vec::from_iter(line.split(' ')))
+        let output = partita(&Vec::from_iter(line.split(' ')))
             .current_dir(&folder)
             .env("TMPDIR", folder.path())
             .output()

@@ -5,17 +5,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::longer_runs::{LongerRuns as _, run_for};
-use crate::support::{has_netns, json, partita, printed, root, run, skip_without, turn};
+use crate::support::{has_netns, json, lacks_python, partita, printed, root, run, skip_without, turn};
 
 /// The folder of the shipped definitions.
 fn definitions() -> PathBuf {
     root().join("target-adapters/definitions")
-}
-
-/// Whether a test must be skipped, as its server is in Python.
-fn skip() -> bool {
-    let python = Command::new("python3").arg("--version").output();
-    skip_without("python3", python.is_ok())
 }
 
 /// The sample in this language, in a folder of the test's own, with something else in its definition.
@@ -63,7 +57,7 @@ fn check_target_passes_our_own_server() {
 #[test]
 fn a_run_can_be_repeated_without_its_definition() {
     let _turn = turn();
-    if skip() {
+    if lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();
@@ -90,7 +84,7 @@ fn a_run_can_be_repeated_without_its_definition() {
 #[test]
 fn broken_clients_neither_stop_a_run_nor_blame_the_system() {
     let _turn = turn();
-    if skip() {
+    if lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();
@@ -119,7 +113,7 @@ fn broken_clients_neither_stop_a_run_nor_blame_the_system() {
 #[test]
 fn check_target_accepts_a_correct_definition_and_explains_a_wrong_one() {
     let _turn = turn();
-    if skip() {
+    if lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();
@@ -144,7 +138,7 @@ fn check_target_accepts_a_correct_definition_and_explains_a_wrong_one() {
 #[test]
 fn check_target_starts_as_many_nodes_as_the_definition_says() {
     let _turn = turn();
-    if skip() {
+    if lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();

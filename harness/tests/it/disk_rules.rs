@@ -3,13 +3,12 @@
 use std::fs;
 
 use crate::disks::disks_can_fail;
-use crate::support::{partita, printed, root, skip_optional, skip_without, turn};
+use crate::support::{lacks_python, partita, printed, root, skip_optional, turn};
 
 /// Runs one life of `one_page_map.py`, and checks its exit code and a part of what is printed.
 fn live(way: &str, definition: &str, plan: &str, code: i32, said: &str) {
     let _turn = turn();
-    let python = std::process::Command::new("python3").arg("--version").output();
-    if skip_optional("root and /dev/fuse", disks_can_fail()) || skip_without("python3", python.is_ok()) {
+    if skip_optional("root and /dev/fuse", disks_can_fail()) || lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();

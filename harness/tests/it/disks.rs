@@ -5,7 +5,7 @@ use std::process::Command;
 
 use crate::defects::found;
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{copy_for_all, json, partita, printed, root, skip_optional, skip_without, turn};
+use crate::support::{copy_for_all, json, lacks_python, partita, printed, root, skip_optional, turn};
 
 pub(crate) fn disks_can_fail() -> bool {
     let device = std::fs::File::options().read(true).write(true).open("/dev/fuse");
@@ -53,8 +53,7 @@ fn a_power_cut_finds_unsynced_acks() {
 /// code, and what was printed as one line.
 fn mapped(expected: i32, quirk: &str) -> Option<(i32, String)> {
     let _turn = turn();
-    let python = Command::new("python3").arg("--version").output();
-    if skip_optional("root and /dev/fuse", disks_can_fail()) || skip_without("python3", python.is_ok()) {
+    if skip_optional("root and /dev/fuse", disks_can_fail()) || lacks_python() {
         return None;
     }
     let runs = tempfile::tempdir().unwrap();

@@ -105,8 +105,8 @@ fn an_interrupt_after_a_violation_keeps_the_verdict() {
         match ended_after_verdict(runs.path(), &arguments) {
             Some(1) => Ok(()),
             Some(0) => Err(TooLittle::UnreachedBug(stored_reason(runs.path()))),
-Some(3) => Err(TooLittle::Operations(stored_reason(runs.path()))),
-code => panic!("exit code {code:?}: {}", stored_reason(runs.path())),
+            Some(3) => Err(TooLittle::Operations(stored_reason(runs.path()))),
+            code => panic!("exit code {code:?}: {}", stored_reason(runs.path())),
         }
     });
 }

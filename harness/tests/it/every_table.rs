@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 use partita_history::object;
 
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{partita, printed, root, skip_without, small_turn};
+use crate::support::{lacks_python, partita, printed, root, small_turn};
 
 /// A table, its workload, and the mode of `every_table.py` that shows it nothing.
 const TABLES: &[(&str, &str, &str)] = &[
@@ -142,10 +142,6 @@ fn command(home: &Path, line: &str) -> Command {
     let mut command = partita(&Vec::from_iter(line.split(' ')));
     command.current_dir(home);
     command
-}
-
-fn lacks_python() -> bool {
-    skip_without("python3", which::which("python3").is_ok())
 }
 
 /// Runs a table against the server in this mode. Returns what was printed if the exit code is wrong.

@@ -1,16 +1,13 @@
 //! Faults at failpoints, on a node whose one weak moment lasts microseconds.
 
-use std::process::Command;
-
 use crate::disks::disks_can_fail;
 use crate::longer_runs::{TooLittle, until_enough};
-use crate::support::{partita, printed, root, skip_optional, skip_without, turn};
+use crate::support::{lacks_python, partita, printed, root, skip_optional, turn};
 
 /// Runs the node under these faults, each with its failpoint. Returns the exit code, and what was printed as one line.
 fn run(expected: i32, faults: &[(&str, &str)]) -> Option<(i32, String)> {
     let _turn = turn();
-    let python = Command::new("python3").arg("--version").output();
-    if skip_optional("root and /dev/fuse", disks_can_fail()) || skip_without("python3", python.is_ok()) {
+    if skip_optional("root and /dev/fuse", disks_can_fail()) || lacks_python() {
         return None;
     }
     let home = tempfile::tempdir().unwrap();

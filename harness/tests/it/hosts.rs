@@ -13,8 +13,8 @@ use crate::bed::{Bed, SSH};
 use crate::formats::assert_documented;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{
-    assert_run_documented, assert_survived, has_netns, json, partita, printed, processes_with, root,
-    skip_optional, skip_without, turn, until,
+    assert_run_documented, assert_survived, has_netns, json, lacks_python, partita, printed, processes_with,
+    root, skip_optional, skip_without, turn, until,
 };
 
 /// Runs the command here, after a banner and a greeting, with the host's folders for temporary files and programs. A host does not
@@ -43,8 +43,7 @@ write = { put = "/{key}", body = "{value}" }
 "#;
 
 fn home() -> Option<tempfile::TempDir> {
-    let python = Command::new("python3").arg("--version").output();
-    if skip_without("python3", python.is_ok()) || skip_optional("network namespaces", has_netns()) {
+    if lacks_python() || skip_optional("network namespaces", has_netns()) {
         return None;
     }
     let home = tempfile::tempdir().unwrap();

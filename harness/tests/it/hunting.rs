@@ -51,7 +51,9 @@ fn hunt_local_reads(factor: u32) -> Result<(), TooLittle> {
     assert_documented("partita hunt --json", &result);
     let found = &result["found"];
     if found["again"].as_u64().unwrap() == 0 {
-        return Err(TooLittle::UnreachedBug(format!("no repetition has found it: {found}")));
+        return Err(TooLittle::UnreachedBug(format!(
+            "no repetition has found it: {found}"
+        )));
     }
     let run = Path::new(found["run_dir"].as_str().unwrap());
     assert!(run.join("plan.toml").is_file() && run.join("report.html").is_file());

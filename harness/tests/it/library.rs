@@ -187,7 +187,11 @@ impl Fault for AddedFault {
 /// Asks for another try if the run did too little.
 fn exercised(run: partita::Run) -> Result<partita::Run, TooLittle> {
     let text = run.to_string();
-    match text.lines().next().is_some_and(|headline| headline.contains("NOT EXERCISED")) {
+    match text
+        .lines()
+        .next()
+        .is_some_and(|headline| headline.contains("NOT EXERCISED"))
+    {
         true => Err(TooLittle::Operations(text)),
         false => Ok(run),
     }
@@ -424,7 +428,10 @@ fn a_check_of_ones_own_may_be_named_sql() {
         let run = test.time_limit(factor * Duration::from_secs(1)).run();
         exercised(run)
     });
-    assert!(run.is_invalid() && run.to_string().contains("One write too many succeeded."), "{run}");
+    assert!(
+        run.is_invalid() && run.to_string().contains("One write too many succeeded."),
+        "{run}"
+    );
 }
 
 #[test]

@@ -9,7 +9,7 @@ use partita_workloads::ordered_map::test_case::{Offer, Step, draw};
 use serde_json::json as object;
 use tempfile::TempDir;
 
-use crate::support::{json, partita, printed, root, skip_without, turn};
+use crate::support::{json, lacks_python, partita, printed, root, turn};
 
 const MAP: &str = r#"
 run.key_size = "300B"
@@ -46,7 +46,6 @@ struct Store(TempDir);
 impl Store {
     /// `None` if the test must skip.
     fn with(calls: &str) -> Option<Store> {
-        let python = std::process::Command::new("python3").arg("--version").output();
         let (home, program) = (
             tempfile::tempdir().unwrap(),
             root().join("harness/tests/nodes/any_object.py"),
@@ -57,7 +56,7 @@ impl Store {
             program.display()
         );
         fs::write(home.path().join("store.toml"), text).unwrap();
-        (!skip_without("python3", python.is_ok())).then_some(Store(home))
+        (!lacks_python()).then_some(Store(home))
     }
 
     fn run(&self, line: &str) -> std::process::Output {

@@ -2,11 +2,11 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 use crate::longer_runs::run_for;
 use crate::support::{
-    has_netns, json, partita, printed, root, skip_optional, skip_without, turn, write_certificates,
+    has_netns, json, lacks_python, partita, printed, root, skip_optional, turn, write_certificates,
 };
 
 const DEFINITION: &str = r#"
@@ -57,9 +57,8 @@ client.authority = "other.pem"
 "#;
 
 fn folder() -> Option<tempfile::TempDir> {
-    let python = Command::new("python3").arg("--version").output();
     let folder = tempfile::tempdir().unwrap();
-    if skip_without("python3", python.is_ok())
+    if lacks_python()
         || skip_optional("network namespaces", has_netns())
         || !write_certificates(folder.path(), "IP:10.77.0.1,IP:10.77.0.2,IP:10.77.0.3")
     {

@@ -9,7 +9,8 @@ use nix::unistd::Pid;
 
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{
-    has_netns, json, partita, printed, processes_with, root, skip_without, small_turn, until_fault,
+    has_netns, json, lacks_python, partita, printed, processes_with, root, skip_without, small_turn,
+    until_fault,
 };
 
 const ONE_DOWN: &str = "faults = ['kill:n3']\nat_ms = 2000\nfor_ms = 5000";
@@ -18,10 +19,7 @@ const ONE_DOWN: &str = "faults = ['kill:n3']\nat_ms = 2000\nfor_ms = 5000";
 const FIREWALLS: usize = 5;
 
 fn lacks_tools() -> bool {
-    skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) || skip_without("network namespaces and iptables", has_netns())
+    lacks_python() || skip_without("network namespaces and iptables", has_netns())
 }
 
 /// A run of the store in this folder. `words` follow the name of its definition.
@@ -164,7 +162,9 @@ fn behind_a_firewall_a_node_reaches_the_others_and_their_leak_is_pointed_out() {
                 let is_named = leak.contains(&format!("{node} from"));
                 // Each miss leaks, and growth counts only if it follows the faults. The end of the run may add two misses.
                 if !is_named && !(FIREWALLS..=FIREWALLS + 2).contains(&misses) {
-                    return Err(TooLittle::MissedFault(format!("{node} missed a peer {misses} times, under {FIREWALLS} firewalls")));
+                    return Err(TooLittle::MissedFault(format!(
+                        "{node} missed a peer {misses} times, under {FIREWALLS} firewalls"
+                    )));
                 }
                 assert!(is_named, "{node} missed a peer {misses} times: {leak}");
             }

@@ -1,19 +1,15 @@
 //! Logs in Kafka's style, through a definition whose client program keeps its own positions.
 
 use std::fs;
-use std::process::Command;
 
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{partita, printed, root, skip_without, small_turn};
+use crate::support::{lacks_python, partita, printed, root, small_turn};
 
 /// Runs a workload on the toy broker with this bug, and expects an exit code and a text.
 #[track_caller]
 fn ends(workload: &str, bug: &str, code: i32, text: &str) {
     let _turn = small_turn();
-    if skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) {
+    if lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();

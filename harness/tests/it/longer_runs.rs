@@ -27,21 +27,25 @@ thread_local! {
 /// Tells a command the seed of this try, and its mocks where to say that their flaw fired.
 pub(crate) fn pass_try(command: &mut Command) {
     pass_seed(command);
-    command.envs(FLAW_FIRED.with_borrow(Clone::clone).map(|file| ("FLAW_FIRED", file)));
+    command.envs(
+        FLAW_FIRED
+            .with_borrow(Clone::clone)
+            .map(|file| ("FLAW_FIRED", file)),
+    );
 }
 
 /// Calls `attempt` with a growing factor for its times, until it has done enough.
 #[track_caller]
 pub(crate) fn until_enough<T>(mut attempt: impl FnMut(u32) -> Result<T, TooLittle>) -> T {
     static COUNT: AtomicU32 = AtomicU32::new(0);
-let (mut tries, mut seed_factor) = (Tries::first(), 1);
+    let (mut tries, mut seed_factor) = (Tries::first(), 1);
     loop {
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let fired = std::env::temp_dir().join(format!("partita-flaw-{}-{number}", std::process::id()));
         let outer = FLAW_FIRED.replace(Some(fired.clone()));
         let result = with_seed(seed_factor, || attempt(tries.factor()));
         FLAW_FIRED.set(outer);
-let has_fired = std::fs::remove_file(fired).is_ok();
+        let has_fired = std::fs::remove_file(fired).is_ok();
         let why = match result {
             Ok(result) => return result,
             Err(why) => why,
@@ -60,7 +64,9 @@ let has_fired = std::fs::remove_file(fired).is_ok();
 /// The reason that a command gave for its verdict, or else all that it printed, as one line.
 pub(crate) fn reason(output: &Output) -> String {
     let told = serde_json::from_slice::<Value>(&output.stdout).unwrap_or_default();
-    let text = told["reason"].as_str().map_or_else(|| printed(output), str::to_owned);
+    let text = told["reason"]
+        .as_str()
+        .map_or_else(|| printed(output), str::to_owned);
     Vec::from_iter(text.split_whitespace()).join(" ")
 }
 
@@ -70,15 +76,19 @@ pub(crate) fn shortfall(output: &Output) -> Option<TooLittle> {
     let is_unexercised = match output.status.code() {
         Some(3) => true,
         // Maelstrom has one code for this and for *unknown*.
-        Some(2) => ["NOT EXERCISED", r#""verdict":"not-exercised""#].iter().any(|it| printed(output).contains(it)),
+        Some(2) => ["NOT EXERCISED", r#""verdict":"not-exercised""#]
+            .iter()
+            .any(|it| printed(output).contains(it)),
         _ => false,
     };
     // More work does not mend a definition.
     let blames = ["definition is at fault", "definition probably", "definition's ["];
-if !is_unexercised || blames.iter().any(|it| reason.contains(it)) {
+    if !is_unexercised || blames.iter().any(|it| reason.contains(it)) {
         return None;
     }
-    let is_of_fault = ["took effect, of", "did not take effect"].iter().any(|it| reason.contains(it));
+    let is_of_fault = ["took effect, of", "did not take effect"]
+        .iter()
+        .any(|it| reason.contains(it));
     Some(match is_of_fault {
         true => TooLittle::MissedFault(reason),
         false => TooLittle::Operations(reason),
@@ -107,8 +117,13 @@ pub(crate) fn exited_with(expected: i32, output: Output) -> Result<Output, TooLi
 /// Asks for another try unless each of these faults took effect. The run must have `--json`.
 pub(crate) fn took_effect(faults: &str, output: &Output) -> Result<(), TooLittle> {
     let counts = &json(output)["faults"];
-    match faults.split(',').find(|fault| counts[fault]["took"].as_u64() <= Some(0)) {
-        Some(fault) => Err(TooLittle::MissedFault(format!("no `{fault}` took effect: {counts}"))),
+    match faults
+        .split(',')
+        .find(|fault| counts[fault]["took"].as_u64() <= Some(0))
+    {
+        Some(fault) => Err(TooLittle::MissedFault(format!(
+            "no `{fault}` took effect: {counts}"
+        ))),
         None => Ok(()),
     }
 }
@@ -177,9 +192,16 @@ pub(crate) fn run_for(expected: i32, runs: &Path, arguments: &[&str]) -> Output 
 
 /// A command that prints its time limit and its seed. With the first limit, it then does this.
 fn scripted(first: &str, expected: i32) -> String {
-    let script = format!("printf \"$1 $((TEST_SEED / $2))\"; [ $1 != 3s ] || {{ {first}; }}; exit {expected}");
+    let script =
+        format!("printf \"$1 $((TEST_SEED / $2))\"; [ $1 != 3s ] || {{ {first}; }}; exit {expected}");
     let mut command = Command::new("sh");
-    command.args(["-c", &script, "--time-limit", "3s", &crate::seeds::first_seed().to_string()]);
+    command.args([
+        "-c",
+        &script,
+        "--time-limit",
+        "3s",
+        &crate::seeds::first_seed().to_string(),
+    ]);
     String::from_utf8(command.output_for(expected).stdout).unwrap()
 }
 

@@ -1,10 +1,11 @@
 //! Nodes that speak Maelstrom's protocol: a small Raft in Python, the same with a bug, and a node with beginners' mistakes.
 
 use std::path::Path;
-use std::process::Command;
 
 use crate::longer_runs::{LongerRuns as _, run_for};
-use crate::support::{assert_run_documented, has_netns, json, partita, printed, root, skip_without, turn};
+use crate::support::{
+    assert_run_documented, has_netns, json, lacks_python, partita, printed, root, skip_without, turn,
+};
 
 fn test(expected: i32, runs: &Path, node: &str, more: &[&str]) -> (Option<i32>, serde_json::Value) {
     let node = root().join("harness").join(node);
@@ -19,8 +20,7 @@ fn test(expected: i32, runs: &Path, node: &str, more: &[&str]) -> (Option<i32>, 
 }
 
 fn skip() -> bool {
-    let python = Command::new("python3").arg("--version").output();
-    skip_without("python3", python.is_ok()) || skip_without("network namespaces and iptables", has_netns())
+    lacks_python() || skip_without("network namespaces and iptables", has_netns())
 }
 
 #[test]

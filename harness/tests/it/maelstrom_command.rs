@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{assert_run_documented, json, partita, printed, root, skip_without, turn};
+use crate::support::{assert_run_documented, json, lacks_python, partita, printed, root, turn};
 
 fn example(name: &str) -> String {
     let path = root().join("harness/examples/maelstrom").join(name);
@@ -16,13 +16,6 @@ fn test(expected: i32, home: &Path, node: &str, flags: &str) -> Output {
     let mut command = partita(&["maelstrom", "test", "--bin", node]);
     command.args(flags.split_whitespace()).current_dir(home);
     command.output_for(expected)
-}
-
-fn skip() -> bool {
-    skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    )
 }
 
 #[test]
@@ -114,7 +107,7 @@ fn flags_become_options_of_run() {
 #[test]
 fn a_link_named_maelstrom_fills_the_store() {
     let _turn = turn();
-    if skip() {
+    if lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();
@@ -171,7 +164,7 @@ fn a_link_named_maelstrom_fills_the_store() {
 #[test]
 fn a_threshold_that_is_missed_fails_the_run_and_its_replay() {
     let _turn = turn();
-    if skip() {
+    if lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();
@@ -200,7 +193,7 @@ fn a_threshold_that_is_missed_fails_the_run_and_its_replay() {
 #[ignore = "second tier: several runs"]
 fn exit_codes_are_maelstroms() {
     let _turn = turn();
-    if skip() {
+    if lacks_python() {
         return;
     }
     let home = tempfile::tempdir().unwrap();

@@ -1,20 +1,17 @@
 //! How the messages of Maelstrom's nodes travel, as seen by a node that numbers them.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use serde_json::Value;
 
 use crate::longer_runs::run_for;
-use crate::support::{json, printed, root, skip_without, turn};
+use crate::support::{json, lacks_python, printed, root, turn};
 
 /// Runs the node that numbers its messages. `None` if the test is skipped.
 fn numbered(expected: i32, runs: &Path, options: &str) -> Option<Output> {
     let _turn = turn();
-    if skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) {
+    if lacks_python() {
         return None;
     }
     let node = root().join("harness/tests/nodes/numbered.py");

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::net::TcpListener;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{json, partita, printed, root, skip_without, small_turn, until};
+use crate::support::{json, lacks_python, partita, printed, root, small_turn, until};
 
 struct Tested {
     home: TempDir,
@@ -35,13 +35,6 @@ impl Tested {
     }
 }
 
-fn skip() -> bool {
-    skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    )
-}
-
 /// Tests the node with the habit that `words` begins with, and expects this exit code.
 #[track_caller]
 fn test(words: &str, code: i32) -> Tested {
@@ -58,7 +51,7 @@ fn test(words: &str, code: i32) -> Tested {
 
 #[test]
 fn a_stale_read_of_seq_kv_is_not_cured_and_a_late_write_is_awaited() {
-    if skip() {
+    if lacks_python() {
         return;
     }
     let note = "seq-kv had given it an old value";
@@ -72,7 +65,7 @@ fn a_stale_read_of_seq_kv_is_not_cured_and_a_late_write_is_awaited() {
 
 #[test]
 fn clients_count_from_c0_and_outlive_unknown_outcomes_and_the_load() {
-    if skip() {
+    if lacks_python() {
         return;
     }
     let run = test("counts -w unique-ids --node-count 2 --log-net-send", 0);
@@ -87,14 +80,14 @@ fn clients_count_from_c0_and_outlive_unknown_outcomes_and_the_load() {
 
 #[test]
 fn an_element_twice_in_a_read_gets_a_note() {
-    if !skip() {
+    if !lacks_python() {
         test("repeats -w broadcast", 0).says("more than once in a `read_ok`");
     }
 }
 
 #[test]
 fn a_node_reaches_the_loopback_of_the_machine() {
-    if !skip() {
+    if !lacks_python() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         test(&format!("connects {port} -w echo --rate 20"), 0);
@@ -103,7 +96,7 @@ fn a_node_reaches_the_loopback_of_the_machine() {
 
 #[test]
 fn a_crash_is_the_headline_with_the_line_that_says_why() {
-    if skip() {
+    if lacks_python() {
         return;
     }
     for words in ["panics -w broadcast", "lies-and-panics -w echo"] {
@@ -116,7 +109,7 @@ fn a_crash_is_the_headline_with_the_line_that_says_why() {
 
 #[test]
 fn messages_of_idle_nodes_count_against_a_limit() {
-    if !skip() {
+    if !lacks_python() {
         // About 20 are sent during 100 operations, and 200 in the pause after them.
         test("beats -w broadcast --max-msgs-per-op 1", 1).says("Too many messages");
     }
@@ -124,7 +117,7 @@ fn messages_of_idle_nodes_count_against_a_limit() {
 
 #[test]
 fn a_lost_broadcast_is_explained_with_its_partition_and_its_message() {
-    if skip() {
+    if lacks_python() {
         return;
     }
     let run = test(
@@ -155,7 +148,7 @@ fn a_flag_with_the_wrong_dash_gets_a_warning() {
 
 #[test]
 fn commits_that_never_come_back_get_a_note() {
-    if skip() {
+    if lacks_python() {
         return;
     }
     let flags = "-w kafka --rate 1000 --time-limit 2 --key-count 1 --max-writes-per-key 9999";
@@ -166,7 +159,7 @@ fn commits_that_never_come_back_get_a_note() {
 
 #[test]
 fn shrinking_keeps_to_its_budget_and_leaves_a_plan_when_it_is_killed() {
-    if skip() {
+    if lacks_python() {
         return;
     }
     let home = test("lies -w echo", 1).home;

@@ -1,18 +1,13 @@
 //! Maelstrom's workloads: what nodes are sent, which of their answers are wrong, and what the console says about a node that
 //! is for another workload.
 
-use std::process::Command;
-
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{partita, printed, root, skip_without, small_turn};
+use crate::support::{lacks_python, partita, printed, root, small_turn};
 
 /// Runs one node. Returns the exit code, and what was printed as one line.
 fn run(expected: i32, node: &str, workload: &str, more: &[&str]) -> Option<(i32, String)> {
     let _turn = small_turn();
-    if skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) {
+    if lacks_python() {
         return None;
     }
     let runs = tempfile::tempdir().unwrap();

@@ -1,19 +1,18 @@
 //! Bugs that random faults miss: at a crash point, behind a stalled thread, and behind a connection that is reset.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use serde_json::Value;
 
 use crate::disks::disks_can_fail;
 use crate::formats::assert_documented;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
-use crate::support::{json, partita, printed, root, skip_optional, skip_without, turn};
+use crate::support::{json, lacks_python, partita, printed, root, skip_optional, turn};
 
 /// A folder with the store's definition, if this machine can run it.
 fn home() -> Option<tempfile::TempDir> {
-    let python = Command::new("python3").arg("--version").output();
-    if skip_optional("root and /dev/fuse", disks_can_fail()) || skip_without("python3", python.is_ok()) {
+    if skip_optional("root and /dev/fuse", disks_can_fail()) || lacks_python() {
         return None;
     }
     let home = tempfile::tempdir().unwrap();

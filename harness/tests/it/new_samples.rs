@@ -6,7 +6,7 @@ use std::process::Command;
 
 use crate::disks::disks_can_fail;
 use crate::longer_runs::run_for;
-use crate::support::{json, partita, printed, skip_optional, skip_without, turn};
+use crate::support::{has_python, json, lacks_python, partita, printed, skip_optional, skip_without, turn};
 
 /// Fixes a sample's bug: replaces the marked line as its comment says.
 fn cure(folder: &Path) {
@@ -63,7 +63,7 @@ fn has(program: &str, argument: &str) -> bool {
 
 #[test]
 fn the_python_sample_fails_until_its_marked_bug_is_fixed() {
-    if !skip_without("python3", has("python3", "--version")) {
+    if !lacks_python() {
         check("python", "150");
     }
 }
@@ -95,7 +95,7 @@ fn the_rust_sample_fails_until_its_marked_bug_is_fixed() {
 #[test]
 #[ignore = "second tier: the same in another language"]
 fn the_shell_sample_fails_until_its_marked_bug_is_fixed() {
-    let has_both = has("python3", "--version") && has("curl", "--version");
+    let has_both = has_python() && has("curl", "--version");
     if !skip_without("python3 and curl", has_both) {
         check("shell", "50");
     }
@@ -105,9 +105,7 @@ fn the_shell_sample_fails_until_its_marked_bug_is_fixed() {
 #[ignore = "second tier: a long run"]
 fn the_embedded_sample_survives_strict_power_cuts_unless_it_is_unsynced() {
     let _turn = turn();
-    if skip_without("python3", has("python3", "--version"))
-        || skip_optional("root and /dev/fuse", disks_can_fail())
-    {
+    if lacks_python() || skip_optional("root and /dev/fuse", disks_can_fail()) {
         return;
     }
     let home = tempfile::tempdir().unwrap();

@@ -37,10 +37,18 @@ fn a_run_ends_at_its_first_violation_if_it_is_told_to() {
         let told = json(&exited_with(1, run(runs.path(), &arguments))?);
         // A violation in the last moments may be seen only after the load.
         if told["duration_ms"].as_u64().unwrap() > ENDED_BY_MS {
-            let first = told["anomalies"].as_array().unwrap().iter().flat_map(|it| it["involved"].as_array().unwrap());
-            let is_late = first.filter_map(|it| it["completed_ns"].as_u64()).any(|ns| ns > ENDED_BY_MS * 900_000);
+            let first = told["anomalies"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .flat_map(|it| it["involved"].as_array().unwrap());
+            let is_late = first
+                .filter_map(|it| it["completed_ns"].as_u64())
+                .any(|ns| ns > ENDED_BY_MS * 900_000);
             assert!(is_late, "the run went on after its violation: {told}");
-            return Err(TooLittle::UnreachedBug("it came only at the end of the load".into()));
+            return Err(TooLittle::UnreachedBug(
+                "it came only at the end of the load".into(),
+            ));
         }
         assert_eq!(told["ended"], "violation", "{told}");
         let online = told["facts"]["online checker"].as_str().unwrap();
@@ -67,7 +75,7 @@ fn a_run_ends_at_its_first_violation_if_it_is_told_to() {
             "{moment} is not among {told}"
         );
         Ok(())
-});
+    });
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 use tempfile::TempDir;
 
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{json, partita, printed, root, skip_without, turn};
+use crate::support::{json, lacks_python, partita, printed, root, turn};
 
 const CALLS: &str = r#"
 [register]
@@ -28,8 +28,7 @@ rate = 150
 
 /// A folder with `store.toml`, the definition of the store in this mode; none if the test must be skipped.
 fn store(mode: &str) -> Option<TempDir> {
-    let has_python = Command::new("python3").arg("--version").output().is_ok();
-    if skip_without("python3", has_python) {
+    if lacks_python() {
         return None;
     }
     let home = tempfile::tempdir().unwrap();

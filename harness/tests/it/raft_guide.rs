@@ -74,7 +74,9 @@ fn findings(home: &Path, line: &str, expected: i32) -> Vec<Value> {
         let output = exited_with(expected, command(home, line, &options).output().unwrap())?;
         let told = json(&output);
         let findings = told["groups"].as_array().filter(|all| !all.is_empty());
-        findings.cloned().ok_or_else(|| TooLittle::UnreachedBug(printed(&output)))
+        findings
+            .cloned()
+            .ok_or_else(|| TooLittle::UnreachedBug(printed(&output)))
     })
 }
 

@@ -1,9 +1,7 @@
 //! After all faults are healed, a store must do again what it did before. In each run, n2 is restarted once.
 
-use std::process::Command;
-
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
-use crate::support::{is_plain_pass, json, printed, root, run, skip_without, turn};
+use crate::support::{is_plain_pass, json, lacks_python, root, run, turn};
 
 const CALLS: &str = r#"
 [register]
@@ -25,10 +23,7 @@ const CHECKSUM: &str = "[checksum]\nget = '/position/'\nposition = '/position'\n
 
 /// Expects this verdict of the check of recovery, with these phrases.
 fn expect(flaw: &str, tables: &[&str], options: &[&str], verdict: &str, phrases: &[&str]) {
-    if skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) {
+    if lacks_python() {
         return;
     }
     let _turn = turn();
@@ -80,9 +75,13 @@ fn attempt(
     assert_eq!(check["verdict"], verdict, "{result:#}");
     if let Some(phrase) = phrases.iter().find(|phrase| !reason.contains(*phrase)) {
         let has_started = folder.path().join("runs/latest/nodes/n2/node.log");
-        let has_started = std::fs::read_to_string(has_started).unwrap().contains("serves again");
+        let has_started = std::fs::read_to_string(has_started)
+            .unwrap()
+            .contains("serves again");
         assert!(!has_started, "no `{phrase}` in: {reason}");
-        return Err(TooLittle::Operations(format!("n2 served nothing after its restart: {reason}")));
+        return Err(TooLittle::Operations(format!(
+            "n2 served nothing after its restart: {reason}"
+        )));
     }
     let run = folder.path().join("runs/latest");
     assert_eq!(run.join("nodes/n2/data").exists(), !is_plain_pass(&run));

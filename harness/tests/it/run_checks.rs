@@ -5,10 +5,9 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::process::Command;
 
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{json, partita, printed, root, skip_without, turn};
+use crate::support::{json, lacks_python, partita, printed, root, turn};
 
 const DEFINITION: &str = r#"
 [cluster]
@@ -41,10 +40,7 @@ const EXPECTED: [(&str, [&str; 4]); 7] = [
 ];
 
 fn check(column: usize, mode: &str, code: i32) -> Option<serde_json::Value> {
-    if skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) {
+    if lacks_python() {
         return None;
     }
     let home = tempfile::tempdir().unwrap();

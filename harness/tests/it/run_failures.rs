@@ -9,7 +9,7 @@ use nix::sys::signal::Signal;
 
 use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{
-    has_netns, json, partita, printed, processes_with, run, skip_without, turn, until_fault,
+    has_netns, json, lacks_python, partita, printed, processes_with, run, skip_without, turn, until_fault,
 };
 
 #[test]
@@ -458,11 +458,7 @@ http.server.ThreadingHTTPServer((host, int(port)), Handler).serve_forever()
 #[ignore = "second tier: it waits for a limit in vain"]
 fn a_cluster_that_answers_nothing_in_the_end_has_not_recovered() {
     let _turn = turn();
-    let python = std::process::Command::new("python3")
-        .arg("--version")
-        .output()
-        .is_ok();
-    if skip_without("python3", python) {
+    if lacks_python() {
         return;
     }
     let runs = tempfile::tempdir().unwrap();

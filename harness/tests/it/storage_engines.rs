@@ -9,12 +9,11 @@ use tempfile::TempDir;
 use crate::disks::disks_can_fail;
 use crate::formats::assert_documented;
 use crate::longer_runs::{TooLittle, exited_with, run_for, until_enough};
-use crate::support::{json, partita, printed, root, skip_optional, skip_without, turn};
+use crate::support::{json, lacks_python, partita, printed, root, skip_optional, turn};
 
 /// A folder with `map.toml`, the definition of `logged_map.py`. `None` if the test must skip.
 pub(crate) fn store(mistakes: &str) -> Option<(TempDir, String)> {
-    let python = std::process::Command::new("python3").arg("--version").output();
-    if skip_without("python3", python.is_ok()) {
+    if lacks_python() {
         return None;
     }
     let home = tempfile::tempdir().unwrap();

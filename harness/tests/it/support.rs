@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::{Condvar, Mutex, OnceLock};
+use std::sync::{Condvar, LazyLock, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 pub(crate) use partita_skip::{skip_optional, skip_without};
@@ -20,6 +20,39 @@ pub(crate) fn skip_without_installation(what: &str, is_there: bool) -> bool {
     }
 }
 
+/// The interpreter that `python3` starts.
+pub(crate) fn python() -> Option<&'static str> {
+    static FOUND: LazyLock<Option<String>> = LazyLock::new(|| {
+        let asked = Command::new("python3")
+            .args(["-c", "import sys; print(sys.executable, end='')"])
+            .output();
+        String::from_utf8(asked.ok().filter(|it| it.status.success())?.stdout).ok()
+    });
+    FOUND.as_deref()
+}
+
+pub(crate) fn has_python() -> bool {
+    python().is_some()
+}
+
+/// Whether this test must return because there is no Python.
+pub(crate) fn lacks_python() -> bool {
+    skip_without("python3", has_python())
+}
+
+/// A search path that begins with the interpreter's folder, if `python3` is only a script that looks for it. That of pyenv takes
+/// several times as long as the interpreter's own start, for each node and each restart.
+fn path_with_python() -> Option<&'static str> {
+    static PATH: LazyLock<Option<String>> = LazyLock::new(|| {
+        let is_script = std::fs::read(which::which("python3").ok()?)
+            .ok()?
+            .starts_with(b"#!");
+        let folder = Path::new(python()?).parent().filter(|_| is_script)?;
+        Some(format!("{}:{}", folder.display(), std::env::var("PATH").ok()?))
+    });
+    PATH.as_deref()
+}
+
 /// The root of the workspace.
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
@@ -35,6 +68,7 @@ pub(crate) fn partita(arguments: &[&str]) -> Command {
     let mut command = Command::new(SEEDED);
     command.arg(env!("CARGO_BIN_EXE_partita")).args(arguments);
     pass_try(&mut command);
+    command.envs(path_with_python().map(|path| ("PATH", path)));
     // The user's last run is not one of a test.
     command.env("XDG_STATE_HOME", env!("CARGO_TARGET_TMPDIR"));
     command.env("XDG_DATA_HOME", env!("CARGO_TARGET_TMPDIR"));

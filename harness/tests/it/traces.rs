@@ -154,7 +154,9 @@ fn a_guided_run_stores_a_plan_that_has_its_faults() {
         let file = Path::new(json(&run)["run_dir"].as_str().unwrap()).join("plan.toml");
         assert!(json(&run)["command"].as_str().unwrap().contains("--plan"));
         let text = fs::read_to_string(&file).unwrap();
-        text.contains("milestone = ").then_some(file).ok_or(TooLittle::MissedFault(text))
+        text.contains("milestone = ")
+            .then_some(file)
+            .ok_or(TooLittle::MissedFault(text))
     });
     let again = output(home.path(), &format!("run --plan {} --json", faults.display()));
     assert!(consensus(&again).starts_with("valid"), "{}", printed(&again));
@@ -188,7 +190,9 @@ fn a_removal_that_is_asked_for_once_and_lost_leaves_the_node_its_data() {
                 .to_string()
                 .contains("the request was lost")
         });
-        is_lost.then_some(()).ok_or_else(|| TooLittle::MissedFault(format!("{faults:?}")))?;
+        is_lost
+            .then_some(())
+            .ok_or_else(|| TooLittle::MissedFault(format!("{faults:?}")))?;
         assert!(events.iter().all(|it| it["event"].get("wiped").is_none()));
         Ok(())
     });

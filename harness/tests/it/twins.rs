@@ -1,18 +1,16 @@
 //! The fault `twins`, against the examples: Raft trusts its peers, and PBFT does not.
 
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::Value as Json;
 
 use crate::longer_runs::run_for;
-use crate::support::{assert_run_documented, is_plain_pass, json, printed, root, skip_without, turn};
+use crate::support::{assert_run_documented, is_plain_pass, json, lacks_python, printed, root, turn};
 
 /// Runs an example node with this schedule, and checks the exit code. Returns what `--json` printed.
 fn expect(code: i32, home: &Path, node: &str, schedule: &str, more: &str) -> Option<Json> {
     let _turn = turn();
-    let python = Command::new("python3").arg("--version").output();
-    if skip_without("python3", python.is_ok()) {
+    if lacks_python() {
         return None;
     }
     let (node, file) = (

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{partita, printed, root, skip_without, turn};
+use crate::support::{lacks_python, partita, printed, root, turn};
 
 const CALLS: &str = r#"
 [register]
@@ -15,10 +15,7 @@ write = { put = "/{key}", body = "{value}" }
 
 /// A definition of the store with this oddity; none if the test must be skipped.
 fn definition(folder: &Path, oddity: &str, clients: &str) -> Option<PathBuf> {
-    if skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) {
+    if lacks_python() {
         return None;
     }
     fs::copy(

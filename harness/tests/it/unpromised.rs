@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::{Value, json};
 
 use crate::formats::assert_documented;
-use crate::support::{has_netns, partita, printed, skip_without, small_turn};
+use crate::support::{has_netns, lacks_python, partita, printed, skip_without, small_turn};
 
 fn said(home: &Path, line: &str) -> (Option<i32>, String) {
     let output = partita(&Vec::from_iter(line.split(' ')))
@@ -18,13 +17,6 @@ fn said(home: &Path, line: &str) -> (Option<i32>, String) {
     (
         output.status.code(),
         Vec::from_iter(printed(&output).split_whitespace()).join(" "),
-    )
-}
-
-fn lacks_python() -> bool {
-    skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
     )
 }
 

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::support::{has_netns, partita, printed, root, skip_without, small_turn};
+use crate::support::{has_netns, lacks_python, partita, printed, python, root, skip_without, small_turn};
 
 const RUN: &str = "run store.toml --nemesis none --seed 1 --min-ok 1";
 
@@ -17,16 +17,10 @@ struct Home(TempDir);
 
 impl Home {
     fn new(cases: &str) -> Option<Home> {
-        let python = Command::new("python3")
-            .args(["-c", "import sys; print(sys.executable, end='')"])
-            .output();
-        if skip_without("python3", python.is_ok()) || skip_without("namespaces", has_netns()) {
+        if lacks_python() || skip_without("namespaces", has_netns()) {
             return None;
         }
-        let (home, python) = (
-            Home(tempfile::tempdir().unwrap()),
-            String::from_utf8(python.unwrap().stdout).unwrap(),
-        );
+        let (home, python) = (Home(tempfile::tempdir().unwrap()), python()?);
         fs::copy(
             root().join("harness/tests/nodes/curious_store.py"),
             home.path("store.py"),

@@ -12,8 +12,8 @@ use tempfile::TempDir;
 use crate::disks::disks_can_fail;
 use crate::formats::assert_documented;
 use crate::support::{
-    assert_run_documented, has_netns, json, partita, printed, processes_with, root, skip_optional,
-    skip_without, small_turn, until, until_fault,
+    assert_run_documented, has_netns, json, lacks_python, partita, printed, processes_with, python, root,
+    skip_optional, skip_without, small_turn, until, until_fault,
 };
 
 /// A folder in which to run commands.
@@ -26,13 +26,10 @@ impl Home {
 
     /// With `map.toml`, the definition of a store in Python that makes this mistake.
     fn with_store(mistake: &str) -> Option<Home> {
-        let python = Command::new("python3")
-            .args(["-c", "import sys; print(sys.executable, end='')"])
-            .output();
-        if skip_without("python3", python.is_ok()) {
+        if lacks_python() {
             return None;
         }
-        let (home, python) = (Home::new()?, String::from_utf8(python.unwrap().stdout).unwrap());
+        let (home, python) = (Home::new()?, python()?);
         let program = root()
             .join("harness/tests/nodes/logged_map.py")
             .display()

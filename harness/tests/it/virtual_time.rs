@@ -13,32 +13,26 @@ use tempfile::TempDir;
 
 use crate::formats::assert_documented;
 use crate::support::{
-    assert_run_documented, has_netns, json, partita, printed, processes_with, root, skip_without, small_turn,
-    until,
+    assert_run_documented, has_netns, json, lacks_python, partita, printed, processes_with, python, root,
+    skip_without, small_turn, until,
 };
 
 /// A folder in which to run commands.
 struct Home {
     folder: TempDir,
     /// The interpreter itself. What is on the search path may be a script that takes long to find it.
-    python: String,
+    python: &'static str,
 }
 
 impl Home {
     fn new() -> Option<Home> {
-        let python = Command::new("python3")
-            .args(["-c", "import sys; print(sys.executable)"])
-            .output();
         // Without namespaces, nodes see other pids and paths in each run.
-        if skip_without("python3", python.is_ok()) || skip_without("namespaces", has_netns()) {
+        if lacks_python() || skip_without("namespaces", has_netns()) {
             return None;
         }
         Some(Home {
             folder: tempfile::tempdir().unwrap(),
-            python: String::from_utf8(python.unwrap().stdout)
-                .unwrap()
-                .trim()
-                .to_owned(),
+            python: python()?,
         })
     }
 
@@ -54,10 +48,7 @@ impl Home {
     /// Writes a program of the repository as `node`, with some texts replaced.
     fn write_node(&self, source: &str, changes: &[(&str, &str)]) {
         let mut text = fs::read_to_string(root().join("harness").join(source)).unwrap();
-        for (old, new) in [("/usr/bin/env python3", self.python.as_str())]
-            .iter()
-            .chain(changes)
-        {
+        for (old, new) in [("/usr/bin/env python3", self.python)].iter().chain(changes) {
             assert!(text.contains(old), "{source} has no {old}");
             text = text.replacen(old, new, 1);
         }
@@ -290,7 +281,7 @@ os.execv(sys.argv[1], sys.argv[1:])
 "#;
     let Some(home) = with_many_waits() else { return };
     let (_turn, test) = (small_turn(), home.command(&format!("{IDS} node")));
-    let output = Command::new(&home.python)
+    let output = Command::new(home.python)
         .args(["-c", REFUSING])
         .arg(test.get_program())
         .args(test.get_args())

@@ -1,10 +1,9 @@
 //! The HTTP calls of a definition against a web application: sessions, forms, redirects and pages.
 
 use std::fs;
-use std::process::Command;
 
 use crate::longer_runs::{TooLittle, until_enough};
-use crate::support::{partita, printed, root, skip_without, small_turn};
+use crate::support::{lacks_python, partita, printed, root, small_turn};
 
 const DEFINITION: &str = r#"
 node.command = "python3 -BS web_site.py {host} {port}"
@@ -35,10 +34,7 @@ logins = { get = "/logins" }
 
 /// What a command prints, with this change to the definition.
 fn said(line: &str, (old, new): (&str, &str)) -> Option<String> {
-    if skip_without(
-        "python3",
-        Command::new("python3").arg("--version").output().is_ok(),
-    ) {
+    if lacks_python() {
         return None;
     }
     let (home, _turn) = (tempfile::tempdir().unwrap(), small_turn());
@@ -62,7 +58,9 @@ fn each_call_of_a_session_ends_as_the_site_means_it() {
             "run site.toml --nemesis none --concurrency 1 --rate 200 --min-ok 1 --time-limit {}s -v",
             2 * factor
         );
-        let Some(said) = said(&line, ("", "")) else { return Ok(()) };
+        let Some(said) = said(&line, ("", "")) else {
+            return Ok(());
+        };
         assert!(!said.contains("surprise"), "{said}");
         if said.contains("Calls are left") {
             return Err(TooLittle::Operations(said));
