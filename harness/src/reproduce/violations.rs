@@ -172,3 +172,6 @@ fn of_nodes(
     several.sort_by_key(|it| it.time);
     if several.is_empty() { vec![it] } else { several }
 }
+
+#[cfg(test)]
+mod tests;

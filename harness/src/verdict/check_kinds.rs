@@ -109,7 +109,7 @@ pub(crate) enum CheckKind {
 }
 
 impl CheckKind {
-    const ALL: [Self; 29] = [
+    pub(crate) const ALL: [Self; 29] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,

@@ -9,23 +9,21 @@ use nix::sys::signal::Signal;
 use partita_history::printable;
 use partita_nemesis::{Cluster, UnexpectedExit};
 use partita_reports::run::{CRASH, EXCUSED_EXITS};
-use partita_target::stack_trace::{gist, is_fatal};
 
 use crate::check::circumstances::{Circumstances, Crash, LoggedError, UnpromisedKill};
 use crate::judge::evidence::{Exits, Load, Logs, Recovery};
 use crate::os::files;
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::seen::{Seen, TimeZero};
-use crate::run::observe::{crash, empty_disk, logged_errors, node_diagnostics, sanitizers};
-use crate::text::log_templates::{error_template, readable};
+use crate::run::observe::crash::{self, is_ending, is_sudden};
+use crate::run::observe::{empty_disk, logged_errors, node_diagnostics, sanitizers};
+use crate::text::log_templates::readable;
 use crate::verdict::NOT_RECOVERED;
 use crate::verdict::secrets::Secrets;
 use partita_reports::node_record::{Entry, Event, NodeRecord};
 
 /// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.
 pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(30);
-/// The signals with which a user or a service manager ends a job.
-const ENDING: [Signal; 3] = [Signal::SIGHUP, Signal::SIGINT, Signal::SIGTERM];
 /// With less free disk space than this, in bytes, nodes can't be expected to work.
 const FREE_BYTES_MIN: u64 = 1 << 20;
 /// A server that reserves room fails before the disk is full. etcd takes 64 MB at a time.
@@ -281,50 +279,15 @@ fn crashes(run: &RunContext<'_>, cluster: &Cluster, zero: Option<TimeZero>) -> V
     let (mut exits, mut signatures) = (cluster.unexpected_exits(), BTreeSet::new());
     // A node that can't start says the same each time, and its log need not be searched again.
     exits.dedup_by_key(|it| (it.node.clone(), it.exit, it.last_words.clone()));
-    let all = exits.iter().map(|it| crash_of(run, cluster, it, zero));
+    let all = exits.iter().map(|exit| {
+        let log = cluster.find(&exit.node).map(|node| end_of_log(cluster, node));
+        Crash {
+            time: zero.map(|it| it.until(exit.at)),
+            ..crash::of_exit(exit, &log.unwrap_or_default(), &Secrets::given(&run.directory))
+        }
+    });
     all.filter(|it| signatures.insert((it.node.clone(), it.message.clone(), it.functions.clone())))
         .collect()
-}
-
-/// A program says why it aborts, or why it ends itself. Any other signal comes unannounced, after any line.
-fn is_sudden(exit: &UnexpectedExit) -> bool {
-    match exit.exit.signal() {
-        Some(signal) if is_ending(signal) => !exit.last_words.lines().next_back().is_some_and(is_fatal),
-        signal => signal.is_some_and(|it| it != Signal::SIGABRT as i32),
-    }
-}
-
-fn crash_of(run: &RunContext<'_>, cluster: &Cluster, exit: &UnexpectedExit, zero: Option<TimeZero>) -> Crash {
-    let log = cluster.find(&exit.node).map(|node| end_of_log(cluster, node));
-    // The message goes into the summary of a hunt, in a form in which no secret could be found any more.
-    let secrets = Secrets::given(&run.directory);
-    let trace = crash::trace(&log.unwrap_or_default(), &exit.last_words).map(|it| secrets.hide(&it));
-    // What follows a stack trace is often the same for every error.
-    let last = exit.last_words.lines().next_back().map(str::to_owned);
-    let last_words = gist(trace.as_ref().unwrap_or(&exit.last_words))
-        .or(last)
-        .map_or_else(|| exit.exit.to_string(), |it| secrets.hide(&it));
-    let said = Some(&*last_words).filter(|_| !is_sudden(exit));
-    let (message, functions) = trace
-        .as_deref()
-        .and_then(crash::message_and_functions)
-        .unwrap_or_else(|| {
-            let message = said
-                .and_then(error_template)
-                .unwrap_or_else(|| exit.exit.to_string());
-            (
-                message,
-                said.and_then(crash::functions_of_record).unwrap_or_default(),
-            )
-        });
-    Crash {
-        node: exit.node.clone(),
-        time: zero.map(|it| it.until(exit.at)),
-        last_words,
-        is_reported: false,
-        message,
-        functions,
-    }
 }
 
 /// Stops all nodes.
@@ -338,10 +301,6 @@ pub(crate) async fn stop_nodes(run: &RunContext<'_>, cluster: &Cluster) -> anyho
         bail!("could not kill {}", left.join(", "));
     }
     Ok(())
-}
-
-fn is_ending(signal: i32) -> bool {
-    ENDING.iter().any(|&it| it as i32 == signal)
 }
 
 /// Why the machine, and not the target, is to blame for nodes that ended; `None` if it isn't.

@@ -1,8 +1,15 @@
 //! Reads from a log why a node has crashed, and in which functions.
 
-use partita_target::stack_trace::{gist, recovered};
+use nix::sys::signal::Signal;
+use partita_nemesis::UnexpectedExit;
+use partita_target::stack_trace::{gist, is_fatal, recovered};
 
+use crate::check::circumstances::Crash;
 use crate::text::log_templates::error_template;
+use crate::verdict::secrets::Secrets;
+
+/// The signals with which a user or a service manager ends a job.
+const ENDING: [Signal; 3] = [Signal::SIGHUP, Signal::SIGINT, Signal::SIGTERM];
 
 /// One function may be a helper that many bugs share. With more, one bug would have a signature for each of its callers.
 pub(super) const FUNCTIONS: usize = 2;
@@ -13,6 +20,48 @@ const ECHOES: [&str; 3] = ["Any { .. }", "JoinError::Panic", "PoisonError"];
 const NOT_OWN: &str = "runtime. runtime/ internal/ log. log/slog. go.uber.org/zap github.com/sirupsen/logrus github.com/rs/zerolog \
     k8s.io/klog github.com/golang/glog github.com/coreos/pkg/capnslog core:: std:: alloc:: __rust rust_begin_unwind log:: slog:: \
     tracing:: java. jdk. sun. kotlin. scala. clojure.";
+
+pub(crate) fn is_ending(signal: i32) -> bool {
+    ENDING.iter().any(|&it| it as i32 == signal)
+}
+
+/// A program says why it aborts, or why it ends itself. Any other signal comes unannounced, after any line.
+pub(crate) fn is_sudden(exit: &UnexpectedExit) -> bool {
+    match exit.exit.signal() {
+        Some(signal) if is_ending(signal) => !exit.last_words.lines().next_back().is_some_and(is_fatal),
+        signal => signal.is_some_and(|it| it != Signal::SIGABRT as i32),
+    }
+}
+
+pub(crate) fn of_exit(exit: &UnexpectedExit, log: &str, secrets: &Secrets) -> Crash {
+    let trace = trace(log, &exit.last_words).map(|it| secrets.hide(&it));
+    // What follows a stack trace is often the same for every error.
+    let last = exit.last_words.lines().next_back().map(str::to_owned);
+    let last_words = gist(trace.as_ref().unwrap_or(&exit.last_words))
+        .or(last)
+        .map_or_else(|| exit.exit.to_string(), |it| secrets.hide(&it));
+    let said = Some(&*last_words).filter(|_| !is_sudden(exit));
+    let (message, functions) = trace
+        .as_deref()
+        .and_then(message_and_functions)
+        .unwrap_or_else(|| {
+            let message = said
+                .and_then(error_template)
+                .unwrap_or_else(|| exit.exit.to_string());
+            (
+                message,
+                said.and_then(functions_of_record).unwrap_or_default(),
+            )
+        });
+    Crash {
+        node: exit.node.clone(),
+        time: None,
+        last_words,
+        is_reported: false,
+        message,
+        functions,
+    }
+}
 
 /// The stack trace in a log that these last words of a node quote last. The node may have crashed again since, in a similar way.
 ///

@@ -1,0 +1,116 @@
+//! Users' suppressions go by signatures and names, so a line of this snapshot that changes breaks somebody's file.
+
+use partita_nemesis::UnexpectedExit;
+use partita_target::{TargetFacts, stack_trace};
+
+use super::*;
+use crate::check::circumstances::BrokenInvariant;
+use crate::run::observe::{crash, logged_errors};
+use crate::verdict::secrets::Secrets;
+
+fn failed(checker: &str) -> Analysis {
+    Analysis {
+        checker: checker.into(),
+        verdict: Verdict::Invalid,
+        reason: "n2 is wrong at index 17".into(),
+        ..Analysis::default()
+    }
+}
+
+/// One line for each violation of a run in which this check has failed.
+fn lines(input: &str, check: Analysis, known: &Circumstances, not_recovered: &str) -> String {
+    let run = tempfile::tempdir().unwrap();
+    known.write(run.path()).unwrap();
+    let summary = Summary {
+        checks: vec![check],
+        facts: [(NOT_RECOVERED.into(), not_recovered.into())].into(),
+        ..Summary::default()
+    };
+    let line = |it: &Violation| {
+        let Signature {
+            check,
+            family,
+            object,
+            message,
+            functions,
+        } = &it.signature;
+        let name = &it.name;
+        format!("{input} => {check} | {family} | {object} | {message} | {functions:?} => {name}\n")
+    };
+    of(run.path(), &summary, "register").iter().map(line).collect()
+}
+
+/// The title says how the node has ended.
+fn of_log(title: &str, log: &str) -> String {
+    let mut known = Circumstances::default();
+    let status: i32 = match title.split_once(':').unwrap().0.split_once(' ').unwrap() {
+        ("exit", code) => code.parse::<i32>().unwrap() << 8,
+        ("signal", number) => number.parse().unwrap(),
+        _ => {
+            let (file, forbidden) = (tempfile::NamedTempFile::new().unwrap(), [r"lost entry \d+".into()]);
+            std::fs::write(&file, log).unwrap();
+            let mut facts = TargetFacts::default();
+            facts.forbidden_logs = &forbidden;
+            known.logged_errors = logged_errors::search(file.path(), &facts, false, None).unwrap();
+            return lines(title, failed("logs"), &known, "");
+        }
+    };
+    let exit = UnexpectedExit {
+        node: "n1".into(),
+        pid: 7,
+        exit: serde_json::from_value(status.into()).unwrap(),
+        is_other: false,
+        at: std::time::Instant::now(),
+        last_words: stack_trace::ending(log).unwrap_or_else(|| log.trim_end().into()),
+    };
+    known.crashes = vec![crash::of_exit(&exit, log, &Secrets::default())];
+    lines(title, failed("processes"), &known, "")
+}
+
+#[test]
+fn signatures_and_names_stay_as_they_were_released() {
+    let mut all = String::new();
+    for entry in format!("\n{}", include_str!("../../../tests/signatures/logs.txt")).split("\n=== ").skip(1) {
+        let (title, log) = entry.split_once('\n').unwrap_or((entry, ""));
+        all += &of_log(title, log);
+    }
+    let nothing = Circumstances::default();
+    for kind in CheckKind::ALL {
+        all += &lines(kind.name(), failed(kind.name()), &nothing, "");
+    }
+    for (what, is_replica_behind) in [
+        ("n2 has not caught up", true),
+        ("n2 leads, but has been behind another node", true),
+        ("n3 does not serve `read`", false),
+    ] {
+        let known = Circumstances {
+            is_replica_behind,
+            ..nothing.clone()
+        };
+        all += &lines(what, failed("recovery"), &known, what);
+    }
+    let broken = Circumstances {
+        broken_invariants: vec![BrokenInvariant {
+            name: "one-leader".into(),
+            story: "n1 and n2 lead term 4".into(),
+            lines: Vec::new(),
+        }],
+        ..nothing.clone()
+    };
+    all += &lines("a trace", failed("consensus"), &broken, "");
+    let built_in = include_str!("../../../tests/signatures/anomalies.txt").lines().map(|it| ("linearizability", "register", it));
+    for (checker, model, name) in built_in.chain([("mine", "mine", "stale read"), ("sql", "sql", "G2")]) {
+        let check = Analysis {
+            model: model.into(),
+            anomalies: vec![Anomaly {
+                name: name.into(),
+                ..Anomaly::default()
+            }],
+            ..failed(checker)
+        };
+        all += &lines(model, check, &nothing, "");
+    }
+    insta::with_settings!({snapshot_path => "../../../tests/signatures", prepend_module_to_snapshot => false}, {
+        insta::assert_snapshot!("signatures", all)
+    });
+}
