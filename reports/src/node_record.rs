@@ -78,6 +78,10 @@ pub enum Event {
         how: String,
         data_since: u64,
     },
+    /// It has logged a panic that nothing excuses, and was not seen to end by it.
+    Panicked {
+        gist: String,
+    },
     /// It has ended because of a fault. As for the next, the time is the end of the load.
     Excused {
         how: String,

@@ -21,7 +21,7 @@ pub(crate) struct Circumstances {
     /// Only if work may still have been in flight then.
     pub(crate) final_reads_began: Option<u64>,
     pub(crate) replicas_differ_since: Option<u64>,
-    /// For each node that has ended by itself, the first exit of each signature.
+    /// For each node, the first exit or panic of each signature.
     pub(crate) crashes: Vec<Crash>,
     /// The first of each signature, in the order of time.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -45,6 +45,9 @@ pub(crate) struct Crash {
     /// Whether a sanitizer has ended it, whose report is among the logged errors.
     #[serde(default)]
     pub(crate) is_reported: bool,
+    /// Whether it is a panic by which the process was not seen to end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_only_logged: bool,
     pub(crate) message: String,
     pub(crate) functions: Vec<String>,
 }

@@ -117,14 +117,15 @@ fn of_nodes(
             };
             let are_several_bugs = known.crashes.windows(2).any(differs);
             for crash in crashes.cloned() {
+                let (name, did) = match crash.is_only_logged {
+                    true => ("a node panicked", "logged a panic"),
+                    false => ("a node ended", "ended by itself"),
+                };
                 if are_several_bugs && !crash.node.is_empty() {
-                    let said = readable(&crash.last_words);
-                    it.story = format!(
-                        "{} ended by itself: {said}. The run had other crashes, too",
-                        crash.node
-                    );
+                    let (node, said) = (&crash.node, readable(&crash.last_words));
+                    it.story = format!("{node} {did}: {said}. The run had other crashes, too");
                 }
-                (it.name, it.time) = (with("a node ended", &crash.last_words), crash.time);
+                (it.name, it.time) = (with(name, &crash.last_words), crash.time);
                 (it.signature.message, it.signature.functions) = (crash.message, crash.functions);
                 several.push(it.clone());
             }

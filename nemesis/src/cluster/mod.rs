@@ -438,7 +438,7 @@ impl Cluster {
 
     /// Every exit so far that neither a signal of ours nor a fault explains.
     pub fn unexpected_exits(&self) -> Vec<UnexpectedExit> {
-        (0..self.len()).flat_map(|node| self.failures(node)).collect()
+        self.crashes().into_iter().map(|(exit, _)| exit).collect()
     }
 
     /// Declares that a node may exit, even after a restart, because of what its operator did. `None` withdraws that.

@@ -2,9 +2,11 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::ops::Range;
 use std::path::Path;
 
 use partita_target::LOG_START_FILE;
+use partita_target::stack_trace::Trace;
 use tokio::time::Instant;
 
 use super::{Cluster, ClusterError, UnexpectedExit};
@@ -69,11 +71,22 @@ impl Cluster {
         may_finish && matches!(self.status(node), ProcessState::Exited(exit) if exit.code() == Some(0))
     }
 
-    /// The unexpected exits of a node, but for those with which it was done.
-    pub(super) fn failures(&self, node: usize) -> Vec<UnexpectedExit> {
-        let mut exits = self.nodes[node].exits().unexpected;
-        exits.retain(|it| it.exit.code() != Some(0) || !self.may_finish.lock().contains(&node));
-        exits
+    /// The unexpected exits, but for those with which a node was done. Each has the stack trace in which its output ended.
+    #[doc(hidden)]
+    pub fn crashes(&self) -> Vec<(UnexpectedExit, Option<Trace>)> {
+        let of_node = |node: usize| {
+            let mut exits = self.nodes[node].exits().unexpected;
+            exits.retain(|(it, _)| it.exit.code() != Some(0) || !self.may_finish.lock().contains(&node));
+            exits
+        };
+        (0..self.len()).flat_map(of_node).collect()
+    }
+
+    /// The bytes of a node's log in which a panic is no news. A process wrote them that has ended by itself, that had a reason to, or
+    /// that we had killed or asked for its stacks.
+    #[doc(hidden)]
+    pub fn explained_output(&self, node: usize) -> Vec<Range<u64>> {
+        self.nodes[node].exits().explained_output
     }
 
     /// How a node has ended, each time that a fault explains it.

@@ -304,7 +304,7 @@ impl Cluster {
                 if let Ok(Response::exits(exits)) = &mut response {
                     // These travel as ages in real time, which would differ from run to run. The age of a later instant is 0.
                     let later = Instant::now() + Duration::from_secs(3_600);
-                    exits.unexpected.iter_mut().for_each(|exit| exit.at = later);
+                    exits.unexpected.iter_mut().for_each(|(exit, _)| exit.at = later);
                 }
                 return Some(response);
             }

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
+use partita_target::stack_trace::Trace;
 use serde::{Deserialize, Serialize};
 
 /// How to start a node.
@@ -180,11 +182,14 @@ mod as_age {
 /// A node's exits that no signal of ours caused.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Exits {
-    pub(crate) unexpected: Vec<UnexpectedExit>,
+    /// Each with the stack trace that says why, if its output ended in one.
+    pub(crate) unexpected: Vec<(UnexpectedExit, Option<Trace>)>,
     /// Those that a fault explains, in words.
     pub(crate) expected: Vec<String>,
     /// Whether the node is down now after one of those.
     pub(crate) is_down_as_expected: bool,
     /// Those of either kind that came at a call which we had refused: the pid, and the call.
     pub(crate) at_refused_calls: Vec<(i32, String)>,
+    /// See [`Cluster::explained_output`](crate::Cluster::explained_output).
+    pub(crate) explained_output: Vec<Range<u64>>,
 }

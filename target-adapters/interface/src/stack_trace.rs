@@ -1,25 +1,63 @@
 //! Reads stack traces in logs. The line that says why a program failed is seldom its last.
 
+mod languages;
+
+use serde::{Deserialize, Serialize};
+
+use self::languages::trace_at;
+
 /// A program that has logged more than this many ordinary lines after a trace has survived it.
 const LINES_AFTER_MAX: usize = 8;
 /// How many of the last traces, and of the ordinary lines after them, explain an exit. One error often causes another.
 const QUOTED_MAX: usize = 2;
+/// So many functions of a trace name a crash. One may be a helper that many bugs share. With more, one bug would have a signature for
+/// each of its callers.
+pub const FUNCTIONS: usize = 2;
+/// The first line of each [`panic()`] begins with one of these.
+pub const PANIC_SIGNS: [&str; 3] = ["thread '", "panic: ", "fatal error: "];
+/// The errors that Rust and Tokio give to whoever joins a thread or task that has panicked, or takes its lock.
+const ECHOES: [&str; 3] = ["Any { .. }", "JoinError::Panic", "PoisonError"];
+/// How the functions of runtimes and of loggers begin.
+const NOT_OWN: &str = "runtime. runtime/ internal/ log. log/slog. go.uber.org/zap github.com/sirupsen/logrus github.com/rs/zerolog \
+    k8s.io/klog github.com/golang/glog github.com/coreos/pkg/capnslog core:: std:: alloc:: __rust rust_begin_unwind log:: slog:: \
+    tracing:: java. jdk. sun. kotlin. scala. clojure.";
 
-/// The error of the first stack trace, and where it happened if that is near.
+/// What a stack trace says.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trace {
+    /// The error, and where it happened if that is near.
+    pub gist: String,
+    /// The error alone. It is empty if the log ends before it.
+    pub message: String,
+    /// The top functions, without those of the runtime and the logger.
+    pub functions: Vec<String>,
+    /// If Go has recovered from the panic and raised it again: a gist with the place of the first, since the top is the handler.
+    origin: Option<String>,
+    is_panic: bool,
+}
+
+/// The gist of the first stack trace.
 pub fn gist(log: &str) -> Option<String> {
     let lines = Vec::from_iter(log.lines());
-    (0..lines.len()).find_map(|start| gist_at(&lines[start..]))
+    (0..lines.len()).find_map(|start| Some(trace_at(&lines[start..])?.gist))
+}
+
+/// The panic with which this text begins, if the runtime of Go or Rust has written it. Correct servers log the word, and log the
+/// exceptions of other languages that they have caught.
+pub fn panic(text: &str) -> Option<Trace> {
+    trace_at(&Vec::from_iter(text.lines())).filter(|it| it.is_panic)
 }
 
 /// Whether a line has the level at which loggers end a program.
-#[doc(hidden)]
 pub fn is_fatal(line: &str) -> bool {
     let mut words = line.split(|it: char| !it.is_alphanumeric() && !"-_".contains(it));
     words.any(|word| ["fatal", "panic"].iter().any(|it| word.eq_ignore_ascii_case(it)))
 }
 
-/// If a log ends in stack traces: their gists, and the last ordinary lines after them.
-pub fn ending(log: &str) -> Option<String> {
+/// If a log ends in stack traces: their gists with the last ordinary lines after them, and the trace that is the cause.
+///
+/// That is the last. But a panic of Rust that only passes on that of another thread counts only if there is no other.
+pub fn ending(log: &str) -> Option<(String, Trace)> {
     let lines = Vec::from_iter(log.lines());
     let is_indented = |line: &&str| line.starts_with([' ', '\t']);
     // Go names each function on a line of its own, above its indented file.
@@ -31,89 +69,56 @@ pub fn ending(log: &str) -> Option<String> {
     let first = (0..lines.len()).rev().filter(is_ordinary).nth(LINES_AFTER_MAX);
     let traces = (first.unwrap_or(0)..lines.len())
         .rev()
-        .filter_map(|at| Some((at, recovered_at(&lines[at..]).or_else(|| gist_at(&lines[at..]))?)));
+        .filter_map(|at| Some((at, trace_at(&lines[at..])?)));
     let traces = Vec::from_iter(traces.take(QUOTED_MAX));
     let (start, last) = traces.first()?;
     let after = (start + 1..lines.len())
         .rev()
         .filter(is_ordinary)
         .map(|at| lines[at]);
-    let mut quoted = Vec::from_iter(after.filter(|line| !last.contains(line)).take(QUOTED_MAX));
-    quoted.extend(traces.iter().map(|(_, gist)| gist.as_str()));
+    let mut quoted = Vec::from_iter(after.filter(|line| !last.told().contains(line)).take(QUOTED_MAX));
+    quoted.extend(traces.iter().map(|(_, trace)| trace.told()));
     quoted.dedup();
     quoted.reverse();
-    Some(quoted.join("\n"))
+    let is_own = |trace: &&Trace| !ECHOES.iter().any(|it| trace.gist.contains(it));
+    let cause = traces.iter().map(|it| &it.1).find(is_own).unwrap_or(last);
+    Some((quoted.join("\n"), cause.clone()))
 }
 
-/// What [`ending`] says in place of the gist, if the log begins with a panic that Go has recovered from and raised again.
-pub fn recovered(log: &str) -> Option<String> {
-    recovered_at(&Vec::from_iter(log.lines()))
-}
-
-/// The top of such a trace is the handler. The first panic came from below the last frame `panic`.
-fn recovered_at(lines: &[&str]) -> Option<String> {
-    let (message, _) = lines
-        .first()
-        .filter(|it| it.starts_with("panic: "))?
-        .split_once(" [recovered")?;
-    let goroutine = lines.split(|it| it.is_empty()).nth(1)?;
-    let raised = goroutine.iter().rposition(|it| it.starts_with("panic("))?;
-    let [call, file] = goroutine[raised..]
-        .as_chunks()
-        .0
-        .iter()
-        .find(|[_, file]| !file.contains("runtime/"))?;
-    let function = call.rsplit_once('(')?.0.rsplit('.').next()?;
-    let place = file.rsplit('/').next()?.split_whitespace().next()?;
-    Some(format!("{message} (in {function}, {place})"))
-}
-
-/// The gist of the trace that begins with the first of these lines.
-fn gist_at(lines: &[&str]) -> Option<String> {
-    let (&line, rest) = lines.split_first()?;
-    let next = rest.first().copied().unwrap_or_default();
-    let frame = next.trim_start();
-    let has_frame = frame.len() < next.len() && frame.starts_with("at ") && frame.contains(':');
-    if line.ends_with("Traceback (most recent call last):") {
-        // Python. The error is the first line that is not indented.
-        let error = rest.iter().position(|line| !line.starts_with(' '))?;
-        let place = rest[..error]
-            .iter()
-            .rev()
-            .find_map(|frame| frame.trim().strip_prefix("File "));
-        let place = place
-            .and_then(|place| place.rsplit('/').next())
-            .unwrap_or_default();
-        Some(format!("{} ({})", rest[error], place.replace('"', "")))
-    } else if line.starts_with("thread '") && line.contains(" panicked at ") {
-        // Rust.
-        Some(format!("{line} {next}"))
-    } else if line.starts_with("panic: ") || line.starts_with("fatal error: ") {
-        // Go.
-        let is_own =
-            |file: &&&str| file.starts_with('\t') && file.contains(".go:") && !file.contains("runtime/");
-        let place = rest
-            .iter()
-            .find(is_own)
-            .and_then(|file| file.rsplit('/').next()?.split_whitespace().next());
-        Some(place.map_or_else(|| line.to_owned(), |place| format!("{line} ({place})")))
-    } else if has_frame
-        && !line.trim_start().starts_with("at ")
-        && (line.contains("Error") || line.contains("Exception"))
-    {
-        // Java and JavaScript.
-        Some(format!("{} {frame}", line.trim()))
-    } else {
-        ruby_frame(line).map(|start| line[start..].to_owned())
+impl Trace {
+    fn told(&self) -> &str {
+        self.origin.as_ref().unwrap_or(&self.gist)
     }
 }
 
-/// Where the name of the file begins in a line such as `/a/node.rb:12:in 'run': no luck (RuntimeError)`.
-fn ruby_frame(line: &str) -> Option<usize> {
-    let (place, _) = line.split_once(":in ")?;
-    let (file, number) = place.rsplit_once(':')?;
-    (!file.contains(' ') && number.parse::<u32>().is_ok())
-        .then(|| file.rfind('/').map_or(0, |slash| slash + 1))
+/// The top functions of a fatal error that zap has logged as JSON, as etcd's are.
+pub fn functions_of_record(line: &str) -> Option<Vec<String>> {
+    let record: serde_json::Value = serde_json::from_str(line).ok()?;
+    let lines = record["stacktrace"]
+        .as_str()
+        .filter(|_| record["level"] == "fatal")?
+        .lines();
+    Some(top(lines.filter(|it| !it.starts_with('\t'))))
+}
+
+fn top<'a>(frames: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let names = frames
+        .into_iter()
+        .filter(|it| is_own(it))
+        .map(|it| it.rsplit('/').next().unwrap_or(it).to_owned());
+    names.take(FUNCTIONS).collect()
+}
+
+/// Whether a function is neither the runtime's nor a logger's.
+pub fn is_own(function: &str) -> bool {
+    let last = function.rsplit('.').next().unwrap_or_default();
+    // In `<usize as core::slice::SliceIndex>::index`, the trait says whose it is.
+    let path = function
+        .split([' ', '<'])
+        .find(|it| it.contains(['.', ':']))
+        .unwrap_or(function);
+    !NOT_OWN.split(' ').any(|it| path.starts_with(it))
+        && !["Panic", "Panicf", "Fatal", "Fatalf", "<unknown>"].contains(&last)
 }
 
 #[cfg(test)]
@@ -166,20 +171,53 @@ mod tests {
         let goroutine = "\ngoroutine 7 [running]:\npanic({0x1})\n\t/go/src/runtime/panic.go:9 +0x1\nmain.f()\n\t/a/n.go:23 +0x4\n\
                          created by main.main in goroutine 1\n\t/a/n.go:20 +0x15b\n";
         let go = format!("Received 1\npanic: no luck\n{}", goroutine.repeat(50));
-        assert_eq!(ending(&go).unwrap(), "panic: no luck (n.go:23)");
+        assert_eq!(ending(&go).unwrap().0, "panic: no luck (n.go:23)");
         let handler = "\n\ngoroutine 7 [running]:\nlog.Panic()\n\t/a/entry.go:196 +0x5";
         let again = format!(
             "panic: no luck [recovered]\n\tpanic: failed{handler}{}",
             goroutine.split_once(':').unwrap().1
         );
-        assert_eq!(ending(&again).unwrap(), "panic: no luck (in f, n.go:23)");
+        assert_eq!(ending(&again).unwrap().0, "panic: no luck (in f, n.go:23)");
         let python = "Traceback (most recent call last):\n  File \"n.py\", line 1\n    x[1]\nKeyError: 1\n";
-        assert_eq!(ending(&python.repeat(3)).unwrap(), "KeyError: 1 (n.py, line 1)");
+        assert_eq!(ending(&python.repeat(3)).unwrap().0, "KeyError: 1 (n.py, line 1)");
         assert_eq!(
-            ending(&format!("{python}giving up")).unwrap(),
+            ending(&format!("{python}giving up")).unwrap().0,
             "KeyError: 1 (n.py, line 1)\ngiving up"
         );
         assert_eq!(ending(&format!("{python}{}", "Received 2\n".repeat(20))), None);
         assert_eq!(ending(""), None);
+    }
+
+    #[test]
+    fn the_cause_of_an_exit_is_the_last_trace_that_passes_no_other_on() {
+        let panic = |message| format!("thread 'w' panicked at src/a.rs:6:4:\n{message}\n\n");
+        let cause = |first, second| ending(&(panic(first) + &panic(second))).unwrap().1.message;
+        assert_eq!(cause("no entry", "no term"), "no term");
+        assert_eq!(cause("no entry", "Err value: Any { .. }"), "no entry");
+    }
+
+    #[test]
+    fn only_what_a_runtime_has_written_is_a_panic() {
+        let frame = |call| format!("{call}(0x1)\n\t/a/n.go:23 +0x4\n");
+        let go = |head, calls: &[&str]| {
+            format!("{head}\n\ngoroutine 7 [running]:\n{}", String::from_iter(calls.iter().map(|it| frame(it.to_string()))))
+        };
+        for (log, is_panic) in [
+            (go("panic: no luck", &["main.f"]), true),
+            (go("panic: nil\n[signal SIGSEGV: segmentation violation]", &["panic", "main.f"]), true),
+            (go("fatal error: concurrent map writes", &["main.f"]), true),
+            (go("panic: a [recovered]\n\tpanic: a", &["main.guard", "panic", "main.f"]), true),
+            (go("panic: a\n\tpanic: b", &["main.guard", "panic", "main.f"]), true),
+            ("thread 'w' (7) panicked at src/a.rs:6:4:\nno entry".into(), true),
+            (go("panic: no luck", &["main.guard", "panic", "main.f"]), false),
+            (go("panic: no luck", &["runtime/debug.Stack", "main.log"]), false),
+            (go("http: panic serving 10.0.0.1:7: no luck", &["main.f"]), false),
+            (go("panic: mode is off\nSIGQUIT: quit\nPC=0x1 m=0", &["main.f"]), false),
+            ("panic: mode is off\nserving".into(), false),
+            ("thread 'w' panicked at noon\nand went on".into(), false),
+            ("Traceback (most recent call last):\n  File \"n.py\", line 1\nKeyError: 1".into(), false),
+        ] {
+            assert_eq!(panic(&log).is_some(), is_panic, "{log}");
+        }
     }
 }

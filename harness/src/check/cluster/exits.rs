@@ -1,4 +1,4 @@
-//! Checks that no node exited by itself.
+//! Checks that no node exited by itself, or panicked.
 
 use std::ops::RangeInclusive;
 
@@ -14,6 +14,7 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> Option<CheckOutco
         return Some(CheckOutcome::Skipped(why.into()));
     }
     let (mut count, mut excused, mut distinct, mut cause, mut hidden) = (0, 0, Vec::new(), None, None);
+    let mut panic = None;
     for Entry { time, node, event } in &record.entries {
         match event {
             Event::Exited { how, data_since } => {
@@ -24,6 +25,9 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> Option<CheckOutco
                 if !distinct.contains(&said) {
                     distinct.push(said);
                 }
+            }
+            Event::Panicked { gist } => {
+                panic.get_or_insert(format!("{node} logged a panic: {}", printable(gist)));
             }
             Event::Excused { .. } => excused += 1,
             Event::ChildCrashed { line } => {
@@ -37,6 +41,7 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> Option<CheckOutco
     }
     let (said, cause) = (distinct.join("; and "), cause.flatten().unwrap_or_default());
     Some(match count {
+        0 if let Some(panic) = panic => CheckOutcome::Invalid(panic),
         0 => Held::new(
             "no node ended by itself",
             "among",

@@ -51,19 +51,20 @@ fn of_log(title: &str, log: &str) -> String {
             std::fs::write(&file, log).unwrap();
             let mut facts = TargetFacts::default();
             facts.forbidden_logs = &forbidden;
-            known.logged_errors = logged_errors::search(file.path(), &facts, false, None).unwrap();
+            known.logged_errors = logged_errors::search(file.path(), &facts, false, &[], None).unwrap().errors;
             return lines(title, failed("logs"), &known, "");
         }
     };
+    let (words, trace) = stack_trace::ending(log).unzip();
     let exit = UnexpectedExit {
         node: "n1".into(),
         pid: 7,
         exit: serde_json::from_value(status.into()).unwrap(),
         is_other: false,
         at: std::time::Instant::now(),
-        last_words: stack_trace::ending(log).unwrap_or_else(|| log.trim_end().into()),
+        last_words: words.unwrap_or_else(|| log.trim_end().into()),
     };
-    known.crashes = vec![crash::of_exit(&exit, log, &Secrets::default())];
+    known.crashes = vec![crash::of_exit(&exit, trace.as_ref(), &Secrets::default())];
     lines(title, failed("processes"), &known, "")
 }
 

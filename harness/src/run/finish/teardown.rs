@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use nix::sys::signal::Signal;
 use partita_history::printable;
 use partita_nemesis::{Cluster, UnexpectedExit};
@@ -31,7 +31,7 @@ const RESERVED_BYTES_MAX: u64 = 256 << 20;
 
 /// In so many last lines of the log of a node that did not recover, a panic is looked for.
 const PANIC_LINES: usize = 500;
-/// So far back a stack trace is looked for. The node may have been started again after it.
+/// So far back the end of a process is looked for. The node may have been started again after it.
 const TRACE_BYTES: u64 = 8 << 20;
 /// So many characters of a line of a log are quoted.
 const QUOTE_WIDTH: usize = 300;
@@ -56,12 +56,20 @@ pub(crate) fn record_ends(
 ) -> anyhow::Result<Ends> {
     let nothing = Seen::default();
     let Seen { load, recovery, .. } = seen.unwrap_or(&nothing);
+    let (mut crashes, mut entries) = (crashes(run, cluster, zero), exit_entries(run, cluster, zero, load));
+    let searched = search_logs(run, cluster, zero, &mut crashes);
+    entries.extend(crashes.iter().filter(|it| it.is_only_logged).map(|it| Entry {
+        time: it.time.unwrap_or(load.end()),
+        node: it.node.clone(),
+        event: Event::Panicked {
+            gist: it.last_words.clone(),
+        },
+    }));
     if zero.is_some() {
-        NodeRecord::append(&run.directory, &exit_entries(run, cluster, zero, load))?;
+        NodeRecord::append(&run.directory, &entries)?;
     }
-    let mut crashes = crashes(run, cluster, zero);
     let exits = exits(run, cluster, zero, &crashes, recovery)?;
-    let (logs, logged_errors) = search_logs(run, cluster, zero, &mut crashes)?;
+    let (logs, logged_errors) = searched?;
     Circumstances::amend(&run.directory, |it| {
         (it.crashes, it.logged_errors) = (crashes, logged_errors);
         it.is_replica_behind =
@@ -217,35 +225,51 @@ fn crash_of_child(log: &str) -> Option<&str> {
     log[log[..at].rfind('\n').map_or(0, |it| it + 1)..].lines().next()
 }
 
-/// Finds the reports of sanitizers and the forbidden lines, before diagnostics add to the logs. It marks the crashes that they report.
+/// Finds the reports of sanitizers and the forbidden lines, before diagnostics add to the logs. It marks the crashes that they report,
+/// and adds the panics that nothing has explained: their processes may have gone on, or we may have ended them first.
 fn search_logs(
     run: &RunContext<'_>,
     cluster: &Cluster,
     zero: Option<TimeZero>,
-    crashes: &mut [Crash],
+    crashes: &mut Vec<Crash>,
 ) -> anyhow::Result<(Logs, Vec<LoggedError>)> {
+    let secrets = LazyCell::new(|| Secrets::given(&run.directory));
     let (mut logs, mut errors) = (Logs::default(), Vec::new());
     for node in 0..cluster.len() {
         let Some(log) = run.deployment.log(cluster, node).filter(|it| it.is_file()) else {
             continue;
         };
         let end = LazyCell::new(|| end_of_log(cluster, node));
-        let node = cluster.name(node);
-        let crashes = crashes.iter_mut();
+        // Nobody knows why the processes of others have ended. Maelstrom's nodes are judged as Maelstrom does.
+        let explained = match run.deployment.sees_processes() && cluster.relay().is_none() {
+            true => cluster.explained_output(node),
+            false => Vec::from_iter(std::iter::once(0..u64::MAX)),
+        };
+        let (number, node) = (node, cluster.name(node));
         let aborts = Vec::from_iter(
-            crashes.filter(|it| it.node == node && sanitizers::is_last_line(&end, &it.last_words)),
+            crashes.iter_mut().filter(|it| it.node == node && sanitizers::is_last_line(&end, &it.last_words)),
         );
         let found = logged_errors::search(
             &log,
             &run.target.facts(),
             !aborts.is_empty(),
+            &explained,
             zero.map(|it| it.us),
         );
         let found = found.with_context(|| format!("can't search `{}`", log.display()))?;
         for crash in aborts {
-            crash.is_reported = found.iter().any(|it| it.sanitizer.is_some());
+            crash.is_reported = found.errors.iter().any(|it| it.sanitizer.is_some());
         }
-        errors.extend(found.into_iter().map(|it| LoggedError {
+        for (time, trace) in found.panics {
+            let has_room = cluster.free_bytes(number).is_none_or(|it| it >= FREE_BYTES_MIN);
+            ensure!(has_room, "{node} panicked, and the disk is full");
+            // The run has a note about the calls that Partita's disks refuse.
+            let is_refusal = ["not supported", "not implemented"].iter().any(|it| trace.gist.contains(it));
+            if !is_refusal || cluster.refused_calls(number).is_empty() {
+                add_if_new(crashes, crash::of_panic(node, time, &trace, &secrets));
+            }
+        }
+        errors.extend(found.errors.into_iter().map(|it| LoggedError {
             node: node.into(),
             ..it
         }));
@@ -256,7 +280,6 @@ fn search_logs(
     let mut names = BTreeSet::new();
     errors.sort_by_key(|it| it.time.unwrap_or(u64::MAX));
     errors.retain(|it| names.insert(it.name()));
-    let secrets = LazyCell::new(|| Secrets::given(&run.directory));
     for error in &mut errors {
         error.quote = Vec::from_iter(
             secrets
@@ -276,18 +299,22 @@ fn end_of_log(cluster: &Cluster, node: usize) -> String {
 
 /// For each node, the first exit of each signature.
 fn crashes(run: &RunContext<'_>, cluster: &Cluster, zero: Option<TimeZero>) -> Vec<Crash> {
-    let (mut exits, mut signatures) = (cluster.unexpected_exits(), BTreeSet::new());
-    // A node that can't start says the same each time, and its log need not be searched again.
-    exits.dedup_by_key(|it| (it.node.clone(), it.exit, it.last_words.clone()));
-    let all = exits.iter().map(|exit| {
-        let log = cluster.find(&exit.node).map(|node| end_of_log(cluster, node));
-        Crash {
+    let (secrets, mut all) = (LazyCell::new(|| Secrets::given(&run.directory)), Vec::new());
+    for (exit, trace) in cluster.crashes() {
+        let crash = Crash {
             time: zero.map(|it| it.until(exit.at)),
-            ..crash::of_exit(exit, &log.unwrap_or_default(), &Secrets::given(&run.directory))
-        }
-    });
-    all.filter(|it| signatures.insert((it.node.clone(), it.message.clone(), it.functions.clone())))
-        .collect()
+            ..crash::of_exit(&exit, trace.as_ref(), &secrets)
+        };
+        add_if_new(&mut all, crash);
+    }
+    all
+}
+
+fn add_if_new(all: &mut Vec<Crash>, new: Crash) {
+    let is_same = |it: &Crash| (&it.node, &it.message, &it.functions) == (&new.node, &new.message, &new.functions);
+    if !all.iter().any(is_same) {
+        all.push(new);
+    }
 }
 
 /// Stops all nodes.

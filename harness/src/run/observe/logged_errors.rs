@@ -1,8 +1,9 @@
-//! Searches the log of a node for the reports of [`sanitizers`], and for forbidden lines.
+//! Searches the log of a node for the reports of [`sanitizers`], for forbidden lines, and for panics.
 
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
@@ -10,6 +11,7 @@ use memchr::{memchr, memmem, memrchr};
 use partita_history::printable;
 use partita_reports::log_times::{FILE, Length};
 use partita_target::TargetFacts;
+use partita_target::stack_trace::{self, PANIC_SIGNS, Trace};
 use regex::bytes::RegexBuilder;
 
 use super::sanitizers::{self, SIGNALS, SIGNS, UNDEFINED};
@@ -18,15 +20,25 @@ use crate::check::circumstances::LoggedError;
 /// A log is searched in pieces of about this size, and a report is read up to the next.
 const PIECE: u64 = 1 << 20;
 const REPORT_BYTES: usize = 32 << 10;
+/// A server that survives a panic may have one for each request.
+const PANICS_MAX: usize = 100;
+
+/// What a log has. Times are on the run's clock.
+#[derive(Default)]
+pub(crate) struct Found {
+    pub(crate) errors: Vec<LoggedError>,
+    pub(crate) panics: Vec<(Option<u64>, Trace)>,
+}
 
 /// The first report of each name, and the first line for each pattern. Unless the node `has_crashed`, a fault
-/// explains any signal that killed it.
+/// explains any signal that killed it. Panics in the `explained` bytes are left out.
 pub(crate) fn search(
     log: &Path,
     facts: &TargetFacts<'_>,
     has_crashed: bool,
+    explained: &[Range<u64>],
     time_zero_us: Option<i64>,
-) -> anyhow::Result<Vec<LoggedError>> {
+) -> anyhow::Result<Found> {
     let patterns = facts
         .forbidden_logs
         .iter()
@@ -37,6 +49,7 @@ pub(crate) fn search(
     let mut reader = BufReader::new((&file).take(file.metadata()?.len()));
     let (mut piece, mut offset, mut found) = (Vec::new(), 0, Vec::new());
     let (mut names, mut text) = (BTreeSet::new(), vec![0; REPORT_BYTES]);
+    let mut panics = Vec::new();
     while reader.by_ref().take(PIECE).read_to_end(&mut piece)? > 0 {
         reader.by_ref().take(PIECE).read_until(b'\n', &mut piece)?;
         let line_at = |at| {
@@ -62,6 +75,14 @@ pub(crate) fn search(
                             .map(|it| (at, it)),
                     );
                 }
+            }
+        }
+        let signs = PANIC_SIGNS.iter().flat_map(|it| memmem::find_iter(&piece, it));
+        for start in signs.filter(|&it| it == 0 || piece[it - 1] == b'\n') {
+            let at = offset + start as u64;
+            if panics.len() < PANICS_MAX && !explained.iter().any(|it| it.contains(&at)) {
+                let length = file.read_at(&mut text, at)?;
+                panics.extend(stack_trace::panic(&String::from_utf8_lossy(&text[..length])).map(|it| (at, it)));
             }
         }
         patterns.retain(|pattern| {
@@ -91,8 +112,8 @@ pub(crate) fn search(
         offset += piece.len() as u64;
         piece.clear();
     }
-    if found.is_empty() {
-        return Ok(Vec::new());
+    if found.is_empty() && panics.is_empty() {
+        return Ok(Found::default());
     }
     found.sort_by_key(|it| it.0);
     let lengths: Vec<Length> = partita_reports::read_records(&log.with_file_name(FILE), &mut Vec::new())?;
@@ -104,10 +125,11 @@ pub(crate) fn search(
                 * 1_000,
         )
     };
-    Ok(found
-        .into_iter()
-        .map(|(at, it)| LoggedError { time: time(at), ..it })
-        .collect())
+    let errors = found.into_iter().map(|(at, it)| LoggedError { time: time(at), ..it });
+    Ok(Found {
+        errors: errors.collect(),
+        panics: panics.into_iter().map(|(at, it)| (time(at), it)).collect(),
+    })
 }
 
 #[cfg(test)]
@@ -120,7 +142,7 @@ mod tests {
         let log = folder.path().join("node.log");
         let frequent = "a.c:1:2: runtime error: signed integer overflow\n".repeat(2_000);
         std::fs::write(&log, frequent + "a.c:3:4: runtime error: division by zero\n").unwrap();
-        let found = search(&log, &TargetFacts::default(), false, None).unwrap();
+        let found = search(&log, &TargetFacts::default(), false, &[], None).unwrap().errors;
         assert_eq!(
             Vec::from_iter(found.iter().map(|it| &it.message)),
             ["signed integer overflow", "division by zero"]
@@ -143,8 +165,7 @@ mod tests {
         facts.forbidden_logs = &patterns;
         let quotes = |facts: &TargetFacts<'_>| {
             Vec::from_iter(
-                search(&log, facts, false, None)
-                    .unwrap()
+                search(&log, facts, false, &[], None).unwrap().errors
                     .into_iter()
                     .map(|it| it.quote),
             )

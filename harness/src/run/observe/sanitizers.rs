@@ -1,8 +1,8 @@
 //! Reads the reports of Go's race detector, ThreadSanitizer, AddressSanitizer and UBSan.
 
 use partita_history::printable;
+use partita_target::stack_trace::{FUNCTIONS, is_own};
 
-use super::crash::{FUNCTIONS, is_own};
 use crate::check::circumstances::{LoggedError, RACE};
 
 /// The first line of each report has one of these.

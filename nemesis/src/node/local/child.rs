@@ -89,8 +89,17 @@ struct Inner {
     is_other: bool,
     /// Where its output begins in the log.
     log_start: u64,
+    /// How long the log was when we killed it, or asked for its stacks.
+    log_end: Option<u64>,
     expected: ExpectedExits,
     exits: Exits,
+}
+
+impl Inner {
+    /// From where on in the log a panic of the current process is no news.
+    fn explained_from(&self) -> Option<u64> {
+        self.expected.has_any().then_some(self.log_start).or(self.log_end)
+    }
 }
 
 impl Process {
@@ -154,16 +163,36 @@ impl Process {
     }
 
     pub(super) fn exits(&self) -> Exits {
-        self.inner.lock().exits.clone()
+        let inner = self.inner.lock();
+        let mut exits = inner.exits.clone();
+        let from = inner.explained_from().filter(|_| self.state().pid().is_some());
+        exits.explained_output.extend(from.map(|from| from..u64::MAX));
+        exits
     }
 
-    pub(super) fn set_exits(&self, exits: Exits) {
+    fn log_length(&self) -> u64 {
+        fs::metadata(&self.log).map_or(0, |it| it.len())
+    }
+
+    /// Notes that a panic is no news in what was logged from there until now.
+    fn explain_output(&self, inner: &mut Inner, from: Option<u64>) {
+        let logged = from.map(|from| from..self.log_length());
+        inner.exits.explained_output.extend(logged.filter(|it| !it.is_empty()));
+    }
+
+    pub(super) fn set_exits(&self, mut exits: Exits) {
+        // What `exits` has added about a process that was running ends with the log.
+        let length = self.log_length();
+        exits.explained_output.iter_mut().for_each(|it| it.end = it.end.min(length));
         self.inner.lock().exits = exits;
     }
 
     /// Sets or withdraws a fault's reason for the process to exit.
     pub(super) fn expect_exit(&self, fault: u64, expected: Option<ExpectedExit>) {
-        self.inner.lock().expected.set(fault, expected);
+        let mut inner = self.inner.lock();
+        let from = inner.explained_from().filter(|_| self.state().pid().is_some());
+        self.explain_output(&mut inner, from);
+        inner.expected.set(fault, expected);
     }
 
     /// The same for a fault of its disk, which excuses no segmentation fault.
@@ -194,7 +223,7 @@ impl Process {
         if self.state().pid().is_some() {
             return Ok(None);
         }
-        inner.log_start = fs::metadata(&self.log).map_or(0, |it| it.len());
+        inner.log_start = self.log_length();
         let (pid, piped) = match &self.supervised {
             Some(supervised) => supervised.start(&command, &self.log, pipes.is_some())?,
             None => {
@@ -208,7 +237,7 @@ impl Process {
                 (pid, piped)
             }
         };
-        inner.ending = None;
+        (inner.ending, inner.log_end) = (None, None);
         inner.is_other = is_other;
         inner.expected.restart();
         inner.exits.is_down_as_expected = false;
@@ -239,11 +268,14 @@ impl Process {
     fn record_end(&self, inner: &mut Inner, pid: i32, exit: Exit) {
         let now = self.now();
         inner.ended = Some(now);
-        if inner.ending.is_some_and(|ending| ending.explains(exit)) {
+        let is_ours = inner.ending.is_some_and(|ending| ending.explains(exit));
+        let from = if is_ours { inner.explained_from() } else { Some(inner.log_start) };
+        self.explain_output(inner, from);
+        if is_ours {
             return self.set_state(ProcessState::Killed(exit));
         }
         let output = log_tail::output_since(&self.log, inner.log_start).unwrap_or_default();
-        let last_line = exit_cause::last_words(&output, 1);
+        let (last_line, _) = exit_cause::last_words(&output, 1);
         let call = self.refused_call(&last_line).filter(|_| exit.code() != Some(0));
         inner
             .exits
@@ -261,14 +293,16 @@ impl Process {
             inner.exits.expected.push(text);
             inner.exits.is_down_as_expected = true;
         } else {
-            inner.exits.unexpected.push(UnexpectedExit {
+            let (last_words, trace) = exit_cause::last_words(&output, LAST_LINES);
+            let exit = UnexpectedExit {
                 node: self.node.clone(),
                 pid,
                 exit,
                 is_other: inner.is_other,
                 at: now,
-                last_words: exit_cause::last_words(&output, LAST_LINES),
-            });
+                last_words,
+            };
+            inner.exits.unexpected.push((exit, trace));
         }
         self.set_state(ProcessState::Exited(exit));
     }
@@ -295,6 +329,7 @@ impl Process {
         let pid = self.state().pid()?;
         // One that had been asked to end may be doing so now.
         inner.ending.get_or_insert(Ending::Killed);
+        inner.log_end.get_or_insert_with(|| self.log_length());
         self.signal(pid, Signal::SIGKILL);
         Some(pid)
     }
@@ -316,6 +351,7 @@ impl Process {
             return false;
         }
         inner.ending = Some(Ending::Dumped);
+        inner.log_end.get_or_insert_with(|| self.log_length());
         match &self.supervised {
             Some(it) => it.supervisor.lock().signal(it.index, Signal::SIGQUIT, Some(pids)),
             None => pids

@@ -1,7 +1,7 @@
 //! What the output of a process says about why it has ended.
 
 use nix::sys::signal::Signal;
-use partita_target::stack_trace;
+use partita_target::stack_trace::{self, Trace};
 
 use super::log_tail::LONGEST;
 use crate::node::Exit;
@@ -11,17 +11,15 @@ const BUFFERED: usize = 8 << 10;
 /// A line whose form has come so often is about the program's usual work.
 const ROUTINE: usize = 3;
 
-/// The gist of the stack traces in which the output ends, or else its last lines.
-pub(super) fn last_words(output: &str, lines: usize) -> String {
-    let trace = stack_trace::ending(output).filter(|it| it.len() as u64 <= LONGEST);
-    trace.unwrap_or_else(|| {
-        let end = &output[output.ceil_char_boundary(output.len().saturating_sub(LONGEST as usize))..];
-        let all = Vec::from_iter(end.lines());
-        before_flush(&all).map_or_else(
-            || all[all.len().saturating_sub(lines)..].join("\n"),
-            str::to_owned,
-        )
-    })
+/// The gist of the stack traces in which the output ends, with the one that is the cause; or else its last lines.
+pub(super) fn last_words(output: &str, lines: usize) -> (String, Option<Trace>) {
+    if let Some((words, trace)) = stack_trace::ending(output).filter(|it| it.0.len() as u64 <= LONGEST) {
+        return (words, Some(trace));
+    }
+    let end = &output[output.ceil_char_boundary(output.len().saturating_sub(LONGEST as usize))..];
+    let all = Vec::from_iter(end.lines());
+    let last = || all[all.len().saturating_sub(lines)..].join("\n");
+    (before_flush(&all).map_or_else(last, str::to_owned), None)
 }
 
 /// A fatal error that only routine output has followed.
@@ -63,12 +61,12 @@ mod tests {
     #[test]
     fn output_that_was_flushed_at_the_exit_does_not_hide_the_error() {
         let served = |count| String::from_iter((0..count).map(|it| format!("served request {it}\n")));
-        let said = |after: String| last_words(&format!("started\nfatal: the log has a gap\n{after}"), 1);
+        let said = |after: String| last_words(&format!("started\nfatal: the log has a gap\n{after}"), 1).0;
         assert_eq!(said(served(90)), "fatal: the log has a gap");
         assert_eq!(said(served(900)), "served request 899", "it has survived that");
         assert_eq!(said(served(9) + "the disk is gone"), "the disk is gone");
         let torn = format!("served refatal: the log has a gap\nquest 7\n{}", served(9));
-        assert_eq!(last_words(&torn, 1), "fatal: the log has a gap");
+        assert_eq!(last_words(&torn, 1).0, "fatal: the log has a gap");
     }
 
     #[test]

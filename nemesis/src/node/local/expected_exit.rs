@@ -68,6 +68,11 @@ impl ExpectedExits {
         self.by_fault.retain(|_, expected| expected.outlives_process());
     }
 
+    /// Whether a fault may have given the current process a reason by now.
+    pub(super) fn has_any(&self) -> bool {
+        !self.by_fault.is_empty()
+    }
+
     /// A reason for an exit at this moment, if there is one.
     pub(super) fn reason(&self, now: Instant, is_segmentation_fault: bool) -> Option<&str> {
         self.by_fault
