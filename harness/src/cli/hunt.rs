@@ -294,7 +294,10 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
             // It is reported at once: the machine may be taken away.
             Some(finding) if arguments.shard.is_some() => Ok(Some((finding, Reproduction::default()))),
             Some(finding) => {
-                look_into(&mut hunt, &finding, budget, &status, &is_interrupted).map(|it| Some((finding, it)))
+                // The violation stands, even if it can't be repeated or shrunk.
+                let looked = look_into(&mut hunt, &finding, budget, &status, &is_interrupted);
+                let reproduction = looked.map_err(|error| hunt.session.error = Some(format!("{error:#}")));
+                anyhow::Ok(Some((finding, reproduction.unwrap_or_default())))
             }
             None => Ok(None),
         },

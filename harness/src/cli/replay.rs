@@ -84,7 +84,7 @@ fn worst(counts: &Counts, runs: &[Outcome]) -> Verdict {
     let worst = runs
         .iter()
         .map(|run| run.verdict)
-        .fold(Verdict::Valid, Verdict::join);
+        .max_by_key(|&it| crate::verdict::rank(it)).unwrap_or_default();
     counts.fix.as_ref().map_or(worst, |it| it.verdict(worst))
 }
 

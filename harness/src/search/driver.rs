@@ -63,13 +63,14 @@ impl Driver<'_> {
     /// Runs tries until the search is over. The caller's thread calls `progress` at least once a second.
     ///
     /// # Errors
-    /// The first of the search, or the last of its tries if they keep breaking, or all did.
+    /// The first of the search, or the last of its tries if they keep breaking, or all did. No error undoes a violation, so after one it
+    /// is only returned beside the tally.
     pub(crate) fn run<S: Search>(
         &self,
         search: &mut S,
         run: impl Fn(S::Try, &Turn<'_>) -> S::Outcome + Sync,
         progress: &mut dyn FnMut(&Tally),
-    ) -> anyhow::Result<Tally> {
+    ) -> anyhow::Result<(Tally, Option<String>)> {
         let (began, is_found) = (Instant::now(), AtomicBool::new(false));
         let shared = Mutex::new(Shared {
             search,
@@ -118,7 +119,10 @@ impl Driver<'_> {
         end.tally.wall = began.elapsed();
         let gave_up = end.broken.len() >= BROKEN_MAX || end.tally.finished == 0;
         let broken = end.broken.pop().filter(|_| gave_up && !(self.is_interrupted)());
-        end.error.or(broken).map_or(Ok(end.tally), Err)
+        match end.error.or(broken) {
+            Some(error) if end.tally.violated == 0 => Err(error),
+            error => Ok((end.tally, error.map(|it| format!("{it:#}")))),
+        }
     }
 
     /// Like [`Driver::run`] for a search that learns nothing. The seeds begin in their order.
@@ -128,15 +132,15 @@ impl Driver<'_> {
         run: impl Fn(u64, &Turn<'_>) -> T + Sync,
         take: &mut (dyn FnMut(u64, T) -> anyhow::Result<Ending> + Send),
         progress: &mut dyn FnMut(&Tally),
-    ) -> anyhow::Result<Tally> {
+    ) -> anyhow::Result<(Tally, Option<String>)> {
         let run = |seed, turn: &Turn<'_>| (seed, run(seed, turn));
-        let mut tally = self.run(&mut Seeds { seeds, take }, run, progress)?;
+        let (mut tally, error) = self.run(&mut Seeds { seeds, take }, run, progress)?;
         if !self.keeps_going {
             // Seeds beside the first failing one may have failed too. All earlier ones have run, so only the first is always the same.
             let later = tally.violated.saturating_sub(1);
             (tally.finished, tally.violated) = (tally.finished - later, tally.violated - later);
         }
-        Ok(tally)
+        Ok((tally, error))
     }
 }
 
@@ -195,7 +199,7 @@ mod tests {
         };
         let tally = driver.each_seed(0..endings.len() as u64, run, &mut |_, it| Ok(it), &mut |_| {});
         tally
-            .map(|it| (it.finished, it.violated))
+            .map(|(it, _)| (it.finished, it.violated))
             .map_err(|it| it.to_string())
     }
 
@@ -210,5 +214,6 @@ mod tests {
         assert_eq!(drive("bbpbbp", true), Ok((2, 0)));
         assert_eq!(drive("pbbbp", true), Err("seed 3".into()));
         assert_eq!(drive("b", true), Err("seed 0".into()));
+        assert_eq!(drive("vbbbp", true), Ok((1, 1)), "a violation outlasts that");
     }
 }

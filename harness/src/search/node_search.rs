@@ -57,6 +57,8 @@ pub(crate) struct Totals {
     pub(crate) remarks: Sayings,
     /// One seed, as it went when it was run again for its report.
     pub(crate) kept: Option<(u64, Outcome)>,
+    /// What has gone wrong after a violation.
+    error: Option<String>,
 }
 
 /// Sentences about seeds, grouped by their letters, so that those count as one which differ only in numbers.
@@ -96,7 +98,7 @@ impl NodeSearch<'_> {
     /// Calls `progress` at least once a second.
     ///
     /// # Errors
-    /// When a run has no verdict, as for a node that can't run in virtual time.
+    /// When a run has no verdict, as for a node that can't run in virtual time, and no seed has had a violation.
     pub(crate) fn run(&self, progress: &mut dyn FnMut(&Tally)) -> anyhow::Result<Totals> {
         let scratch = self.runs.join(format!("simulating-{}", std::process::id()));
         let mut totals = Totals::default();
@@ -111,9 +113,15 @@ impl NodeSearch<'_> {
             false => Ok(totals.add(seed, tried?)),
         };
         let tally = self.driver.each_seed(self.seeds.clone(), run, take, progress);
-        let kept = tally.and_then(|tally| {
-            totals.tally = tally;
-            self.keep(&mut totals, &scratch)
+        let kept = tally.and_then(|driven| {
+            (totals.tally, totals.error) = driven;
+            match self.keep(&mut totals, &scratch) {
+                Err(error) if !totals.found.is_empty() => {
+                    totals.error.get_or_insert(format!("no run could be kept: {error:#}"));
+                    Ok(())
+                }
+                kept => kept,
+            }
         });
         let _ = fs::remove_dir_all(&scratch);
         kept.map(|()| totals)
@@ -210,6 +218,7 @@ impl Totals {
             noun: "seed",
             first: first.map(|(seed, tried)| format!("seed {seed}: {}", printable(&tried.outcome.reason))),
             too_little: why.map(|why| format!("{count} of {seeds} did too little for a pass. {why}")),
+            error: self.error.clone(),
             ..Summary::default()
         }
     }

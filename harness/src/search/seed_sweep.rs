@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use anyhow::Context;
 use nix::sys::resource::{UsageWho, getrusage};
 use partita_simulator::{Counts, Options, Overrides, Report, Scenario, Violation};
 
@@ -17,6 +18,8 @@ pub(crate) struct Sweep {
     pub(crate) found: Vec<(u64, Violation)>,
     /// The first seed on whose history the checker gave up.
     unjudged: Option<u64>,
+    /// What has gone wrong after a violation.
+    error: Option<String>,
     /// Whether the workload has no operation that only reads.
     only_writes: bool,
     pub(crate) counts: Counts,
@@ -39,7 +42,7 @@ impl Sweep {
     /// Simulates the seeds, each with its `options`.
     ///
     /// # Errors
-    /// When a history can't be checked.
+    /// When a history can't be checked, and no seed has had a violation.
     pub(crate) fn run(
         driver: Driver<'_>,
         seeds: Range<u64>,
@@ -52,7 +55,8 @@ impl Sweep {
             let run = simulation.run(seed, &options(seed), Overrides::default())?;
             anyhow::Ok((run.recorded.report, run.is_undecided))
         };
-        sweep.tally = driver.each_seed(seeds, run, &mut |_, run| Ok(sweep.add(run?)), progress)?;
+        let take = &mut |seed, run: anyhow::Result<_>| Ok(sweep.add(run.with_context(|| format!("seed {seed}"))?));
+        (sweep.tally, sweep.error) = driver.each_seed(seeds, run, take, progress)?;
         sweep
             .fingerprint
             .take_if(|_| sweep.tally.finished > 1 || sweep.found.len() > 1);
@@ -106,6 +110,7 @@ impl Sweep {
                 .unjudged
                 .map(|seed| format!("seed {seed}: the checker gave up"))),
             lack: (!has_worked).then_some("too little was done to call that a pass"),
+            error: self.error.clone(),
             ..Summary::default()
         }
     }

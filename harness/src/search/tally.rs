@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use partita_checker::Verdict;
+use partita_history::printable;
 
 use crate::text::units::counted;
 
@@ -10,7 +11,7 @@ use crate::text::units::counted;
 pub(crate) enum Ending {
     Passed,
     Violated,
-    /// All its violations are marked as known.
+    /// All its violations are suppressed.
     Known,
     /// It may have had a violation.
     Unjudged,
@@ -63,9 +64,16 @@ pub(crate) struct Summary {
     pub(crate) too_little: Option<String>,
     /// What the search as a whole lacks for a pass.
     pub(crate) lack: Option<&'static str>,
+    /// What has gone wrong with the search after a violation.
+    pub(crate) error: Option<String>,
 }
 
 impl Summary {
+    /// A clause that names the error, or nothing.
+    pub(crate) fn breakdown(&self) -> String {
+        String::from_iter(self.error.iter().map(|it| format!("; and then the search broke: {}", printable(it))))
+    }
+
     /// The verdict, and its reason in one sentence.
     pub(crate) fn judged(&self) -> (Verdict, String) {
         let (tally, noun) = (self.tally, self.noun);
@@ -73,7 +81,7 @@ impl Summary {
         let first = String::from_iter(self.first.iter().map(|it| format!(", first {it}")));
         if tally.violated > 0 {
             let reason = format!("{} of {tries} violated a property{first}", tally.violated);
-            return (Verdict::Invalid, reason);
+            return (Verdict::Invalid, reason + &self.breakdown());
         }
         let broken = (tally.broken > 0).then(|| format!("{} more broke", tally.broken));
         let aside = match Vec::from_iter(self.aside.iter().cloned().chain(broken)).join("; ") {

@@ -104,6 +104,11 @@ pub(crate) fn with_counts(mut summary: Summary, history: &History) -> Summary {
     summary
 }
 
+/// Orders the verdicts of separate runs. One that broke takes nothing from the violation of another.
+pub(crate) fn rank(verdict: Verdict) -> impl Ord {
+    (verdict == Verdict::Invalid, verdict)
+}
+
 /// Replaces the verdict, because the harness itself failed.
 pub(crate) fn fail(mut summary: Summary, error: &anyhow::Error) -> Summary {
     summary.verdict = Verdict::HarnessFailure;

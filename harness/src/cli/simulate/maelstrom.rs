@@ -169,9 +169,10 @@ fn text(arguments: &Arguments, totals: &Totals) -> String {
     }
     text += &match totals.summary().judged() {
         (Verdict::Invalid, _) => format!(
-            "invalid: {} of {} failed\n",
+            "invalid: {} of {} failed{}\n",
             totals.found.len(),
-            counted(totals.tally.finished, "seed")
+            counted(totals.tally.finished, "seed"),
+            totals.summary().breakdown()
         ),
         (verdict, reason) => format!("{verdict}: {reason}\n"),
     };

@@ -45,6 +45,7 @@ pub(super) fn text(sweep: &Sweep, options: &Options, summary: &Summary) -> Strin
     if let Some(defect) = options.defect {
         text += &format!(", with the deliberate bug {defect}");
     }
+    text += &summary.breakdown();
     if let Some(fingerprint) = sweep.fingerprint {
         text += &format!("; fingerprint {fingerprint:016x}");
     }

@@ -69,10 +69,7 @@ impl Expected {
 }
 
 fn worst(attempts: &[Attempt]) -> (Verdict, String) {
-    let Some(worst) = attempts
-        .iter()
-        .rev()
-        .max_by_key(|it| (it.counts_as(), it.verdict))
+    let Some(worst) = Attempt::worst(attempts)
     else {
         return (Verdict::NotExercised, "not tried".into());
     };
@@ -113,6 +110,8 @@ mod tests {
             (Verdict::Invalid, "1 of 2 attempts: because stale read")
         );
         assert_eq!(done.attempts.len(), 2);
+        let broke = [Verdict::Invalid, Verdict::HarnessFailure].map(|it| attempt(it, ""));
+        assert_eq!(test("a", None).judge(broke.into(), 1.0).verdict, Verdict::Invalid);
         assert_eq!(
             test("a", None).judge(Vec::new(), 0.0).verdict,
             Verdict::NotExercised

@@ -8,6 +8,7 @@ use partita_reports::run::{FaultCount, Outcomes};
 use serde::{Deserialize, Serialize};
 
 use crate::verdict::groups::{Case, are_known, known};
+use crate::verdict::rank;
 
 /// What a test starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,6 +108,11 @@ impl MatrixTest {
 }
 
 impl Attempt {
+    /// The first of those with the worst verdict.
+    pub(crate) fn worst(all: &[Attempt]) -> Option<&Attempt> {
+        all.iter().rev().max_by_key(|it| (rank(it.counts_as()), it.verdict))
+    }
+
     /// What it means for its test: known violations don't fail that.
     pub(crate) fn counts_as(&self) -> Verdict {
         match are_known(&self.cases) {
@@ -118,12 +124,8 @@ impl Attempt {
 }
 
 impl TestResult {
-    /// The first of the attempts with the worst verdict.
     pub(crate) fn worst_attempt(&self) -> Option<&Attempt> {
-        self.attempts
-            .iter()
-            .rev()
-            .max_by_key(|it| (it.counts_as(), it.verdict))
+        Attempt::worst(&self.attempts)
     }
 
     /// Its ok operations per second, rounded; none for a simulation.

@@ -68,7 +68,8 @@ impl MatrixSummary {
             }
         };
         // A blind harness finds nothing wrong with the other tests, so this comes first.
-        for (number, it) in canaries.iter().chain(&done) {
+        let worst = done.iter().rev().max_by_key(|(_, it)| crate::verdict::rank(it.verdict));
+        for (number, it) in canaries.iter().chain(worst) {
             worse(it.verdict, format!("{}: {}", tests[**number].name, it.reason));
         }
         let missing = missing_shards(&dir.matrix);

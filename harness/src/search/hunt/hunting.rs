@@ -201,11 +201,14 @@ impl Runs<'_> {
             is_interrupted: self.is_interrupted,
         }
         .run(&mut hunting, run, &mut |_| {});
+        hunting.leave_unshrunk();
         let Hunting { hunt, found, .. } = hunting;
-        match driven.and(hunt.dir.save_and_clean()) {
-            Err(error) if found.is_none() => return Err(error),
-            ended => hunt.session.error = ended.err().map(|error| format!("{error:#}")),
-        }
+        let saved = hunt.dir.save_and_clean();
+        hunt.session.error = match driven.and_then(|(_, error)| saved.map(|()| error)) {
+            Ok(error) => error,
+            Err(error) if hunt.dir.corpus.cases.iter().any(Case::fails) => Some(format!("{error:#}")),
+            Err(error) => return Err(error),
+        };
         Ok(found)
     }
 }

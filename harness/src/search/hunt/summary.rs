@@ -125,7 +125,7 @@ impl<'a> HuntSummary<'a> {
     }
 
     /// Earlier runs don't count: they would let a night pass in which nothing worked.
-    fn judged(&self) -> (Verdict, String) {
+    fn summary(&self) -> Summary {
         let (work, session) = (self.work(), &self.session);
         let took_any = work.planned == 0 || work.took > 0;
         let too_little = match (work.unchecked, work.starved) {
@@ -136,7 +136,7 @@ impl<'a> HuntSummary<'a> {
                 "a check could not be made in {unchecked} of them, and too few operations succeeded in {starved} more"
             ),
         };
-        let summary = Summary {
+        Summary {
             tally: Tally {
                 finished: work.runs,
                 violated: u64::from(self.found.is_some() || self.failing().next().is_some()),
@@ -160,8 +160,13 @@ impl<'a> HuntSummary<'a> {
                 }
                 false => (!took_any && 2 * work.unchecked <= work.runs).then_some("no fault took effect"),
             },
-        };
-        match &session.error {
+            error: session.error.clone(),
+        }
+    }
+
+    fn judged(&self) -> (Verdict, String) {
+        let summary = self.summary();
+        match &summary.error {
             Some(error) if summary.tally.violated == 0 => (Verdict::HarnessFailure, error.clone()),
             _ => summary.judged(),
         }
@@ -177,7 +182,11 @@ impl<'a> HuntSummary<'a> {
 
     /// The reason for the verdict, in one sentence.
     pub(crate) fn reason(&self) -> String {
-        match (&self.session.control, self.reason_of_runs()) {
+        let mut reason = self.reason_of_runs();
+        if self.verdict() == Verdict::Invalid {
+            reason += &self.summary().breakdown();
+        }
+        match (&self.session.control, reason) {
             (Some(control), _) if control.is_never_right => format!("{NEVER_RIGHT}: {}", control.shown),
             (Some(control), reason) => format!(
                 "{}. The control fails {}",

@@ -175,6 +175,14 @@ impl Hunting<'_> {
         Ok(())
     }
 
+    /// Counts the violations as they are that still wait, because an error has ended the hunt.
+    pub(super) fn leave_unshrunk(&mut self) {
+        while !self.unshrunk.is_empty() {
+            let (finding, cases) = self.unshrunk.runs.remove(0);
+            self.settle(finding, cases);
+        }
+    }
+
     /// Counts the cases of a run for good. One run of each case is enough.
     fn settle(&mut self, finding: Finding, cases: Vec<Case>) {
         let (Unshrunk { runs, others }, corpus) = (&mut self.unshrunk, &mut self.hunt.dir.corpus);
