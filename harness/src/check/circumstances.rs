@@ -23,6 +23,12 @@ pub(crate) struct Circumstances {
     pub(crate) replicas_differ_since: Option<u64>,
     /// For each node, the first exit or panic of each signature.
     pub(crate) crashes: Vec<Crash>,
+    /// Whether the cluster did not start because of one of those, which no program intends: it left a stack trace, or a signal.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_crashed_at_start: bool,
+    /// How the system has refused padded values before the load. A hunt then goes on with small ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) refused_values: Option<String>,
     /// The first of each signature, in the order of time.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) logged_errors: Vec<LoggedError>,

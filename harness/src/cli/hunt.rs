@@ -24,7 +24,9 @@ use crate::nights::matrix_run::shard::Shard;
 use crate::nights::remote::{Machines, send_results};
 use crate::os::files;
 use crate::plan::{Plan, RunRequest};
+use crate::reproduce::confirmation::{Confirmation, InHunt, Repeat};
 use crate::reproduce::shrink::Progress as Step;
+use crate::reproduce::{exact_replay, on_ext4};
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::control;
 use crate::run::directory;
@@ -32,7 +34,7 @@ use crate::run::progress::{self, Progress};
 use crate::search::hunt::budget::Budget;
 use crate::search::hunt::directory::{HuntDir, JUNIT, MARKDOWN, PAGE, SET_ASIDE};
 use crate::search::hunt::hunting::{Finding, Runs};
-use crate::search::hunt::reproduce::{Reproduction, confirm, reproduce};
+use crate::search::hunt::reproduce::{Reproduction, reproduce};
 use crate::search::hunt::saved_state::{Corpus, Manner};
 use crate::search::hunt::summary::HuntSummary;
 use crate::search::hunt::{self, FAULTS, Hunt, RUN_SECONDS};
@@ -363,21 +365,28 @@ fn look_into(
     status: &Status<'_>,
     is_interrupted: &dyn Fn() -> bool,
 ) -> anyhow::Result<Reproduction> {
-    status.set_step("trying the violation's plan with one client");
-    if hunt.session.control.is_none() {
-        let checks = Vec::from_iter(finding.outcome.failed());
-        let failed = control::explain(&finding.plan, &checks, &hunt.dir.path, is_interrupted);
-        // The first control has read what it wrote.
-        hunt.session.control = failed.filter(|it| !it.is_never_right);
-    }
     last_run::remember(&finding.outcome.run_dir);
     let time = budget.for_each_violation();
-    status.set_step("repeating the violation");
-    if (finding.plan.has_virtual_servers() || finding.plan.has_strict_disks()) && !time.is_zero() {
-        for (name, text) in confirm(finding, is_interrupted)? {
-            status.line(&format!("{name}: {text}"));
-        }
+    let confirmation = Confirmation {
+        run: &finding.outcome.run_dir,
+        plan: &finding.plan,
+        departures: None,
+        suppressions: &hunt.suppressions,
+        time_in_hunt: Some(time),
+        is_cancelled: is_interrupted,
+    };
+    // A control that has failed already has said all that this one could.
+    let wanted = |it: &Repeat| match it.decides {
+        _ if it.in_hunt != InHunt::First => false,
+        true => hunt.session.control.is_none(),
+        false => !time.is_zero(),
+    };
+    let confirmed = confirmation.make_later(wanted, |it| status.set_step(it.doing))?;
+    hunt.session.control = hunt.session.control.take().or(confirmed.control);
+    for name in exact_replay::FACTS.into_iter().chain([on_ext4::FACT]) {
+        (confirmed.summary.facts.get(name)).inspect(|text| status.line(&format!("{name}: {text}")));
     }
+    status.set_step("repeating the violation");
     if finding.is_sorted {
         return Ok(Reproduction::default());
     }

@@ -84,7 +84,8 @@ fn worst(counts: &Counts, runs: &[Outcome]) -> Verdict {
     let worst = runs
         .iter()
         .map(|run| run.verdict)
-        .max_by_key(|&it| crate::verdict::rank(it)).unwrap_or_default();
+        .max_by_key(|&it| crate::verdict::rank(it))
+        .unwrap_or_default();
     counts.fix.as_ref().map_or(worst, |it| it.verdict(worst))
 }
 

@@ -140,7 +140,7 @@ pub(super) struct Results<'a> {
     pub(super) json: bool,
     pub(super) quiet: bool,
     pub(super) keep_data: bool,
-    /// Whether a violation in virtual time or on strict disks goes without a second run.
+    /// Whether the caller repeats a violation itself, as far as it wants to.
     pub(super) once: bool,
     /// Whether a violation in virtual time counts, whichever calls were refused or faked.
     pub(super) is_confirmed: bool,

@@ -35,6 +35,9 @@ pub(crate) struct Evidence {
     pub(crate) logs: Logs,
     /// When a majority was healthy; `None` for a system without majorities.
     pub(crate) liveness: Option<Conditions>,
+    /// Whether the cluster has crashed at its start, although it starts in other runs. Nothing else was seen then.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_only_crashed: bool,
     /// Those that took another run to find.
     pub(crate) doubts: Vec<Doubt>,
 }
@@ -248,6 +251,24 @@ impl Recovery {
             began_ns: self.final_reads_began,
             work: self.settling.as_ref()?.work(),
         })
+    }
+}
+
+impl From<Summary> for Identity {
+    fn from(run: Summary) -> Identity {
+        Identity {
+            name: run.run,
+            command: run.command,
+            seed: run.seed,
+            target: run.target,
+            workload: run.workload,
+            defect: run.defect,
+            nodes: run.nodes,
+            network: run.network,
+            started: run.started,
+            time_zero_us: run.time_zero_us,
+            facts: run.facts,
+        }
     }
 }
 

@@ -11,6 +11,7 @@
 mod actual_message_latency;
 pub(crate) mod broken_clients;
 mod checks;
+pub(crate) mod earlier;
 pub(crate) mod evidence;
 pub(crate) mod expected;
 mod expiring_keys;
@@ -30,6 +31,7 @@ use partita_reports::run::{RunFile, Summary};
 
 use self::checks::{Case, Measured};
 use self::evidence::{Evidence, Identity};
+use self::expected::Expected;
 use self::gossip_stats::{Figures, StableLatency};
 use self::history::{Allowances, Checkers};
 use crate::check::circumstances::Circumstances;
@@ -117,6 +119,37 @@ pub(crate) fn add_doubt(run: &Path, summary: Summary, doubt: &Doubt) -> anyhow::
         evidence.write(run)?;
     }
     Ok(verdict::weigh(summary, std::slice::from_ref(doubt)))
+}
+
+/// Stores that other runs start, in a run whose cluster has crashed at its start. Returns the verdict that follows.
+///
+/// # Errors
+/// When the run's files can't be read or written.
+pub(crate) fn count_crash_at_start(
+    run: &Path,
+    failed: Summary,
+    expected: Expected,
+) -> anyhow::Result<Summary> {
+    let mut evidence = Evidence {
+        run: failed.into(),
+        expected,
+        has_only_crashed: true,
+        ..Evidence::default()
+    };
+    evidence.load.ended = EndReason::Violation;
+    let (summary, _) = checks::decide(&Case {
+        evidence: &evidence,
+        circumstances: &Circumstances::read(run)?,
+        history: &History::default(),
+        of_history: &[],
+        measured: &Measured::default(),
+    });
+    // Readers expect these of each run that has a violation.
+    for file in [RunFile::History, RunFile::Faults] {
+        files::write(run, file.name(), "")?;
+    }
+    evidence.write(run)?;
+    Ok(summary)
 }
 
 /// The verdict of a run that was ended before it had anything to judge, for this reason.

@@ -5,6 +5,7 @@
 //! - [`runtime`], [`jobs`]: the threads that work runs on.
 //! - [`checker_budget`]: the time and the memory that a check has used.
 
+pub(crate) mod busy_machine;
 pub(crate) mod checker_budget;
 pub(crate) mod files;
 pub(crate) mod jobs;

@@ -1,82 +1,243 @@
-//! The doubts about a violation that only further runs can settle: the control, and a run in real time.
+//! The one table of the runs that follow a violation: [`REPEATS`]. `run` makes them, and so a matrix does too. A hunt makes them for its runs.
+//!
+//! What a repeat finds against a violation is a [`Doubt`], which the judge stores. A [crash at the start](failed_start) is the opposite
+//! case: it is no violation until another run has started.
+
+pub(crate) mod failed_start;
+mod late_recovery;
+
+use std::path::Path;
+use std::time::Duration;
 
 use partita_checker::Verdict;
-use partita_checker::findings::Findings;
-use partita_history::History;
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 
-use super::exact_replay::{self, REAL_TIME};
+use super::{exact_replay, on_ext4};
+use crate::check::circumstances::Circumstances;
 use crate::judge;
-use crate::run::cluster::setup::RunContext;
+use crate::os::files;
+use crate::plan::Plan;
 use crate::run::control;
-use crate::run::finish::judging::Judging;
 use crate::run::virtual_time::departures::Departures;
+use crate::verdict::groups::known::Suppression;
+use crate::verdict::secrets::load_hidden;
 use crate::verdict::{self, CheckKind, Doubt};
 
+/// One kind of further run.
+pub(crate) struct Repeat {
+    /// That of its phase, and of the fact that says what it has shown.
+    pub(crate) name: &'static str,
+    /// What the user is told meanwhile.
+    pub(crate) doing: &'static str,
+    pub(crate) in_hunt: InHunt,
+    /// Whether it can take the violation back, so that the verdict must wait for it.
+    pub(crate) decides: bool,
+    applies: fn(&Confirmation<'_>, &Summary) -> bool,
+    make: fn(&Confirmation<'_>, &Summary) -> Shown,
+}
+
+/// Which violations of a hunt get a repeat. Each violation of a single run gets all.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum InHunt {
+    /// Each, and its run makes the repeat itself. So do the runs of `shrink` and `replay`.
+    ByItsRun,
+    Each,
+    /// Only the first that fails the hunt.
+    First,
+}
+
+/// In the order in which they are made.
+const REPEATS: [Repeat; 6] = [
+    // A mistake in the definition fails with one client too.
+    Repeat {
+        name: "control",
+        doing: "trying the same with one client",
+        in_hunt: InHunt::First,
+        decides: true,
+        applies: |it, summary| control::is_wanted(it.plan, &failed(summary)),
+        make: control,
+    },
+    // After virtual time has refused or faked a call that matters, a violation stands only if real time shows it too.
+    Repeat {
+        name: exact_replay::REAL_TIME,
+        doing: "trying the same in real time",
+        in_hunt: InHunt::ByItsRun,
+        decides: true,
+        applies: |it, _| it.departures.is_some_and(Departures::cast_doubt),
+        make: in_real_time,
+    },
+    // A correct cluster can be slow on a busy machine.
+    Repeat {
+        name: "repeats of the recovery",
+        doing: "trying whether the recovery fails again",
+        in_hunt: InHunt::Each,
+        decides: true,
+        applies: late_recovery::is_in_doubt,
+        make: |it, _| Shown {
+            doubt: late_recovery::doubt(it),
+            ..Shown::default()
+        },
+    },
+    // The others only tell a maintainer more.
+    Repeat {
+        name: exact_replay::FACT,
+        doing: "running it a second time",
+        in_hunt: InHunt::First,
+        decides: false,
+        applies: |it, _| it.plan.virtual_time,
+        make: |it, _| Shown::saying(exact_replay::run_again(it.run, it.plan, it.is_cancelled)),
+    },
+    Repeat {
+        name: exact_replay::REAL_TIME,
+        doing: "trying the same in real time",
+        in_hunt: InHunt::First,
+        decides: false,
+        applies: |it, _| it.plan.has_virtual_servers() && !exact_replay::has_run_in_real_time(it.run),
+        make: |it, summary| Shown {
+            doubt: None,
+            ..in_real_time(it, summary)
+        },
+    },
+    Repeat {
+        name: on_ext4::FACT,
+        doing: "trying the same under the rules of ext4",
+        in_hunt: InHunt::First,
+        decides: false,
+        applies: |it, _| it.plan.has_strict_disks(),
+        make: |it, _| Shown::saying(on_ext4::confirm(it.run, it.is_cancelled)),
+    },
+];
+
+/// A run whose violation may get repeats.
 pub(crate) struct Confirmation<'a> {
-    pub(crate) run: &'a RunContext<'a>,
-    pub(crate) has_control: bool,
-    /// `None` if real time has shown the violation before.
+    pub(crate) run: &'a Path,
+    pub(crate) plan: &'a Plan,
+    /// Only the run itself knows them. `None` also if real time has shown the violation before.
     pub(crate) departures: Option<&'a Departures>,
+    pub(crate) suppressions: &'a [Suppression],
+    /// In a hunt: its time for each violation.
+    pub(crate) time_in_hunt: Option<Duration>,
+    pub(crate) is_cancelled: &'a dyn Fn() -> bool,
+}
+
+/// What one repeat has shown.
+#[derive(Default)]
+struct Shown {
+    text: Option<String>,
+    doubt: Option<Doubt>,
+    control: Option<control::Failed>,
+}
+
+impl Shown {
+    fn saying(text: String) -> Shown {
+        Shown {
+            text: Some(text),
+            ..Shown::default()
+        }
+    }
+}
+
+/// The verdict of a run after its repeats.
+pub(crate) struct Confirmed {
+    pub(crate) summary: Summary,
+    /// The trial of the control that has failed in the same way.
+    pub(crate) control: Option<control::Failed>,
 }
 
 impl Confirmation<'_> {
-    /// Calls `on_verdict` as soon as the verdict is final, and returns it with its explanation.
-    pub(crate) fn settle(
+    fn is_due(&self, repeat: &Repeat, summary: &Summary) -> bool {
+        summary.verdict == Verdict::Invalid && (repeat.applies)(self, summary)
+    }
+
+    /// Whether any of the `wanted` repeats would be made.
+    pub(crate) fn has_any(&self, summary: &Summary, wanted: impl Fn(&Repeat) -> bool) -> bool {
+        REPEATS.iter().any(|it| wanted(it) && self.is_due(it, summary))
+    }
+
+    /// Makes the `wanted` repeats that apply. What `on_begin` returns is dropped when that repeat is over.
+    ///
+    /// # Errors
+    /// When the verdict or a doubt can't be stored.
+    pub(crate) fn make<T>(
         &self,
-        judging: Judging,
-        on_verdict: impl Fn(&Summary) -> anyhow::Result<()>,
-    ) -> anyhow::Result<(Summary, History, Vec<Findings>)> {
-        let (run, early) = (self.run, judging.verdict.summary.clone());
-        let departures = self
-            .departures
-            .filter(|it| early.verdict == Verdict::Invalid && it.cast_doubt());
-        let doubt = self.control(&early)?;
-        let doubted = |summary| match &doubt {
-            Some(doubt) => judge::add_doubt(&run.directory, summary, doubt),
-            None => Ok(summary),
-        };
-        if departures.is_none() {
-            on_verdict(&doubted(early)?)?;
+        mut summary: Summary,
+        wanted: impl Fn(&Repeat) -> bool,
+        on_begin: impl Fn(&Repeat) -> T,
+    ) -> anyhow::Result<Confirmed> {
+        let mut control = None;
+        for repeat in &REPEATS {
+            if !wanted(repeat) || !self.is_due(repeat, &summary) {
+                continue;
+            }
+            let _during = on_begin(repeat);
+            // The violation is on record, whatever happens now, and the other runs are compared with it.
+            verdict::write(self.run, &summary)?;
+            let shown = (repeat.make)(self, &summary);
+            summary
+                .facts
+                .extend(shown.text.map(|it| (repeat.name.to_owned(), it)));
+            if let Some(doubt) = &shown.doubt {
+                summary = judge::add_doubt(self.run, summary, doubt)?;
+            }
+            control = control.or(shown.control);
         }
-        let (explained, history) = run.runtime.block_on(judging.finish(run))?;
-        let mut summary = doubted(explained.summary)?;
-        if let Some(departures) = departures {
-            summary = self.in_real_time(summary, departures)?;
-            on_verdict(&summary)?;
-        }
-        Ok((summary, history, explained.findings))
+        Ok(Confirmed { summary, control })
     }
 
-    fn control(&self, summary: &Summary) -> anyhow::Result<Option<Doubt>> {
-        let failed = summary.checks.iter().filter(|it| it.verdict == Verdict::Invalid);
-        let (run, failed) = (self.run, Vec::from_iter(failed.map(CheckKind::of)));
-        if !self.has_control || !control::is_wanted(run.plan, &failed) {
-            return Ok(None);
+    /// The same for a run that has ended. Its verdict and its report are written again.
+    pub(crate) fn make_later(
+        &self,
+        wanted: impl Fn(&Repeat) -> bool,
+        on_begin: impl Fn(&Repeat),
+    ) -> anyhow::Result<Confirmed> {
+        let summary = stored(self.run)?;
+        // A cluster that never ran has nothing that these runs could vary.
+        if Circumstances::read(self.run)?.has_crashed_at_start || !self.has_any(&summary, &wanted) {
+            let control = None;
+            return Ok(Confirmed { summary, control });
         }
-        let _lap = run.times.lap("control");
-        // The violation is on record, whatever happens now.
-        verdict::write(&run.directory, &run.facts.added_to(summary.clone()))?;
-        run.progress.phase("trying the same with one client");
-        let failed = control::explain(run.plan, &failed, &run.directory, &|| {
-            run.progress.is_interrupted()
-        });
-        Ok(failed.map(|it| it.doubt(&run.directory)))
+        let confirmed = self.make(summary, wanted, on_begin)?;
+        rewrite(self.run, &confirmed.summary)?;
+        Ok(confirmed)
     }
+}
 
-    /// Lets a violation stand only if real time shows it too.
-    fn in_real_time(&self, summary: Summary, departures: &Departures) -> anyhow::Result<Summary> {
-        let run = self.run;
-        let _lap = run.times.lap(REAL_TIME);
-        run.progress.phase("trying the same in real time");
-        let (text, is_confirmed) =
-            exact_replay::run_in_real_time(&run.directory, &summary, run.plan, &|| {
-                run.progress.is_interrupted()
-            });
-        run.facts.note(REAL_TIME, text);
-        match is_confirmed {
-            true => Ok(summary),
-            false => judge::add_doubt(&run.directory, summary, &departures.doubt()),
-        }
+/// Beside another violation, a late recovery has had no repeats of its own. This takes it back if shrinking has not seen it again.
+pub(crate) fn doubt_unrepeated_recovery(run: &Path) -> anyhow::Result<()> {
+    let doubt = Doubt::Late("that did not repeat".into());
+    rewrite(run, &judge::add_doubt(run, stored(run)?, &doubt)?)
+}
+
+fn stored(run: &Path) -> anyhow::Result<Summary> {
+    files::read_json(&RunFile::Verdict.of(run))
+}
+
+fn rewrite(run: &Path, summary: &Summary) -> anyhow::Result<()> {
+    verdict::write(run, summary)?;
+    partita_reports::write_loaded(&load_hidden(run)?)?;
+    Ok(())
+}
+
+fn failed(summary: &Summary) -> Vec<CheckKind> {
+    let failed = summary.checks.iter().filter(|it| it.verdict == Verdict::Invalid);
+    failed.map(CheckKind::of).collect()
+}
+
+fn control(it: &Confirmation<'_>, summary: &Summary) -> Shown {
+    let control = control::explain(it.plan, &failed(summary), it.run, it.is_cancelled);
+    // The control with which a hunt has begun has read what it wrote.
+    let control = control.filter(|failed| it.time_in_hunt.is_none() || !failed.is_never_right);
+    Shown {
+        text: None,
+        doubt: control.clone().map(|failed| failed.doubt(it.run)),
+        control,
+    }
+}
+
+fn in_real_time(it: &Confirmation<'_>, summary: &Summary) -> Shown {
+    let (text, is_confirmed) = exact_replay::run_in_real_time(it.run, summary, it.plan, it.is_cancelled);
+    Shown {
+        doubt: it.departures.filter(|_| !is_confirmed).map(Departures::doubt),
+        ..Shown::saying(text)
     }
 }

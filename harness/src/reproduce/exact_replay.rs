@@ -62,21 +62,14 @@ impl fmt::Display for Parting {
     }
 }
 
-/// Tests the violation of a run in virtual time. Returns the [facts](FACTS) about it.
-pub(crate) fn confirm(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> Vec<(String, String)> {
-    let first = summary(run).unwrap_or_default();
-    // A run whose verdict depended on real time has asked that already.
-    let known = first.facts.get(REAL_TIME).cloned();
-    let second = run_again(run, plan, is_cancelled);
-    let ask = || run_in_real_time(run, &first, plan, is_cancelled).0;
-    let real = known.or_else(|| plan.has_virtual_servers().then(ask));
-    let texts = [Some(second), real].into_iter().flatten();
-    FACTS.into_iter().map(str::to_owned).zip(texts).collect()
+/// Whether a run in real time has failed too, and was kept.
+pub(super) fn has_run_in_real_time(run: &Path) -> bool {
+    run.join(REAL_FOLDER).exists()
 }
 
 /// Our sockets and our order of threads are not the kernel's, so a maintainer wants to know whether the violation needs them. Returns
 /// what to say, and whether real time has shown a violation with the same signature.
-pub(crate) fn run_in_real_time(
+pub(super) fn run_in_real_time(
     run: &Path,
     first: &Summary,
     plan: &Plan,
@@ -137,7 +130,7 @@ fn summary(run: &Path) -> anyhow::Result<Summary> {
 }
 
 /// Runs the plan of a run that has failed once more, and says whether that went the same way.
-fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String {
+pub(super) fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String {
     let (folder, file) = (run.join(FOLDER), run.join("plan.toml"));
     let again = || -> anyhow::Result<PathBuf> {
         let words = [

@@ -24,15 +24,11 @@ const RUNS_MAX: u64 = 12;
 /// No run beyond the minimum begins after this time.
 const TIME: Duration = Duration::from_secs(10);
 /// A longer run is not repeated, since its report waits for that.
-const DURATION_MAX_MS: u64 = 120_000;
+pub(super) const DURATION_MAX_MS: u64 = 120_000;
 
-/// The [fact](FACT) about the violation of this run, if it had strict disks.
-pub(crate) fn confirm(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> Option<(String, String)> {
-    let told = plan.has_strict_disks().then(|| try_it(run, is_cancelled))?;
-    Some((
-        FACT.to_owned(),
-        told.unwrap_or_else(|error| format!("not known: {error:#}")),
-    ))
+/// The [fact](FACT) about the violation of this run, which had strict disks.
+pub(super) fn confirm(run: &Path, is_cancelled: &dyn Fn() -> bool) -> String {
+    try_it(run, is_cancelled).unwrap_or_else(|error| format!("not known: {error:#}"))
 }
 
 fn try_it(run: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<String> {

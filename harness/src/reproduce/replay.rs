@@ -10,6 +10,7 @@ use partita_reports::run::Summary;
 use crate::os::files;
 use crate::os::own_executable::quoted;
 use crate::plan::{Plan, RunRequest};
+use crate::reproduce::confirmation::failed_start;
 use crate::reproduce::exact_replay::{self, Parting};
 use crate::reproduce::fix::{self, Fix};
 use crate::run::subprocess::{self, Outcome};
@@ -110,6 +111,13 @@ pub(crate) fn replay(
                 subprocess::run(&other, runs_dir, &["--confirmed"], timeout, &|| false)
             }
         };
+        // The hunt that has found a crash at the start has seen the target start.
+        let outcome = outcome.and_then(|it| {
+            match was_invalid && !failed_start::has_started(&run) && failed_start::is_crash(&it.run_dir) {
+                true => failed_start::count(&it.run_dir, &plan).map(|now| it.with_verdict(now)),
+                false => Ok(it),
+            }
+        });
         let outcome = outcome.unwrap_or_else(|error| Outcome {
             verdict: Verdict::HarnessFailure,
             reason: format!("{error:#}"),

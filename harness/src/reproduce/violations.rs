@@ -7,11 +7,12 @@ use partita_history::printable;
 use partita_reports::run::Summary;
 
 use crate::check::circumstances::{Circumstances, Crash};
-use crate::run::cluster::replica_progress::{LAGS, LEADS_BEHIND};
+use crate::judge::earlier;
+use crate::judge::evidence::Evidence;
 use crate::run::observe::assertions;
 use crate::text::log_templates::{error_template, readable};
 use crate::verdict::groups::signature::{LAGGING, Signature, UNAVAILABLE};
-use crate::verdict::{CheckKind, NOT_RECOVERED};
+use crate::verdict::{CheckKind, deciding};
 
 #[derive(Clone)]
 pub(super) struct Violation {
@@ -27,9 +28,16 @@ pub(super) struct Violation {
 pub(super) fn of(run: &Path, summary: &Summary, object: &str) -> Vec<Violation> {
     // Without the file, signatures are only less exact.
     let known = Circumstances::read(run).unwrap_or_default();
-    let mut failed = Vec::from_iter(summary.checks.iter().filter(|it| it.verdict == Verdict::Invalid));
-    failed.sort_by_key(|it| it.reason != summary.reason);
-    let mut all = Vec::from_iter(failed.into_iter().flat_map(|check| match &check.anomalies[..] {
+    let (mut checks, told) = (
+        Vec::from_iter(summary.checks.iter().enumerate()),
+        deciding(&summary.checks, &summary.target),
+    );
+    checks.sort_by_key(|it| it.0 != told);
+    let failed = checks
+        .into_iter()
+        .map(|it| it.1)
+        .filter(|it| it.verdict == Verdict::Invalid);
+    let mut all = Vec::from_iter(failed.flat_map(|check| match &check.anomalies[..] {
         [] => of_nodes(run, summary, check, object, &known),
         anomalies => anomalies.iter().map(|it| of_anomaly(check, it, object)).collect(),
     }));
@@ -146,9 +154,11 @@ fn of_nodes(
             }
         }
         CheckKind::Recovery => {
-            // Suppressions may go by the name, so that must not depend on who leads.
-            let failure = summary.facts.get(NOT_RECOVERED).map_or("", String::as_str);
-            it.name = with("no recovery", &failure.replace(LEADS_BEHIND, LAGS));
+            let failure = match Evidence::of(run) {
+                Ok(Some(evidence)) => evidence.recovery.failures.into_iter().next(),
+                _ => earlier::failed_recovery(summary),
+            };
+            it.name = with("no recovery", &failure.map(|it| it.name()).unwrap_or_default());
             it.signature.family = if known.is_replica_behind || !known.lagging_survivors.is_empty() {
                 LAGGING
             } else {

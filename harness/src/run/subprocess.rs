@@ -13,9 +13,9 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, gettid};
-use partita_checker::Verdict;
+use partita_checker::{Analysis, Verdict};
 use partita_kernel::child::Parent;
-use partita_reports::run::{FaultCount, Outcomes, Rate};
+use partita_reports::run::{FaultCount, Outcomes, Rate, Summary};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -89,9 +89,20 @@ impl Outcome {
         failed.map(|check| check.checker)
     }
 
-    /// Whether the only violation is a late recovery, which a correct cluster can have on a busy machine.
-    pub(crate) fn is_only_late(&self) -> bool {
-        self.verdict == Verdict::Invalid && self.failed().all(|check| check == CheckKind::Recovery)
+    /// With the verdict that its run has been given since.
+    pub(crate) fn with_verdict(self, summary: Summary) -> Outcome {
+        let check = |it: Analysis| Check {
+            checker: CheckKind::of(&it),
+            verdict: it.verdict,
+            reason: it.reason,
+        };
+        Outcome {
+            verdict: summary.verdict,
+            reason: summary.reason,
+            ended: summary.ended.into(),
+            checks: summary.checks.into_iter().map(check).collect(),
+            ..self
+        }
     }
 
     /// Whether a check of its history has given up, whatever the others have found.
@@ -166,11 +177,13 @@ pub(crate) fn timeout(load: Duration) -> Duration {
 
 /// The timeout for a run that makes its own plan of this request.
 pub(crate) fn request_timeout(request: &RunRequest) -> Duration {
-    match Plan::settled(request.clone()) {
+    let once = match Plan::settled(request.clone()) {
         Ok(plan) => run_timeout(&plan),
         // The child may know a target that this process doesn't, as in a test.
         Err(_) => timeout(Duration::from_millis(request.time_limit_ms.unwrap_or(LONGEST_MS))),
-    }
+    };
+    // It may repeat a late recovery.
+    once.saturating_mul(3)
 }
 
 /// The timeout for a run with this plan.
@@ -332,29 +345,6 @@ mod tests {
     use crate::plan::tests::request;
 
     #[test]
-    fn what_is_only_late_is_distinguished_from_what_is_wrong() {
-        use CheckKind::{Linearizability, Recovery};
-        let outcome = |wrong: &[CheckKind]| Outcome {
-            verdict: Verdict::Invalid,
-            checks: [Linearizability, Recovery]
-                .map(|checker| Check {
-                    checker,
-                    verdict: match wrong.contains(&checker) {
-                        true => Verdict::Invalid,
-                        false => Verdict::Valid,
-                    },
-                    ..Check::default()
-                })
-                .into(),
-            ..Outcome::default()
-        };
-        assert!(outcome(&[Recovery]).is_only_late());
-        assert!(!outcome(&[Linearizability]).is_only_late());
-        assert!(!outcome(&[Recovery, Linearizability]).is_only_late());
-        assert!(!Outcome::default().is_only_late());
-    }
-
-    #[test]
     fn a_child_that_is_no_longer_needed_is_interrupted_once_and_heard() {
         let folder = tempfile::tempdir().unwrap();
         let script = "n=0; trap 'n=$((n+1))' TERM; touch ready; while [ $n = 0 ]; do sleep 0.05; done; sleep 0.5; echo $n";
@@ -367,12 +357,18 @@ mod tests {
     #[test]
     fn a_checker_with_much_time_is_waited_for() {
         let request = request("--time-limit 30s --operation-timeout 2s --checker-time 600s").unwrap();
-        assert_eq!(request_timeout(&request), Duration::from_secs(60 + 180 + 600 + 2));
+        assert_eq!(
+            request_timeout(&request),
+            Duration::from_secs(3 * (60 + 180 + 600 + 2))
+        );
     }
 
     #[test]
     fn a_long_run_of_a_target_that_only_the_child_knows_is_waited_for() {
         let request = request("my-store --time-limit 600s").unwrap();
-        assert_eq!(request_timeout(&request), Duration::from_secs(1200 + 180 + 60));
+        assert_eq!(
+            request_timeout(&request),
+            Duration::from_secs(3 * (1200 + 180 + 60))
+        );
     }
 }

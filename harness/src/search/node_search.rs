@@ -117,7 +117,9 @@ impl NodeSearch<'_> {
             (totals.tally, totals.error) = driven;
             match self.keep(&mut totals, &scratch) {
                 Err(error) if !totals.found.is_empty() => {
-                    totals.error.get_or_insert(format!("no run could be kept: {error:#}"));
+                    totals
+                        .error
+                        .get_or_insert(format!("no run could be kept: {error:#}"));
                     Ok(())
                 }
                 kept => kept,

@@ -55,7 +55,8 @@ impl Sweep {
             let run = simulation.run(seed, &options(seed), Overrides::default())?;
             anyhow::Ok((run.recorded.report, run.is_undecided))
         };
-        let take = &mut |seed, run: anyhow::Result<_>| Ok(sweep.add(run.with_context(|| format!("seed {seed}"))?));
+        let take =
+            &mut |seed, run: anyhow::Result<_>| Ok(sweep.add(run.with_context(|| format!("seed {seed}"))?));
         (sweep.tally, sweep.error) = driver.each_seed(seeds, run, take, progress)?;
         sweep
             .fingerprint

@@ -71,7 +71,11 @@ pub(crate) struct Summary {
 impl Summary {
     /// A clause that names the error, or nothing.
     pub(crate) fn breakdown(&self) -> String {
-        String::from_iter(self.error.iter().map(|it| format!("; and then the search broke: {}", printable(it))))
+        String::from_iter(
+            self.error
+                .iter()
+                .map(|it| format!("; and then the search broke: {}", printable(it))),
+        )
     }
 
     /// The verdict, and its reason in one sentence.

@@ -24,6 +24,8 @@ pub(crate) enum Doubt {
     NeverRight(Vec<CheckKind>, String),
     /// Virtual time has refused or faked these calls, and no run in real time has had the violation.
     UnlikeLinux(String),
+    /// The machine may have been busy, and no repeat has had the late recovery. The clause says what the repeats did.
+    Late(String),
     /// The signal that interrupted the run has ended nodes, too.
     Cancelled,
     /// The machine stood still for so long while the cluster was to recover.
@@ -47,7 +49,7 @@ impl Doubt {
             Doubt::UnlikeLinux(_) => true,
             // No disturbance makes a correct system give a wrong answer.
             Doubt::Disturbed(_) => !check.is_of_history(),
-            Doubt::Full(_) => check == Recovery,
+            Doubt::Full(_) | Doubt::Late(_) => check == Recovery,
             // The history is checked again up to the kill.
             Doubt::UnpromisedKill { earlier, .. } => !check.is_of_history() && !earlier.contains(&check),
             Doubt::Cancelled => [Processes, Recovery, Settle, Members].contains(&check),
@@ -65,6 +67,13 @@ impl Doubt {
                 Verdict::Unknown,
                 format!(
                     "virtual time {calls}, and no run in real time has confirmed this violation: {reason}"
+                ),
+            ),
+            Doubt::Late(repeats) => (
+                Verdict::Unknown,
+                format!(
+                    "{}; but its machine may have been busy, and {repeats}",
+                    reason.lines().next().unwrap_or_default()
                 ),
             ),
             Doubt::Disturbed(why) => (
@@ -145,6 +154,7 @@ mod tests {
                 [NotExercised, Invalid, Invalid],
             ),
             (Doubt::UnlikeLinux(String::new()), [Unknown; 3]),
+            (Doubt::Late(String::new()), [Invalid, Invalid, Unknown]),
             (Doubt::Cancelled, [Invalid, NotExercised, NotExercised]),
             (
                 Doubt::Standstill(Duration::from_secs(40)),

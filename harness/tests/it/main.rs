@@ -64,6 +64,7 @@ mod nightly;
 mod online_checker;
 mod padding_and_assertions;
 mod pages;
+mod panics;
 mod plain_stories;
 mod planted;
 mod postgres;

@@ -171,6 +171,26 @@ async fn exits_and_errors_of_the_system_survive_serialisation() {
 }
 
 #[tokio::test]
+async fn a_reason_to_exit_explains_what_was_logged_until_it_is_withdrawn() {
+    let remote = tempfile::tempdir().unwrap();
+    let cluster = over_json(remote.path()).cluster;
+    let pid = cluster.start(0, spec("sleep", "600")).unwrap().unwrap();
+    let log = remote.path().join("n1/node.log");
+    let is_explained = |at| cluster.explained_output(0).iter().any(|it| it.contains(&at));
+    std::fs::write(&log, "one").unwrap();
+    assert!(!is_explained(0));
+    cluster.excuse(0, Some("it was removed"));
+    assert!(is_explained(0) && is_explained(3));
+    cluster.excuse(0, None);
+    std::fs::write(&log, "one two").unwrap();
+    cluster.kill(0);
+    let limit = partita_skip::wait_limit();
+    cluster.wait_for_exit(0, pid, limit).await.unwrap();
+    assert!(is_explained(0));
+    assert!(!is_explained(3), "our kill excuses nothing before it");
+}
+
+#[tokio::test]
 async fn an_attached_node_is_never_touched_and_has_no_leftovers() {
     let folder = tempfile::tempdir().unwrap();
     let nodes = ["n1", "n2", "n3"].map(|name| (name.to_owned(), ([127, 0, 0, 1], 1).into()));

@@ -200,22 +200,46 @@ mod tests {
     fn only_what_a_runtime_has_written_is_a_panic() {
         let frame = |call| format!("{call}(0x1)\n\t/a/n.go:23 +0x4\n");
         let go = |head, calls: &[&str]| {
-            format!("{head}\n\ngoroutine 7 [running]:\n{}", String::from_iter(calls.iter().map(|it| frame(it.to_string()))))
+            format!(
+                "{head}\n\ngoroutine 7 [running]:\n{}",
+                String::from_iter(calls.iter().map(|it| frame(it.to_string())))
+            )
         };
         for (log, is_panic) in [
             (go("panic: no luck", &["main.f"]), true),
-            (go("panic: nil\n[signal SIGSEGV: segmentation violation]", &["panic", "main.f"]), true),
+            (
+                go(
+                    "panic: nil\n[signal SIGSEGV: segmentation violation]",
+                    &["panic", "main.f"],
+                ),
+                true,
+            ),
             (go("fatal error: concurrent map writes", &["main.f"]), true),
-            (go("panic: a [recovered]\n\tpanic: a", &["main.guard", "panic", "main.f"]), true),
-            (go("panic: a\n\tpanic: b", &["main.guard", "panic", "main.f"]), true),
+            (
+                go(
+                    "panic: a [recovered]\n\tpanic: a",
+                    &["main.guard", "panic", "main.f"],
+                ),
+                true,
+            ),
+            (
+                go("panic: a\n\tpanic: b", &["main.guard", "panic", "main.f"]),
+                true,
+            ),
             ("thread 'w' (7) panicked at src/a.rs:6:4:\nno entry".into(), true),
             (go("panic: no luck", &["main.guard", "panic", "main.f"]), false),
             (go("panic: no luck", &["runtime/debug.Stack", "main.log"]), false),
             (go("http: panic serving 10.0.0.1:7: no luck", &["main.f"]), false),
-            (go("panic: mode is off\nSIGQUIT: quit\nPC=0x1 m=0", &["main.f"]), false),
+            (
+                go("panic: mode is off\nSIGQUIT: quit\nPC=0x1 m=0", &["main.f"]),
+                false,
+            ),
             ("panic: mode is off\nserving".into(), false),
             ("thread 'w' panicked at noon\nand went on".into(), false),
-            ("Traceback (most recent call last):\n  File \"n.py\", line 1\nKeyError: 1".into(), false),
+            (
+                "Traceback (most recent call last):\n  File \"n.py\", line 1\nKeyError: 1".into(),
+                false,
+            ),
         ] {
             assert_eq!(panic(&log).is_some(), is_panic, "{log}");
         }

@@ -2,6 +2,10 @@
 
 use partita_history::{FaultEvent, FaultPhase, History, clock, printable};
 
+/// What is said of a node that stays behind. A leader catches up with nobody: what it lacks is not coming.
+pub(crate) const LAGS: &str = "has not caught up";
+pub(crate) const LEADS_BEHIND: &str = "leads, but has been behind another node";
+
 /// How many characters of a panic are quoted.
 const PANIC_MAX: usize = 300;
 /// Of how many disks the losses are told.
@@ -31,6 +35,14 @@ impl RecoveryFailure {
         RecoveryFailure {
             what,
             ..Self::default()
+        }
+    }
+
+    /// Suppressions may go by it, so it does not depend on who leads.
+    pub(crate) fn name(&self) -> String {
+        match &self.nodes[..] {
+            [node] if self.is_behind => format!("{node} {LAGS}"),
+            _ => self.what.clone(),
         }
     }
 

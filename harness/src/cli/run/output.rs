@@ -14,15 +14,17 @@ use crate::judge::{broken_clients, remarks};
 use crate::maelstrom::store::{self, Store};
 use crate::os::files;
 use crate::os::own_executable::quoted;
-use crate::reproduce::confirmation::Confirmation;
+use crate::reproduce::confirmation::{Confirmation, InHunt, Repeat};
 use crate::reproduce::{exact_replay, on_ext4};
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory;
 use crate::run::finish::after_verdict;
+use crate::run::finish::judging::Judging;
 use crate::run::phases::Ran;
 use crate::run::progress::OnInterrupt;
 use crate::run::virtual_time::departures;
 use crate::verdict;
+use crate::verdict::groups::known;
 use crate::verdict::secrets::{Secrets, load_hidden};
 
 /// The progress message while only the report is missing.
@@ -71,12 +73,17 @@ impl Output<'_> {
         if let Some(text) = departures.describe().filter(|_| ran.judging.is_ok()) {
             run.facts.note(departures::FACT, text);
         }
+        let suppressions = known::read(&known::file(run.plan.target_as_named()));
         let confirmation = Confirmation {
-            run,
-            has_control: !self.once,
+            run: &run.directory,
+            plan: run.plan,
             departures: Some(departures).filter(|_| !self.is_confirmed),
+            // Only hunts and matrices complain of that file.
+            suppressions: suppressions.as_deref().unwrap_or_default(),
+            time_in_hunt: None,
+            is_cancelled: &|| run.progress.is_interrupted(),
         };
-        let settle = |judging| confirmation.settle(judging, |it| self.print_verdict(it));
+        let settle = |judging| self.settle(judging, &confirmation);
         let judging = ran.judging.map_err(|error| departures.add_to(error));
         let (summary, judged) = match judging.and_then(|it| it.map(settle).transpose()) {
             Ok(Some((summary, history, findings))) => (summary, Some((history, findings))),
@@ -87,9 +94,7 @@ impl Output<'_> {
                 return Err(error);
             }
         };
-        if summary.verdict == Verdict::Invalid && !self.once {
-            self.run_again(&summary)?;
-        }
+        let summary = self.repeat(summary, &confirmation, false)?;
         // In virtual time, another file gives times to the bytes of a log.
         if !run.plan.virtual_time && !run.plan.target.facts().relays_messages {
             // A log that can't be shortened stays as it is.
@@ -104,29 +109,52 @@ impl Output<'_> {
         }
     }
 
-    /// Makes the runs that say more about a violation, and change no verdict.
-    fn run_again(&self, summary: &Summary) -> anyhow::Result<()> {
+    /// Prints the verdict as soon as no repeat can change it, and returns it with its explanation.
+    fn settle(
+        &self,
+        judging: Judging,
+        confirmation: &Confirmation<'_>,
+    ) -> anyhow::Result<(Summary, History, Vec<Findings>)> {
+        let early = &judging.verdict.summary;
+        let must_wait = confirmation.has_any(early, |it| it.decides && self.wants(it));
+        match must_wait {
+            true => verdict::write(&self.run.directory, &self.run.facts.added_to(early.clone()))?,
+            false => self.print_verdict(early)?,
+        }
+        let (explained, history) = self.run.runtime.block_on(judging.finish(self.run))?;
+        let mut summary = explained.summary;
+        if must_wait {
+            summary = self.repeat(summary, confirmation, true)?;
+            self.print_verdict(&summary)?;
+        }
+        Ok((summary, history, explained.findings))
+    }
+
+    fn wants(&self, repeat: &Repeat) -> bool {
+        !self.once || repeat.in_hunt == InHunt::ByItsRun
+    }
+
+    /// Makes the repeats that `decide` the verdict, or else the others.
+    fn repeat(
+        &self,
+        summary: Summary,
+        confirmation: &Confirmation<'_>,
+        decide: bool,
+    ) -> anyhow::Result<Summary> {
         let run = self.run;
-        let is_cancelled = || run.progress.is_interrupted();
-        // The other runs are compared with the explained violation.
-        let store = || verdict::write(&run.directory, &run.facts.added_to(summary.clone()));
-        if run.plan.virtual_time {
-            let _lap = run.times.lap(exact_replay::FACT);
-            run.progress
-                .on_terminal("still to come: a second run, the report");
-            store()?;
-            run.facts
-                .extend(exact_replay::confirm(&run.directory, run.plan, &is_cancelled));
-        }
-        if run.plan.has_strict_disks() {
-            let _lap = run.times.lap(on_ext4::FACT);
-            run.progress
-                .on_terminal("still to come: runs under the rules of ext4, the report");
-            store()?;
-            run.facts
-                .extend(on_ext4::confirm(&run.directory, run.plan, &is_cancelled));
-        }
-        Ok(())
+        let on_begin = |repeat: &Repeat| {
+            match decide {
+                true => run.progress.phase(repeat.doing),
+                false => run
+                    .progress
+                    .on_terminal(&format!("{}; {STILL_TO_COME}", repeat.doing)),
+            }
+            run.times.lap(repeat.name)
+        };
+        let wanted = |it: &Repeat| it.decides == decide && self.wants(it);
+        Ok(confirmation
+            .make(run.facts.added_to(summary), wanted, on_begin)?
+            .summary)
     }
 
     fn with_all_facts(&self, summary: Summary) -> Summary {

@@ -187,7 +187,8 @@ fn text(arguments: &Arguments, totals: &Totals) -> String {
             "report of seed {seed}: {}\n",
             kept.run_dir.join("report.html").display()
         );
-        if let Some(second) = kept.facts.get(exact_replay::FACT) {
+        if kept.verdict == Verdict::Invalid {
+            let second = kept.facts.get(exact_replay::FACT).map_or("", String::as_str);
             let shrink = command(&["shrink".into(), kept.run_dir.display().to_string()]);
             text += &format!("  {}: {second}\n  smaller: {shrink}\n", exact_replay::FACT);
         } else if totals.found.contains_key(seed) {

@@ -22,7 +22,7 @@ mod work_settled;
 use std::path::Path;
 
 use partita_checker::Analysis;
-use partita_history::{History, clock};
+use partita_history::{History, clock, printable};
 use partita_reports::resources;
 use partita_reports::run::{LEAK, MACHINE, RunFile, Summary};
 use partita_targets::Remark;
@@ -35,6 +35,7 @@ use crate::check::circumstances::Circumstances;
 use crate::check::cluster::ClusterChecks;
 use crate::check::late_work::Work;
 use crate::check::liveness::Liveness;
+use crate::text::log_templates::readable;
 use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, Doubt, EndReason};
 use partita_reports::node_record::NodeRecord;
 
@@ -96,6 +97,24 @@ const CHECKS: &[(CheckKind, Check)] = &[
     (CheckKind::Functions, fallbacks::functions),
 ];
 
+/// The checks of a cluster that has only crashed.
+const AT_START: &[(CheckKind, Check)] = &[
+    (CheckKind::Logs, |run| {
+        run.circumstances
+            .logged_errors
+            .first()
+            .and(logged_errors::check(run))
+    }),
+    (CheckKind::Processes, |run| {
+        let crash = run.circumstances.crashes.first()?;
+        Some(CheckOutcome::Invalid(format!(
+            "{} crashed at the start, although other runs have started: {}",
+            crash.node,
+            printable(&readable(&crash.last_words))
+        )))
+    }),
+];
+
 /// All that a check may look at.
 #[derive(Clone, Copy)]
 pub(super) struct Case<'a> {
@@ -153,7 +172,12 @@ pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
     if load.sets_own_rate {
         results.rate.asked = results.rate.invoked;
     }
-    for (kind, check) in CHECKS {
+    let checks = if run.evidence.has_only_crashed {
+        AT_START
+    } else {
+        CHECKS
+    };
+    for (kind, check) in checks {
         check(run).into_iter().for_each(|it| results.add(*kind, it));
     }
     let summary = Summary {

@@ -9,9 +9,10 @@ use serde::Deserialize;
 use crate::nights::matrix_run::matrix_test::{Attempt, Kind, MatrixTest, TestResult};
 use crate::os::own_executable::command;
 use crate::plan::{Plan, RunRequest};
+use crate::reproduce::confirmation::failed_start;
 use crate::reproduce::shrink::triage::{Triage, at_sight};
 use crate::run::directory;
-use crate::run::subprocess::{self};
+use crate::run::subprocess::{self, Outcome};
 use crate::text::units;
 use crate::verdict::EndReason;
 use crate::verdict::groups::known;
@@ -130,6 +131,31 @@ pub(crate) fn sorted(
         unfinished: done.unfinished,
         ..test.judge(done.attempts, done.seconds + began.elapsed().as_secs_f64())
     }
+}
+
+/// The result of a test whose target has started in some run, if one of its own runs has crashed at the start.
+pub(super) fn with_crashes_at_start(
+    test: &MatrixTest,
+    done: &TestResult,
+    target: &str,
+    directory: &Path,
+) -> anyhow::Result<Option<TestResult>> {
+    let mut attempts = done.attempts.clone();
+    for attempt in &mut attempts {
+        let run = attempt.run.as_ref().map(|it| directory.join(it));
+        let Some(run) = run.filter(|it| failed_start::is_crash(it)) else {
+            continue;
+        };
+        let plan = Plan::of_run(&run, target)?;
+        let outcome = Outcome::default().with_verdict(failed_start::count(&run, &plan)?);
+        attempt.cases = at_sight(&plan, &run, &known::read(&known::file(target))?)?;
+        (attempt.findings, attempt.verdict, attempt.reason) =
+            (outcome.findings(), outcome.verdict, outcome.reason);
+    }
+    Ok((attempts != done.attempts).then(|| TestResult {
+        unfinished: done.unfinished,
+        ..test.judge(attempts, done.seconds)
+    }))
 }
 
 /// Tries once, and then once for each retry if anything failed. `failed` is called before each retry, so that the failure

@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use super::run_test::{run_test, sorted};
+use partita_checker::Verdict;
+
+use super::run_test::{run_test, sorted, with_crashes_at_start};
 use crate::nights::matrix_run::directory::MatrixDir;
 use crate::nights::matrix_run::matrix_test::{Kind, TestResult};
 use crate::os::jobs::{self, Job};
 use crate::plan::RunRequest;
+use crate::reproduce::confirmation::failed_start;
 
 /// Cores that a cluster and its controller need, so that clusters don't disturb each other's timing.
 const CORES_A_RUN: usize = 4;
@@ -43,6 +46,40 @@ pub(crate) fn run_all(
             Kind::Simulation => 1,
         };
         run_batch(dir, requests, batch, jobs, deadline, finished)?;
+    }
+    count_crashes_at_start(dir, requests, finished)
+}
+
+/// Only now is it known which targets start at all.
+fn count_crashes_at_start(
+    dir: &mut MatrixDir,
+    requests: &BTreeMap<usize, RunRequest>,
+    finished: &dyn Fn(usize, &TestResult),
+) -> anyhow::Result<()> {
+    for (&number, request) in requests {
+        let test = &dir.matrix.tests[number];
+        let is_broken = |done: &&TestResult| {
+            done.attempts
+                .iter()
+                .any(|it| it.verdict == Verdict::HarnessFailure)
+        };
+        let Some(done) = dir.done.get(&number).filter(is_broken) else {
+            continue;
+        };
+        // A canary may run another program under the same name.
+        let alike = dir
+            .results()
+            .filter(|(it, _)| it.target == test.target && it.canary.is_none());
+        let mut runs = alike
+            .flat_map(|(_, it)| &it.attempts)
+            .filter_map(|it| it.run.as_ref());
+        let starts =
+            test.canary.is_none() && runs.any(|it| failed_start::has_started(&dir.directory.join(it)));
+        drop(runs);
+        if starts && let Some(done) = with_crashes_at_start(test, done, &request.target, &dir.directory)? {
+            finished(number, &done);
+            dir.keep(number, done)?;
+        }
     }
     Ok(())
 }

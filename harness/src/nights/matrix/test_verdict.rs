@@ -69,8 +69,7 @@ impl Expected {
 }
 
 fn worst(attempts: &[Attempt]) -> (Verdict, String) {
-    let Some(worst) = Attempt::worst(attempts)
-    else {
+    let Some(worst) = Attempt::worst(attempts) else {
         return (Verdict::NotExercised, "not tried".into());
     };
     let alike = attempts

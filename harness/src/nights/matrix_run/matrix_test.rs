@@ -110,7 +110,9 @@ impl MatrixTest {
 impl Attempt {
     /// The first of those with the worst verdict.
     pub(crate) fn worst(all: &[Attempt]) -> Option<&Attempt> {
-        all.iter().rev().max_by_key(|it| (rank(it.counts_as()), it.verdict))
+        all.iter()
+            .rev()
+            .max_by_key(|it| (rank(it.counts_as()), it.verdict))
     }
 
     /// What it means for its test: known violations don't fail that.

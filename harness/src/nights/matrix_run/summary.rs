@@ -68,7 +68,10 @@ impl MatrixSummary {
             }
         };
         // A blind harness finds nothing wrong with the other tests, so this comes first.
-        let worst = done.iter().rev().max_by_key(|(_, it)| crate::verdict::rank(it.verdict));
+        let worst = done
+            .iter()
+            .rev()
+            .max_by_key(|(_, it)| crate::verdict::rank(it.verdict));
         for (number, it) in canaries.iter().chain(worst) {
             worse(it.verdict, format!("{}: {}", tests[**number].name, it.reason));
         }

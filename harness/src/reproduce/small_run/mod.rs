@@ -114,7 +114,7 @@ fn find_test_case(run: &Path) -> Option<PathBuf> {
     let is_kept = |folder: &PathBuf| {
         test_case(folder.join("plan.toml")).as_ref() == Some(&small)
             && files::read_json::<Summary>(&folder.join("verdict.json"))
-                .is_ok_and(|it| it.facts.contains_key(SHRUNK_STEPS))
+                .is_ok_and(|it| crate::judge::earlier::is_shrunk_test_case(&it))
     };
     let folders = fs::read_dir(run).ok()?.flatten().map(|it| it.path());
     // A link could lead a bug report to pack files from outside the run.

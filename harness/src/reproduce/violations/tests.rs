@@ -5,7 +5,9 @@ use partita_target::{TargetFacts, stack_trace};
 
 use super::*;
 use crate::check::circumstances::BrokenInvariant;
+use crate::check::cluster::recovery_failure::RecoveryFailure;
 use crate::run::observe::{crash, logged_errors};
+use crate::verdict::NOT_RECOVERED;
 use crate::verdict::secrets::Secrets;
 
 fn failed(checker: &str) -> Analysis {
@@ -47,11 +49,16 @@ fn of_log(title: &str, log: &str) -> String {
         ("exit", code) => code.parse::<i32>().unwrap() << 8,
         ("signal", number) => number.parse().unwrap(),
         _ => {
-            let (file, forbidden) = (tempfile::NamedTempFile::new().unwrap(), [r"lost entry \d+".into()]);
+            let (file, forbidden) = (
+                tempfile::NamedTempFile::new().unwrap(),
+                [r"lost entry \d+".into()],
+            );
             std::fs::write(&file, log).unwrap();
             let mut facts = TargetFacts::default();
             facts.forbidden_logs = &forbidden;
-            known.logged_errors = logged_errors::search(file.path(), &facts, false, &[], None).unwrap().errors;
+            known.logged_errors = logged_errors::search(file.path(), &facts, false, &[], None)
+                .unwrap()
+                .errors;
             return lines(title, failed("logs"), &known, "");
         }
     };
@@ -69,9 +76,35 @@ fn of_log(title: &str, log: &str) -> String {
 }
 
 #[test]
+fn a_replica_that_stays_behind_has_the_name_that_earlier_versions_gave_it() {
+    let (run, what) = (
+        tempfile::tempdir().unwrap(),
+        "n2 leads, but has been behind another node",
+    );
+    let mut evidence = Evidence::default();
+    evidence.recovery.failures.push(RecoveryFailure {
+        nodes: vec!["n2".into()],
+        is_behind: true,
+        ..RecoveryFailure::new(what.into())
+    });
+    evidence.write(run.path()).unwrap();
+    let summary = Summary {
+        checks: vec![failed("recovery")],
+        ..Summary::default()
+    };
+    let name = &of(run.path(), &summary, "")[0].name;
+    assert_eq!(name, "no recovery: has not caught up");
+    let earlier = lines("", failed("recovery"), &Circumstances::default(), what);
+    assert!(earlier.ends_with(&format!("=> {name}\n")), "{earlier}");
+}
+
+#[test]
 fn signatures_and_names_stay_as_they_were_released() {
     let mut all = String::new();
-    for entry in format!("\n{}", include_str!("../../../tests/signatures/logs.txt")).split("\n=== ").skip(1) {
+    for entry in format!("\n{}", include_str!("../../../tests/signatures/logs.txt"))
+        .split("\n=== ")
+        .skip(1)
+    {
         let (title, log) = entry.split_once('\n').unwrap_or((entry, ""));
         all += &of_log(title, log);
     }
@@ -99,7 +132,9 @@ fn signatures_and_names_stay_as_they_were_released() {
         ..nothing.clone()
     };
     all += &lines("a trace", failed("consensus"), &broken, "");
-    let built_in = include_str!("../../../tests/signatures/anomalies.txt").lines().map(|it| ("linearizability", "register", it));
+    let built_in = include_str!("../../../tests/signatures/anomalies.txt")
+        .lines()
+        .map(|it| ("linearizability", "register", it));
     for (checker, model, name) in built_in.chain([("mine", "mine", "stale read"), ("sql", "sql", "G2")]) {
         let check = Analysis {
             model: model.into(),

@@ -12,6 +12,7 @@ use partita_nemesis::Cluster;
 use partita_target::padding::{BYTES_MIN, Padding};
 use partita_targets::{Client, ClientOptions, Completion, Reads, Request};
 
+use crate::check::circumstances::Circumstances;
 use crate::plan::Plan;
 use crate::run::clients::{ClientFactory, prefixed};
 use crate::run::cluster::setup::RunContext;
@@ -19,8 +20,8 @@ use crate::run::observe::node_diagnostics;
 use crate::text::units;
 use crate::verdict::{CheckOutcome, Held};
 
-/// The fact that says why a run was refused its padded values. It tells a hunt to go on with small ones.
-pub(crate) const REFUSED: &str = "padded values refused";
+/// The fact that says why a run was refused its padded values.
+const REFUSED: &str = "padded values refused";
 
 /// How often padded values must fail before that is believed.
 const ROUNDS: u32 = 3;
@@ -48,6 +49,7 @@ impl Tried {
             Tried::Checked(outcome) => Ok(outcome),
             Tried::Refused(why) => {
                 run.facts.note(REFUSED, &why);
+                Circumstances::amend(&run.directory, |it| it.refused_values = Some(why.clone()))?;
                 bail!("{why}. Choose a smaller size, or leave the option out")
             }
         }

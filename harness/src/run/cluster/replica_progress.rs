@@ -1,10 +1,6 @@
 //! Follows each node's position, by its status or by its checksum, and finds the nodes that stay behind.
 
-use crate::check::cluster::recovery_failure::RecoveryFailure;
-
-/// What is said of a node that stays behind. A leader catches up with nobody: what it lacks is not coming.
-pub(crate) const LAGS: &str = "has not caught up";
-pub(crate) const LEADS_BEHIND: &str = "leads, but has been behind another node";
+use crate::check::cluster::recovery_failure::{LAGS, LEADS_BEHIND, RecoveryFailure};
 
 /// The positions of all nodes, from one source. Times are on the run's clock.
 #[derive(Clone, Debug, Default)]

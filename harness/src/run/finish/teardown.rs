@@ -14,8 +14,8 @@ use crate::check::circumstances::{Circumstances, Crash, LoggedError, UnpromisedK
 use crate::judge::evidence::{Exits, Load, Logs, Recovery};
 use crate::os::files;
 use crate::run::cluster::setup::RunContext;
-use crate::run::observe::seen::{Seen, TimeZero};
 use crate::run::observe::crash::{self, is_ending, is_sudden};
+use crate::run::observe::seen::{Seen, TimeZero};
 use crate::run::observe::{empty_disk, logged_errors, node_diagnostics, sanitizers};
 use crate::text::log_templates::readable;
 use crate::verdict::NOT_RECOVERED;
@@ -56,7 +56,10 @@ pub(crate) fn record_ends(
 ) -> anyhow::Result<Ends> {
     let nothing = Seen::default();
     let Seen { load, recovery, .. } = seen.unwrap_or(&nothing);
-    let (mut crashes, mut entries) = (crashes(run, cluster, zero), exit_entries(run, cluster, zero, load));
+    let (mut crashes, mut entries) = (
+        crashes(run, cluster, zero),
+        exit_entries(run, cluster, zero, load),
+    );
     let searched = search_logs(run, cluster, zero, &mut crashes);
     entries.extend(crashes.iter().filter(|it| it.is_only_logged).map(|it| Entry {
         time: it.time.unwrap_or(load.end()),
@@ -70,7 +73,16 @@ pub(crate) fn record_ends(
     }
     let exits = exits(run, cluster, zero, &crashes, recovery)?;
     let (logs, logged_errors) = searched?;
+    let is_bug = |(exit, trace): &(UnexpectedExit, _)| crash::is_unintended(exit, Option::as_ref(trace));
+    let has_crashed = cluster
+        .crashes()
+        .iter()
+        .min_by_key(|it| it.0.at)
+        .is_some_and(is_bug)
+        || crashes.iter().any(|it| it.is_only_logged || it.is_reported);
     Circumstances::amend(&run.directory, |it| {
+        it.has_crashed_at_start =
+            has_crashed && zero.is_none() && it.refused_values.is_none() && !run.progress.is_interrupted();
         (it.crashes, it.logged_errors) = (crashes, logged_errors);
         it.is_replica_behind =
             !recovery.failures.is_empty() && recovery.failures.iter().all(|it| it.is_behind);
@@ -121,7 +133,8 @@ fn exits(
             Vec::from_iter(crashes.iter().map(|it| &*it.last_words)).join("\n"),
         );
     }
-    if let Some(crash) = crashes.iter().min_by_key(|it| it.time)
+    let ended = crashes.iter().filter(|it| !it.is_only_logged);
+    if let Some(crash) = ended.min_by_key(|it| it.time)
         && let Some(function) = crash.functions.first()
     {
         run.facts.note(
@@ -247,7 +260,9 @@ fn search_logs(
         };
         let (number, node) = (node, cluster.name(node));
         let aborts = Vec::from_iter(
-            crashes.iter_mut().filter(|it| it.node == node && sanitizers::is_last_line(&end, &it.last_words)),
+            crashes
+                .iter_mut()
+                .filter(|it| it.node == node && sanitizers::is_last_line(&end, &it.last_words)),
         );
         let found = logged_errors::search(
             &log,
@@ -264,7 +279,9 @@ fn search_logs(
             let has_room = cluster.free_bytes(number).is_none_or(|it| it >= FREE_BYTES_MIN);
             ensure!(has_room, "{node} panicked, and the disk is full");
             // The run has a note about the calls that Partita's disks refuse.
-            let is_refusal = ["not supported", "not implemented"].iter().any(|it| trace.gist.contains(it));
+            let is_refusal = ["not supported", "not implemented"]
+                .iter()
+                .any(|it| trace.gist.contains(it));
             if !is_refusal || cluster.refused_calls(number).is_empty() {
                 add_if_new(crashes, crash::of_panic(node, time, &trace, &secrets));
             }
@@ -311,7 +328,8 @@ fn crashes(run: &RunContext<'_>, cluster: &Cluster, zero: Option<TimeZero>) -> V
 }
 
 fn add_if_new(all: &mut Vec<Crash>, new: Crash) {
-    let is_same = |it: &Crash| (&it.node, &it.message, &it.functions) == (&new.node, &new.message, &new.functions);
+    let is_same =
+        |it: &Crash| (&it.node, &it.message, &it.functions) == (&new.node, &new.message, &new.functions);
     if !all.iter().any(is_same) {
         all.push(new);
     }

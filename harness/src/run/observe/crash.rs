@@ -23,6 +23,13 @@ pub(crate) fn is_sudden(exit: &UnexpectedExit) -> bool {
     }
 }
 
+/// Whether a bug has ended it. A program that refuses its options, or tires of waiting for others, says so and exits. A port that
+/// another program has taken is our own bad luck, even if a stack trace follows.
+pub(crate) fn is_unintended(exit: &UnexpectedExit, trace: Option<&Trace>) -> bool {
+    let has_signal = exit.exit.unwrapped().signal().is_some_and(|it| !is_ending(it));
+    (trace.is_some() || has_signal) && !exit.last_words.to_lowercase().contains("address already in use")
+}
+
 /// Secrets are hidden first. The message goes into the summary of a hunt, in a form in which none could be found any more.
 pub(crate) fn of_exit(exit: &UnexpectedExit, trace: Option<&Trace>, secrets: &Secrets) -> Crash {
     // What follows a stack trace is often the same for every error.
@@ -68,5 +75,8 @@ fn signed(trace: &Trace, secrets: &Secrets) -> Option<(String, Vec<String>)> {
     let message = secrets.hide(&trace.message);
     let words = message.split(' ').map(|it| if is_quoted(it) { "#" } else { it });
     let functions = trace.functions.iter().map(|it| secrets.hide(it));
-    Some((error_template(&Vec::from_iter(words).join(" "))?, functions.collect()))
+    Some((
+        error_template(&Vec::from_iter(words).join(" "))?,
+        functions.collect(),
+    ))
 }

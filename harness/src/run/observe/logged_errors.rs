@@ -82,7 +82,8 @@ pub(crate) fn search(
             let at = offset + start as u64;
             if panics.len() < PANICS_MAX && !explained.iter().any(|it| it.contains(&at)) {
                 let length = file.read_at(&mut text, at)?;
-                panics.extend(stack_trace::panic(&String::from_utf8_lossy(&text[..length])).map(|it| (at, it)));
+                panics
+                    .extend(stack_trace::panic(&String::from_utf8_lossy(&text[..length])).map(|it| (at, it)));
             }
         }
         patterns.retain(|pattern| {
@@ -125,7 +126,9 @@ pub(crate) fn search(
                 * 1_000,
         )
     };
-    let errors = found.into_iter().map(|(at, it)| LoggedError { time: time(at), ..it });
+    let errors = found
+        .into_iter()
+        .map(|(at, it)| LoggedError { time: time(at), ..it });
     Ok(Found {
         errors: errors.collect(),
         panics: panics.into_iter().map(|(at, it)| (time(at), it)).collect(),
@@ -142,10 +145,26 @@ mod tests {
         let log = folder.path().join("node.log");
         let frequent = "a.c:1:2: runtime error: signed integer overflow\n".repeat(2_000);
         std::fs::write(&log, frequent + "a.c:3:4: runtime error: division by zero\n").unwrap();
-        let found = search(&log, &TargetFacts::default(), false, &[], None).unwrap().errors;
+        let found = search(&log, &TargetFacts::default(), false, &[], None)
+            .unwrap()
+            .errors;
         assert_eq!(
             Vec::from_iter(found.iter().map(|it| &it.message)),
             ["signed integer overflow", "division by zero"]
+        );
+    }
+
+    #[test]
+    fn a_panic_is_found_at_the_start_of_a_line_that_nothing_explains() {
+        let panic = |message| format!("thread 'w' panicked at src/a.rs:6:4:\n{message}\n");
+        let (log, excused) = (tempfile::NamedTempFile::new().unwrap(), panic("excused"));
+        let text = format!("{excused}panic: no\nserved {}{}", panic("quoted"), panic("real"));
+        std::fs::write(&log, text).unwrap();
+        let explained = [0..excused.len() as u64, 0..0];
+        let found = search(log.path(), &TargetFacts::default(), false, &explained, None).unwrap();
+        assert_eq!(
+            Vec::from_iter(found.panics.iter().map(|it| &it.1.message)),
+            ["real"]
         );
     }
 
@@ -165,7 +184,9 @@ mod tests {
         facts.forbidden_logs = &patterns;
         let quotes = |facts: &TargetFacts<'_>| {
             Vec::from_iter(
-                search(&log, facts, false, &[], None).unwrap().errors
+                search(&log, facts, false, &[], None)
+                    .unwrap()
+                    .errors
                     .into_iter()
                     .map(|it| it.quote),
             )

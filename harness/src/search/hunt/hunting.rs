@@ -14,15 +14,15 @@ pub(crate) use self::under_way::Activity;
 use self::under_way::UnderWay;
 use super::Hunt;
 use super::budget::Budget;
-use super::one_run::{self, Broken, Finished, Repeats};
+use super::one_run::{self, Broken, Finished};
 use super::room::Room;
 use super::saved_state::{Corpus, Schedule, StoredViolation};
 use super::steering::{Steering, with_aimed_crashes};
+use crate::check::circumstances::Circumstances;
 use crate::nights::matrix_run::merge::target_version;
 use crate::os::files;
 use crate::plan::Plan;
-use crate::reproduce::shrink::triage;
-use crate::run::cluster::padding_trial;
+use crate::reproduce::confirmation::{Confirmation, InHunt, failed_start};
 use crate::run::directory;
 use crate::run::subprocess::Outcome;
 use crate::search::driver::{Driver, Search, Turn};
@@ -30,7 +30,7 @@ use crate::search::tally::Ending;
 use crate::verdict::EndReason;
 use crate::verdict::groups::signature::Signature;
 use crate::verdict::groups::trigger::{Need, with_milder};
-use crate::verdict::groups::{Case, Shrank, are_known};
+use crate::verdict::groups::{Case, Shrank};
 
 /// The number of the run that looks for common bugs.
 const FIRST: u64 = 0;
@@ -106,7 +106,8 @@ struct Ran {
     ended: Result<Finished, Broken>,
     /// Its real time, without the repeats.
     took: Duration,
-    unconfirmed: Option<Repeats>,
+    /// Why its violation does not count, after the repeats.
+    unconfirmed: Option<String>,
     /// Whether another run had ended the hunt by then.
     is_outdated: bool,
 }
@@ -133,6 +134,9 @@ struct Hunting<'a> {
     under_way: UnderWay,
     room: Option<Room>,
     unshrunk: findings::Unshrunk,
+    /// Whether a cluster has started since the hunt was started or resumed, and the runs that have crashed at their start until then.
+    has_started: bool,
+    crashed: Vec<(Planned, Outcome)>,
 }
 
 impl Runs<'_> {
@@ -156,6 +160,8 @@ impl Runs<'_> {
             under_way: UnderWay::default(),
             room: self.jobs.is_none().then(|| Room::new(runs.clone())),
             unshrunk: Default::default(),
+            has_started: false,
+            crashed: Vec::new(),
             hunt,
         };
         let run = |(id, mut planned): (u64, Planned), turn: &Turn<'_>| {
@@ -164,22 +170,22 @@ impl Runs<'_> {
                 .and_then(|it| Ok(planned.adopt_guided(&it.0.run_dir).map(|()| it)?));
             let took = began.elapsed();
             let is_over = || (turn.is_outdated)() || (self.is_interrupted)();
-            let is_known = |it: &Outcome| {
-                triage::at_sight(&planned.plan, &it.run_dir, &suppressions).is_ok_and(|it| are_known(&it))
-            };
-            let unconfirmed = ended
-                .as_ref()
-                .ok()
-                .filter(|it| it.0.is_only_late() && !is_known(&it.0))
-                .and_then(|(outcome, ..)| {
-                    one_run::unconfirmed(
-                        &planned.plan,
-                        outcome,
-                        &runs,
-                        self.budget.for_each_violation(),
-                        &is_over,
-                    )
-                });
+            let invalid = ended.as_ref().ok().filter(|it| it.0.verdict == Verdict::Invalid);
+            let unconfirmed = invalid.and_then(|(outcome, ..)| {
+                let confirmation = Confirmation {
+                    run: &outcome.run_dir,
+                    plan: &planned.plan,
+                    departures: None,
+                    suppressions: &suppressions,
+                    time_in_hunt: Some(self.budget.for_each_violation()),
+                    is_cancelled: &is_over,
+                };
+                // If no doubt can be stored, the violation stands.
+                let confirmed = confirmation.make_later(|it| it.in_hunt == InHunt::Each, |_| {});
+                let now = confirmed.ok()?.summary;
+                (now.verdict != Verdict::Invalid)
+                    .then(|| format!("{}. To try again: {}", now.reason, outcome.command))
+            });
             (
                 id,
                 planned,
@@ -243,6 +249,7 @@ impl Search for Hunting<'_> {
         self.end(id, &planned, &ran);
         let ending = match ran.ended {
             Ok((outcome, run, result)) => {
+                self.has_started |= failed_start::has_started(&outcome.run_dir);
                 self.hunt.session.reached.add(result.reached);
                 self.hunt.session.outages.add(&result.outages);
                 let dir = &mut self.hunt.dir;
@@ -250,9 +257,9 @@ impl Search for Hunting<'_> {
                 dir.ended.insert(run.clone());
                 dir.corpus.target_version = target_version(&outcome.run_dir);
                 match (outcome.verdict, ran.unconfirmed) {
-                    (_, Some(repeats)) => {
+                    (_, Some(reason)) => {
                         dir.corpus.note_use(&planned.schedule, &result);
-                        self.late(&outcome, run, repeats, ran.is_outdated)
+                        self.late(&outcome, run, &reason, ran.is_outdated)
                     }
                     (Verdict::Invalid, _) => self.violated(planned, (outcome, run, result))?,
                     _ if outcome.ended == EndReason::Interrupted => self.cut_short(),
@@ -260,17 +267,19 @@ impl Search for Hunting<'_> {
                 }
             }
             Err(broken) => {
-                let facts = broken.outcome.as_ref().map(|outcome| &outcome.facts);
-                let refusal = facts.and_then(|facts| facts.get(padding_trial::REFUSED));
+                let run = broken.outcome.as_ref().map(|outcome| &outcome.run_dir);
+                self.has_started |= run.is_some_and(|it| failed_start::has_started(it));
+                let refusal = run.and_then(|it| Circumstances::read(it).ok()?.refused_values);
                 match refusal.filter(|_| planned.schedule.value_size.is_some()) {
-                    Some(refusal) => self.keep_values_small(refusal),
+                    Some(refusal) => self.keep_values_small(&refusal),
                     // A run that is cancelled while it starts has no result, but is not broken.
                     None if ran.is_outdated => self.cut_short(),
-                    None => self.broke(&planned, broken),
+                    None => self.failed(planned, broken)?,
                 }
             }
         };
         self.hunt.session.tally.add(&ending);
+        self.count_earlier_crashes()?;
         self.save()?;
         self.show();
         if self.under_way.is_empty() {
@@ -441,7 +450,7 @@ impl Hunting<'_> {
         let run = directory::find(&self.hunt.dir.runs(), plan);
         // Once clients have begun, or if an agent was lost, this run may have had a violation.
         let has_begun = match outcome {
-            Some(outcome) => outcome.facts.contains_key(partita_reports::TIME_ZERO),
+            Some(outcome) => failed_start::has_started(&outcome.run_dir),
             None => run.is_some(),
         };
         self.hunt.session.broke_late += u64::from(has_begun || plan.placement.has_agents());
@@ -462,13 +471,12 @@ impl Hunting<'_> {
         corpus.found.push(StoredViolation { run, findings });
     }
 
-    fn late(&mut self, outcome: &Outcome, run: String, repeats: Repeats, is_outdated: bool) -> Ending {
-        let reason = repeats.explain(outcome);
-        self.hunt.dir.corpus.keep_unexplained(Some(run.clone()), &reason);
+    fn late(&mut self, outcome: &Outcome, run: String, reason: &str, is_outdated: bool) -> Ending {
+        self.hunt.dir.corpus.keep_unexplained(Some(run.clone()), reason);
         self.keep_failed(outcome, run);
         // Otherwise its repeats were cut short, and say nothing.
         if !is_outdated {
-            self.tell(RunEnd::Late(&reason));
+            self.tell(RunEnd::Late(reason));
         }
         Ending::Unjudged
     }

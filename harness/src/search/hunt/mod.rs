@@ -4,7 +4,7 @@
 //!   [`partita_generator::hunt`] draws each run from that. Those of [`sql`] hardly differ.
 //! - [`crash_point_coverage`]: which crash points the runs have visited. [`offered`]: which functions and values they have used.
 //!   [`capacity`]: how much load the system bears. [`spent`]: what a run has tried, and what it cost.
-//! - [`one_run`]: runs one, and repeats it if a [`busy_machine`] may explain its violation. [`hunting`]: plans and records them.
+//! - [`one_run`]: makes one. [`hunting`]: plans and records them.
 //! - [`budget`]: how long it all may take. [`room`]: how many runs are under way at a time.
 //! - [`reproduce`]: repeats and shrinks the violation that has ended a hunt. [`steering`]: gets past those that have not.
 //!   [`replays`]: those of earlier nights.
@@ -14,7 +14,6 @@
 //! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
 
 pub(crate) mod budget;
-mod busy_machine;
 mod capacity;
 mod choices;
 pub(crate) mod coverage;

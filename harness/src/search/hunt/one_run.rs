@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::anyhow;
 use partita_checker::Verdict;
@@ -12,22 +12,18 @@ use partita_targets::RecordedMessage;
 
 use super::capacity::Capacity;
 use super::coverage::observe;
+use super::offered;
 use super::reached::Reached;
 use super::saved_state::{RunResult, WEAK};
 use super::warnings::{Warnings, WorstOutages};
-use super::{busy_machine, offered};
 use crate::check::liveness::Stored;
 use crate::os::files;
 use crate::plan::{Load, Plan};
 use crate::run::directory;
 use crate::run::finish::message_diagram;
 use crate::run::subprocess::{self, Check, Outcome};
-use crate::text::units::counted;
-use crate::verdict::{CheckKind, EndReason};
+use crate::verdict::CheckKind;
 use partita_reports::node_record::NodeRecord;
-
-/// How often a run is tried again whose cluster did not recover in time.
-const LATE_TRIES: usize = 3;
 
 /// A run's outcome, the name of its directory, and its result.
 pub(super) type Finished = (Outcome, String, RunResult);
@@ -44,79 +40,6 @@ impl<E: Into<anyhow::Error>> From<E> for Broken {
         let error = error.into();
         Broken { error, outcome: None }
     }
-}
-
-/// The repeats of a late recovery, none of which had a violation.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Repeats {
-    recovered: u64,
-    /// Those that broke, were cut short, or could not check the recovery.
-    open: u64,
-}
-
-impl Repeats {
-    /// Repeats for so long, and returns `None` at a violation. The first repeat may take longer, since no less than the whole
-    /// limit of the recovery can confirm the failure.
-    fn within(time: Duration, mut run: impl FnMut(Duration) -> Option<Outcome>) -> Option<Repeats> {
-        let (began, mut repeats) = (Instant::now(), Repeats::default());
-        let has_recovered = |it: &Check| it.checker == CheckKind::Recovery && it.verdict == Verdict::Valid;
-        for number in 0..LATE_TRIES {
-            let left = time.saturating_sub(began.elapsed());
-            if left.is_zero() {
-                break;
-            }
-            match run(if number == 0 { Duration::MAX } else { left }) {
-                Some(it) if it.verdict == Verdict::Invalid => return None,
-                Some(it) if it.ended != EndReason::Interrupted && it.checks.iter().any(has_recovered) => {
-                    repeats.recovered += 1
-                }
-                _ => repeats.open += 1,
-            }
-        }
-        Some(repeats)
-    }
-
-    /// The failure, and why it is no violation.
-    pub(super) fn explain(self, outcome: &Outcome) -> String {
-        let repeats = match (self.recovered, self.open) {
-            (0, 0) => "there was no time for a repeat (--shrink-time)".into(),
-            (0, _) => "no repeat came to a result".into(),
-            (recovered, 0) => format!("it recovered in {}", counted(recovered, "repeat")),
-            (recovered, open) => format!(
-                "it recovered in {}, while {open} more came to no result",
-                counted(recovered, "repeat")
-            ),
-        };
-        let failure = outcome.reason.lines().next().unwrap_or_default();
-        format!(
-            "{failure}; but its machine may have been busy, and {repeats}. To try again: {}",
-            outcome.command
-        )
-    }
-}
-
-/// What the repeats did, if the only violation is a late recovery that a busy machine may explain, and no repeat has any.
-pub(super) fn unconfirmed(
-    plan: &Plan,
-    outcome: &Outcome,
-    runs: &Path,
-    time: Duration,
-    is_cancelled: &dyn Fn() -> bool,
-) -> Option<Repeats> {
-    let repeat = |limit| {
-        let began = Instant::now();
-        let plan = as_carried_out(plan, &outcome.run_dir)
-            .ok()
-            .filter(|_| !is_cancelled())?;
-        subprocess::run(&plan, runs, &[], limit, &|| {
-            is_cancelled() || began.elapsed() >= limit
-        })
-        .ok()
-    };
-    let is_doubtful = outcome.is_only_late()
-        && !plan.has_virtual_servers()
-        && (!plan.placement.is_local() || busy_machine::may_be_to_blame());
-    is_doubtful.then(|| Repeats::within(time, repeat))?
 }
 
 /// Whether a check could not be made that leaves a run without a result. A fault that misses is common in a hunt, and without
@@ -255,33 +178,6 @@ mod tests {
             verdict,
             reason: String::new(),
         }
-    }
-
-    #[test]
-    fn the_first_repeat_runs_to_its_end_and_one_that_is_cut_short_has_not_recovered() {
-        let hour = Duration::from_secs(3_600);
-        let repeats = |time, verdict| {
-            Repeats::within(time, |limit| {
-                (limit > hour).then(|| Outcome {
-                    verdict,
-                    ended: EndReason::TimeLimit,
-                    checks: vec![check(CheckKind::Recovery, verdict)],
-                    ..Outcome::default()
-                })
-            })
-        };
-        assert_eq!(repeats(hour, Verdict::Invalid), None);
-        assert_eq!(
-            repeats(hour, Verdict::Valid),
-            Some(Repeats {
-                recovered: 1,
-                open: 2
-            })
-        );
-        assert_eq!(
-            repeats(Duration::ZERO, Verdict::Invalid),
-            Some(Repeats::default())
-        );
     }
 
     #[test]

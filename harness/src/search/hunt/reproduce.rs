@@ -4,12 +4,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use partita_reports::cause::SMALL_PLAN;
-use partita_reports::run::Summary;
 
 use super::directory::HuntDir;
 use super::hunting::Finding;
 use crate::reproduce::shrink::{self, Options, Progress, Shrunk};
-use crate::reproduce::{exact_replay, on_ext4, small_run};
+use crate::reproduce::small_run;
 
 /// How often the schedule is run again, if there is time.
 const REPLAYS: u64 = 5;
@@ -81,25 +80,4 @@ pub(crate) fn reproduce(
         runs: shrinking.repeats.runs,
         small: shrunk.map(|shrunk| (shrunk, options.file)),
     })
-}
-
-/// Runs a finding in virtual time again and in real time, and one on strict disks under the rules of ext4.
-/// Adds what that has shown to the facts of its run, and returns it.
-///
-/// # Errors
-/// When these can't be read or written.
-pub(crate) fn confirm(
-    finding: &Finding,
-    is_interrupted: &dyn Fn() -> bool,
-) -> anyhow::Result<Vec<(String, String)>> {
-    let run = &finding.outcome.run_dir;
-    let mut facts = Vec::new();
-    if finding.plan.has_virtual_servers() {
-        facts = exact_replay::confirm(run, &finding.plan, is_interrupted);
-    }
-    facts.extend(on_ext4::confirm(run, &finding.plan, is_interrupted));
-    let mut summary: Summary = crate::os::files::read_json(&run.join("verdict.json"))?;
-    summary.facts.extend(facts.clone());
-    crate::verdict::write(run, &summary)?;
-    Ok(facts)
 }

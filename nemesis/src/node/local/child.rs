@@ -177,13 +177,19 @@ impl Process {
     /// Notes that a panic is no news in what was logged from there until now.
     fn explain_output(&self, inner: &mut Inner, from: Option<u64>) {
         let logged = from.map(|from| from..self.log_length());
-        inner.exits.explained_output.extend(logged.filter(|it| !it.is_empty()));
+        inner
+            .exits
+            .explained_output
+            .extend(logged.filter(|it| !it.is_empty()));
     }
 
     pub(super) fn set_exits(&self, mut exits: Exits) {
         // What `exits` has added about a process that was running ends with the log.
         let length = self.log_length();
-        exits.explained_output.iter_mut().for_each(|it| it.end = it.end.min(length));
+        exits
+            .explained_output
+            .iter_mut()
+            .for_each(|it| it.end = it.end.min(length));
         self.inner.lock().exits = exits;
     }
 
@@ -269,7 +275,11 @@ impl Process {
         let now = self.now();
         inner.ended = Some(now);
         let is_ours = inner.ending.is_some_and(|ending| ending.explains(exit));
-        let from = if is_ours { inner.explained_from() } else { Some(inner.log_start) };
+        let from = if is_ours {
+            inner.explained_from()
+        } else {
+            Some(inner.log_start)
+        };
         self.explain_output(inner, from);
         if is_ours {
             return self.set_state(ProcessState::Killed(exit));

@@ -38,7 +38,10 @@ fn python(line: &str, rest: &[&str]) -> Option<Trace> {
 fn rust(line: &str, rest: &[&str]) -> Option<Trace> {
     let (_, place) = line.strip_prefix("thread '")?.split_once(" panicked at ")?;
     let message = rest.first().copied().unwrap_or_default();
-    let own = rest.iter().take(LINES).take_while(|it| !it.contains(" panicked at "));
+    let own = rest
+        .iter()
+        .take(LINES)
+        .take_while(|it| !it.contains(" panicked at "));
     let frames = own
         .skip_while(|it| **it != "stack backtrace:")
         .filter_map(|it| it.strip_prefix(' ')?.trim_start().split_once(": "))
@@ -63,9 +66,14 @@ fn go(line: &str, rest: &[&str]) -> Option<Trace> {
     }
     let is_own = |file: &&&str| file.starts_with('\t') && file.contains(".go:") && !file.contains("runtime/");
     let place = rest.iter().find(is_own).and_then(|it| place_of(it));
-    let goroutine = rest.iter().take(LINES).position(|it| it.starts_with("goroutine "));
+    let goroutine = rest
+        .iter()
+        .take(LINES)
+        .position(|it| it.starts_with("goroutine "));
     // Each frame is a call above its indented file.
-    let frames = goroutine.map_or(&[][..], |at| rest[at + 1..].as_chunks().0).iter();
+    let frames = goroutine
+        .map_or(&[][..], |at| rest[at + 1..].as_chunks().0)
+        .iter();
     let frames = frames.take_while(|[call, file]| file.starts_with('\t') && !call.starts_with("created by "));
     let frames = Vec::from_iter(frames.filter_map(|[call, file]| Some((call.rsplit_once('(')?.0, *file))));
     // Above the last frame `panic` are only the handlers.
@@ -81,7 +89,8 @@ fn go(line: &str, rest: &[&str]) -> Option<Trace> {
     // The runtime adds the signal and any later panic, and then an empty line and a stack.
     let is_added = |it: &&&str| it.starts_with('\t') || it.starts_with("[signal ");
     let (added, stacks) = rest.split_at(rest.iter().take_while(is_added).count());
-    let has_stack = matches!(stacks, ["", next, ..] if next.starts_with("goroutine ") || *next == "runtime stack:");
+    let has_stack =
+        matches!(stacks, ["", next, ..] if next.starts_with("goroutine ") || *next == "runtime stack:");
     // A server that recovers may print the same itself. The stack is then that of its handler, which has not panicked again.
     let is_raised_again = recovered.is_some() || added.iter().any(|it| it.starts_with("\tpanic: "));
     let is_handled = frames.first().is_some_and(|it| it.0 == "runtime/debug.Stack")
@@ -104,7 +113,10 @@ fn java_or_javascript(line: &str, rest: &[&str]) -> Option<Trace> {
     let next = rest.first()?;
     let frame = next.trim_start();
     let has_frame = frame.len() < next.len() && frame.starts_with("at ") && frame.contains(':');
-    if !has_frame || line.trim_start().starts_with("at ") || !["Error", "Exception"].iter().any(|it| line.contains(it)) {
+    if !has_frame
+        || line.trim_start().starts_with("at ")
+        || !["Error", "Exception"].iter().any(|it| line.contains(it))
+    {
         return None;
     }
     let frames = indented(rest)

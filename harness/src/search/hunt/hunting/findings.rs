@@ -5,10 +5,13 @@ use std::time::Instant;
 use anyhow::ensure;
 
 use super::{Finding, Hunting, Planned, REPLAY, RunEnd};
+use crate::reproduce::confirmation::{self, failed_start};
 use crate::reproduce::shrink;
 use crate::reproduce::shrink::triage::{Triage, at_sight};
 use crate::run::directory;
-use crate::search::hunt::one_run::{self, Finished};
+use crate::run::subprocess::Outcome;
+use crate::search::hunt::one_run::{self, Broken, Finished};
+use crate::search::hunt::saved_state::RunResult;
 use crate::search::tally::Ending;
 use crate::verdict::groups::{Case, are_known};
 use crate::verdict::{CheckKind, EndReason};
@@ -30,6 +33,49 @@ impl Unshrunk {
 }
 
 impl Hunting<'_> {
+    /// Records a run without a verdict. A crash at its start is a violation, once another run has started.
+    pub(super) fn failed(&mut self, planned: Planned, broken: Broken) -> anyhow::Result<Ending> {
+        let crashed = broken
+            .outcome
+            .clone()
+            .filter(|it| failed_start::is_crash(&it.run_dir));
+        match crashed {
+            Some(outcome) if self.has_started => self.crashed_at_start(planned, *outcome),
+            crashed => {
+                let ending = self.broke(&planned, broken);
+                self.crashed.extend(crashed.map(|outcome| (planned, *outcome)));
+                Ok(ending)
+            }
+        }
+    }
+
+    /// Those that came before the first start have counted as broken so far.
+    pub(super) fn count_earlier_crashes(&mut self) -> anyhow::Result<()> {
+        while self.has_started && !self.crashed.is_empty() {
+            let (planned, outcome) = self.crashed.remove(0);
+            let corpus = &mut self.hunt.dir.corpus;
+            corpus.broken -= 1;
+            let is_other = |run: &String| !outcome.run_dir.ends_with(run);
+            corpus
+                .unexplained
+                .retain(|it| it.run.as_ref().is_none_or(is_other));
+            let ending = self.crashed_at_start(planned, outcome)?;
+            self.hunt.session.tally.add(&ending);
+        }
+        Ok(())
+    }
+
+    fn crashed_at_start(&mut self, planned: Planned, outcome: Outcome) -> anyhow::Result<Ending> {
+        let summary = failed_start::count(&outcome.run_dir, &planned.plan)?;
+        let run = summary.run.clone();
+        self.hunt.dir.ended.insert(run.clone());
+        let result = RunResult {
+            is_starved: true,
+            ..RunResult::default()
+        };
+        self.violated(planned, (outcome.with_verdict(summary), run, result))
+    }
+
     pub(super) fn violated(
         &mut self,
         planned: Planned,
@@ -74,11 +120,15 @@ impl Hunting<'_> {
             .suppressions
             .iter()
             .any(|it| it.triggers().next().is_some());
-        let is_sorted =
-            self.how.budget.keeps_going || has_triggers && self.found.is_none() || cases[0].is_sql();
+        // A crash at the start has had no load and no fault that could be taken out.
+        let can_shrink = failed_start::has_started(&outcome.run_dir);
+        let is_sorted = !can_shrink
+            || self.how.budget.keeps_going
+            || has_triggers && self.found.is_none()
+            || cases[0].is_sql();
         let mut waits = false;
         for (case, at) in cases.iter().zip(counted) {
-            let is_open = is_sorted && self.triage().is_open(&plan, case);
+            let is_open = is_sorted && can_shrink && self.triage().is_open(&plan, case);
             let Case {
                 count,
                 recent,
@@ -146,6 +196,7 @@ impl Hunting<'_> {
                 it.fails() && it.signature.kind() == CheckKind::Recovery && !it.repeats() && before.len() > 1
             };
             for it in cases.extract_if(.., is_doubtful) {
+                confirmation::doubt_unrepeated_recovery(&finding.outcome.run_dir)?;
                 let run = it.run.file_name().map(|it| it.to_string_lossy().into_owned());
                 self.hunt
                     .dir

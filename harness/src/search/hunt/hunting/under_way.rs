@@ -6,8 +6,8 @@ use partita_checker::Verdict;
 use partita_generator::hunt::rota::Lasted;
 
 use super::{Hunting, Planned, REPLAY, Ran};
+use crate::os::busy_machine;
 use crate::registry::name_lookup::spelling;
-use crate::search::hunt::busy_machine;
 use crate::verdict::EndReason;
 
 /// A run has starved if the machine has held it up for more than this share of its load. Brief waits come at each restart.

@@ -4,7 +4,7 @@
 const WAITED_MAX: f64 = 40.0;
 
 /// True also if the kernel does not say (Documentation/accounting/psi.rst).
-pub(super) fn may_be_to_blame() -> bool {
+pub(crate) fn may_be_to_blame() -> bool {
     let read = |resource| std::fs::read_to_string(format!("/proc/pressure/{resource}")).unwrap_or_default();
     !["cpu", "io", "memory"]
         .into_iter()
