@@ -8,9 +8,9 @@ use sha2::{Digest, Sha256};
 
 use crate::hit::{self, Hit};
 use crate::load_run::{Run, read_json, read_records};
-use crate::resources;
-use crate::run::LIVENESS_FILE;
+use crate::run::{LIVENESS_FILE, RunFile};
 use crate::sequence::{TRAFFIC, traffic};
+use crate::{old_run_formats, resources};
 
 /// The file that marks a run which shrinking has kept.
 pub const FILE: &str = "cause.json";
@@ -78,6 +78,17 @@ pub(crate) struct Liveness {
     pub(crate) longest_outage: Option<std::ops::Range<u64>>,
 }
 
+/// The part of `evidence.json` that figures depend on.
+#[derive(Deserialize)]
+struct Evidence {
+    load: Option<Load>,
+}
+
+#[derive(Deserialize)]
+struct Load {
+    stopped_at: Option<u64>,
+}
+
 /// All of it, for one run.
 #[derive(Debug, Default)]
 pub(crate) struct Clues {
@@ -87,6 +98,8 @@ pub(crate) struct Clues {
     pub(crate) traffic: Vec<traffic::Message>,
     pub(crate) resources: Vec<resources::Sample>,
     pub(crate) liveness: Liveness,
+    /// When the clients were told to stop, on the run's clock.
+    pub(crate) load_ended: Option<u64>,
     /// The folder of the run that shrinking has made of this one.
     pub(crate) shrunk: Option<String>,
     /// What could not be read.
@@ -96,6 +109,7 @@ pub(crate) struct Clues {
 impl Clues {
     pub(crate) fn of(run: &Run) -> Clues {
         let (mut clues, directory) = (Clues::default(), &run.directory);
+        clues.load_ended = old_run_formats::load_ended(&run.summary);
         if run.plan.is_none() || directory.as_os_str().is_empty() {
             return clues;
         }
@@ -128,6 +142,14 @@ impl Clues {
             Err(error) => clues
                 .notes
                 .push(format!("The longest outage is not drawn: {error}.")),
+        }
+        match read_json::<Evidence>(&RunFile::Evidence.of(directory)) {
+            Ok(evidence) => {
+                clues.load_ended = evidence.and_then(|it| it.load?.stopped_at).or(clues.load_ended)
+            }
+            Err(error) => clues
+                .notes
+                .push(format!("The run's evidence is left out: {error}.")),
         }
         clues.shrunk = kept_run(directory).and_then(|it| Some(it.file_name()?.to_str()?.to_owned()));
         clues

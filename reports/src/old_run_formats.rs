@@ -9,7 +9,7 @@ use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultP
 use crate::history_queries::injected;
 use crate::load_run::Run;
 use crate::node_record::{Event, NodeRecord};
-use crate::run::Summary;
+use crate::run::{LOAD_ENDED, Summary};
 use crate::timeline::LogReader;
 use crate::{log_times, log_timestamps};
 
@@ -28,6 +28,12 @@ pub(crate) fn fill_in(summary: &mut Summary) {
             .and_then(|fact| log_timestamps::stamp(fact))
             .map(|stamp| stamp.at_us);
     }
+}
+
+/// Older runs have the end of their load only among their facts.
+pub(crate) fn load_ended(summary: &Summary) -> Option<u64> {
+    let ms = summary.facts.get(LOAD_ENDED)?.strip_suffix(" ms")?;
+    Some(ms.parse::<u64>().ok()?.saturating_mul(1_000_000))
 }
 
 /// Older and killed runs have not recorded what their logs say of roles, and the elections of older runs have no true time.

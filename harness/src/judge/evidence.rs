@@ -66,6 +66,8 @@ pub(crate) struct Identity {
 #[serde(default)]
 pub(crate) struct Load {
     pub(crate) ended: EndReason,
+    /// When the clients were told to stop. The report reads it.
+    pub(crate) stopped_at: Option<u64>,
     /// Its length, without the final reads.
     pub(crate) seconds: f64,
     /// The operations in that time.

@@ -82,7 +82,7 @@ pub(super) fn timeline(run: &Report<'_>, bands: Vec<Band>) -> Option<Timeline> {
         faults: bands,
         nodes: node_roles::strips(&roles, &run.summary.nodes, end_ns),
         progress: commit_index::progress(&positions, &run.summary.nodes, end_ns),
-        measures: performance::measures(run, run.timeline(), end_ns),
+        measures: performance::measures(run, end_ns),
         outage: None,
     })
 }

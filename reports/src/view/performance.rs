@@ -11,9 +11,8 @@ use super::latency::quantile_ms;
 use super::leaders::{self, Leaders};
 use super::seconds;
 use crate::display;
-use crate::load_run::Run;
-use crate::run::{LOAD_ENDED, Metric};
-use crate::timeline::Timeline;
+use crate::report::Report;
+use crate::run::Metric;
 
 /// How many stretches of each kind are listed.
 const STRETCHES_MAX: usize = 200;
@@ -73,11 +72,11 @@ struct Stretches {
 }
 
 /// Measures a run whose history has times.
-pub(super) fn measures(run: &Run, timeline: &Timeline, end_ns: u64) -> Measures {
+pub(super) fn measures(run: &Report<'_>, end_ns: u64) -> Measures {
     Measures {
         latencies: latencies(&run.history),
         unavailable: unavailable(run),
-        leaders: leaders::leaders(run, timeline, end_ns),
+        leaders: leaders::leaders(run, run.timeline(), end_ns),
         silence: silence(&run.metrics),
     }
 }
@@ -118,7 +117,7 @@ fn latencies(history: &History) -> Vec<Latencies> {
     took.into_iter().map(row).collect()
 }
 
-fn unavailable(run: &Run) -> Unavailable {
+fn unavailable(run: &Report<'_>) -> Unavailable {
     let (all, writes) = all_and_write_outages(&run.summary.checks, &run.history, u64::MAX, OUTAGE_NS_MIN);
     let pause = pause_after_load(run);
     let (loaded, loaded_writes) =
@@ -133,10 +132,8 @@ fn unavailable(run: &Run) -> Unavailable {
 }
 
 /// From the end of the load to the next request. Clients then only wait for old requests, which says nothing about new ones.
-fn pause_after_load(run: &Run) -> Range<u64> {
-    let fact = run.summary.facts.get(LOAD_ENDED);
-    let ms = fact.and_then(|it| it.strip_suffix(" ms")?.parse::<u64>().ok());
-    let ended = ms.map_or(u64::MAX, |ms| ms.saturating_mul(1_000_000));
+fn pause_after_load(run: &Report<'_>) -> Range<u64> {
+    let ended = run.clues.load_ended.unwrap_or(u64::MAX);
     let later = run
         .history
         .rows()

@@ -137,13 +137,15 @@ async fn work_under_faults(
         }
     };
     let now = recorder.now();
+    let stopped_at = stopped_at.unwrap_or(now);
     run.facts.note(
         partita_reports::run::LOAD_ENDED,
-        format!("{} ms", stopped_at.unwrap_or(now).div_ceil(1_000_000)),
+        format!("{} ms", stopped_at.div_ceil(1_000_000)),
     );
     let counts = recorder.counts();
     let mut load = Load {
         ended,
+        stopped_at: Some(stopped_at),
         seconds: now as f64 / 1e9,
         invoked: counts.invoked,
         ok: counts.ok,
