@@ -1,17 +1,11 @@
 //! Converts runs of older builds to the current form on loading, so that no other module has to know the old forms.
 
-use std::cell::LazyCell;
-use std::collections::BTreeSet;
-
 use partita_checker::findings::Findings;
 use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultPhase, History};
 
 use crate::history_queries::injected;
-use crate::load_run::Run;
-use crate::node_record::{Event, NodeRecord};
+use crate::log_timestamps;
 use crate::run::{LOAD_ENDED, Summary};
-use crate::timeline::LogReader;
-use crate::{log_times, log_timestamps};
 
 /// The name of the fact that holds the wall-clock time at the start of the run. [`Summary::time_zero_us`] has the same
 /// as a number.
@@ -34,41 +28,6 @@ pub(crate) fn fill_in(summary: &mut Summary) {
 pub(crate) fn load_ended(summary: &Summary) -> Option<u64> {
     let ms = summary.facts.get(LOAD_ENDED)?.strip_suffix(" ms")?;
     Some(ms.parse::<u64>().ok()?.saturating_mul(1_000_000))
-}
-
-/// Older and killed runs have not recorded what their logs say of roles, and the elections of older runs have no true time.
-pub(crate) fn fill_in_logged_roles(record: &mut NodeRecord, run: &Run) {
-    let Some(zero_us) = run.summary.time_zero_us else {
-        return;
-    };
-    for log in &run.logs {
-        if record
-            .of_node(&log.node)
-            .any(|it| matches!(it.event, Event::LogRead {}))
-        {
-            continue;
-        }
-        let mut reader = LogReader::new(&log.node, log_times::run_us(run, zero_us), &run.history.faults);
-        reader.zone_us = Some(log_times::zone_of(run, log, zero_us));
-        log.lines.iter().for_each(|it| reader.note(it));
-        let arrivals = LazyCell::new(|| log_times::arrivals(run, log).unwrap_or_default());
-        // After a rewind, a node may log the same line again.
-        let mut used = BTreeSet::new();
-        for entry in record.entries.iter_mut().filter(|it| it.node == log.node) {
-            if let Event::Elected {
-                line,
-                is_timed: is_timed @ false,
-                ..
-            } = &mut entry.event
-            {
-                let at = (0..log.lines.len()).find(|&at| log.lines[at].trim() == line && used.insert(at));
-                if let Some(time) = reader.time_of(line, at.and_then(|at| arrivals.get(at).copied())) {
-                    (entry.time, *is_timed) = (time, true);
-                }
-            }
-        }
-        record.extend(reader.finish());
-    }
 }
 
 /// Older runs have no stored findings, and neither has one that was killed just after its verdict.

@@ -191,7 +191,7 @@ pub(crate) mod tests {
     #[tokio::test]
     async fn an_unanswered_request_is_indefinite() {
         let mut tries = partita_skip::Tries::first();
-loop {
+        loop {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let client = client(tries.factor() * Duration::from_millis(400), None).unwrap();
             let read = async {
@@ -203,8 +203,8 @@ loop {
             if bytes > 0 {
                 return assert!(matches!(answer, Err(OpError::Indefinite(why)) if why == "timed out"));
             }
-        let why = "the timeout came before anything was sent";
-tries.again(&partita_skip::TooLittle::Operations(why.into()));
-}
+            let why = "the timeout came before anything was sent";
+            tries.again(&partita_skip::TooLittle::Operations(why.into()));
+        }
     }
 }

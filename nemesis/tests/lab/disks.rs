@@ -254,15 +254,15 @@ pub(crate) async fn until_a_call_is_hit(
     load: &[&str],
 ) -> Injected {
     let mut tries = partita_skip::Tries::first();
-loop {
+    loop {
         let injected = under_load(fixture, inject(), load).await;
         if injected.outcome != FaultOutcome::Uncertain {
             return injected;
         }
         let missed = partita_skip::TooLittle::MissedFault(injected.evidence.clone());
-fixture.heal(injected).await;
-tries.again(&missed);
-}
+        fixture.heal(injected).await;
+        tries.again(&missed);
+    }
 }
 
 /// Injects while every node does this again and again.

@@ -5,10 +5,12 @@ use std::ops::RangeInclusive;
 use partita_checker::run::RoleChange;
 use partita_history::FaultEvent;
 
-use super::ANSWER_NS_MAX;
 use crate::log_times::{self, SOON_US};
 use crate::log_timestamps::{self, logged_us};
 use crate::node_record::{Entry, Event};
+
+/// A role that is logged again is kept no more often than nodes are polled.
+const REPEAT_NS_MIN: u64 = 200_000_000;
 
 /// Takes the lines of one log in their order.
 pub struct LogReader<'a> {
@@ -18,7 +20,7 @@ pub struct LogReader<'a> {
     /// Whether a fault has changed the clock that stamps the lines.
     is_skewed: bool,
     /// How far the timestamps are ahead of UTC. The first tells.
-    pub(crate) zone_us: Option<i64>,
+    pub(super) zone_us: Option<i64>,
     /// Go's default logger gives whole seconds. Such a line would put an election up to a second too early, before the polls that
     /// it followed.
     has_fractions: bool,
@@ -53,7 +55,7 @@ impl<'a> LogReader<'a> {
         };
         // Some systems put their role into every line.
         let is_repeated = |(at, last): &(u64, RoleChange)| {
-            (&last.role, last.term) == (&change.role, change.term) && time.abs_diff(*at) < ANSWER_NS_MAX
+            (&last.role, last.term) == (&change.role, change.term) && time.abs_diff(*at) < REPEAT_NS_MIN
         };
         if !self.changes.last().is_some_and(is_repeated) {
             self.changes.push((time, change));

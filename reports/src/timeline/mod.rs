@@ -8,6 +8,7 @@
 
 mod log_reader;
 mod tenures;
+mod unread_logs;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,6 @@ pub use self::tenures::{Sign, Tenure, tenures};
 use crate::fault_names::PAUSES;
 use crate::load_run::Run;
 use crate::node_record::{Entry, Event, LEADER, NodeRecord};
-use crate::old_run_formats;
 use crate::run::Metric;
 
 /// How long an answer to a poll may take, in nanoseconds: about one polling interval.
@@ -63,7 +63,7 @@ impl Timeline {
             stored => (stored.and_then(|it| it.ok()?), None),
         };
         let mut record = stored.unwrap_or_else(|| NodeRecord::of_metrics(run.metrics.clone()));
-        old_run_formats::fill_in_logged_roles(&mut record, run);
+        unread_logs::fill_in(&mut record, run);
         Timeline {
             problem,
             ..Timeline::of(&record)

@@ -421,15 +421,18 @@ mod tests {
         let swapping = [Some(3), Some(4)].repeat(50);
         let swapping = [&[Some(5)][..], &swapping[..]];
         let short = Duration::from_millis(600);
-            let (swaps, behind, level, apart, mute) = tokio::join!(
-                rounds(&swapping, 6, short * 5, None),
-                rounds(&slow, 6, short, None),
-                rounds(&slow, 6, short * 5, Some(7)),
-                rounds(&[&[Some(5)], &[Some(4)]], 6, short, None),
-                rounds(&[&[Some(5)], &[None]], 5, short, None)
-            );
-            assert_eq!([swaps.2, behind.2, level.2, apart.2], [End::Apart, End::Changing, End::Apart, End::Apart]);
-assert!(lock(&mute.0.0).nodes[1].is_silent);
+        let (swaps, behind, level, apart, mute) = tokio::join!(
+            rounds(&swapping, 6, short * 5, None),
+            rounds(&slow, 6, short, None),
+            rounds(&slow, 6, short * 5, Some(7)),
+            rounds(&[&[Some(5)], &[Some(4)]], 6, short, None),
+            rounds(&[&[Some(5)], &[None]], 5, short, None)
+        );
+        assert_eq!(
+            [swaps.2, behind.2, level.2, apart.2],
+            [End::Apart, End::Changing, End::Apart, End::Apart]
+        );
+        assert!(lock(&mute.0.0).nodes[1].is_silent);
     }
 
     #[test]

@@ -113,7 +113,9 @@ impl Tries {
         let test = thread.name().unwrap_or("a thread of a test");
         let (number, place) = (self.repeats + 1, Location::caller());
         let why = Vec::from_iter(why.to_string().split_whitespace().map(str::to_owned)).join(" ");
-        list(format!("REPEATED {test}: try {number} at {place}, after {why:.400}\n"));
+        list(format!(
+            "REPEATED {test}: try {number} at {place}, after {why:.400}\n"
+        ));
     }
 }
 
