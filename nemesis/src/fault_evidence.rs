@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Evidence {
     is_uncertain: bool,
+    is_skipped: bool,
     pub(crate) notes: Vec<String>,
 }
 
@@ -16,6 +17,7 @@ impl Evidence {
     pub(crate) fn new(is_certain: bool, note: impl Into<String>) -> Evidence {
         Evidence {
             is_uncertain: !is_certain,
+            is_skipped: false,
             notes: vec![note.into()],
         }
     }
@@ -24,12 +26,21 @@ impl Evidence {
         Evidence::new(false, note)
     }
 
+    /// Nothing was done, for this reason.
+    pub(crate) fn skipped(why: &str) -> Evidence {
+        Evidence {
+            is_skipped: true,
+            ..Evidence::uncertain(why)
+        }
+    }
+
     pub(crate) fn is_certain(&self) -> bool {
         !self.is_uncertain
     }
 
     pub(crate) fn outcome(&self) -> FaultOutcome {
         match self.is_uncertain {
+            _ if self.is_skipped => FaultOutcome::Skipped,
             false => FaultOutcome::Took,
             true => FaultOutcome::Uncertain,
         }

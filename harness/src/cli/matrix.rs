@@ -124,6 +124,10 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         ));
     }
     let requests = stored_requests(&dir);
+    let plans = requests
+        .values()
+        .filter_map(|it| crate::plan::Plan::settled(it.clone()).ok());
+    plans.for_each(|it| crate::run::progress::warn_of_undoing(&it));
     scheduler::run_all(&mut dir, &requests, &|number, done| {
         if !arguments.json {
             say(&line(&format!("{}/{all}", number + 1), done));

@@ -176,6 +176,7 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
         store.begin(&run.directory, &plan.nodes)?;
     }
     last_run::remember(&run.directory);
+    crate::run::progress::warn_of_undoing(plan);
     if !quiet {
         announce(plan, &run.programs, &run.identity(None), &run.directory);
     }

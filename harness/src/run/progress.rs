@@ -1,7 +1,7 @@
 //! Shows the progress of a run (one updating line on a terminal, plain lines elsewhere), and handles Ctrl-C.
 
 use std::io::{self, IsTerminal, Write};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, Once, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
+use crate::plan::Plan;
 use crate::text::console;
 use crate::text::units;
 
@@ -198,6 +199,14 @@ impl Progress {
     }
 }
 
+/// Says that the plan will undo data that is not ours, if so. A command says that once, and even if it is to be quiet.
+pub(crate) fn warn_of_undoing(plan: &Plan) {
+    static SAID: Once = Once::new();
+    if let Some(warning) = plan.undoing_of_others() {
+        SAID.call_once(|| line(false, &format!("warning: {warning}")));
+    }
+}
+
 /// Prints a line over the transient status.
 fn line(terminal: bool, text: &str) {
     let start = if terminal { "\r\x1b[K" } else { "" };
@@ -210,7 +219,7 @@ fn describe_fault(time: u64, fault: &str, value: &FaultValue) -> Option<String> 
     let text = match (value.phase, value.outcome) {
         (FaultPhase::Planned, _) => return None,
         (FaultPhase::Injected, Some(FaultOutcome::Took)) => format!("injected: {what}"),
-        (FaultPhase::Injected, Some(FaultOutcome::Skipped)) => format!("skipped: {evidence}"),
+        (_, Some(FaultOutcome::Skipped)) => format!("skipped: {evidence}"),
         (FaultPhase::Injected, _) => format!("injected, but not confirmed: {what} ({evidence})"),
         (FaultPhase::Healed, Some(FaultOutcome::Took)) => format!("healed: {nodes}"),
         (FaultPhase::Healed, _) => format!("healed, but not confirmed: {nodes} ({evidence})"),

@@ -240,6 +240,7 @@ pub(crate) fn run(
     time: Duration,
     is_cancelled: &dyn Fn() -> bool,
 ) -> anyhow::Result<Outcome> {
+    super::progress::warn_of_undoing(plan);
     let cannot = || format!("can't write to `{}`", runs_dir.display());
     fs::create_dir_all(runs_dir).with_context(cannot)?;
     // Another process or thread may use the same directory.

@@ -2,10 +2,13 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::process::Output;
+use std::process::{Command, Output, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use crate::longer_runs::{exited_with, until_enough};
-use crate::support::{json, partita, printed, root, turn};
+use crate::support::{free_port, json, partita, printed, root, turn, until, until_fault};
 
 /// Its data is a log of appends, so a backup is a copy of that file.
 const SERVER: &str = r#"
@@ -109,6 +112,70 @@ fn a_step_that_fails_shows_its_command_and_output_and_convicts_nobody() {
         run.contains("`cp no-such-backup") && run.contains("cp: "),
         "{run}"
     );
+}
+
+#[test]
+fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
+    let (_turn, home, port) = (turn(), tempfile::tempdir().unwrap(), free_port());
+    let (log, runs) = (home.path().join("log"), home.path().join("runs"));
+    let calls = DEFINITION.lines().find(|it| it.starts_with("list")).unwrap();
+    let definition = format!(
+        "{calls}\nattach.n1 = '127.0.0.1:{port}'\nrun = {{ concurrency = 2, rate = 20 }}\n\
+         change = {{ backup = 'cp log backup', restore = 'cp backup log', restores_online = true }}"
+    );
+    fs::write(home.path().join("kv.toml"), definition).unwrap();
+    let schedule = "schedule = [{ faults = ['restore'], at_ms = 200, for_ms = 3000000 }]";
+    fs::write(home.path().join("s.toml"), schedule).unwrap();
+    let mut server = Command::new("python3")
+        .args(["-S", "-c", SERVER, "127.0.0.1", &port.to_string()])
+        .arg(&log)
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    until("the server listens", || {
+        std::net::TcpStream::connect(("127.0.0.1", port)).is_ok()
+    });
+    let interrupted = [Signal::SIGINT, Signal::SIGTERM].map(|signal| {
+        let _ = fs::remove_dir_all(&runs);
+        let run = partita(&[
+            "run",
+            "kv.toml",
+            "--schedule",
+            "s.toml",
+            "--time-limit",
+            "1h",
+            "--quiet",
+        ])
+        .current_dir(home.path())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+        until_fault(&runs, "the backup of n1 took");
+        let backup = fs::metadata(home.path().join("backup")).unwrap().len();
+        until("more is written", || fs::metadata(&log).unwrap().len() > backup);
+        let before = fs::read_to_string(&log).unwrap();
+        kill(Pid::from_raw(run.id().cast_signed()), signal).unwrap();
+        let run = run.wait_with_output().unwrap();
+        let read = |name| fs::read_to_string(runs.join("latest").join(name)).unwrap();
+        let is_kept = fs::read_to_string(&log).unwrap().starts_with(&before);
+        (run, is_kept, read("faults.jsonl"), read("nodes.jsonl"))
+    });
+    server.kill().unwrap();
+    server.wait().unwrap();
+    for (run, is_kept, faults, nodes) in interrupted {
+        let told = printed(&run);
+        assert!(is_kept && run.status.code() == Some(3), "{told}");
+        assert!(
+            told.contains("warning: `restore` will take the attached cluster back"),
+            "{told}"
+        );
+        assert!(
+            faults.contains(r#""phase":"healed","outcome":"skipped""#),
+            "{faults}"
+        );
+        assert!(!nodes.contains("rewinding"), "{nodes}");
+    }
 }
 
 #[test]

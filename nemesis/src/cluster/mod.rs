@@ -2,6 +2,7 @@
 
 mod command_faults;
 mod corrupted_nodes;
+mod cut_short;
 pub mod diagnostics;
 #[doc(hidden)]
 pub mod hits;
@@ -113,6 +114,7 @@ pub struct Cluster {
     /// The faults that the user's commands injected.
     commands: InForce,
     pub(crate) corrupted: CorruptedNodes,
+    cut_short: cut_short::CutShort,
     pub(crate) procedure_turn: tokio::sync::RwLock<()>,
     /// The nodes that stay down after an exit with 0.
     may_finish: Mutex<BTreeSet<usize>>,
@@ -219,6 +221,7 @@ impl Cluster {
             has_own_mounts: sandbox.has_own_mounts(),
             commands: InForce::default(),
             corrupted: CorruptedNodes::default(),
+            cut_short: Default::default(),
             may_finish: Mutex::default(),
             trace: Default::default(),
             procedure_turn: Default::default(),

@@ -122,6 +122,7 @@ async fn inject(hit: Hit<'_>, drawn: &[Kind]) -> Injection {
         tokio::time::sleep(ROLLED_BACK).await;
     }
     let victims = not_kept_down(&hit, victims)?;
+    cluster.may_undo_data()?;
     let mut evidence = Killed::all(cluster, &victims).wait(cluster).await;
     let mut damaged = Vec::new();
     for &node in &victims {

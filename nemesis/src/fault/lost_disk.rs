@@ -31,6 +31,7 @@ pub(super) const LOST_DISK: Builtin = Builtin {
 };
 
 async fn inject(hit: Hit<'_>) -> Injection {
+    hit.cluster.may_undo_data()?;
     let (cluster, administrator, victims) = (hit.cluster, hit.administrator()?, corruptible(&hit)?);
     let mut evidence = Killed::all(cluster, &victims).wait(cluster).await;
     if administrator.replaces_lost_disks() {

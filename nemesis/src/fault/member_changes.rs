@@ -114,6 +114,10 @@ impl<'a> MemberChanges<'a> {
     pub(super) async fn remove(&mut self, node: usize, retries: bool) -> Option<Absence> {
         let (cluster, evidence) = (&self.context.cluster, &mut self.evidence);
         let name = cluster.name(node);
+        if let Err(why) = cluster.may_undo_data() {
+            evidence.note(format!("{name} was not removed: {why}"));
+            return None;
+        }
         if !cluster.corrupted.may_leave(node, cluster.len()) {
             evidence.note(format!(
                 "{name} was not removed: no majority of the other members would have good copies"
@@ -221,8 +225,15 @@ impl<'a> MemberChanges<'a> {
             .for_each(|it| it.1 = absence);
     }
 
+    fn may_wipe(&mut self, node: usize) -> Option<()> {
+        let (cluster, evidence) = (&self.context.cluster, &mut self.evidence);
+        let refuse = |why| evidence.doubt(format!("{} is not wiped and added: {why}", cluster.name(node)));
+        cluster.may_wipe_member(node).map_err(refuse).ok()
+    }
+
     /// Stops a removed node and deletes its data. Its program starts again at once, if it may wait to be added.
     pub(super) async fn wipe(&mut self, node: usize, deadline: Instant) -> Option<()> {
+        self.may_wipe(node)?;
         if std::mem::take(&mut self.rejoin.moves) {
             let name = self.context.cluster.name(node);
             match self.administrator.move_node(node) {
@@ -280,7 +291,9 @@ impl<'a> MemberChanges<'a> {
                     break;
                 }
             }
-            self.expect_members(deadline.max(Instant::now() + KNOWN)).await;
+            if !cluster.lacks_member() {
+                self.expect_members(deadline.max(Instant::now() + KNOWN)).await;
+            }
         };
         // The run is invalid then, and the quorum may never come back.
         let crashed = async {
@@ -311,6 +324,7 @@ impl<'a> MemberChanges<'a> {
     async fn make_sure_of_removal(&mut self, node: usize, deadline: Instant) {
         let administrator = self.administrator;
         if self.absence(node) == Some(Absence::Uncertain)
+            && self.may_wipe(node).is_some()
             && self
                 .make(node, "removed", deadline, || administrator.remove(node))
                 .await

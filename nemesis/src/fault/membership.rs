@@ -200,26 +200,25 @@ pub async fn restore_members(context: &Context) -> Vec<String> {
     };
     let began = Instant::now();
     let mut deadline = began + HEALING;
-    let (all, mut changes) = (
-        context.cluster.names(),
-        MemberChanges::new(context, administrator),
-    );
-    loop {
+    let (cluster, mut changes) = (&context.cluster, MemberChanges::new(context, administrator));
+    let all = cluster.names();
+    while !cluster.lacks_member() {
         if let Some(missing) = missing(all, &context.observer.look().await) {
             // One that has lost its disk may still be listed.
-            let is_parked = |node| context.cluster.command(node).is_some_and(|it| it.is_stand_in());
-            let absent = Vec::from_iter((0..all.len()).filter(|&it| missing.contains(&it) || is_parked(it)));
+            let absent =
+                Vec::from_iter((0..all.len()).filter(|&it| missing.contains(&it) || cluster.is_parked(it)));
             if absent.is_empty() {
-                return changes.evidence.notes;
+                break;
             }
             deadline = deadline.max(began + HEALING * absent.len() as u32);
             changes.replace_all(&absent, deadline).await;
         }
-        if Instant::now() >= deadline || !context.cluster.unexpected_exits().is_empty() {
-            return changes.evidence.notes;
+        if Instant::now() >= deadline || !cluster.unexpected_exits().is_empty() {
+            break;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+    changes.evidence.notes
 }
 
 /// The nodes that are no members, by the statuses with the highest term. Only the leader is believed that one is missing: a node

@@ -9,7 +9,8 @@
 //! | changes clocks | `clock_common::CLOCK_FAULT` | `clock_skew.rs` |
 //!
 //! A built-in fault acts on a node only through the requests in `node/requests.rs`, and never on this machine's processes or
-//! files. A fault from another crate implements [`Fault`] itself, and is registered with [`add`].
+//! files. Right before a step that undoes data, it asks `Cluster::may_undo_data`. A fault from another crate implements [`Fault`]
+//! itself, and is registered with [`add`].
 
 mod admin_interface;
 mod armed_disks;

@@ -38,9 +38,9 @@ async fn inject(hit: Hit<'_>) -> Injection {
     let procedure = Procedure::of(hit.context)?;
     let survivor = procedure.source(&hit)?;
     let others = Vec::from_iter((0..hit.cluster.len()).filter(|&it| it != survivor));
-    procedure
-        .rewinder
-        .begin(up_to_date_at(hit.context, survivor).await?);
+    let kept_until = up_to_date_at(hit.context, survivor).await?;
+    hit.cluster.may_undo_data()?;
+    procedure.rewinder.begin(kept_until);
     if let Err(why) = force(&procedure, survivor, &others).await {
         procedure.rewinder.fail(&why);
         return Err(why);

@@ -81,11 +81,17 @@ pub(super) async fn cut_power(
     let killed = Killed::all(cluster, &nodes);
     let ours = killed.ours(cluster);
     let mut evidence = killed.wait(cluster).await;
+    let spared = cluster.may_undo_data().err();
+    if let Some(why) = spared {
+        nodes.iter().for_each(|&node| cluster.settle_disk(node));
+        evidence.doubt(format!("the disks kept what was not synced: {why}"));
+    }
     let losses = cluster
         .on_each(&nodes, move |index, node| node.roll_back(extent(index)))
         .await;
     for (name, loss) in nodes.iter().map(|&node| cluster.name(node)).zip(&losses) {
         match loss {
+            Some(_) if spared.is_some() => {}
             Some(loss) => {
                 let named = DiskLoss::new(name, loss.changes.clone());
                 evidence.check(loss.failed.is_empty(), describe(&named, loss));

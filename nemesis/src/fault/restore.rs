@@ -55,6 +55,9 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
 }
 
 async fn heal(context: &Context, source: usize, backup_began: Instant) -> Result<Evidence, String> {
+    if let Err(why) = context.cluster.may_undo_data() {
+        return Ok(Evidence::skipped(&format!("the backup was not restored: {why}")));
+    }
     let (procedure, all) = (Procedure::of(context)?, Vec::from_iter(0..context.cluster.len()));
     let rewinder = procedure.rewinder;
     rewinder.begin(backup_began);

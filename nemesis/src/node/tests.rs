@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use partita_generator::faults::PlannedFault;
+use partita_generator::settings::Settings;
 use partita_history::FaultOutcome;
 
 use super::*;
@@ -14,6 +15,8 @@ use crate::namespaces::NetnsThread;
 use crate::network::Network;
 use crate::sandbox::Sandbox;
 use crate::schedule::verify_healed;
+
+mod cut_short;
 
 /// Stands for a node on another machine: only JSON gets to it and back.
 #[derive(Debug)]
@@ -82,6 +85,10 @@ fn over_json(remote: &Path) -> Context {
 }
 
 async fn inject(context: &Context, id: u64, name: &str) -> Injected {
+    inject_with(context, id, name, Settings::default()).await
+}
+
+async fn inject_with(context: &Context, id: u64, name: &str, settings: Settings) -> Injected {
     let planned = PlannedFault {
         id,
         at_ms: 0,
@@ -91,7 +98,7 @@ async fn inject(context: &Context, id: u64, name: &str) -> Injected {
         required: false,
         when: None,
         seed: id,
-        settings: Default::default(),
+        settings,
     };
     fault::find(name).unwrap().inject(context, &planned).await
 }

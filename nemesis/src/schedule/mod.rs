@@ -53,7 +53,7 @@ pub enum ScheduleError {
 }
 
 /// Carries out the schedule, whose times count from now. Ends when every fault is healed; once `stop` turns true
-/// it injects no more and heals at once.
+/// it injects no more and heals at once. If that is earlier than planned, call [`Cluster::cut_short`] first, or a healing may undo data.
 ///
 /// Faults may overlap, but of one name only those that [can](fault::FaultFacts::overlaps_itself): else, if a healing takes
 /// long, the next of its name waits. Whatever happens (an error, a panic, this future being dropped), links are

@@ -76,6 +76,11 @@ pub(crate) fn prepare_hosts(run: &RunContext<'_>, cluster: &Arc<Cluster>) -> any
     let plan = run.plan;
     super::host_versions::record(run, cluster);
     trace::begin(plan, &run.directory, cluster)?;
+    let (progress, interrupted) = (run.progress.clone(), Arc::downgrade(cluster));
+    tokio::spawn(async move {
+        progress.interrupted().await;
+        interrupted.upgrade().inspect(|it| it.cut_short());
+    });
     let for_healing = Arc::downgrade(cluster);
     run.progress.before_exit(move || {
         if let Some(cluster) = for_healing.upgrade() {

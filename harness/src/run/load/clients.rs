@@ -136,6 +136,9 @@ async fn work_under_faults(
             EndReason::Unknown
         }
     };
+    if ended != EndReason::TimeLimit {
+        live.faults.cluster.cut_short();
+    }
     let now = recorder.now();
     let stopped_at = stopped_at.unwrap_or(now);
     run.facts.note(

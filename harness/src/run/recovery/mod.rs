@@ -81,6 +81,9 @@ async fn heal_and_read(
     not_ready = heal(run, live) => not_ready?,
     () = &mut violated => return Ok(Recovery::unfinished(Some(EndReason::Violation))),
     };
+    if live.faults.cluster.lacks_member() {
+        return Ok(Recovery::unfinished(Some(EndReason::Interrupted)));
+    }
     let cold_keys = live.clients.operations.take_cold_keys();
     let (mut recovery, next) = resume_load(run, live, online, next, not_ready).await?;
     let is_hurried = || run.progress.is_interrupted() || is_invalid(live, online);
@@ -149,6 +152,9 @@ async fn heal(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<Option
         if !done.is_empty() {
             lock(&live.clients.operations.service).disturb(live.recorder.now());
         }
+    }
+    if cluster.lacks_member() {
+        return Ok(None);
     }
     // A node that ended by itself is not started again, so the cluster can't become whole.
     let limit = match cluster.unexpected_exits().is_empty() {

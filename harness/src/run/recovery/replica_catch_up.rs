@@ -86,6 +86,9 @@ pub(crate) async fn inspect(
     is_alarmed: bool,
     mut recovery: Recovery,
 ) -> Recovery {
+    if live.faults.cluster.lacks_member() {
+        return recovery;
+    }
     let (plan, exits) = (run.plan, live.faults.cluster.unexpected_exits());
     let crashed = BTreeSet::from_iter(exits.into_iter().map(|it| it.node));
     let is_invalid = is_alarmed || !crashed.is_empty() || !recovery.failures.is_empty();

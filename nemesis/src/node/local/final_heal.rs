@@ -52,6 +52,10 @@ impl LocalNode {
         let left = killed
             .flatten()
             .filter(|&pid| self.wait_for_exit(pid, EXIT_TIMEOUT).is_none());
+        if lacks_power {
+            // Its next start would otherwise discard what was not synced.
+            self.settle_disk();
+        }
         (
             done,
             left.map(|pid| OsError::Other(format!("pid {pid} was killed and is not gone"))),

@@ -352,6 +352,7 @@ impl<'a> FaultDriver<'a> {
         match ended.and_then(|(position, result)| Ok(result.map(|()| position)?)) {
             Ok(position) => self.stops.remove(&position).map(|_| position),
             Err(error) => {
+                self.live.faults.cluster.cut_short();
                 self.result = std::mem::replace(&mut self.result, Ok(())).and(Err(error));
                 None
             }
