@@ -1,15 +1,17 @@
 //! Holds a system to all that a restore or a forced new cluster may not undo.
 //!
 //! Such a *rewind* forks the history. One branch ends where the procedure begins. The other goes on after it, from some moment after the
-//! backup began. Each branch must meet the model, with the operations that it may lack as unknown.
+//! backup began. Each branch must meet the model, with the operations that it may lack as unknown. But an acknowledged write can't take
+//! effect later, as an unknown one can: if the branch shows it at all, it counts as acknowledged.
 
 use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 
 use partita_checker::{Check, Verdict};
 use partita_history::object::OTHER_VALUE;
-use partita_history::{History, Outcome, Value};
+use partita_history::{History, Operation, Outcome, Value};
 
 use super::node_record::{Entry, Event, NodeRecord};
 
@@ -50,12 +52,54 @@ impl Rewind {
     }
 }
 
+/// The value that it puts into a register or a list.
+pub(super) fn written<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
+    match operation.f {
+        "write" | "append" => Some(operation.input),
+        "cas" => operation.input.items().get(1),
+        _ => None,
+    }
+}
+
+/// The values that it has found under its key, if it took effect.
+fn found<'a>(operation: &Operation<'a>) -> &'a [Value] {
+    match (operation.f, operation.output) {
+        ("cas", _) if operation.outcome == Outcome::Fail => {
+            operation.observed.map_or(&[], std::slice::from_ref)
+        }
+        ("cas", _) => operation.input.items().get(..1).unwrap_or_default(),
+        ("read", list @ Value::List(_)) => list.items(),
+        ("read", value) => std::slice::from_ref(value),
+        _ => &[],
+    }
+}
+
+/// The writes that must have taken effect if these operations have: those whose values they found, and so on.
+fn writes_shown_by(history: &History, mut certain: Vec<usize>) -> BTreeSet<usize> {
+    let mut writers = BTreeMap::new();
+    for (id, it) in history.operations().enumerate() {
+        if let Some(value) = written(&it).filter(|_| it.outcome != Outcome::Fail) {
+            // A value that was written twice shows neither write.
+            writers
+                .entry((it.key, value))
+                .and_modify(|it| *it = None)
+                .or_insert(Some(id));
+        }
+    }
+    let mut shown = BTreeSet::new();
+    while let Some(operation) = certain.pop().map(|id| history.operation(id)) {
+        let sources = found(&operation)
+            .iter()
+            .filter_map(|it| *writers.get(&(operation.key, it))?);
+        certain.extend(sources.filter(|&id| shown.insert(id)));
+    }
+    shown
+}
+
 /// The history as the cluster knew it after so many rewinds. Operations keep their numbers.
 fn branch(history: &History, rewinds: &[Rewind], after: usize) -> anyhow::Result<History> {
-    let (mut branch, end) = (
-        history.clone(),
-        rewinds.get(after).map_or(u64::MAX, |it| it.switch.start),
-    );
+    let end = rewinds.get(after).map_or(u64::MAX, |it| it.switch.start);
+    let (mut certain, mut doubtful) = (Vec::new(), Vec::new());
     for (id, operation) in history.operations().enumerate() {
         let ended = operation.completed.map_or(u64::MAX, |it| it.time);
         let may_undo = |it: &Rewind| ended >= it.kept_until && operation.invoked.time <= it.switch.end;
@@ -63,9 +107,15 @@ fn branch(history: &History, rewinds: &[Rewind], after: usize) -> anyhow::Result
         let shows_state = operation.outcome == Outcome::Ok
             || operation.observed.is_some()
             || operation.error.is_some_and(|it| it.starts_with(OTHER_VALUE));
-        if shows_state && (ended >= end || rewinds[..after].iter().any(may_undo)) {
-            branch.restate(id, Outcome::Info, &Value::Null)?;
+        match ended >= end || rewinds[..after].iter().any(may_undo) {
+            _ if !shows_state => {}
+            true => doubtful.push(id),
+            false => certain.push(id),
         }
+    }
+    let (mut branch, kept) = (history.clone(), writes_shown_by(history, certain));
+    for id in doubtful.into_iter().filter(|it| !kept.contains(it)) {
+        branch.restate(id, Outcome::Info, &Value::Null)?;
     }
     Ok(branch)
 }
@@ -132,25 +182,35 @@ pub(super) mod tests {
         switch: 50..60,
     }];
 
-    /// From operations such as `10 write x 1`, each of which takes one nanosecond.
+    /// From operations such as `10 write x 1`, which takes one nanosecond, or `10..70 write x 1`. The outcome of `write?` is unknown.
     pub(crate) fn history(text: &str) -> History {
         let lines = text.split(", ").flat_map(|it| {
             let [time, f, key, value] = Vec::from_iter(it.split(' '))[..] else {
                 panic!("{it}")
             };
-            let (time, value) = (
-                time.parse::<u64>().unwrap(),
-                value.parse::<serde_json::Value>().unwrap(),
-            );
-            [("invoke", time), ("ok", time + 1)].map(|(kind, time)| {
+            let times = Vec::from_iter(time.split("..").map(|it| it.parse::<u64>().unwrap()));
+            let (f, end) = f.strip_suffix('?').map_or((f, "ok"), |it| (it, "info"));
+            let value = value.parse::<serde_json::Value>().unwrap();
+            [("invoke", times[0]), (end, *times.get(1).unwrap_or(&(times[0] + 1)))].map(|(kind, time)| {
                 let value = (f != "read" || kind == "ok").then_some(&value);
-                format!(
-                    "{}\n",
-                    json!({"time": time, "process": 0, "type": kind, "f": f, "key": key, "value": value})
-                )
+                let event = json!({"time": time, "process": times[0], "type": kind, "f": f, "key": key, "value": value});
+                (time, format!("{event}\n"))
             })
         });
+        let lines = BTreeSet::from_iter(lines).into_iter().map(|it| it.1);
         partita_history::jsonl::read(String::from_iter(lines).as_bytes(), false).unwrap()
+    }
+
+    fn verdict(model: &str, operations: &str, rewinds: &[Rewind]) -> Verdict {
+        let (history, model, options) = (
+            history(operations),
+            Model::by_name(model).unwrap(),
+            Options::default(),
+        );
+        let branch = deciding_branch(Check::new(&history, model, &options), rewinds, &|| false).unwrap();
+        partita_checker::check(&branch, model, &options, &|| false)
+            .unwrap()
+            .verdict
     }
 
     #[test]
@@ -166,15 +226,51 @@ pub(super) mod tests {
             ("30 write x 3, 40 read x 2, 70 read x 2", Verdict::Invalid),
             ("70 write x 3, 80 read x 2", Verdict::Invalid),
         ] {
-            let history = history(&format!("5 write x 1, 10 write x 2, {rest}"));
-            let (model, options) = (Model::by_name("register").unwrap(), Options::default());
-            let branch = deciding_branch(Check::new(&history, model, &options), &RESTORE, &|| false).unwrap();
+            let all = format!("5 write x 1, 10 write x 2, {rest}");
+            assert_eq!(verdict("register", &all, &RESTORE), expected, "{rest}");
+        }
+    }
+
+    #[test]
+    fn a_write_that_was_undone_does_not_come_back() {
+        for (rest, expected) in [
+            ("30 write x 2, 70 read x 1, 80 read x 2", Verdict::Invalid),
+            ("30 write x 2, 70 write x 3, 80 read x 2", Verdict::Invalid),
+            ("30 write x 2, 70 read x 1, 80 cas x [2,3]", Verdict::Invalid),
+            (
+                "30 write x 2, 70 read x 1, 75 cas? x [2,3], 80 read x 3",
+                Verdict::Invalid,
+            ),
+            (
+                "30 write x 2, 35 cas x [2,3], 40 write x 4, 70 read x 3",
+                Verdict::Valid,
+            ),
+            // These were in flight during the restore.
+            ("45..75 write x 2, 70 read x 1, 80 read x 2", Verdict::Valid),
+            ("45..75 write x 2, 80 read x 1", Verdict::Valid),
+            ("45..75 write x 2, 80 read x 1, 90 read x 2", Verdict::Invalid),
+            ("45 write? x 2, 70 read x 1, 80 read x 2", Verdict::Valid),
+        ] {
+            let all = format!("10 write x 1, {rest}");
+            assert_eq!(verdict("cas-register", &all, &RESTORE), expected, "{rest}");
+        }
+    }
+
+    #[test]
+    fn a_second_restore_brings_back_only_what_its_backup_had() {
+        let second = Rewind {
+            kept_until: 100,
+            switch: 150..160,
+        };
+        for (between, expected) in [
+            ("110 write x 3", Verdict::Valid),
+            ("70 read x 1", Verdict::Invalid),
+        ] {
+            let all = format!("10 write x 1, 30 write x 2, {between}, 170 read x 2");
             assert_eq!(
-                partita_checker::check(&branch, model, &options, &|| false)
-                    .unwrap()
-                    .verdict,
+                verdict("register", &all, &[RESTORE[0].clone(), second.clone()]),
                 expected,
-                "{rest}"
+                "{between}"
             );
         }
     }

@@ -181,14 +181,19 @@ fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
 #[test]
 fn a_definition_loses_a_disk_and_rolls_an_upgrade_back() {
     let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
-    let definition = DEFINITION.replace("{port} {data}", "{port} {shared}").replace(
-        "change = {",
-        "change = { survives_lost_disk = true, rolls_back = true,",
-    );
+    let definition = DEFINITION
+        .replace("{data}/log\"\nlist", "{shared}/log {data}/id\"\nlist")
+        .replace(
+            "change = {",
+            "change = { survives_lost_disk = true, rolls_back = true,",
+        );
     let schedule = "schedule = [{ faults = ['lost-disk:n2'], at_ms = 500, for_ms = 200 }, \
                     { faults = ['upgrade:n1'], at_ms = 500, for_ms = 200 }]";
     for (name, text) in [
-        ("server.py", &*format!("print('started', flush=True){SERVER}")),
+        (
+            "server.py",
+            &*format!("import sys; open(sys.argv.pop(), 'w'); print('started', flush=True){SERVER}"),
+        ),
         ("kv.toml", &definition),
         ("s.toml", schedule),
         ("newer", "#!/bin/sh\necho newer\nexec python3 \"$@\"\n"),

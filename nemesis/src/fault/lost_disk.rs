@@ -13,6 +13,7 @@ use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
 use super::member_changes::{HEALING, MemberChanges};
 use super::{Capability, Category, Context};
+use crate::CommandSpec;
 use crate::fault_evidence::Evidence;
 
 pub(super) const LOST_DISK: Builtin = Builtin {
@@ -33,31 +34,36 @@ pub(super) const LOST_DISK: Builtin = Builtin {
 async fn inject(hit: Hit<'_>) -> Injection {
     hit.cluster.may_undo_data()?;
     let (cluster, administrator, victims) = (hit.cluster, hit.administrator()?, corruptible(&hit)?);
-    let mut evidence = Killed::all(cluster, &victims).wait(cluster).await;
-    if administrator.replaces_lost_disks() {
-        for &node in &victims {
-            match administrator.park(node).await {
-                Ok(_) => evidence.note(format!("{} has lost its files", cluster.name(node))),
-                Err(why) => evidence.doubt(format!(
-                    "the data of {} could not be deleted: {why}",
-                    cluster.name(node)
-                )),
-            }
-        }
-        return Ok(hit.injected(victims, evidence, replace));
+    let is_replaced = administrator.replaces_lost_disks();
+    for &node in victims.iter().filter(|_| is_replaced) {
+        // No other fault may start it as a member without its data.
+        cluster.set_command(node, CommandSpec::stand_in());
     }
+    let mut evidence = Killed::all(cluster, &victims).wait(cluster).await;
+    let mut lost = 0;
     for &node in &victims {
         let name = cluster.name(node);
         match administrator.wipe(node).await {
-            // If another fault has restarted the node meanwhile, it may have read its data.
-            Ok(files) => evidence.check(
-                kill::is_kept_down(cluster, node),
-                format!("{name} has lost {}", counted(files as u64, "file")),
-            ),
+            Ok(files) => {
+                lost += files;
+                evidence.note(format!("{name} has lost {}", counted(files as u64, "file")));
+                // If another fault has restarted the node meanwhile, it may have read its data.
+                evidence.require(kill::is_kept_down(cluster, node));
+            }
             Err(why) => evidence.doubt(format!("the data of {name} could not be deleted: {why}")),
         }
     }
-    Ok(hit.injected(victims, evidence, kill::restart))
+    // A system that keeps its data elsewhere has only been restarted.
+    evidence.require(lost > 0);
+    if !is_replaced {
+        return Ok(hit.injected(victims, evidence, kill::restart));
+    }
+    for &node in &victims {
+        if let Err(why) = administrator.park(node).await {
+            evidence.doubt(format!("{} could not be kept empty: {why}", cluster.name(node)));
+        }
+    }
+    Ok(hit.injected(victims, evidence, replace))
 }
 
 async fn replace(context: Context, nodes: Vec<usize>) -> Evidence {

@@ -16,7 +16,7 @@ use crate::network::Network;
 use crate::sandbox::Sandbox;
 use crate::schedule::verify_healed;
 
-mod cut_short;
+mod undoing;
 
 /// Stands for a node on another machine: only JSON gets to it and back.
 #[derive(Debug)]

@@ -3,22 +3,15 @@
 
 use std::collections::BTreeMap;
 
-use partita_history::{FaultPhase, History, Operation, Outcome, Value, clock, printable};
+use partita_history::{
+    FaultOutcome, FaultPhase, History, Operation, Outcome, Value, clock, counted, printable,
+};
 
-use crate::check::rewinds::{FAULTS, Rewind};
+use crate::check::rewinds::{FAULTS, Rewind, written};
 use crate::verdict::{CheckOutcome, Held};
 
 fn ended(operation: &Operation<'_>) -> u64 {
     operation.completed.map_or(u64::MAX, |it| it.time)
-}
-
-/// The value that it puts into a register or a list.
-fn written<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
-    match operation.f {
-        "write" | "append" => Some(operation.input),
-        "cas" => operation.input.items().get(1),
-        _ => None,
-    }
 }
 
 /// A write from just before the rewind, and a read after it.
@@ -47,7 +40,14 @@ impl<'a> Key<'a> {
         }
     }
 
-    /// Each write that the rewind may have undone, with the first read after it. A later one can't show more, if the key meets its model.
+    /// A read that has that write, after this read and before `next`.
+    fn shown_after(&self, (write, read): &Seen<'a>, next: u64) -> Option<&Operation<'a>> {
+        let is_later = |it: &&Operation<'_>| it.invoked.time > ended(read) && ended(it) < next;
+        let mut later = self.reads.iter().filter(is_later);
+        later.find(|it| self.has(&(*write, **it)) == Some(true))
+    }
+
+    /// Each write that the rewind may have undone, with the first read after it.
     fn around(&self, rewind: &Rewind, next: u64) -> Vec<Seen<'a>> {
         let read = self
             .reads
@@ -66,7 +66,14 @@ impl<'a> Key<'a> {
 }
 
 pub(super) fn check(rewinds: &[Rewind], history: &History) -> Option<CheckOutcome> {
-    let (last, mut keys) = (rewinds.last()?, BTreeMap::<_, Key<'_>>::new());
+    let restores = history.faults.iter().filter(|it| it.f == "restore");
+    let restores = Vec::from_iter(restores.filter(|it| it.value.phase == FaultPhase::Healed));
+    let Some(last) = rewinds.last() else {
+        let is_skipped = restores.first()?.value.outcome == Some(FaultOutcome::Skipped);
+        return is_skipped
+            .then(|| CheckOutcome::Undecided("the run ended before a backup was restored".into()));
+    };
+    let mut keys = BTreeMap::<_, Key<'_>>::new();
     for operation in history.operations().filter(|it| it.outcome != Outcome::Fail) {
         let key = keys.entry(operation.key).or_default();
         if let Some(value) = written(&operation) {
@@ -78,7 +85,7 @@ pub(super) fn check(rewinds: &[Rewind], history: &History) -> Option<CheckOutcom
             key.reads.push(operation);
         }
     }
-    let mut counts = [0, 0];
+    let (mut counts, mut has_restore_undone) = ([0, 0], false);
     for (at, rewind) in rewinds.iter().enumerate() {
         let next = rewinds.get(at + 1).map_or(u64::MAX, |it| it.switch.start);
         // One that began before the rewind ahead of this one may have been undone by that.
@@ -92,12 +99,19 @@ pub(super) fn check(rewinds: &[Rewind], history: &History) -> Option<CheckOutcom
             {
                 match key.has(&seen) {
                     Some(true) => kept.push(seen),
-                    Some(false) => lost.push(seen),
+                    Some(false) => match key.shown_after(&seen, next) {
+                        Some(again) => return Some(CheckOutcome::Invalid(returned(rewind, &seen, again))),
+                        None => lost.push(seen),
+                    },
                     None => {}
                 }
             }
         }
         counts = [counts[0] + kept.len(), counts[1] + lost.len()];
+        has_restore_undone |= !lost.is_empty()
+            && restores
+                .iter()
+                .any(|it| (it.value.started..=it.time).contains(&rewind.switch.start));
         let worst = kept
             .iter()
             .max_by_key(|it| it.0.invoked.time)
@@ -114,6 +128,13 @@ pub(super) fn check(rewinds: &[Rewind], history: &History) -> Option<CheckOutcom
             "no operation after {} is judged, since a procedure began then that may or may not have taken effect: {}",
             clock(last.switch.start, 1),
             healed.map_or("it did not end".into(), |it| printable(&it.value.evidence))
+        )));
+    }
+    // A forced new cluster need not undo anything, since its survivor was up to date.
+    if !restores.is_empty() && !has_restore_undone {
+        return Some(CheckOutcome::Undecided(format!(
+            "no read showed that a restore had undone a write, so it may have done nothing. Reads showed {} to be kept",
+            counted(counts[0] as u64, "write")
         )));
     }
     let note = format!(
@@ -133,14 +154,27 @@ pub(super) fn check(rewinds: &[Rewind], history: &History) -> Option<CheckOutcom
     )
 }
 
+fn named(write: &Operation<'_>) -> String {
+    format!(
+        "the write of {} to key {}",
+        written(write).unwrap_or(&Value::Null),
+        write.key.unwrap_or(&Value::Null)
+    )
+}
+
+fn returned(rewind: &Rewind, (write, lacking): &Seen<'_>, again: &Operation<'_>) -> String {
+    let text = format!(
+        "a write came back after it was undone. The state from which the cluster went on at {} lacks {}, as a read at {} shows. But a \
+         read at {} has it again",
+        clock(rewind.switch.end, 3),
+        named(write),
+        clock(ended(lacking), 3),
+        clock(ended(again), 3),
+    );
+    printable(&text).into()
+}
+
 fn mixed(rewind: &Rewind, kept: &Seen<'_>, lost: &Seen<'_>) -> String {
-    let named = |it: &Operation<'_>| {
-        format!(
-            "the write of {} to key {}",
-            written(it).unwrap_or(&Value::Null),
-            it.key.unwrap_or(&Value::Null)
-        )
-    };
     let text = format!(
         "the state from which the cluster went on at {} never existed. A read at {} shows that it has {}, which began at {}. But a read at {} \
          shows that it lacks {}, which had been acknowledged before that, at {}",
@@ -182,6 +216,44 @@ mod tests {
                 "{reads}: {outcome:?}"
             );
         }
+    }
+
+    /// What is said of the rewind, if this fault has made it and has had this outcome.
+    fn told(fault: &str, outcome: &str, rewinds: &[Rewind], reads: &str) -> String {
+        let mut history = history(&format!("10 append x 1, 30 append x 2, {reads}"));
+        let value = serde_json::json!({"phase": "healed", "outcome": outcome, "started": 49});
+        let event = serde_json::json!({"time": 61, "process": "nemesis", "type": "fault", "f": fault, "value": value});
+        history.take_faults_of(partita_history::jsonl::read(format!("{event}\n").as_bytes(), false).unwrap());
+        check(rewinds, &history).unwrap().told()
+    }
+
+    #[test]
+    fn a_restore_must_undo_something_and_for_good() {
+        for (fault, reads, expected) in [
+            (
+                "restore",
+                "70 read x [1]",
+                "valid: no read showed a state that mixes",
+            ),
+            (
+                "restore",
+                "70 read x [1,2]",
+                "not exercised: no read showed that a restore had undone",
+            ),
+            ("new-cluster", "70 read x [1,2]", "valid"),
+            (
+                "restore",
+                "70 read x [1], 80 read x [1,2]",
+                "invalid: a write came back",
+            ),
+        ] {
+            let told = told(fault, "took", &RESTORE, reads);
+            assert!(told.starts_with(expected), "{fault}, {reads}: {told}");
+        }
+        assert_eq!(
+            told("restore", "skipped", &[], "70 read x [1,2]"),
+            "not exercised: the run ended before a backup was restored"
+        );
     }
 
     #[test]

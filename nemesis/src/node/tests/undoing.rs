@@ -1,4 +1,4 @@
-//! No fault undoes data once its run is cut short.
+//! The faults that undo data. None does so once its run is cut short.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -16,6 +16,8 @@ use crate::fault::{Administrator, Changed, Rewinder};
 struct Operator {
     undone: AtomicUsize,
     removals: AtomicUsize,
+    /// How many a wipe finds.
+    files: AtomicUsize,
 }
 
 impl Operator {
@@ -52,7 +54,7 @@ impl Administrator for Operator {
     }
 
     fn wipe(&self, _: usize) -> BoxFuture<'_, Result<usize, String>> {
-        self.undo(1)
+        self.undo(self.files.load(Relaxed))
     }
 
     fn start_anew(&self, _: usize) -> BoxFuture<'_, Result<i32, String>> {
@@ -144,4 +146,14 @@ async fn an_injection_that_would_undo_data_is_skipped() {
         );
     }
     assert_eq!(operator.undone.load(Relaxed), 0);
+}
+
+#[tokio::test]
+async fn a_lost_disk_counts_only_if_it_had_files() {
+    for (files, outcome) in [(0, FaultOutcome::Uncertain), (1, FaultOutcome::Took)] {
+        let folder = tempfile::tempdir().unwrap();
+        let (context, operator) = running(folder.path());
+        operator.files.store(files, Relaxed);
+        assert_eq!(inject(&context, 1, "lost-disk").await.outcome, outcome);
+    }
 }
