@@ -1,12 +1,13 @@
 //! Finds the times in which a healthy majority was asked for writes, and no node served one.
 //!
-//! Any answered write ends an outage. That the nodes were asked in vain is shown by probes, and by the history only if there are none.
+//! Any answered write ends an outage, except for a refused compare-and-set, which stores nothing and so counts as a read. That the nodes were
+//! asked in vain is shown by probes, and by the history only if there are none.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use partita_checker::run::is_answer;
-use partita_history::{History, Outcome, object};
+use partita_history::{History, Operation, Outcome, object};
 
 use super::{Conditions, Period, SECOND, Statuses, within};
 use partita_reports::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
@@ -75,7 +76,7 @@ impl<'a> Writes<'a> {
             if !is_answered && during.end.saturating_sub(during.start) >= conditions.operation_timeout / 2 {
                 processes.remove(&it.process);
             }
-            if object::signature(it.f).is_read_only || it.f == object::CRASH {
+            if object::signature(it.f).is_read_only || it.f == object::CRASH || is_refused_comparison(&it) {
                 continue;
             }
             let worker = it.process.checked_rem(conditions.homes.len() as u64);
@@ -200,6 +201,11 @@ impl<'a> Writes<'a> {
         let dense = moments.chunk_by(|a, b| b - a <= self.conditions.limit() / 2);
         dense.map(|it| it[0]..it[it.len() - 1]).collect()
     }
+}
+
+fn is_refused_comparison(it: &Operation<'_>) -> bool {
+    let has_compared = it.observed.is_some() || it.error.is_none_or(|it| it.starts_with(object::OTHER_VALUE));
+    matches!(it.f, "cas" | "create") && it.outcome == Outcome::Fail && has_compared
 }
 
 fn probe(conditions: &Conditions, entry: &Entry) -> Option<Write> {

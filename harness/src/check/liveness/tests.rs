@@ -38,6 +38,8 @@ struct Case {
     /// When no write is answered.
     out: Range<u64>,
     asked: &'static [usize],
+    /// How a compare-and-set ends that follows each write.
+    cas: Option<EventType>,
     /// The leader and its term.
     reign: fn(u64) -> (usize, u64),
     position: fn(usize, u64) -> u64,
@@ -50,6 +52,7 @@ impl Case {
             starved: None,
             out: 0..0,
             asked: &[0, 1, 2],
+            cas: None,
             reign: |_| (0, 1),
             position: |_, now| now,
         }
@@ -77,6 +80,18 @@ impl Case {
                     time: at * MS,
                     node: Some(nodes[asked].clone()),
                     ..OpEvent::new(now, kind, "write", Value::Int(1))
+                };
+                history.push(Event::Op(event)).unwrap();
+            }
+            for (kind, at) in self
+                .cas
+                .into_iter()
+                .flat_map(|end| [(EventType::Invoke, now + 2), (end, now + 3)])
+            {
+                let event = OpEvent {
+                    time: at * MS,
+                    node: Some(nodes[asked].clone()),
+                    ..OpEvent::new(now + 2, kind, "cas", Value::List(vec![Value::Int(1); 2].into()))
                 };
                 history.push(Event::Op(event)).unwrap();
             }
@@ -136,6 +151,17 @@ fn an_outage_names_the_healthy_nodes_and_the_fault_and_fails_only_if_promised() 
         "{told}. To make that a violation, pass `--max-outage 3s`"
     )));
     assert_eq!(Case::well().violations(), []);
+}
+
+#[test]
+fn a_compare_and_set_ends_an_outage_only_if_it_stores_its_value() {
+    for (end, expected) in [(EventType::Fail, &[CheckKind::Outage][..]), (EventType::Ok, &[])] {
+        let case = Case {
+            cas: Some(end),
+            ..Case::hung_leader()
+        };
+        assert_eq!(case.violations(), expected);
+    }
 }
 
 #[test]
