@@ -55,7 +55,8 @@ impl Target for ZooKeeper {
         named_faults: &["membership", "lost-disk"],
         // A server stores the members that it hears of, and refuses to start again unless it is among them (`QuorumPeer.start`).
         ends_when_removed: true,
-        members: MemberFacts { starts_after_add: true, ..MemberFacts::default() },
+        // The leader refuses a change unless a majority of the new members is connected to it.
+        members: MemberFacts { starts_after_add: true, needs_two_to_grow: true, ..MemberFacts::default() },
         // Leaders are elected over a port of their own.
         needs_own_addresses: true,
         snapshot_evidence: Some(SnapshotEvidence::Log("Getting a snapshot from leader")),

@@ -157,6 +157,10 @@ impl Constraints<'_> {
         if fault.facts().needs_other_program && !self.has_other_program {
             return Some("it needs another program for the nodes: --binary-b".into());
         }
+        let members = self.target.facts().members;
+        if let Some(why) = shape.and_then(|it| fault::why_no_return(fault, it, self.nodes.len(), members)) {
+            return Some(why);
+        }
         let of_all_shapes = match shape {
             _ if self.flips_in_test_cases(fault) => None,
             Some(_) if !fault.facts().runs_twins => None,

@@ -108,6 +108,14 @@ mod tests {
     }
 
     #[test]
+    fn zookeeper_is_not_asked_to_grow_from_one_member() {
+        let error = format!("{:#}", asked("zookeeper --nemesis membership:grow").unwrap_err());
+        assert!(error.contains("would leave a single member"), "{error}");
+        asked("zookeeper --nemesis membership:remove-one").unwrap();
+        asked("etcd --nemesis membership:grow").unwrap();
+    }
+
+    #[test]
     fn only_a_restore_can_undo_the_data_of_an_attached_cluster() {
         use FaultRole::{DiskLoss, FileDamage, Rejoin};
         for &fault in fault::ALL {

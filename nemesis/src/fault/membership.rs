@@ -72,9 +72,21 @@ pub fn further_shapes(fault: &dyn Fault, facts: MemberFacts) -> impl Iterator<It
     survived.map(|it| it.shape.name.to_owned())
 }
 
+/// Why a target could not add the nodes again that this shape of a fault removes from a cluster of this size; `None` if it could.
+#[doc(hidden)]
+pub fn why_no_return(fault: &dyn Fault, shape: &str, nodes: usize, facts: MemberFacts) -> Option<String> {
+    let leaves_one = fault.name() == MEMBERSHIP.name && (shape == "grow" || nodes == 2);
+    (leaves_one && facts.needs_two_to_grow).then(|| {
+        "it would leave a single member, and this target adds a node only if a majority of the new members already runs".into()
+    })
+}
+
 /// How the victims are to come back. The error says why they can't.
 fn rejoin(hit: &Hit<'_>) -> Result<Rejoin, String> {
     let (facts, moves) = (hit.administrator()?.member_facts(), hit.course() == Course::Move);
+    if let Some(why) = why_no_return(&MEMBERSHIP, hit.shape, hit.cluster.len(), facts) {
+        return Err(why);
+    }
     if moves && !facts.can_move {
         return Err(
             "its members can't change their addresses; a definition allows that with [change] new_address"

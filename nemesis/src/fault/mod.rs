@@ -92,9 +92,9 @@ pub use self::admin_interface::{Administrator, Rewinder};
 pub use self::facts::FaultFacts;
 pub(crate) use self::injection_context::counts_from_start;
 pub use self::injection_result::{Healed, Injected};
-#[doc(hidden)]
-pub use self::membership::further_shapes;
 pub use self::membership::restore_members;
+#[doc(hidden)]
+pub use self::membership::{further_shapes, why_no_return};
 pub use self::named_sets::{SETS, Set};
 #[doc(hidden)]
 pub use self::power_cut::loss;

@@ -184,6 +184,8 @@ pub struct MemberFacts {
     pub can_move: bool,
     /// A single member can serve, and add others.
     pub can_grow_from_one: bool,
+    /// It adds a node only if a majority of the new members runs without it, so never to a single member.
+    pub needs_two_to_grow: bool,
 }
 
 /// Regular expressions for what a node logs of itself. They only aim faults, and convict nobody.

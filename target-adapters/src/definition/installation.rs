@@ -1,6 +1,8 @@
 //! Finds the software that a definition needs, or says how to install it. Nothing is ever downloaded.
 
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -20,6 +22,32 @@ pub(super) fn data_home() -> Option<PathBuf> {
     };
     let data = set("XDG_DATA_HOME").or_else(|| Some(std::env::home_dir()?.join(".local/share")));
     Some(data?.join("partita"))
+}
+
+/// Whether a file is meant to be run by this program, which has these arguments, and not in its place.
+fn is_script_for(program: &Path, arguments: &[String], file: &Path) -> bool {
+    const OF_SCRIPTS: [&str; 9] = ["py", "js", "mjs", "ts", "rb", "pl", "php", "sh", "jar"];
+    let has = |path: &Path, extension: &str| path.extension().is_some_and(|it| it == extension);
+    let is_like_argument = OF_SCRIPTS
+        .iter()
+        .any(|it| has(file, it) && !has(program, it) && arguments.iter().any(|word| has(word.as_ref(), it)));
+    // `python3.12` and `python` are the same interpreter.
+    let name = |path: &Path| {
+        let name = path.file_name()?.to_str()?;
+        Some(
+            name.trim_end_matches(|it: char| it == '.' || it.is_ascii_digit())
+                .to_owned(),
+        )
+    };
+    let mut start = Vec::new();
+    // A file that can't be read is reported by the check that follows.
+    let _ = File::open(file).and_then(|it| it.take(256).read_to_end(&mut start));
+    let start = String::from_utf8_lossy(&start);
+    let shebang = start.strip_prefix("#!").and_then(|it| it.lines().next());
+    let mut words = shebang.unwrap_or_default().split_whitespace();
+    // A wrapper that stands in for a shell is a script of that shell, too.
+    let is_shell = name(program).is_some_and(|it| ["sh", "bash", "env"].contains(&&*it));
+    is_like_argument || !is_shell && words.any(|it| name(it.as_ref()) == name(program))
 }
 
 /// The folder `{installation}`. It need not exist.
@@ -134,6 +162,14 @@ impl Definition {
             if self.image.is_some() {
                 return Err("the nodes run an image: change `image` in the definition instead".into());
             }
+            let arguments = Vec::from_iter(role.plain.command.iter().skip(1).filter_map(known));
+            if is_script_for(Path::new(&own), &arguments, binary) {
+                return Err(format!(
+                    "`{}` is a script, but it would replace the first word of the nodes' command, which is the interpreter `{own}`: \
+                     make the scripts executable, and begin the command with the script",
+                    binary.display()
+                ));
+            }
             executable::check(binary)?;
         }
         let ask = |command: &[Template]| {
@@ -226,6 +262,40 @@ impl Definition {
             false => Err(format!("`{name}` ended with {}\n{printed}", output.status)
                 .trim()
                 .to_owned()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_does_not_replace_its_interpreter_but_a_wrapper_may() {
+        let folder = tempfile::tempdir().unwrap();
+        for (command, file, text, expected) in [
+            ("python3 -S store.py", "newer.py", "", true),
+            ("python3.12 -m store", "newer", "#!/usr/bin/env python3\n", true),
+            ("java -jar store.jar", "newer.jar", "", true),
+            ("python3 store.py", "wrapper.sh", "#!/bin/sh\n", false),
+            (
+                "./store.py --plugin more.py",
+                "newer.py",
+                "#!/usr/bin/env python3\n",
+                false,
+            ),
+            ("sh -c store", "wrapper", "#!/bin/sh\n", false),
+        ] {
+            let (file, words) = (
+                folder.path().join(file),
+                Vec::from_iter(command.split(' ').map(String::from)),
+            );
+            std::fs::write(&file, text).unwrap();
+            assert_eq!(
+                is_script_for(words[0].as_ref(), &words[1..], &file),
+                expected,
+                "{command}"
+            );
         }
     }
 }

@@ -219,6 +219,7 @@ impl Source<'_> {
                 can_move: table.new_address,
                 // Nodes that wait for their turn run `sleep`, which an image may lack.
                 can_grow_from_one: least_nodes == Some(1) && tables.node.image.is_none(),
+                needs_two_to_grow: false,
             },
         })
     }
