@@ -116,6 +116,8 @@ pub struct Cluster {
     pub(crate) corrupted: CorruptedNodes,
     cut_short: cut_short::CutShort,
     pub(crate) procedure_turn: tokio::sync::RwLock<()>,
+    /// For each node; see [`Cluster::take_disks`].
+    disk_turns: Vec<tokio::sync::Mutex<()>>,
     /// The nodes that stay down after an exit with 0.
     may_finish: Mutex<BTreeSet<usize>>,
     trace: std::sync::OnceLock<std::fs::File>,
@@ -212,6 +214,7 @@ impl Cluster {
         network: Network,
     ) -> Cluster {
         Cluster {
+            disk_turns: nodes.iter().map(|_| Default::default()).collect(),
             network,
             nodes,
             names,

@@ -4,10 +4,12 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::ops::Range;
 use std::path::Path;
+use std::time::Duration;
 
 use partita_target::LOG_START_FILE;
 use partita_target::stack_trace::Trace;
-use tokio::time::Instant;
+use tokio::sync::MutexGuard;
+use tokio::time::{Instant, timeout};
 
 use super::{Cluster, ClusterError, UnexpectedExit};
 use crate::node::{OsError, ProcessState};
@@ -98,6 +100,26 @@ impl Cluster {
             .iter()
             .map(ToString::to_string)
             .collect()
+    }
+
+    /// Waits until no other fault has the disks of these nodes, and has them until the result is dropped. A fault takes them before it
+    /// kills nodes to change their files, since a node that started on such a disk would fail through no fault of its own.
+    #[doc(hidden)]
+    pub async fn take_disks(&self, nodes: &[usize]) -> Vec<MutexGuard<'_, ()>> {
+        /// The holder may be stuck in a call to a disk that only the caller can release.
+        const PATIENCE: Duration = Duration::from_secs(15);
+        let mut taken = Vec::new();
+        // Always in the same order, so that two faults never wait for each other.
+        for node in (0..self.len()).filter(|it| nodes.contains(it)) {
+            taken.extend(timeout(PATIENCE, self.disk_turns[node].lock()).await);
+        }
+        taken
+    }
+
+    /// [Restarts](Cluster::restart) a node once no other fault [has its disk](Cluster::take_disks).
+    pub(crate) async fn restart_in_turn(&self, node: usize) -> Result<Option<i32>, ClusterError> {
+        let _disk = self.take_disks(&[node]).await;
+        self.restart(node)
     }
 
     /// Restarts the nodes that exited because of a fault. That can still happen shortly after everything was healed.

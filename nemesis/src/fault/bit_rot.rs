@@ -121,6 +121,7 @@ async fn inject(hit: Hit<'_>, drawn: &[Kind]) -> Injection {
             .map_err(|error| std::io::Error::from(error).to_string())?;
         tokio::time::sleep(ROLLED_BACK).await;
     }
+    let disks = cluster.take_disks(&victims).await;
     let victims = not_kept_down(&hit, victims)?;
     cluster.may_undo_data()?;
     let mut evidence = Killed::all(cluster, &victims).wait(cluster).await;
@@ -139,6 +140,7 @@ async fn inject(hit: Hit<'_>, drawn: &[Kind]) -> Injection {
     for error in victims.iter().filter_map(|&node| cluster.restart(node).err()) {
         evidence.doubt(error.to_string());
     }
+    drop(disks);
     evidence.notes.extend(reactions(hit.context, &victims).await);
     if kind != DamageKind::Flip && !damaged.is_empty() {
         evidence.note("what had been promised may be lost with it, as requested");
@@ -212,6 +214,7 @@ async fn reactions(context: &Context, nodes: &[usize]) -> Vec<String> {
 /// Stops the servers, undoes what they have not written over, and starts them.
 async fn heal(context: Context, id: u64, mut victims: Vec<usize>, damaged: Vec<(usize, Damage)>) -> Evidence {
     let (cluster, mut evidence) = (&context.cluster, Evidence::default());
+    let disks = cluster.take_disks(&victims).await;
     kill::leave_out_kept_down(cluster, &mut victims, &mut evidence);
     evidence.require(Killed::all(cluster, &victims).wait(cluster).await.is_certain());
     note_damage(cluster, &damaged, &mut evidence);
@@ -225,5 +228,6 @@ async fn heal(context: Context, id: u64, mut victims: Vec<usize>, damaged: Vec<(
     for &node in undone.difference(&lasting) {
         cluster.node(node).expect_exit(id, None);
     }
+    drop(disks);
     evidence.and(kill::restart(context, victims).await)
 }

@@ -115,7 +115,7 @@ pub(super) async fn restart(context: Context, nodes: Vec<usize>) -> Evidence {
     let mut evidence = Evidence::default();
     let mut up = Vec::new();
     for node in nodes {
-        match (cluster.restart(node), cluster.status(node)) {
+        match (cluster.restart_in_turn(node).await, cluster.status(node)) {
             (Ok(_), ProcessState::Running { pid } | ProcessState::Paused { pid }) => up.push((node, pid)),
             (Ok(_), state) => evidence.doubt(format!(
                 "{} was started, and its process is {state}",

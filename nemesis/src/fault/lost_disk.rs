@@ -32,8 +32,9 @@ pub(super) const LOST_DISK: Builtin = Builtin {
 };
 
 async fn inject(hit: Hit<'_>) -> Injection {
-    hit.cluster.may_undo_data()?;
     let (cluster, administrator, victims) = (hit.cluster, hit.administrator()?, corruptible(&hit)?);
+    let disks = cluster.take_disks(&victims).await;
+    cluster.may_undo_data()?;
     let is_replaced = administrator.replaces_lost_disks();
     for &node in victims.iter().filter(|_| is_replaced) {
         // No other fault may start it as a member without its data.
@@ -53,6 +54,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
             Err(why) => evidence.doubt(format!("the data of {name} could not be deleted: {why}")),
         }
     }
+    drop(disks);
     // A system that keeps its data elsewhere has only been restarted.
     evidence.require(lost > 0);
     if !is_replaced {

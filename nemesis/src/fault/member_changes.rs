@@ -435,7 +435,7 @@ impl<'a> MemberChanges<'a> {
             tokio::time::sleep(POLL_INTERVAL).await;
             if may_exit
                 && matches!(cluster.status(node), ProcessState::Exited(_))
-                && let Err(error) = cluster.restart(node)
+                && let Err(error) = cluster.restart_in_turn(node).await
             {
                 self.evidence.doubt(error.to_string());
                 return None;

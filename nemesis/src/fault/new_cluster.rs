@@ -106,7 +106,10 @@ async fn force(procedure: &Procedure<'_>, survivor: usize, others: &[usize]) -> 
     cluster.set_command(survivor, CommandSpec::stand_in());
     graceful_stop::stop(cluster, &[survivor]).await;
     patiently(|| async move {
-        cluster.restart(survivor).map_err(|it| it.to_string())?;
+        cluster
+            .restart_in_turn(survivor)
+            .await
+            .map_err(|it| it.to_string())?;
         procedure.run_on_files(ProcedureStep::Force, survivor).await
     })
     .await?;

@@ -76,6 +76,7 @@ pub(super) async fn cut_power(
     extent: impl Fn(usize) -> Extent + Copy + Send + 'static,
 ) -> Injected {
     let cluster = hit.cluster;
+    let _disks = cluster.take_disks(&nodes).await;
     cluster.catch_at_work(&nodes).await;
     nodes.iter().for_each(|&node| cluster.node(node).cut_power());
     let killed = Killed::all(cluster, &nodes);

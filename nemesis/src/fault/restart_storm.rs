@@ -32,8 +32,8 @@ async fn inject(hit: Hit<'_>) -> Injection {
     let (mut ever_killed, mut evidence) = (BTreeSet::new(), Evidence::default());
     for time in 0..TIMES {
         if time > 0 {
-            for error in nodes.iter().filter_map(|&node| cluster.restart(node).err()) {
-                evidence.doubt(error.to_string());
+            for &node in &nodes {
+                evidence = evidence.unless(cluster.restart_in_turn(node).await.map(drop));
             }
             tokio::time::sleep(Duration::from_millis(rng.random_range(UPTIME_MS))).await;
         }

@@ -198,6 +198,33 @@ async fn a_reason_to_exit_explains_what_was_logged_until_it_is_withdrawn() {
 }
 
 #[tokio::test]
+async fn an_exit_belongs_to_its_own_process() {
+    let remote = tempfile::tempdir().unwrap();
+    let cluster = over_json(remote.path()).cluster;
+    let end = |pid| cluster.wait_for_exit(0, pid, partita_skip::wait_limit());
+    let first = cluster.start(0, spec("sleep", "600")).unwrap().unwrap();
+    cluster.kill(0);
+    end(first).await.unwrap();
+    let second = cluster.start(0, spec("false", "")).unwrap().unwrap();
+    assert!(matches!(end(second).await, Some(ProcessState::Exited(_))));
+    assert!(matches!(end(first).await, Some(ProcessState::Killed(_))));
+}
+
+#[tokio::test]
+async fn no_healing_starts_a_node_while_another_fault_has_its_disk() {
+    let remote = tempfile::tempdir().unwrap();
+    let context = over_json(remote.path());
+    let cluster = &context.cluster;
+    cluster.start(1, spec("sleep", "600")).unwrap();
+    let mut healing = Box::pin(inject(&context, 1, "kill").await.heal(&context));
+    let disk = cluster.take_disks(&[1]).await;
+    assert!(futures_util::FutureExt::now_or_never(&mut healing).is_none());
+    assert!(cluster.status(1).has_ended());
+    drop(disk);
+    assert_eq!(healing.await.unwrap().outcome, FaultOutcome::Took);
+}
+
+#[tokio::test]
 async fn an_attached_node_is_never_touched_and_has_no_leftovers() {
     let folder = tempfile::tempdir().unwrap();
     let nodes = ["n1", "n2", "n3"].map(|name| (name.to_owned(), ([127, 0, 0, 1], 1).into()));

@@ -280,6 +280,7 @@ impl Operator {
     async fn restart_empty(&self, node: usize, command: CommandSpec) -> anyhow::Result<i32> {
         // This comes first, because another fault may start the node at any moment, and must not start it as a member.
         self.cluster.set_command(node, command.clone());
+        let _disk = self.cluster.take_disks(&[node]).await;
         for _ in 0..ATTEMPTS {
             if let Some(pid) = self.cluster.kill(node)
                 && self.cluster.wait_for_exit(node, pid, GONE).await.is_none()

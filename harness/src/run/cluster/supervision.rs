@@ -113,6 +113,7 @@ impl Restarter {
             let looked = Instant::now();
             sleep(RESTART_DELAY).await;
             let Some(cluster) = cluster.upgrade() else { return };
+            let _disk = cluster.take_disks(&[node]).await;
             let mut counts = lock(&self.counts);
             if !is_due(&cluster, node) {
                 due = None;

@@ -50,6 +50,8 @@ pub(super) struct Process {
     inner: Mutex<Inner>,
     /// Changed only while `inner` is locked. It has a lock of its own so that readers never wait for a start.
     state: Mutex<ProcessState>,
+    /// How each earlier process has ended, by its pid.
+    ends: Mutex<BTreeMap<i32, ProcessState>>,
     changed: Condvar,
     pub(super) supervised: Option<Supervised>,
     pub(super) disk: OnceLock<Weak<Disk>>,
@@ -109,6 +111,7 @@ impl Process {
             log,
             inner: Mutex::default(),
             state: Mutex::new(ProcessState::NotStarted),
+            ends: Mutex::default(),
             changed: Condvar::new(),
             supervised,
             disk: OnceLock::new(),
@@ -148,7 +151,11 @@ impl Process {
     }
 
     fn set_state(&self, state: ProcessState) {
-        *self.state.lock() = state;
+        let mut now = self.state.lock();
+        self.ends
+            .lock()
+            .extend(now.pid().filter(|_| state.has_ended()).map(|pid| (pid, state)));
+        *now = state;
         self.changed.notify_all();
     }
 
@@ -411,13 +418,14 @@ impl Process {
         Some(pid)
     }
 
-    /// Waits until the process `pid` has ended and been reaped. `None` if that takes too long.
+    /// Waits until the process `pid` has ended and been reaped, and returns how, even if the node has been restarted since.
+    /// `None` if that takes too long.
     pub(super) fn wait_for_exit(&self, pid: i32, timeout: Duration) -> Option<ProcessState> {
         self.settle();
         let is_there = |state: &mut ProcessState| state.pid() == Some(pid);
         let mut state = self.state.lock();
         self.changed.wait_while_for(&mut state, is_there, timeout);
-        (state.pid() != Some(pid)).then_some(*state)
+        (state.pid() != Some(pid)).then(|| *self.ends.lock().get(&pid).unwrap_or(&state))
     }
 }
 

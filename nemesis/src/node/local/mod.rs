@@ -156,6 +156,11 @@ impl LocalNode {
     }
 
     fn launch(&self, spec: CommandSpec) -> Result<Option<i32>, OsError> {
+        // This is asked only once. A process that ended after the question would be followed by one whose disk has no power.
+        if self.state().pid().is_some() {
+            *self.spec.lock() = Some(spec);
+            return Ok(None);
+        }
         let other = self.other(&spec);
         let is_other = other.is_some();
         let mut command = child::command(
@@ -178,9 +183,7 @@ impl LocalNode {
             .filter(|_| is_on_its_disk && self.process.supervised.is_none());
         let interceptor = watched.map(|disk| disk.watch(&mut command));
         let interceptor = interceptor.transpose()?.flatten();
-        if self.state().pid().is_none()
-            && let Some(disk) = self.disk.get()
-        {
+        if let Some(disk) = self.disk.get() {
             disk.power_on();
             // Whichever fault restarts it, the new process can't know of the failure. See the healing of `failed-call`.
             if self.has_failed_call.swap(false, Relaxed) {
