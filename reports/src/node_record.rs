@@ -53,6 +53,7 @@ pub struct Header {
     pub follows_statuses: bool,
     pub has_monotonic_status: bool,
     pub has_durable_term: bool,
+    pub may_forget_term: bool,
     pub writes_trace: bool,
     pub has_atomic_checksums: bool,
     /// What the checksums stand for, such as "counts and sizes".

@@ -14,6 +14,8 @@ use partita_reports::{Report, Run};
 
 use super::clients::{CALLS, Calls};
 use super::subprocess;
+use crate::check::cluster::forgotten_term;
+use crate::check::node_record::NodeRecord;
 use crate::os::files;
 use crate::plan::{Load, OnViolation, Plan};
 use crate::verdict::groups::trigger::{Need, STOP, with_milder};
@@ -93,6 +95,8 @@ pub(crate) enum Ending {
     /// With what the check of the trace has said, if there is one.
     Passed(Option<String>),
     Failed(Failed),
+    /// It has passed, but this node has forgotten a term. That explains no violation.
+    ForgotTerm(String),
     /// It has shown nothing, for this reason.
     Open(String),
 }
@@ -161,7 +165,7 @@ impl Trial {
         match (applies(plan) && !is_cancelled()).then(|| self.run(plan, directory, is_cancelled))? {
             Ending::Failed(failed) => Some(failed),
             // A control only ever adds a doubt, so whatever keeps it from running leaves the verdict as it is.
-            Ending::Passed(_) | Ending::Open(_) => None,
+            Ending::Passed(_) | Ending::ForgotTerm(_) | Ending::Open(_) => None,
         }
     }
 
@@ -235,6 +239,10 @@ impl Trial {
             }));
         }
         if checks.is_empty() {
+            let history = partita_reports::history(&outcome.run_dir)?.unwrap_or_default();
+            if let Some(fall) = forgotten_term::find(&NodeRecord::read(&outcome.run_dir)?, &history) {
+                return Ok(Ending::ForgotTerm(fall));
+            }
             let took = |name| {
                 outcome
                     .faults

@@ -153,6 +153,7 @@ fn a_wrapper_with_the_older_methods_has_the_targets_facts() {
         (
             expected.has_monotonic_status,
             expected.has_durable_term,
+            expected.may_forget_term,
             expected.writes_trace,
         ) = Default::default();
         (

@@ -44,6 +44,9 @@ pub struct TargetFacts<'a> {
     pub has_monotonic_status: bool,
     /// Whether that term does not fall across a restart.
     pub has_durable_term: bool,
+    /// Whether that term may fall across a restart even if writes were committed in it, since it is none that a node must store.
+    #[doc(hidden)]
+    pub may_forget_term: bool,
     /// Whether the nodes append a trace to the file that `PARTITA_TRACE` names.
     pub writes_trace: bool,
     /// Whether the nodes serve all types of objects that the target offers. If not, only the user knows which they serve, and
@@ -292,6 +295,7 @@ impl Default for TargetFacts<'_> {
             event_logs: EventLogs::default(),
             has_monotonic_status: false,
             has_durable_term: false,
+            may_forget_term: false,
             writes_trace: false,
             serves_all_objects: true,
             reads_locally: false,

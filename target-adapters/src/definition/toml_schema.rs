@@ -291,7 +291,7 @@ pub(super) struct Status {
     #[serde(default)]
     pub(super) monotonic: bool,
     #[serde(default)]
-    pub(super) durable_term: bool,
+    pub(super) durable_term: Option<bool>,
     pub(super) members: Option<Spanned<String>>,
     pub(super) learners: Option<Spanned<String>>,
     pub(super) members_from: Option<Spanned<MembersFrom>>,

@@ -225,7 +225,7 @@ pub(super) struct StatusSpec {
     pub(super) vote_log: Option<String>,
     pub(super) truncation_log: Option<String>,
     pub(super) monotonic: bool,
-    pub(super) durable_term: bool,
+    pub(super) durable_term: Option<bool>,
     pub(super) members: Option<Pointer>,
     /// Those without a vote, whether or not they are among the `members`.
     pub(super) learners: Option<Pointer>,

@@ -3,8 +3,9 @@
 use partita_checker::{Analysis, Verdict};
 use partita_consensus::Violation;
 use partita_consensus::samples::{self, Fall, Seen};
-use partita_history::{clock, printable};
+use partita_history::{History, clock, printable};
 
+use super::forgotten_term;
 use crate::check::circumstances::BrokenInvariant;
 use crate::check::rewinds::eras;
 use crate::check::trace_file::Trace;
@@ -19,6 +20,7 @@ const NO_TRACE: &str =
 /// Also returns each broken invariant. `of_history` are the results of what clients saw, if there were any.
 pub(crate) fn check(
     record: &NodeRecord,
+    history: &History,
     trace: Option<&Trace>,
     of_history: &[Analysis],
 ) -> (Option<CheckOutcome>, Vec<BrokenInvariant>) {
@@ -71,6 +73,7 @@ pub(crate) fn check(
             note.get_or_insert(format!("whether a status may go back: {what}{cure}"));
         }
     }
+    let forgotten = forgotten_term::find(record, history);
     let gaps = Vec::from_iter(
         note.into_iter()
             .chain((header.writes_trace && trace.is_none()).then(|| NO_TRACE.into())),
@@ -107,6 +110,11 @@ pub(crate) fn check(
             )
         }
         (None, None) => (!gaps.is_empty()).then(|| CheckOutcome::Skipped(gaps.join("; "))),
+    };
+    let outcome = match (outcome, forgotten) {
+        (Some(CheckOutcome::Held(held)), forgotten) => Some(held.weakly(forgotten).into()),
+        (None | Some(CheckOutcome::Skipped(_)), Some(forgotten)) => Some(CheckOutcome::Weak(forgotten)),
+        (outcome, _) => outcome,
     };
     (outcome, broken)
 }
@@ -231,9 +239,14 @@ mod tests {
                     }),
                 )
             });
-            check(&NodeRecord::of_events(header, events), None, &[])
-                .0
-                .unwrap()
+            check(
+                &NodeRecord::of_events(header, events),
+                &History::default(),
+                None,
+                &[],
+            )
+            .0
+            .unwrap()
         };
         assert!(matches!(outcome(false), CheckOutcome::Skipped(it) if it.contains("monotonic = true")));
         assert!(outcome(true).told().starts_with(

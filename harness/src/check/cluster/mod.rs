@@ -6,6 +6,7 @@ pub(super) mod consensus;
 #[cfg(test)]
 mod drawn_tests;
 mod exits;
+pub(crate) mod forgotten_term;
 mod leaders;
 pub(crate) mod members;
 pub(crate) mod recovery_failure;
@@ -81,7 +82,7 @@ impl ClusterChecks {
         of_history: &[Analysis],
     ) -> anyhow::Result<ClusterChecks> {
         let (consensus, broken_invariants) =
-            consensus::check(record, Trace::of_run(run)?.as_ref(), of_history);
+            consensus::check(record, history, Trace::of_run(run)?.as_ref(), of_history);
         Ok(ClusterChecks {
             consensus,
             broken_invariants,

@@ -33,6 +33,7 @@ pub(crate) fn begin(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<
             && plan.load() == crate::plan::Load::Clients,
         has_monotonic_status: facts.has_monotonic_status,
         has_durable_term: facts.has_durable_term,
+        may_forget_term: facts.may_forget_term,
         writes_trace: facts.writes_trace,
         has_atomic_checksums: facts.has_atomic_checksums,
         checksum_kind: live.status.observer.checksum_kind().into(),

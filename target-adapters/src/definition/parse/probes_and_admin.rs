@@ -80,7 +80,9 @@ impl Source<'_> {
                 "say where the response names the leader: leads = \"/role = leader\", or leader = \"/leader\"",
             ));
         }
-        if status.term.is_none() && (status.durable_term || status.monotonic && status.position.is_none()) {
+        if status.term.is_none()
+            && (status.durable_term == Some(true) || status.monotonic && status.position.is_none())
+        {
             return Err(self.wrong(
                 table.span(),
                 "`durable_term` needs `term`, and `monotonic` needs `term` or `position`",
