@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -114,6 +114,15 @@ fn a_step_that_fails_shows_its_command_and_output_and_convicts_nobody() {
     );
 }
 
+/// It ends with its test, even if that fails.
+struct Server(Child);
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
 #[test]
 fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
     let (_turn, home, port) = (turn(), tempfile::tempdir().unwrap(), free_port());
@@ -126,16 +135,15 @@ fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
     fs::write(home.path().join("kv.toml"), definition).unwrap();
     let schedule = "schedule = [{ faults = ['restore'], at_ms = 200, for_ms = 3000000 }]";
     fs::write(home.path().join("s.toml"), schedule).unwrap();
-    let mut server = Command::new("python3")
+    let mut server = Command::new("python3");
+    server
         .args(["-S", "-c", SERVER, "127.0.0.1", &port.to_string()])
-        .arg(&log)
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
+        .arg(&log);
+    let _server = Server(server.stderr(Stdio::null()).spawn().unwrap());
     until("the server listens", || {
         std::net::TcpStream::connect(("127.0.0.1", port)).is_ok()
     });
-    let interrupted = [Signal::SIGINT, Signal::SIGTERM].map(|signal| {
+    for signal in [Signal::SIGINT, Signal::SIGTERM] {
         let _ = fs::remove_dir_all(&runs);
         let run = partita(&[
             "run",
@@ -144,7 +152,7 @@ fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
             "s.toml",
             "--time-limit",
             "1h",
-            "--quiet",
+            "--json",
         ])
         .current_dir(home.path())
         .stdout(Stdio::piped())
@@ -157,24 +165,15 @@ fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
         let before = fs::read_to_string(&log).unwrap();
         kill(Pid::from_raw(run.id().cast_signed()), signal).unwrap();
         let run = run.wait_with_output().unwrap();
-        let read = |name| fs::read_to_string(runs.join("latest").join(name)).unwrap();
-        let is_kept = fs::read_to_string(&log).unwrap().starts_with(&before);
-        (run, is_kept, read("faults.jsonl"), read("nodes.jsonl"))
-    });
-    server.kill().unwrap();
-    server.wait().unwrap();
-    for (run, is_kept, faults, nodes) in interrupted {
         let told = printed(&run);
-        assert!(is_kept && run.status.code() == Some(3), "{told}");
-        assert!(
-            told.contains("warning: `restore` will take the attached cluster back"),
-            "{told}"
-        );
-        assert!(
-            faults.contains(r#""phase":"healed","outcome":"skipped""#),
-            "{faults}"
-        );
-        assert!(!nodes.contains("rewinding"), "{nodes}");
+        assert!(fs::read_to_string(&log).unwrap().starts_with(&before), "{told}");
+        assert_eq!(run.status.code(), Some(3), "{told}");
+        for sentence in [
+            "warning: `restore` will take the attached cluster back",
+            "the run ended before a backup was restored",
+        ] {
+            assert!(told.contains(sentence), "{told}");
+        }
     }
 }
 
