@@ -3,9 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use partita_history::{
-    FaultOutcome, FaultPhase, History, Operation, Outcome, Value, clock, counted, printable,
-};
+use partita_history::{FaultOutcome, FaultPhase, History, Operation, Outcome, Value, clock, printable};
 
 use crate::check::rewinds::{FAULTS, Rewind, written};
 use crate::verdict::{CheckOutcome, Held};
@@ -132,10 +130,11 @@ pub(super) fn check(rewinds: &[Rewind], history: &History) -> Option<CheckOutcom
     }
     // A forced new cluster need not undo anything, since its survivor was up to date.
     if !restores.is_empty() && !has_restore_undone {
-        return Some(CheckOutcome::Undecided(format!(
-            "no read showed that a restore had undone a write, so it may have done nothing. Reads showed {} to be kept",
-            counted(counts[0] as u64, "write")
-        )));
+        return Some(CheckOutcome::Undecided(
+            "no read showed that a restore had undone a write, so it may have done nothing. In a register, later writes can hide that, \
+             but not with --workload list"
+                .into(),
+        ));
     }
     let note = format!(
         "Of the writes that might be undone, reads showed {} to be kept and {} to be gone",
