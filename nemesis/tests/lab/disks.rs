@@ -86,13 +86,13 @@ pub(crate) fn beneath(fixture: &Fixture, node: usize) -> BTreeMap<String, Vec<u8
 /// It comes last, since a cluster stays cut short.
 async fn a_run_that_is_cut_short_loses_nothing(fixture: &Fixture) {
     println!("  cut short");
-    assert_eq!(ask(fixture, 0, "write unsynced 10 c").await, "done");
+    assert_eq!(ask(fixture, 0, "write spared 10 c").await, "done");
     fixture.cluster().cut_short();
     let injected = fixture.inject("power-cut", "n1", 900, 1).await;
     assert_eq!(injected.outcome, FaultOutcome::Uncertain, "{}", injected.evidence);
     fixture.cluster().final_heal().unwrap();
     fixture.wait_until_it_answers(0).await;
-    assert_eq!(beneath(fixture, 0)["unsynced"], [b'c'; 10]);
+    assert_eq!(beneath(fixture, 0)["spared"], [b'c'; 10]);
 }
 
 async fn power_cuts(fixture: &Fixture) {
